@@ -277,7 +277,7 @@ func TestFreshTablesAreCharged(t *testing.T) {
 
 // A sort is charged for each value as it writes it back to the state, so a call that runs out of
 // budget has not hashed all the values.
-func TestSortIsChargedAsItGoes(t *testing.T) {
+func TestSortIsChargedIncrementally(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object 't'
 function T.replicated:fill() local a = ("x"):rep(1e6) for i = 1, 20 do self[#self + 1] = a .. i end end

@@ -85,8 +85,8 @@ func TestExecFailures(t *testing.T) {
 	}
 }
 
-// A chunk has the budget of a deploy, but the same quota as any call. It can't use an object
-// in the middle of a migration, and needs machine version 4.
+// A chunk has the budget of a deploy, but the same quota as any call. It can't use an object that
+// is being migrated, and requires machine version 4.
 func TestExecLimits(t *testing.T) {
 	r := newBank(t)
 	if got := r.exec(`for _ = 1, 3e6 do end return "done"`); got != "done" {
@@ -139,7 +139,7 @@ func TestExecReadOnly(t *testing.T) {
 	}
 }
 
-// A dry run reports the result and the effects that the chunk then has.
+// A dry run reports the same result and effects as a real run of the chunk.
 func TestExecDryRun(t *testing.T) {
 	r := newBank(t)
 	before := r.m.Digest()

@@ -20,13 +20,13 @@ function T.query:sink() local function f() return 1 + f() end return f() end
 function T.query:get() return self.x, add(1) end
 `
 
-// large is a script of n functions, whose code takes long to make.
+// large returns a script of n functions that is slow to compile.
 func large(n int) string {
 	return strings.Repeat("do local _ = function(a) local x = a + 1 return x * a - 2 .. 'y' end end\n", n)
 }
 
-// Scripts are compiled when they are deployed, or restored, and never again:
-// neither by an overflow, nor by the deploy of another, nor by a Querier.
+// Scripts are compiled only when they are deployed or restored. An overflow, the deploy of another
+// script and a Querier do not recompile them.
 func TestScriptsAreCompiledOnce(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", codeScript)
@@ -53,7 +53,7 @@ func TestScriptsAreCompiledOnce(t *testing.T) {
 	}
 }
 
-// What an overflow costs does not depend on how much code there is.
+// The cost of an overflow does not depend on the amount of code.
 func TestOverflowIsCheap(t *testing.T) {
 	overflow := func(extra int) uint64 {
 		r := newRig(t)
@@ -73,8 +73,7 @@ func TestOverflowIsCheap(t *testing.T) {
 	}
 }
 
-// After an overflow the machine is as one that was restored: equal results,
-// charges and digests.
+// After an overflow, the state machine matches a restored one in results, charges and digests.
 func TestOverflowLeavesNoTrace(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", codeScript)
@@ -104,8 +103,7 @@ func TestOverflowLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// Making code is charged to the deploy, before it is made, and what there may be
-// of it is bounded.
+// A deploy is charged for compilation before it compiles, and the amount of code is limited.
 func TestDeployIsCharged(t *testing.T) {
 	r := newRig(t)
 	deploy := func(name, source string) (steps uint64) {
@@ -137,7 +135,7 @@ func TestDeployIsCharged(t *testing.T) {
 	}
 }
 
-// A fault at each token is found in time that grows with the script.
+// Checking a script with an error at every token takes time proportional to its length.
 func TestFaultsAreBounded(t *testing.T) {
 	src, f := readSource("t.lua", strings.Repeat("foo() ", 12_000), 1<<20)
 	if f != nil {

@@ -73,8 +73,8 @@ func TestDeployAndMigrate(t *testing.T) {
 	}
 }
 
-// A deploy says that a changed init does not run again, and nothing when it makes
-// the same state as before.
+// A deploy warns that a changed init does not run again, unless the new init would produce the same
+// state.
 func TestDeployOfChangedInit(t *testing.T) {
 	const told = "t: init has changed, and runs for new objects only: the state is what it was " +
 		`t: to change it, write object("t", {version = 2}) and a function migrate; to start over, drop t and deploy again`
@@ -214,8 +214,8 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// A method that its timer calls finds that the time is over, however now() + seconds
-// was rounded.
+// A method called by a timer always sees that its deadline has passed, however now() + seconds was
+// rounded.
 func TestTimersNeverFireBeforeTheirTime(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -236,8 +236,8 @@ function T.query:count() return self.early end
 	r.expect("left", fmt.Sprint(r.timers()), "0")
 }
 
-// Queries read their version while the writer goes on.
-func TestQueriesBesideTheWriter(t *testing.T) {
+// Queries keep reading their own version while the writer continues.
+func TestQueriesDuringWrites(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("c.lua", `local C = object "c"
 function C:init() self.a = 0 self.b = {x = 0} end
@@ -309,8 +309,8 @@ func TestUnreadableInput(t *testing.T) {
 	}
 }
 
-// Every timer has an index and a budget of its own, also of those that are due
-// together, and whoever else fails.
+// Every timer gets its own index and budget, even if several are due together and some of them
+// fail.
 func TestTimersDueTogether(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -372,7 +372,7 @@ function T.query:get() return self.n or 0 end
 	r.expect("has happened", show(r.query(command.AppendQuery(nil, "t", "get", nil))), "1")
 }
 
-// A deploy can't bring a method that a field of the state would hide.
+// A deploy can't add a method that a field of the state would hide.
 func TestDeployOfHiddenMethod(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -390,7 +390,7 @@ function T.replicated:val() return 2 end
 	r.expect("renamed", show(r.call("t", "val")), "2")
 }
 
-// Definitions one after the other are no expression.
+// Many consecutive definitions do not count as one large expression.
 func TestManyMethods(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local X = object 'x'\n")
@@ -400,7 +400,7 @@ func TestManyMethods(t *testing.T) {
 	newRig(t).mustDeploy("x.lua", b.String())
 }
 
-// Arguments and results of a call are bounded together.
+// The size limit applies to a call's arguments and results combined.
 func TestMessageBytes(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -415,8 +415,8 @@ function T.replicated:echo(s) return s end
 	}
 }
 
-// A dry run of any command, whether it succeeds or fails and whatever the clock
-// is by which it is tried, leaves the machine as it was.
+// A dry run of any command leaves the state machine unchanged, whether it succeeds or fails and
+// whichever clock it uses.
 func TestDryRunChangesNothing(t *testing.T) {
 	r := newRig(t)
 	const src = `local T = object("t", {version = %d})
@@ -447,7 +447,7 @@ function T.replicated:spin() self:all() while true do end end
 	for _, c := range []struct {
 		name string
 		cmd  []byte
-		want string // beginning of the result
+		want string // prefix of the result
 	}{
 		{"call", call("all"), "2 "},
 		{"call that fails", call("fail"), "script: "},
@@ -480,9 +480,9 @@ function T.replicated:spin() self:all() while true do end end
 	}
 }
 
-// TestFrozenWithin: a method can't change a table of the script that it reaches
-// through another, its metatable or its keys.
-func TestFrozenWithin(t *testing.T) {
+// TestNestedScriptTablesAreFrozen checks that a method can't modify a script's table that it reaches through
+// another table's values, keys or metatable.
+func TestNestedScriptTablesAreFrozen(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
 local top = setmetatable({list = {{}}, [{}] = true}, {__index = {far = {}}})
@@ -498,7 +498,8 @@ function T.replicated:key() for k in pairs(top) do if type(k) == "table" then k.
 	}
 }
 
-// Who has a description is told whether it is still true, also after a restart from a dump.
+// A client with a cached description learns whether it is still current, even after a restore from a
+// snapshot.
 func TestDescribedSince(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", "local C = object 'counter'\nfunction C.replicated:inc() self.n = (self.n or 0) + 1 end")

@@ -31,8 +31,8 @@ import (
 //     waiting, "# 5 seconds later", each followed by what it prints.
 //   - any other ```lua has a comment before it, <!-- not run: why -->.
 //
-// Each heading begins with a new machine. go test -run TestDocExamples -update
-// writes what came out into the page.
+// Each heading starts a new state machine. go test -run TestDocExamples -update writes the actual
+// results into the page.
 const docPage = "../docs/LUA.md"
 
 const notRun = "<!-- not run: "
@@ -46,11 +46,11 @@ var (
 	docAt      = regexp.MustCompile(`example\.lua:[0-9]+:([0-9]+:)? `)
 )
 
-// docRun is a page on its way.
+// docRun is the state of a run through one page.
 type docRun struct {
 	t      testing.TB
 	lines  []string
-	out    []string // the page with the results that came out
+	out    []string // the page with the actual results
 	wrong  []string
 	ran    strings.Builder // all code that was run
 	rig    *rig
@@ -108,7 +108,7 @@ func (d *docRun) fail(line int, format string, args ...any) {
 	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// lua runs or keeps a block; after is what follows it.
+// lua runs a block or saves it for later; after is the text that follows it.
 func (d *docRun) lua(line int, block []string, note, after string) {
 	text := strings.Join(block, "\n")
 	switch {
@@ -138,8 +138,8 @@ func (d *docRun) lua(line int, block []string, note, after string) {
 	d.out = append(d.out, block...)
 }
 
-// expressions evaluates the lines that have a result and returns the block
-// with what came out.
+// expressions evaluates the lines that have a result, and returns the block with the actual
+// results.
 func (d *docRun) expressions(line int, block []string) []string {
 	d.ran.WriteString(strings.Join(block, "\n") + "\n")
 	var out, body []string
@@ -157,7 +157,7 @@ func (d *docRun) expressions(line int, block []string) []string {
 		d.compare(line+i, expr, got, want)
 		out = append(out, expr+" --> "+got)
 		if strings.HasPrefix(got, "error: ") {
-			again = "" // it would end the next call too
+			again = "" // it would make the next call fail too
 		}
 		body = append(body, again)
 	}
@@ -181,7 +181,7 @@ func evalDoc(t testing.TB, body []string) command.Result {
 	return r.call("example", "run")
 }
 
-// showDoc is a result as the page has it behind an arrow.
+// showDoc formats a result as the page shows it after an arrow.
 func showDoc(res command.Result) string {
 	if res.Code == command.CodeScript {
 		return "error: " + res.Message
@@ -196,7 +196,7 @@ func showDoc(res command.Result) string {
 	return strings.Join(values, ", ")
 }
 
-// text runs the lines of a block that are commands and compares the others.
+// text runs the commands in a block and compares their output with the other lines.
 func (d *docRun) text(line int, block []string) {
 	for i := 0; i < len(block); {
 		command := block[i]
@@ -287,7 +287,7 @@ func (d *docRun) call(object, method, list string) []string {
 	return docLines(d.rig.apply(command.AppendCall(nil, 0x2a, 1, object, method, given.Values))[0])
 }
 
-// syncsh is a command of the command line.
+// syncsh simulates a CLI command.
 func (d *docRun) syncsh(line int, name string, args []string) []string {
 	switch name {
 	case "deploy":
@@ -350,7 +350,7 @@ func (d *docRun) deploy(names []string) command.Result {
 	return d.rig.deployChecked(scripts.WithCron(d.scripts(names)))
 }
 
-// events are those since the last time, one a line.
+// events returns the events since its last call, one per line.
 func (d *docRun) events() []string {
 	v := d.rig.m.Publish()
 	defer v.Release()
@@ -363,7 +363,7 @@ func (d *docRun) events() []string {
 	return out
 }
 
-// docLines is a result as the REPL prints it at a terminal: one line a value.
+// docLines formats a result as the REPL prints it in a terminal, one value per line.
 func docLines(res command.Result) []string {
 	if res.Code != command.CodeOK {
 		return strings.Split(show(res), "\n")
@@ -371,7 +371,7 @@ func docLines(res command.Result) []string {
 	return docValues(res.Values)
 }
 
-// unquote is the string that docValue has written; other values stay.
+// unquote reverses docValue's quoting of a string, and leaves other values unchanged.
 func unquote(s string) string {
 	q := s
 	if strings.HasPrefix(s, "'") {
@@ -383,7 +383,7 @@ func unquote(s string) string {
 	return s
 }
 
-// docValues are the values of an array in Lua notation.
+// docValues formats the elements of an array in Lua notation.
 func docValues(b []byte) []string {
 	d := codec.NewDecoder(b)
 	n, err := d.ArrayLen()
@@ -513,8 +513,8 @@ func TestDocExamples(t *testing.T) {
 	}
 }
 
-// A page with a wrong result is noticed, wherever the result stands.
-func TestDocExamplesNoticeFaults(t *testing.T) {
+// A wrong result is detected wherever it appears on a page.
+func TestDocExamplesDetectWrongResults(t *testing.T) {
 	const script = "```lua\n-- x.lua\nlocal X = object \"x\"\nfunction X:init() self.n = 0 end\n" +
 		"function X.replicated:inc() self.n = self.n + 1 emit(\"inc\", self.n) return self.n end\nfunction X.query:get() return self.n end\n```\n"
 	for _, c := range []struct {

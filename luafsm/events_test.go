@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// list is events as text: number, index, topic and values.
+// list formats events: number, index, topic and values.
 func list(events []Event, complete bool) string {
 	out := []string{fmt.Sprint(complete)}
 	for _, e := range events {
@@ -23,8 +23,8 @@ function T.replicated:say(n, fail) for i = 1, n do emit("x", i) end if fail then
 function T.replicated:big(n) emit("big", ("x"):rep(n)) end
 `
 
-// The ring is part of the state: it is bounded, survives dump and restore, has
-// nothing of calls that failed, and says when a subscriber has missed something.
+// The event ring is part of the state. It is bounded, survives a snapshot and restore, omits the
+// events of failed calls, and reports when a subscriber has missed events.
 func TestEventRing(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", emitting)

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// explain asks a version of r's machine.
+// explain runs an explain query on a version of r's state machine.
 func (r *rig) explain(object, method string, values ...any) command.Explanation {
 	r.t.Helper()
 	v := r.m.Publish()
@@ -44,7 +44,7 @@ func explanationOf(t testing.TB, b []byte) command.Explanation {
 	return e
 }
 
-// showChanges is the changes of an explanation as text.
+// showChanges formats the changes in an explanation.
 func showChanges(e command.Explanation) string {
 	seen := func(s command.Seen) string {
 		switch {
@@ -141,9 +141,9 @@ function Demo:here() end
 	}
 }
 
-// TestExplainIsTheCall: what a version explains of a call, the call does, with
-// the same charges, in generated programs.
-func TestExplainIsTheCall(t *testing.T) {
+// TestExplainMatchesTheCall checks, in generated programs, that a call has the effects and charges that
+// its explanation predicted.
+func TestExplainMatchesTheCall(t *testing.T) {
 	first, n := programs(t)
 	changed, failed := 0, 0
 	for seed := first; seed < first+n/5; seed++ {

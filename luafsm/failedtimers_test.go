@@ -19,7 +19,7 @@ function J.query:get() return self.done end
 const jobsScript = jobsHead + `function J.replicated:run(what) assert(self.allowed, "not yet") self.done = self.done .. what end
 `
 
-// fireAll lets a second pass and fires what is due.
+// fireAll advances the clock by a second and fires the timers that are due.
 func (r *rig) fireAll() {
 	r.clock += 1000
 	for due, ok := r.m.NextTimer(); ok && due <= r.clock; due, ok = r.m.NextTimer() {

@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// small is a machine whose calls are over soon.
+// small returns a state machine with low limits, so that calls finish quickly.
 func small(t testing.TB) *rig {
 	r := newRig(t)
 	for name, v := range map[string]float64{"instructions": 5000, "deploy_instructions": 20_000, "call_bytes": 1 << 18, "string_bytes": 1 << 16} {
@@ -20,8 +20,8 @@ func small(t testing.TB) *rig {
 	return r
 }
 
-// FuzzScript: whatever is deployed, a result; the state as before if that is an
-// error, and else one that a dump restores, with methods that can be called.
+// FuzzScript checks that any deploy returns a result. After an error, the state is unchanged. After
+// a success, it can be restored from a snapshot and its methods can be called.
 func FuzzScript(f *testing.F) {
 	f.Add("local X = object 'x'\nfunction X:init() self.n = 0 end\nfunction X.replicated:run(a, ...) self.n = self.n + (a or 1) return self.n, ... end\nfunction X.query:get() return self.n end")
 	f.Add("--- doc\nlocal X = object('x', {version = 2})\nlocal function f(t) for k, v in pairs(t) do t[k] = v .. 'x' end return t end\nfunction X.replicated:run() self.t = f({1, a = 2}) after(1, 'run') emit('e', json.encode(self.t)) end")
@@ -55,8 +55,8 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-// FuzzBatch: whatever the bytes of an entry, a result for each of its indexes,
-// and a machine that goes on, equal to one that was restored before.
+// FuzzBatch checks that any entry yields one result per index, and that the state machine keeps
+// working and matches a copy that was restored before the entry.
 func FuzzBatch(f *testing.F) {
 	counter := script(f, "counter.lua")
 	call := command.AppendCall(nil, 1, 2, "counter", "inc", args(1, nil, true, "x", 2.5))
@@ -91,8 +91,8 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzMachineRestore: whatever is in the sections of a sound dump, an error or a
-// machine that can be used and dumped again.
+// FuzzMachineRestore puts arbitrary sections into a well-formed snapshot. The restore must fail, or
+// yield a state machine that can be used and snapshotted again.
 func FuzzMachineRestore(f *testing.F) {
 	r := small(f)
 	r.mustDeploy("t.lua", timed)
@@ -148,7 +148,7 @@ func FuzzMachineRestore(f *testing.F) {
 	})
 }
 
-// sectionsOf is the sections of a machine as one value.
+// sectionsOf encodes a state machine's sections as one value.
 func sectionsOf(t testing.TB, m *Machine) []byte {
 	v := m.store.Publish()
 	defer v.Release()

@@ -10,16 +10,16 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// generator writes scripts and commands at random, all from one seed. What it
-// writes mostly runs; errors of every kind are wanted too.
+// generator writes random scripts and commands from one seed. Most of them succeed, but errors of
+// every kind are intended too.
 type generator struct {
 	*rand.Rand
 	b       strings.Builder
-	vars    [3][]string // names in scope of numbers, strings, tables
+	vars    [3][]string // number, string and table variables in scope
 	fresh   int
 	nesting int
 	objects []string // that the code may call
-	// The session that calls are in, its serials given and those acknowledged.
+	// The calls' session, and its last issued and last acknowledged sequence numbers.
 	session, serial, acked uint64
 }
 
@@ -47,7 +47,7 @@ func (g *generator) variable(kind int) string {
 	return ""
 }
 
-// scoped runs body, whose variables are gone after it.
+// scoped runs body in a new variable scope.
 func (g *generator) scoped(body func()) {
 	saved := g.vars
 	for i := range g.vars {
@@ -59,7 +59,7 @@ func (g *generator) scoped(body func()) {
 	g.vars = saved
 }
 
-// number is an expression that mostly is a number.
+// number returns an expression that usually evaluates to a number.
 func (g *generator) number(depth int) string {
 	if v := g.variable(numbers); v != "" && g.IntN(3) > 0 {
 		return v
@@ -97,10 +97,10 @@ func (g *generator) number(depth int) string {
 	return fmt.Sprintf("(%s and %s or %s)", g.condition(depth-1), n(), n())
 }
 
-// paren is a text that may be followed by a method call.
+// paren returns a string expression in parentheses, so that a method call may follow it.
 func (g *generator) paren(depth int) string { return "(" + g.text(depth) + ")" }
 
-// text is an expression that mostly is a string.
+// text returns an expression that usually evaluates to a string.
 func (g *generator) text(depth int) string {
 	if v := g.variable(texts); v != "" && g.IntN(3) > 0 {
 		return v
@@ -148,7 +148,7 @@ func (g *generator) pattern() string {
 	return fmt.Sprintf("%q", b.String())
 }
 
-// table is an expression that mostly is a table.
+// table returns an expression that usually evaluates to a table.
 func (g *generator) table(depth int) string {
 	if v := g.variable(tables); v != "" && g.IntN(2) > 0 {
 		return pick(g, v, v, "copy("+v+")")
@@ -277,10 +277,10 @@ func (g *generator) statement() {
 	}
 }
 
-// write changes the state.
+// write generates a statement that changes the state.
 func (g *generator) write() {
 	switch g.IntN(10) {
-	case 9: // neither sits in a state as it is
+	case 9: // -0 and NaN are canonicalized when they enter the state
 		zero := pick(g, "-0.0", "math.ceil(-0.5)", "json.decode('-0')", "0/0", "-(0/0)", "math.sqrt(-1)", "math.huge - math.huge")
 		g.line("%s = %s", pick(g, "self.z", "self.map.z", "self.list[1]", "self.nums[#self.nums + 1]"), pick(g, zero, "{"+zero+"}", "{z = "+zero+"}"))
 		g.line("self.sign = 1 / (tonumber(self.z) or 1)")
@@ -370,8 +370,8 @@ func (g *generator) matches() {
 	g.vars[texts] = append(g.vars[texts], s)
 }
 
-// chunk is code that runs when the script is loaded, again on every machine that
-// restores, and whose values methods keep.
+// chunk generates top-level code, whose values methods capture. It runs when the script is loaded,
+// and again after every restore.
 func (g *generator) chunk() {
 	g.line("local kept = %s", pick(g, "1", "2", "pcall(copy, {{{{{{{1}}}}}}})", "select('#', pcall(json.encode, {{{{{{1}}}}}}))", "#('x'):rep(5000)",
 		"pcall(now)", "pcall(random)", "#table.concat({1, 2, 3}, '-')", "('a b c'):gsub('%a', string.upper)", "tostring(math.sin(1))", "{('k=v'):match('(%w+)=(%w+)')}"))
@@ -382,7 +382,7 @@ func (g *generator) chunk() {
 	}
 }
 
-// script is a definition of the object name.
+// script returns a script that defines the named object.
 func (g *generator) script(name string, version int, others []string) string {
 	g.b.Reset()
 	g.fresh, g.vars, g.objects = 0, [3][]string{}, nil
@@ -396,7 +396,7 @@ func (g *generator) script(name string, version int, others []string) string {
 	g.line("function X.replicated:fire(x) self.fired = (self.fired or 0) + 1 self.last = x %s end", pick(g, "", "emit('fired', x)", "if self.fired > 3 then error('bad') end", "after(1, 'fire', self.fired)"))
 	for i := range 2 {
 		g.line("function X.replicated:m%d(p, q, ...)", i+1)
-		if i > 0 { // m1 is called by other objects: no chains
+		if i > 0 { // other objects call m1, so avoid call chains
 			g.objects = others
 		}
 		g.scoped(func() {
@@ -413,7 +413,7 @@ func (g *generator) script(name string, version int, others []string) string {
 	return g.b.String()
 }
 
-// argument is an encoded value.
+// argument returns a random encoded value.
 func (g *generator) argument(depth int) []byte {
 	switch g.IntN(9) {
 	case 0:
@@ -452,7 +452,7 @@ func (g *generator) arguments() []byte {
 	return b
 }
 
-// object names an object that mostly exists.
+// object returns the name of an object that usually exists.
 func (g *generator) object() string {
 	return pick(g, "o1", "o1", "o1", "o1", "o2", "o2", "o2", "i1", "i1", "i2", "none")
 }
@@ -468,7 +468,7 @@ func (g *generator) deploy(version int) []byte {
 	return command.AppendDeploy(nil, 1, 1, scripts)
 }
 
-// command is one of any kind. Version is that of the next deploy.
+// command returns a command of any kind. version is the object version for the next deploy.
 func (g *generator) command(version *int) []byte {
 	switch g.IntN(24) {
 	case 0, 1:
@@ -499,8 +499,8 @@ func (g *generator) command(version *int) []byte {
 	return g.inSession(call)
 }
 
-// inSession makes a call one of the session: mostly its next, now and then one
-// that was made before, or is of no session that there is.
+// inSession wraps a call in the session. It usually gets the next sequence number, but sometimes an
+// earlier one or an unknown session.
 func (g *generator) inSession(call []byte) []byte {
 	serial, session := g.serial+1, g.session
 	switch g.IntN(10) {

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Data takes at most 1.3 times its counted size, as written and as restored.
-func TestCountedSizeIsHonest(t *testing.T) {
+// Data uses at most 1.3 times its counted size in memory, both when written and after a restore.
+func TestCountedSizeBoundsHeapUse(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}
@@ -71,7 +71,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 	}
 }
 
-// weigh drops a machine and returns the heap that this frees.
+// weigh drops a state machine and returns the heap bytes that this frees.
 func weigh(m **Machine) int {
 	with := live()
 	*m = nil

@@ -63,8 +63,8 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 	}
 }
 
-// What version 3 adds for exposed objects must not change how older entries replay, and what
-// was deployed or granted before works afterwards.
+// Version 3's support for exposed objects must not change how older entries replay. Earlier deploys
+// and permissions keep working after the upgrade.
 func TestExposureAcrossUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	source := `local A = object "a" function A.replicated:name() return object(self) end`

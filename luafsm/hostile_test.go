@@ -14,8 +14,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Scripts that try to break out, or to use up a node: each is an error
-// of a known code, or harmless, and changes nothing.
+// Scripts that try to escape the sandbox or exhaust a node either fail with a known error code or
+// are harmless. None changes the state.
 func TestHostileScripts(t *testing.T) {
 	for _, c := range []struct{ name, body, want string }{
 		{"01 rep 3e9", `return #("x"):rep(3e9)`, "budget: t.lua:4: string too long"},
@@ -125,27 +125,27 @@ func TestHostileScripts(t *testing.T) {
 	}
 }
 
-// manyMethods ends a method and defines more than Go compares one by one when it
-// looks a name up.
+// manyMethods ends a method and defines so many more that Go's map lookup hashes a name instead of
+// comparing it with each key.
 const manyMethods = ` end function T.query:a() end function T.query:b() end function T.query:c() end function T.query:d() end function T.query:e() end
 function T.query:f() end function T.query:g() end function T.query:h() end function T.query:i() end function T.query:j() `
 
-// manyObjects ends a method and defines more objects than that.
+// manyObjects does the same with objects.
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
-// What a hostile script may cost. That an error comes within 100 ms rests on what
-// is charged; work that isn't shows as processor time alone. With -timed that is held
-// against the time of an endless loop on the same machine. The best of some tries counts.
+// Limits on the cost of a hostile script. Failing within 100 ms depends on all work being charged,
+// and uncharged work shows only as CPU time. With -timed, the best of several attempts is compared
+// with the CPU time of an infinite loop on the same host.
 const (
-	hostileStepsMax = 1_200_000 // a call, and deploying it
+	hostileStepsMax = 1_200_000 // for a call and its deploy
 	hostileBytesMax = 256 << 20
-	hostileLoopsMax = 10 // times what an endless loop takes until its budget ends
+	hostileLoopsMax = 10 // multiple of the time that an infinite loop takes to exhaust its budget
 	hostileTries    = 4
 )
 
 var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
 
-// bounded holds what run does with a new rig to bounds.
+// bounded calls run with a new rig and checks that its cost stays within the limits.
 func bounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
 	r := newRig(t)
@@ -159,7 +159,7 @@ func bounded(t *testing.T, run func(r *rig)) {
 	if !*timeIsBounded || t.Failed() {
 		return
 	}
-	for range hostileTries { // in pairs: the speed of a shared machine changes
+	for range hostileTries { // measure in pairs, because the speed of a shared host varies
 		loop, r := newRig(t), newRig(t)
 		loop.mustDeploy("t.lua", wrap("while true do end"))
 		endless, took := cpuOf(func() { loop.call("t", "run") }), cpuOf(func() { run(r) })
@@ -171,8 +171,8 @@ func bounded(t *testing.T, run func(r *rig)) {
 	t.Errorf("more than %d times the processor time of an endless loop", hostileLoopsMax)
 }
 
-// cpuOf is the processor time of do without the garbage collector, whose share depends on the
-// number of processors and on what other tests have left. hostileBytesMax bounds its work.
+// cpuOf returns the CPU time of do, excluding the garbage collector, whose share depends on the
+// number of CPUs and on other tests' garbage. hostileBytesMax bounds the collector's work.
 func cpuOf(do func()) time.Duration {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
@@ -219,7 +219,8 @@ func TestHostileScriptFiles(t *testing.T) {
 	}
 }
 
-// Arguments that are far larger in memory than as bytes: an empty table is one.
+// These arguments are far larger in memory than encoded. An empty table, for example, is one byte on the
+// wire.
 func TestHostileArguments(t *testing.T) {
 	array := func(n int, element ...byte) []byte {
 		return append(codec.AppendArrayLen(nil, n), bytes.Repeat(element, n)...)
@@ -228,7 +229,7 @@ func TestHostileArguments(t *testing.T) {
 		name  string
 		count int
 		args  []byte
-		want  string // %s: the method
+		want  string // %s stands for the method
 	}{
 		{"empty arrays", 1, array(800_000, 0x90), "budget: t:%s: arguments: instruction limit reached"},
 		{"empty maps", 1, array(800_000, 0x80), "budget: t:%s: arguments: instruction limit reached"},

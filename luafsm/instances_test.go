@@ -50,7 +50,7 @@ func TestDeployReportFollowsPrototypes(t *testing.T) {
 	}
 }
 
-// A deploy skips instances only if it can't concern them.
+// A deploy skips an instance only if it can't affect it.
 func TestDeployChecksInstancesOfChangedPrototype(t *testing.T) {
 	r := newRig(t)
 	const source = `local T = object "t" function T.replicated:mark() self.seen = true end `

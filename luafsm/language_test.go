@@ -20,7 +20,7 @@ func wrap(body string) string {
 	return "local T = object 't'\nfunction T:init() self.n = 0 end\nfunction T.replicated:run()\n" + body + "\nend"
 }
 
-// What Lua 5.1 does, and where we differ on purpose.
+// The language behaves like Lua 5.1, apart from some deliberate differences.
 func TestLanguage(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		// values and operators
@@ -66,7 +66,7 @@ func TestLanguage(t *testing.T) {
 		{`local s = "" local function f(x) s = s .. tostring(x) return x end local a = f(false) and f(1) or f(nil) or f(2) return s, a`, "falsenil2 2"},
 		{`local s = "" local function f(x) s = s .. x return x end for i = f(1), f(3), f(2) do s = s .. "i" .. i end return s`, "132i1i3"},
 		// mixed constructors
-		{`local t = {1, x = "a", 2, [10] = "b", 3, [2] = "c"} return t[1], t[2], t[3], t.x, t[10], #t`, "1 c 3 a b 3"}, // left to right, which Lua leaves open
+		{`local t = {1, x = "a", 2, [10] = "b", 3, [2] = "c"} return t[1], t[2], t[3], t.x, t[10], #t`, "1 c 3 a b 3"}, // left to right; Lua leaves the order unspecified
 		{`local function f() return 1, 2, 3 end local t, u, v = {f(), f()}, {f(), x = 1}, {(f())} return t, u[1], u[2], u.x, v`, "{1,1,2,3} 1 nil 1 {1}"},
 		{`local t = {n = 1; 2, [1 + 1] = 3, {4; 5}, [true] = 6,} return t.n, t[1], t[2], t[true]`, "1 2 {4,5} 6"},
 		{`return #{nil, nil, 3}, #{n = nil}, select("#", unpack({1, nil, 3}, 1, 3))`, "0 0 3"},
@@ -171,7 +171,7 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`error()`, "script: (error object is a nil value)"},
 		{`assert(false, "no")`, "script: no"},
 		{`assert(nil)`, "script: t.lua:4: assertion failed!"},
-		// variables that closures share live on after a pcall that failed
+		// captured variables survive a failed pcall
 		{`local n = 0 local function try() n = n + 1 if n < 3 then error("x") end end
 		  local k = 0 repeat k = k + 1 until pcall(try) return n, k`, "3 3"},
 		{`local x = 0 local function g() return x end pcall(error, "a") x = 1 return g()`, "1"},
@@ -206,7 +206,7 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`return string.format("%5.2f|%d|%s|%q|%x", 3.14159, 42, {}, "a\n", 255)`, " 3.14|42|table|\"a\\\n\"|ff"},
 		{`return ("k=v"):gsub("(%w)=(%w)", "%2=%1"), ("abc"):gsub("%w", {a = "1"}), ("abc"):gsub("b", function(c) return c:upper() end)`, "v=k 1bc aBc 1"},
 		{`return math.floor(2.7), math.max(1, 5, 3), math.huge, math.abs(-2), math.fmod(7, 3), math.pi`, "2 5 +Inf 2 1 3.1415926535898"},
-		// ours
+		// syncsh's own functions
 		{`return pcall(json.encode, {[1] = 1, ["1"] = 2, a = 1})`, `false t.lua:4: json.encode: two keys are "1" as texts`},
 		{`return pcall(json.encode, {[0.1] = 1, [0.1 + 2^-55] = 2})`, `true {"0.1":1,"0.10000000000000003":2}`},
 		{`return json.encode({b = 1, a = {1, 2, "x"}}), json.decode('{"a":[1,2,null],"b":true}')`, `{"a":[1,2,"x"],"b":1} {a={1,2},b=true}`},

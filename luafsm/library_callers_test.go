@@ -11,9 +11,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// relay calls a method of OBJECT in several ways. It catches errors without undoing
-// anything, and it ruins the tables that it has passed and received, so a method must
-// neither change state before it fails nor share tables with its caller.
+// relay calls a method of OBJECT in several ways. It catches errors without undoing anything, and
+// it overwrites the tables that it has passed and received, so a method must neither change state
+// before it fails nor share tables with its caller.
 const relay = `local Relay = object "relay"
 local function ruin(...)
   for i = 1, select("#", ...) do
@@ -74,8 +74,8 @@ func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string,
 	return out
 }
 
-// Every method of the library gives the same results, events, timers and state when
-// another object calls it, at each version of the machine.
+// Every method of the library gives the same results, events, timers and state when another object
+// calls it, at each machine version.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -105,8 +105,8 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 	}
 }
 
-// A call that acquires twice gets two tokens, and after the jump of a restore everything
-// that is issued is above the index and has all its digits.
+// A call that acquires twice gets two different tokens. After a restore makes the index jump, every
+// new identifier is greater than the index and keeps all its digits.
 func TestLibraryIdentifiers(t *testing.T) {
 	r := newRig(t)
 	if res := r.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))[0]; res.Code != command.CodeOK {

@@ -9,9 +9,10 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryCosts calls every method of an object with n entries. fill adds entry i, whose key
-// is k. Calls in constant may not cost more in a larger object; those in linear have to fit
-// the default budget at the object's limit. Both run in order, one per line.
+// libraryCosts lists calls to every method of an object with n entries. fill adds entry i, whose
+// key is k. The calls in constant must not cost more in a larger object. Those in linear must fit
+// the default budget when the object is at its limit. Both lists have one call per line and run in
+// order.
 var libraryCosts = map[string]struct {
 	limit                  int
 	fill, constant, linear string
@@ -132,9 +133,9 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 	return steps
 }
 
-// Every method keeps its stated complexity, by its charges at two sizes.
+// Every method has its documented complexity, judged by its charges at two sizes.
 func TestLibraryCosts(t *testing.T) {
-	const small, large = 1200, 4800 // above what a list shifts and a sweep visits
+	const small, large = 1200, 4800 // more entries than a list shifts or a sweep visits
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua")
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +143,7 @@ func TestLibraryCosts(t *testing.T) {
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
 			few, many := charges(t, s, c.fill, calls, small), charges(t, s, c.fill, calls, large)
 			perEntry := 1.0
-			if c.limit == 1000 { // of a line or a lease, which get a tenth of the entries
+			if c.limit == 1000 { // the limit of a waiting line or a lease; these get a tenth of the entries
 				perEntry = 0.1
 			}
 			for i, call := range calls {

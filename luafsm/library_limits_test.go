@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ints is a list of from to to.
+// ints encodes the list of integers from through to.
 func ints(from, to int) []byte {
 	b := codec.AppendArrayLen(nil, to-from+1)
 	for i := from; i <= to; i++ {
@@ -18,7 +18,7 @@ func ints(from, to int) []byte {
 	return b
 }
 
-// many makes n calls in entries of 1000; all have to succeed.
+// many makes n calls, 1000 per entry. All must succeed.
 func (r *rig) many(n int, object, method string, arg func(i int) []any) {
 	r.t.Helper()
 	for at := 0; at < n; at += 1000 {
@@ -34,7 +34,7 @@ func (r *rig) many(n int, object, method string, arg func(i int) []any) {
 	}
 }
 
-// steps is what a call costs; it has to succeed.
+// steps returns the cost of a call, which must succeed.
 func (r *rig) steps(object, method string, values ...any) int {
 	r.t.Helper()
 	before := r.m.Charged().Steps
@@ -44,8 +44,7 @@ func (r *rig) steps(object, method string, values ...any) int {
 	return int(r.m.Charged().Steps - before)
 }
 
-// At their limits the objects still work within the budget of a call, and refuse
-// one more.
+// At its size limit, each object still works within a call's budget and rejects one more entry.
 func TestLibraryAtItsLimits(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
@@ -97,7 +96,7 @@ func TestLibraryAtItsLimits(t *testing.T) {
 	cheaper(950_000, "list", "sort", true)
 }
 
-// A ledger remembers a key for a day, however many follow.
+// A ledger remembers a key for a day, however many other keys follow it.
 func TestLedgerKeepsKeysByAge(t *testing.T) {
 	if testing.Short() {
 		t.Skip("100,000 calls")
@@ -119,15 +118,15 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 	r.expect("after a day", known("k0")+known("one more")+show(r.query(command.AppendGet(nil, "ledger", args("keys_count")))), "falsefalse0")
 }
 
-// A change of a leaderboard costs about the same with many players as with few,
-// and a rank far less than a step for each player.
+// Updating a leaderboard costs about the same with many players as with few. A rank costs far less
+// than one step per player.
 func TestLeaderboardCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
 	}
 	r := newRig(t)
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
-	// As a replicated method runs the same code as a query, its steps can be counted.
+	// A replicated method runs the query's code, so that its steps can be counted.
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const players = 50_000
 	r.many(players, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })
@@ -143,7 +142,8 @@ func TestLeaderboardCosts(t *testing.T) {
 	}
 }
 
-// A rule that has all of its buckets leaves the other rules theirs; so does a service.
+// A rate limiter rule that reaches its bucket limit does not affect other rules. The same holds for a service
+// in the registry.
 func TestLibraryLimitsAreSeparate(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("ratelimiter.lua", strings.Replace(script(t, "ratelimiter.lua"), "1000, 100000, 500000", "1000, 3, 15", 1))

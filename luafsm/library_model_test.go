@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// try is a call or query, and what a model says that it answers.
+// try is a call or query with the result that the model expects.
 type try struct {
 	query  bool
 	method string
@@ -22,14 +22,14 @@ type try struct {
 	want   string
 }
 
-// compare makes random calls and compares each answer with that of a model in Go.
-// The machine goes through a dump and a restore now and then; in the end no timer
-// is left when the object's time has passed.
+// compareWith makes random calls and compares each result with a Go model's. The state machine is
+// periodically snapshotted and restored. At the end, no timer may remain once the object's
+// deadlines have passed.
 func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() try) {
 	for seed := range int64(6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
-		if seed%2 == 1 { // a short list behaves as a long one
+		if seed%2 == 1 { // make a short list behave like a long one
 			source = strings.Replace(source, "shift_most = 1000", "shift_most = 1", 1)
 		}
 		r.mustDeploy(object+".lua", source)
@@ -37,7 +37,7 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 		var done []string
 		for i := range 400 {
 			r.clock += int64(rng.Intn(3)) * int64(rng.Intn(2000))
-			r.apply(command.AppendTick(nil)) // queries have the clock of the last entry
+			r.apply(command.AppendTick(nil)) // queries see the clock of the last entry
 			r.tick()
 			s := next()
 			var got string
@@ -62,7 +62,7 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	}
 }
 
-// braces is a list as show has it.
+// braces formats a list as show does.
 func braces[T any](l []T) string {
 	var out []string
 	for _, v := range l {
@@ -153,7 +153,7 @@ func TestDictModel(t *testing.T) {
 
 func TestSetModel(t *testing.T) {
 	compareWith(t, "set", func(rng *rand.Rand, _ *rig) func() try {
-		m := map[int]bool{} // from 1: the sequence of a table comes and goes
+		m := map[int]bool{} // keys start at 1, so the table's sequence part grows and shrinks
 		return func() try {
 			k := 1 + rng.Intn(10)
 			had := m[k]
@@ -182,7 +182,7 @@ func TestSetModel(t *testing.T) {
 	})
 }
 
-// job of a modelled queue.
+// job is a job in the queue model.
 type job struct {
 	id, tries int
 	priority  float64
@@ -216,7 +216,7 @@ func (q *queues) again(j job) {
 	}
 }
 
-// expire takes back what is due, as the timers do, in the order in which it is.
+// expire requeues the jobs whose deadline has passed, in deadline order, as the timers do.
 func (q *queues) expire() {
 	for {
 		first := 0
@@ -380,7 +380,7 @@ func TestLedgerModel(t *testing.T) {
 				balance[from] -= n
 				balance[to] += n
 				s.want = fmt.Sprint(balance[from], balance[to])
-			case op == 4 && len(answers) > 0: // once more: the answer of the first time
+			case op == 4 && len(answers) > 0: // a repeat returns the original result
 				return answers[slices.Sorted(maps.Keys(answers))[rng.Intn(len(answers))]]
 			case op == 5:
 				return try{true, "balance", []any{from}, fmt.Sprint(balance[from])}
@@ -416,7 +416,7 @@ func TestRateLimiterModel(t *testing.T) {
 	})
 }
 
-// Enough players for many blocks, which split, empty and join.
+// The test uses enough players for many blocks, which split, become empty and merge.
 func TestLeaderboardModel(t *testing.T) {
 	r, rng := newRig(t), rand.New(rand.NewSource(1))
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))

@@ -11,11 +11,10 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// The objects of scripts/ are told as transcripts in testdata/library, one file
-// an object: "> object:method(...)", "# 5 seconds later", "# events" and
-// "# timers" (how many wait), each followed by what it prints; "-- " starts a
-// comment. A file begins with a new machine and ends with what is left in the
-// state; now and then the machine goes through a dump and a restore. go test -run TestLibrary -update writes what came out.
+// Each object in scripts/ has a transcript in testdata/library. Its commands are "> object:method(...)", "# 5 seconds
+// later", "# events" and "# timers" (the number pending), each followed by its output; "-- " starts a comment. A file
+// starts with a new state machine and ends with the remaining state. The state machine is periodically snapshotted and
+// restored. go test -run TestLibrary -update writes the actual output.
 
 func TestLibrary(t *testing.T) {
 	for _, s := range scripts.All() {
@@ -40,7 +39,7 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// restoreEvery is how many lines of a transcript lie between two restores.
+// restoreEvery is the number of transcript lines between restores.
 const restoreEvery = 10
 
 func firstDifference(got, want string) string {
@@ -53,7 +52,7 @@ func firstDifference(got, want string) string {
 	return fmt.Sprintf("%d lines more", len(g)-len(w))
 }
 
-// runLibrary is a transcript with what came out.
+// runLibrary runs a transcript and returns it with the actual output.
 func runLibrary(t *testing.T, s command.Script, lines []string) string {
 	d := &docRun{t: t, lines: lines}
 	d.section()
@@ -82,7 +81,7 @@ func runLibrary(t *testing.T, s command.Script, lines []string) string {
 	return out.String()
 }
 
-// tick fires what is due, in as many ticks as it takes.
+// tick fires all due timers, using as many ticks as needed.
 func (r *rig) tick() {
 	for {
 		if due, ok := r.m.NextTimer(); !ok || due > r.clock {
@@ -92,5 +91,5 @@ func (r *rig) tick() {
 	}
 }
 
-// timers is how many wait.
+// timers returns the number of pending timers.
 func (r *rig) timers() int { return r.m.store.Section(sectionTimers).Count(nil) / 2 }

@@ -28,7 +28,7 @@ func (r *rig) read() string {
 	return show(r.query(command.AppendQuery(nil, "run", "read", args())))
 }
 
-// Each built-in object sets a timer again if it fires before the stored deadline.
+// Each built-in object rearms a timer that fires before the stored deadline.
 func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	cases := map[string]struct{ write, ended string }{
 		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},

@@ -9,8 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The table in limits.go says what the settings are, and values outside of it
-// are refused.
+// The table in limits.go matches the settings, and values outside its ranges are rejected.
 func TestSettings(t *testing.T) {
 	text, err := os.ReadFile("limits.go")
 	if err != nil {

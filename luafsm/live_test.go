@@ -134,7 +134,7 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	})
 }
 
-// The same holds for what a query can see besides tables.
+// Likewise, a query must record every read of something other than a table.
 func TestEveryFactIsRecorded(t *testing.T) {
 	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
 	checkUses(t, ".", func(n ast.Node) bool {

@@ -96,7 +96,7 @@ type liveClient struct {
 	query   []byte
 	results [][]byte
 	evicted bool
-	truth   map[raft.Index][]byte // the body of the query's result at each step
+	truth   map[raft.Index][]byte // the query's encoded result at each step
 }
 
 func (c *liveClient) Result(result []byte) { c.results = append(c.results, result) }

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// rig drives a machine as an applier would.
+// rig drives a state machine as a node's applier does.
 type rig struct {
 	t     testing.TB
 	m     *Machine
@@ -22,17 +22,17 @@ type rig struct {
 	seed  uint64
 }
 
-// newRig has a machine of the current version, at index 0.
+// newRig returns a rig with a state machine of the current version, at index 0.
 func newRig(t testing.TB) *rig {
 	return &rig{t: t, m: NewCurrent(Options{}), clock: 1_000_000, seed: 7}
 }
 
-// newRigV1 has a machine of version 1, with all quirks.
+// newRigV1 returns a rig with a state machine of version 1, which has all quirks.
 func newRigV1(t testing.TB) *rig {
 	return &rig{t: t, m: New(Options{}), clock: 1_000_000, seed: 7}
 }
 
-// batch is the data of an entry with these commands.
+// batch encodes the data of an entry with these commands.
 func batch(clock int64, seed uint64, cmds ...[]byte) []byte {
 	b := command.AppendBatchHead(nil, command.BatchHead{Clock: clock, Seed: seed, Count: len(cmds)})
 	for _, c := range cmds {
@@ -94,10 +94,10 @@ func args(values ...any) []byte {
 	return b
 }
 
-// show is a result as text: values as JSON would have them, or code and message.
+// show formats a result: its values in JSON-like notation, or its error code and message.
 func show(res command.Result) string {
 	if res.Code != command.CodeOK {
-		if res.Code == command.CodeBudget { // remedies have a test of their own
+		if res.Code == command.CodeBudget { // the suggested remedies are tested separately
 			for _, r := range remedies {
 				res.Message = strings.TrimSuffix(res.Message, "; "+r.remedy)
 			}
@@ -166,7 +166,7 @@ func (r *rig) deploy(name, source string) command.Result {
 	return r.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: name, Source: source}}))[0]
 }
 
-// deployChecked refuses what lint finds, as the leader does.
+// deployChecked deploys scripts unless lint finds a problem, as the leader does.
 func (r *rig) deployChecked(scripts []command.Script) command.Result {
 	if findings := Lint(scripts, r.m.Has); len(findings) > 0 {
 		lines := make([]string, len(findings))
@@ -190,7 +190,7 @@ func (r *rig) call(object, method string, values ...any) command.Result {
 	return r.apply(command.AppendCall(nil, 0, 0, object, method, args(values...)))[0]
 }
 
-// get is a query of the present state.
+// query runs a query on the current state.
 func (r *rig) query(q []byte) command.Result {
 	r.t.Helper()
 	v := r.m.Publish()
@@ -198,7 +198,7 @@ func (r *rig) query(q []byte) command.Result {
 	return decodeResult(r.t, NewQuerier().Query(v, q, nil))
 }
 
-// restored is a machine made of a dump of m.
+// restored returns a state machine restored from a snapshot of m.
 func restored(t testing.TB, m *Machine) *Machine {
 	t.Helper()
 	v := m.Publish()
@@ -271,7 +271,7 @@ func BenchmarkApplyInc(b *testing.B) {
 	}
 }
 
-// Results that are handed out one by one are those that are collected otherwise.
+// Results delivered one by one are the same as those collected for a whole entry.
 func TestResultsOneByOne(t *testing.T) {
 	a, b := newRig(t), newRig(t)
 	body := `return ("x"):rep(n)`
@@ -301,9 +301,9 @@ func TestResultsOneByOne(t *testing.T) {
 	}
 }
 
-// TestStackStaysAsItIs: an error that is raised when the stack is full leaves it as large
-// as it was. What overflows it does so on all replicas, whatever has run on them.
-func TestStackStaysAsItIs(t *testing.T) {
+// TestErrorDoesNotGrowTheStack checks that raising an error on a full stack does not grow the stack. A call
+// that overflows it must do so on every replica, whatever ran there before.
+func TestErrorDoesNotGrowTheStack(t *testing.T) {
 	for _, fault := range []string{`1 < nil`, `("x"):rep(3e9)`} {
 		calling := func(r *rig, n int) string {
 			return show(r.call("t", "run", n))
@@ -337,7 +337,7 @@ end`)
 	}
 }
 
-// Stamps never fall. If one did, the clock would stand.
+// Timestamps in the log never decrease. If one did, the clock would stand still instead of going back.
 func TestClockNeverGoesBack(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t" function T.replicated:at() return now() end`)

@@ -8,9 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// TestMemo: a machine that finds the work done by another one has the same state,
-// the same answers and the same charges as one that does it itself, also those
-// that a budget ends.
+// TestMemo checks that a state machine that reuses another's cached work has the same state,
+// results and charges as one that does the work itself, even if a call runs out of budget.
 func TestMemo(t *testing.T) {
 	lock := script(t, "lock.lua")
 	run := func(t *testing.T, memo *Memo) string {
@@ -37,7 +36,7 @@ func TestMemo(t *testing.T) {
 	}
 }
 
-// TestMemoShared: machines on several goroutines run the same code.
+// TestMemoShared checks that state machines on several goroutines can share compiled code.
 func TestMemoShared(t *testing.T) {
 	var memo Memo
 	var group sync.WaitGroup

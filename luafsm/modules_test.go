@@ -60,7 +60,7 @@ function A.replicated:script(name) return require(name) end`
 	r.expect("lint", r.deployAll("a.lua", strings.Replace(source, "require(name)", `require("m")`, 1)), "bad_argument: a.lua:3:43: "+RequireInMethod)
 }
 
-// A module whose error a pcall has caught still fails the deploy.
+// An error in a module fails the deploy even if a pcall catches it.
 func TestCaughtModuleError(t *testing.T) {
 	got := newRig(t).deployAll("a.lua", `pcall(function() require("m") end) object "a"`, "m.lua", `error("broken")`)
 	if !strings.Contains(got, "m.lua:1: broken") {

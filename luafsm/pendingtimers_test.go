@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The pages together list each of an object's timers once, in the order in which they are due,
+// Together, the pages list each of an object's timers once, in the order in which they are due,
 // even if more of another object's timers lie between them than one query examines.
 func TestPendingTimersInPages(t *testing.T) {
 	r := newRig(t)

@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// What outlives a call takes about its own length, wherever it was cut from.
-func TestNothingKeptPinsWhatItWasCutFrom(t *testing.T) {
+// A substring that outlives a call retains about its own length in memory, not the string that it was cut
+// from.
+func TestSubstringsDoNotRetainTheirSource(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
 	}
@@ -66,8 +67,8 @@ end`)); got != "t: new, version 1 (t.lua)" {
 	}
 }
 
-// A Querier that has nothing to do holds nothing of the machine that it was asked about: a
-// snapshot may have replaced that.
+// An idle Querier keeps no reference to the state machine that it last queried, because a snapshot
+// may have replaced it.
 func TestQuerierHoldsNoState(t *testing.T) {
 	for name, query := range map[string][]byte{
 		"query": command.AppendQuery(nil, "t", "ask", args()), "error": command.AppendQuery(nil, "t", "fail", args()),
@@ -91,7 +92,7 @@ function T.query:fail() error(self) end`)
 	}
 }
 
-// live is how many bytes of the heap are in use.
+// live returns the heap bytes in use.
 func live() int {
 	runtime.GC()
 	var m runtime.MemStats

@@ -29,7 +29,7 @@ func largeTableRig(t *testing.T) *rig {
 	return r
 }
 
-// Prefetching reads ahead in commands that nothing has checked yet.
+// Prefetching reads ahead in commands that are not yet validated, and must not change any result.
 func TestPrefetchChangesNoResult(t *testing.T) {
 	var cmds [][]byte
 	for i, key := range slices.Repeat([]any{"row:1", "row:2", "", "r", "row:", "row:999999999999", "\xff", true, 7, nil}, 8) {

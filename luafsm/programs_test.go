@@ -18,8 +18,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Environment of the tests with generated programs: how many, from which seed
-// on, and where to write what they did, a line each.
+// Environment variables for the tests with generated programs: the number of programs, the first
+// seed, and the file that gets one summary line per program.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
@@ -45,18 +45,18 @@ func programs(t testing.TB) (first, n int) {
 
 const entriesOfProgram = 16
 
-// program is a generated one: what to apply, entry by entry, and a query to ask
-// after each.
+// generated is a generated program: the entries to apply, and a query to run after each.
 type generated struct {
 	entries []raft.Entry
 	queries [][]byte
-	restore int // the entry before which a machine is replaced by one made of its dump
+	restore int // the state machine is snapshotted and restored before this entry
 }
 
-// upgradeEntry raises a generated program's machine to its version, with the first state in place.
+// upgradeEntry is the entry that upgrades a generated program's state machine to its version, after the
+// initial state exists.
 const upgradeEntry = 2
 
-// generate returns a program for one of the machine versions, half of them for the current one.
+// generate returns a program for one of the machine versions. Half of the programs are for the current one.
 func generate(seed uint64) generated {
 	return generateAt(seed, min(1+int(seed%(2*MachineVersion-2)), MachineVersion))
 }
@@ -97,7 +97,7 @@ type runner struct {
 	q       *Querier
 	res     Results
 	printed []string
-	base    Charges // of the machines before a restore
+	base    Charges // charges accumulated before the last restore
 	seen    uint64
 	between func() // if set, is called after each command
 }
@@ -110,7 +110,7 @@ func newRunner() *runner {
 
 func (r *runner) print(object, text string) { r.printed = append(r.printed, object+": "+text) }
 
-// restore replaces the machine by one made of its dump.
+// restore replaces the state machine with one restored from its snapshot.
 func (r *runner) restore() error {
 	v := r.m.Publish()
 	defer v.Release()
@@ -129,15 +129,15 @@ func (r *runner) restore() error {
 	return nil
 }
 
-// tryOut does what a leader does and the others don't: it tries the commands of
-// an entry out. A query more than others answer must change nothing either.
+// tryOut dry-runs an entry's commands, which only a leader does, and runs one more query than other
+// nodes do. Neither may change anything.
 func (r *runner) tryOut(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
 	before := wholeMachine(r.m)
 	d := codec.NewDecoder(e.Data)
 	if h, err := command.DecodeBatchHead(&d); err == nil {
 		for i := range h.Count {
-			if cmd, err := d.Bytes(); err == nil { // the clock of the leader that tries out is not that of the entry
+			if cmd, err := d.Bytes(); err == nil { // the leader's clock during a dry run differs from the entry's
 				r.m.DryRun(cmd, h.Clock+dryAhead[i%len(dryAhead)], nil)
 			}
 		}
@@ -157,14 +157,14 @@ func (r *runner) tryOut(e raft.Entry, query []byte) error {
 // dryAhead is how far the clocks of dry runs are ahead of the entry's, in ms.
 var dryAhead = [...]int64{100_000, -100_000, 1, 0}
 
-// wholeMachine is everything of a machine that a command can change.
+// wholeMachine describes every part of a state machine that a command can change.
 func wholeMachine(m *Machine) string {
 	due, waits := m.NextTimer()
 	return fmt.Sprintf("digest %v, index %d, clock %d, version %d, limits %v, timer %d %v, objects %v, scripts %p, program %p, charges %v, described %d, error %v",
 		m.Digest(), m.index, m.clock, m.Version(), *m.limits, due, waits, m.roots.names(), m.code, m.prog, m.charged, m.described, m.err)
 }
 
-// report is everything that can be seen of one entry.
+// report holds every observable effect of one entry.
 type report struct {
 	results, query []byte
 	digest         Digest
@@ -203,7 +203,7 @@ func (a report) String() string {
 	return fmt.Sprintf("digest %v, %d steps, %d bytes, results %q, query %q, printed %q, events %s", a.digest, a.steps, a.bytes, a.results, a.query, a.printed, a.events)
 }
 
-// line sums up the reports of a program.
+// line summarizes the reports of a program.
 func line(seed int, reports []report) string {
 	h := xxh3.New()
 	for _, r := range reports {
@@ -222,13 +222,13 @@ func straight(p generated) []report {
 	return out
 }
 
-// straightLines is what TestGeneratedPrograms saw, by seed, so that the next test
-// needn't do it again.
+// straightLines caches TestGeneratedPrograms' summary lines by seed, so that the next test need not
+// recompute them.
 var straightLines map[int]string
 
-// Executed straight, and with a dump and restore at a random index: equal
-// results, errors, charges, digests, events and queries after each entry. The
-// rare must have happened, lest the programs test nothing.
+// Each program runs twice: uninterrupted, and with a snapshot and restore at a random index.
+// Results, errors, charges, digests, events and queries must match after each entry. Rare events
+// must occur too, or the programs would prove nothing.
 func TestGeneratedPrograms(t *testing.T) {
 	first, n := programs(t)
 	seen := map[string]int{}
@@ -277,7 +277,7 @@ func TestGeneratedPrograms(t *testing.T) {
 
 var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
-// count notes what happened in a program.
+// count tallies the events that occurred in a program.
 func count(t *testing.T, seen map[string]int, p generated, reports []report) {
 	for i, r := range reports {
 		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {
@@ -310,7 +310,7 @@ func count(t *testing.T, seen map[string]int, p generated, reports []report) {
 	}
 }
 
-// A second process gives the same.
+// A second process produces the same results.
 func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	if os.Getenv(envOut) != "" {
 		t.Skip("this is a second process")
@@ -341,8 +341,8 @@ func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	}
 }
 
-// TestProgramsWritten writes what the programs did; make arch runs it as
-// binaries of other architectures and compares.
+// TestProgramsWritten writes the programs' results to a file. make arch runs it in binaries for
+// other architectures and compares the files.
 func TestProgramsWritten(t *testing.T) {
 	out := os.Getenv(envOut)
 	if out == "" {
@@ -363,7 +363,7 @@ func TestProgramsWritten(t *testing.T) {
 	}
 }
 
-// resultAt decodes the first result of b and says how long it is.
+// resultAt decodes the first result in b and also returns its length.
 func resultAt(t *testing.T, b []byte) (command.Result, int) {
 	t.Helper()
 	d := codec.NewDecoder(b)
@@ -374,7 +374,7 @@ func resultAt(t *testing.T, b []byte) (command.Result, int) {
 	return res, d.Offset()
 }
 
-// kindOf is the kind of command k of a batch, 0 if it can't be read.
+// kindOf returns the kind of command k in a batch, or 0 if it can't be decoded.
 func kindOf(data []byte, k int) command.Kind {
 	d := codec.NewDecoder(data)
 	if _, err := command.DecodeBatchHead(&d); err != nil {

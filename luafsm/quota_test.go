@@ -52,7 +52,7 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 		t.Fatalf("usage %+v after refused calls, %+v before", got, full)
 	}
 
-	r.set("state_bytes", 1) // far beyond it now
+	r.set("state_bytes", 1) // the state is now far over its quota
 	r.mustDeploy("hoard.lua", hoard+"\nfunction H.replicated:clear() self.rows = {} end")
 	for _, c := range [][]any{{"put", "a", 1000}, {"put", "a", 999}, {"delete", "b"}, {"clear"}} {
 		if res := r.call("hoard", c[0].(string), c[1:]...); res.Code != command.CodeOK {
@@ -70,7 +70,7 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 func TestTimerOfFullStateSetsItselfAgain(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
-	r.call("hoard", "later", 126) // 128 takes a byte more
+	r.call("hoard", "later", 126) // 128 would take one more byte
 	r.set("state_bytes", 1)
 	for range 4 {
 		r.clock += 2000

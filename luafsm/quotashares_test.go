@@ -18,7 +18,7 @@ function F.replicated:later(n) after(0, "fail", ("x"):rep(n)) end
 function F.replicated:fail() error("no") end
 function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) end return #t end`
 
-// smallRig has the bounds of the smallest nodes.
+// smallRig returns a rig with the limits of the smallest nodes.
 func smallRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDeploy("flood.lua", flood)
@@ -45,7 +45,7 @@ func TestSmallResultsAreBounded(t *testing.T) {
 		if last = r.open(); c == 0 {
 			first = last
 		}
-		r.apply(in(last, window, 0, "flood", "count")) // widens the ring
+		r.apply(in(last, window, 0, "flood", "count")) // grows the ring
 	}
 	r.atBound("sessions")
 	if res := r.apply(in(first, window, 0, "flood", "count"))[0]; res.Code != command.CodeSession {
@@ -56,7 +56,7 @@ func TestSmallResultsAreBounded(t *testing.T) {
 	}
 }
 
-// Large results give way before sessions do: a retry learns that its call happened.
+// Large results are evicted before their sessions, so a retry still learns that its call was executed.
 func TestLargeResultsAreBounded(t *testing.T) {
 	r := smallRig(t)
 	var ids []uint64
@@ -76,7 +76,7 @@ func TestEventsAreBoundedInBytes(t *testing.T) {
 		r.call("flood", "tell", 1000, 1)
 	}
 	r.atBound("events")
-	r.call("flood", "tell", 10, 60_000) // each displaces hundreds
+	r.call("flood", "tell", 10, 60_000) // each evicts hundreds of events
 	r.atBound("events")
 }
 

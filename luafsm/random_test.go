@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// TestRandomInQueries: a query draws the same numbers from the same version on
-// every node, and others from another version.
+// TestRandomInQueries checks that a query gets the same random numbers from the same version on
+// every node, and different ones from another version.
 func TestRandomInQueries(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("dice.lua", `

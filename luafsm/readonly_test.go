@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// globalsOf is what scripts have by name beside objects.
+// globalsOf returns the globals that scripts can access, other than objects.
 func globalsOf(p *program) map[string]lua.LValue {
 	out := map[string]lua.LValue{}
 	for name := range globalNames {
@@ -25,7 +25,7 @@ func globalsOf(p *program) map[string]lua.LValue {
 	return out
 }
 
-// reachableFunctions are the functions that scripts have by name.
+// reachableFunctions returns the paths of the functions that scripts can reach by name.
 func reachableFunctions() (paths []string) {
 	l := defaultLimits()
 	p := newProgram(state.NewStore(), &l, nil)
@@ -46,7 +46,7 @@ func reachableFunctions() (paths []string) {
 	return paths
 }
 
-// readOnlyScript has state of every shape, and a query for each way to change it.
+// readOnlyScript returns a script with state of every shape, and a query for each way to change it.
 func readOnlyScript(body string) string {
 	return `local T = object "t"
 function T:init() self.list = {3, 1, 2, {5, 4}} self.nums = {3, 1, 2} self.map = {x = {9, 8, 7}, y = {z = {3, 2, 1}}} self[1] = 2 self[2] = 1 end
@@ -57,8 +57,8 @@ function T.query:attempt(i)
 end`
 }
 
-// A query changes nothing, with whatever function it tries, not even while a call
-// is applied, when the state takes writes.
+// A query can't change the state with any function, even while a call is being applied and the
+// state is writable.
 func TestQueriesChangeNothing(t *testing.T) {
 	const refused = "query methods can't change state"
 	var tries strings.Builder
@@ -109,7 +109,7 @@ func TestQueriesChangeNothing(t *testing.T) {
 		before := r.m.Digest()
 		for i := 1; ; i++ {
 			v := r.m.Publish()
-			r.m.begin() // as a call that is applied meanwhile
+			r.m.begin() // simulates a call that is being applied
 			got := show(decodeResult(t, NewQuerier().Query(v, command.AppendQuery(nil, "t", "attempt", args(i)), nil)))
 			if got != "end" && strings.Contains(got, refused) != c.refused || !c.refused && got != "end" && got != "done" {
 				t.Errorf("%s, table %d: %s", c.name, i, got)

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// BenchmarkRecordMemory reports the live heap of a record of five fields, with its key and
-// its strings, as a script has made it and as a restore does.
+// BenchmarkRecordMemory reports the live heap used by a five-field record, including its key and
+// strings, both as created by a script and after a restore.
 func BenchmarkRecordMemory(b *testing.B) {
 	const n, batch = 200_000, 2000
 	heap := func() float64 {

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instances is a script with n objects that have the methods of c.
+// instances returns a script with n objects that share the methods of c.
 func instances(n int) string {
 	var b strings.Builder
 	b.WriteString("local C = object 'c'\nfunction C.query:get() end\n")
@@ -19,7 +19,7 @@ func instances(n int) string {
 	return b.String()
 }
 
-// allocated is how many bytes do allocates.
+// allocated returns the number of bytes that do allocates.
 func allocated(do func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -28,8 +28,8 @@ func allocated(do func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// Many objects cost as much each as few, in one deploy and in one entry. Where
-// each copied what is known of the others, a deploy of 8,000 took 8 s.
+// The cost per object is the same for many objects as for few, both in one deploy and in one entry.
+// If each object copied the list of the others, deploying 8,000 would take 8 s.
 func TestManyObjectsAreLinear(t *testing.T) {
 	const few, many, slack = 200, 1900, 3
 	deployed := func(n int) uint64 {
@@ -59,8 +59,8 @@ func TestManyObjectsAreLinear(t *testing.T) {
 	}
 }
 
-// A version goes on knowing the objects that there were, whatever happens to
-// them; a command that fails or is tried out leaves them as they are.
+// A version keeps the objects that existed when it was published, whatever happens to them later. A
+// failed command or a dry run leaves the objects unchanged.
 func TestVersionsKeepTheirObjects(t *testing.T) {
 	r := newRig(t)
 	create := func(name string) []byte { return command.AppendCreate(nil, 0, 0, name, "t") }
@@ -97,7 +97,7 @@ function T.query:get() return self.n end`, version)
 		}
 	}
 	for _, cmd := range [][]byte{create("w"), drop("u"), command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: source(2)}})} {
-		r.apply(create("z"), drop("z")) // now the roots are the machine's own
+		r.apply(create("z"), drop("z")) // the roots are no longer shared with a version
 		r.m.DryRun(cmd, r.clock, nil)
 		now("after a dry run", "t u")
 	}

@@ -15,7 +15,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Every value that a method can reach by a name, against a golden list.
+// The values that a method can reach by name must match a golden list.
 func TestReachable(t *testing.T) {
 	l := defaultLimits()
 	p := newProgram(state.NewStore(), &l, nil)
@@ -43,7 +43,7 @@ func TestReachable(t *testing.T) {
 	golden(t, "testdata/reachable.txt", lines)
 }
 
-// golden compares lines, sorted, with those of a file.
+// golden sorts lines and compares them with a golden file.
 func golden(t *testing.T, golden string, lines []string) {
 	t.Helper()
 	sort.Strings(lines)
@@ -96,8 +96,8 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// What a method reaches without a name of its own: its variables, its object, the
-// objects of others and their metatables.
+// This checks what a method can reach other than through globals: its variables, its own object,
+// other objects and their metatables.
 func TestReachableFromMethod(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("y.lua", `local Y = object "y"
@@ -161,9 +161,9 @@ text string nil `)
 	}
 }
 
-// walkScript has methods that list what they reach from the values they have: the
-// object, another one, the namespaces, arguments, iterators and errors. Names are
-// tried on everything that can be indexed, metatables are looked at.
+// walkScript has methods that list everything reachable from the values they hold: their object,
+// another object, the namespaces, arguments, iterators and errors. They try names on every
+// indexable value, and inspect metatables.
 const walkScript = `local T = object "t"
 object("u", "t")
 local kept = {1, {2}}
@@ -200,7 +200,7 @@ const walkBody = `
   end
   return out`
 
-// What a method reaches from the values that it is given, against golden lists.
+// Everything that a method can reach from the values it is given must match golden lists.
 func TestReachableFromValues(t *testing.T) {
 	names := []string{"replicated", "query", "async", "init", "migrate", "hold", "read", "write", "list", "text", "env", "data", "prog", "object", "name", "store", "version", "def",
 		"Value", "Metatable", "Env", "_G", "_ENV", "_LOADED", "__index", "__newindex", "__metatable", "__call", "__gc", "__mode", "__tostring", "__len", "__eq", "__name"}

@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// step is a call or query of a story and what it answers.
+// step is one call or query in a scenario, with its expected result.
 type step struct {
-	advance int64 // ms that pass before
+	advance int64 // milliseconds that pass before the step
 	query   bool
 	method  string
 	args    []any
@@ -35,8 +35,8 @@ func (r *rig) story(object string, steps []step) {
 	}
 }
 
-// exampleObjects are the scripts in examples/ that define objects; the others are
-// run as clients, by their pages.
+// exampleObjects returns the scripts in examples/ that define objects. The others are client
+// scripts, which are run by the tests of their pages.
 func exampleObjects(t *testing.T) []command.Script {
 	files, err := filepath.Glob("../examples/*/*.lua")
 	if err != nil {

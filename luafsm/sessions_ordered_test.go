@@ -19,7 +19,7 @@ func TestOrderedSession(t *testing.T) {
 			method  string
 			ordered command.Code
 		}{
-			{2, "inc", command.CodeOverloaded}, // it has overtaken 1
+			{2, "inc", command.CodeOverloaded}, // arrives before 1
 			{1, "inc", command.CodeOK},
 			{2, "inc", command.CodeOK},
 			{1, "inc", command.CodeOK}, // a retry

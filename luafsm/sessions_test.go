@@ -12,8 +12,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// BenchmarkApplyIncSession is BenchmarkApplyInc by a client that waits for each
-// answer (window 1) or has 16 calls under way.
+// BenchmarkApplyIncSession is BenchmarkApplyInc in a session, for a client that waits for each
+// response (window 1) or has several calls in flight.
 func BenchmarkApplyIncSession(b *testing.B) {
 	for _, window := range []uint64{0, 1, 16, 1000} {
 		b.Run(map[uint64]string{0: "none", 1: "window=1", 16: "window=16", 1000: "window=1000"}[window], func(b *testing.B) {
@@ -53,7 +53,8 @@ func (r *rig) open() uint64 {
 	return command.OpenedSession(res)
 }
 
-// in is a call of a session; of the floor only what is below the serial counts.
+// in encodes a call in a session. The acknowledged floor counts only as far as it is below the sequence
+// number.
 func in(id, serial, acked uint64, object, method string, values ...any) []byte {
 	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
 }
@@ -100,8 +101,8 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 	r, id := sessionRig(t)
 	for i, c := range []struct {
 		cmd  []byte
-		want string // beginning of the result
-		n    string // the counter then
+		want string // prefix of the result
+		n    string // the counter afterwards
 	}{
 		{command.AppendCall(nil, 0, 0, "t", "inc", args(5)), "5", "5"},
 		{command.AppendCall(nil, 0, 0, "t", "draw", nil), "", "5"},
@@ -119,7 +120,7 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 		{command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "v.lua", Source: "local V = object 'v'"}}), "v: new, version 1 (v.lua)", "6"},
 		{command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "w.lua", Source: "local = 1"}}), "bad_argument: ", "6"},
 	} {
-		for _, acked := range []uint64{0, uint64(i)} { // what is not acknowledged makes no difference
+		for _, acked := range []uint64{0, uint64(i)} { // unacknowledged results make no difference
 			res := r.once(command.AppendIn(nil, c.cmd, id, uint64(i)+1, acked))
 			if got := show(res); !strings.HasPrefix(got, c.want) {
 				t.Errorf("call %d: %s, want %s", i+1, got, c.want)
@@ -131,8 +132,8 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 	}
 }
 
-// What was not found stays not found for the tries of that call.
-func TestSessionResultOutlivesItsReason(t *testing.T) {
+// Retries of a call that failed with not_found get the same error, even after the object is created.
+func TestSessionRepeatsNotFound(t *testing.T) {
 	r, id := sessionRig(t)
 	call := in(id, 1, 0, "late", "inc")
 	r.expect("before", show(r.once(call)), `not_found: no object "late"`)
@@ -152,13 +153,13 @@ func TestSessionFloorAndWindow(t *testing.T) {
 		want          string
 	}{
 		{1, 0, "1"},
-		{3, 0, "2"}, // a skipped serial may come later, or never
+		{3, 0, "2"}, // a skipped sequence number may arrive later, or never
 		{2, 0, "3"},
 		{3, 1, "2"},
 		{5, 3, "4"},
-		{3, 0, fmt.Sprintf("forgotten: call 3 of session %016x was acknowledged already", id)}, // the floor stays
+		{3, 0, fmt.Sprintf("forgotten: call 3 of session %016x was acknowledged already", id)}, // the floor does not go back
 		{4, 3, "5"},
-		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // and is now 7
+		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // the floor is now 7
 		{6, 0, fmt.Sprintf("forgotten: call 6 of session %016x was acknowledged already", id)},
 		{0, 0, fmt.Sprintf("forgotten: call 0 of session %016x was acknowledged already", id)},
 		{7 + 1024, 0, "6"},
@@ -173,7 +174,7 @@ func TestSessionFloorAndWindow(t *testing.T) {
 	r.expect("counter", r.n(), "7")
 }
 
-// Calls of a full window in any order, each tried at random times, happen once.
+// Each call in a full window is executed once, in whatever order the calls and their retries arrive.
 func TestSessionWindowInAnyOrder(t *testing.T) {
 	r, id := sessionRig(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -208,7 +209,7 @@ func TestSessionExpires(t *testing.T) {
 		other := r.open()
 		r.expect("another", show(r.once(in(other, 1, 0, "t", "inc"))), fmt.Sprint(i+2))
 	}
-	r.clock -= 1_000_000 // a leader whose clock is behind: the log clock stays
+	r.clock -= 1_000_000 // a leader with a slow clock does not move the log clock back
 	r.expect("clock back", show(r.once(in(id, 1, 0, "t", "inc"))), "1")
 	r.clock += 1_011_000
 	r.expect("too late", show(r.apply(in(id, 1, 0, "t", "inc"))[0]), gone)
@@ -219,8 +220,8 @@ func TestSessionExpires(t *testing.T) {
 	}
 }
 
-// An entry removes some of the sessions that have expired; those that are left
-// are refused all the same.
+// One entry removes only some of the expired sessions, but calls in the remaining ones are rejected
+// too.
 func TestSessionExpiryIsBounded(t *testing.T) {
 	r, _ := sessionRig(t)
 	var ids []uint64
@@ -281,8 +282,8 @@ func TestSessionLargeResults(t *testing.T) {
 	r.expect("expired", bytes(), "0")
 }
 
-// Sessions are part of the state: a machine that was restored, or that applied
-// the same entries, knows what happened.
+// Sessions are part of the state, so a state machine that was restored or that replayed the same
+// entries knows which calls were executed.
 func TestSessionsInDumpAndReplay(t *testing.T) {
 	a, id := sessionRig(t)
 	b, _ := sessionRig(t)
@@ -314,7 +315,7 @@ func TestSessionsInDumpAndReplay(t *testing.T) {
 	}
 }
 
-// A dry run neither happens nor is kept, but knows what has happened.
+// A dry run has no effect and is not recorded in the session, but it sees the session's earlier results.
 func TestSessionDryRun(t *testing.T) {
 	r, id := sessionRig(t)
 	deploy := command.AppendIn(nil, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "v.lua", Source: "local V = object 'v'"}}), id, 1, 0)
@@ -331,8 +332,8 @@ func TestSessionDryRun(t *testing.T) {
 	r.expect("nothing happened", r.n(), "0")
 }
 
-// A session opens no other: at the limit that could end the one that it runs in,
-// which would be remembered all the same.
+// A command in a session can't open another session. At the session limit, that could evict the
+// session in which the command's result is then stored.
 func TestSessionOpensNoSession(t *testing.T) {
 	r, id := sessionRig(t)
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 1))
@@ -372,7 +373,7 @@ func TestSessionRejectsAnotherRequest(t *testing.T) {
 	r.expect("counter", r.n(), "5")
 }
 
-// A call that happened under version 1 is not executed again by a retry after the upgrade.
+// A call executed under version 1 is not executed again by a retry after the upgrade.
 func TestSessionSurvivesTheUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))
@@ -383,7 +384,7 @@ func TestSessionSurvivesTheUpgrade(t *testing.T) {
 }
 
 // Two clusters with the same history don't accept each other's sessions.
-func TestSessionIsOfOneCluster(t *testing.T) {
+func TestSessionBelongsToOneCluster(t *testing.T) {
 	var rigs [2]*rig
 	var ids [2]uint64
 	for i := range rigs {

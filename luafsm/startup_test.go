@@ -7,9 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Each step is "WHO SOURCE RUNS": a node starts with a source, or an operator deploys it, and
-// then the cluster runs a source. "upgrade" raises the machine version to 2, and "current" to
-// the latest.
+// Each step is "WHO SOURCE RUNS": node WHO starts with SOURCE, or an operator deploys it, and
+// afterwards the cluster must run the source RUNS. "upgrade" raises the machine version to 2, and
+// "current" to the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",

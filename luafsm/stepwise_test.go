@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// inventory migrates 10 rows in a step, and fails at the row failAt.
+// inventory returns a script that migrates 10 rows per step and fails at row failAt.
 func inventory(version, failAt int) string {
 	return fmt.Sprintf(`local S = object("inv", {version = %d, stepwise = true})
 function S:init() self.rows, self.rung = {}, 0 for i = 1, 45 do self.rows[i] = {n = 1} end end
@@ -40,7 +40,7 @@ func (r *rig) sum(object string) string {
 	return show(r.query(command.AppendQuery(nil, object, "sum", nil)))
 }
 
-// settle proposes ticks as a leader would, three to an entry, and returns the number of entries.
+// settle proposes ticks as a leader would, three per entry, and returns the number of entries.
 func (r *rig) settle() (entries int) {
 	for ; entries < 100; entries++ {
 		_, timer := r.m.NextTimer()

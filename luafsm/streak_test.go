@@ -8,7 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// An observed machine writes the session after every command. Deferring that changes nothing.
+// A state machine with an observer writes the session after every command. Deferring those writes must not
+// change any result or digest.
 func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 	for seed := range uint64(20) {
 		fresh := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]

@@ -169,7 +169,8 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 	}
 }
 
-// Two classes that both fit each level make the check exponential in the value's depth.
+// If two classes match at each level, the check takes time exponential in the value's depth, so it must be
+// metered.
 func TestStrictCheckIsMetered(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("s.lua", `local S = object("s", {strict = true})

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A preview describes each kind of write, stays short however much changes, and leaves the
-// machine as it was.
+// A preview describes each kind of write, stays short however much changes, and leaves the state
+// machine unchanged.
 func TestPreview(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("a.lua", `local A = object "a"

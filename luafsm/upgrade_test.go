@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// An upgrade raises the version at its index, for good, and one that this
-// program can't follow stops the machine instead of having it go on alone.
+// An upgrade permanently raises the version from its index on. An upgrade to a version that this
+// binary does not support stops the state machine, which would otherwise diverge.
 func TestUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	const next = MachineVersion + 1

@@ -14,7 +14,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// setUser gives a user keys made of one byte.
+// setUser returns a command that gives a user keys derived from one byte.
 func setUser(name string, key byte, rights ...string) []byte {
 	public, node := bytes.Repeat([]byte{key}, userKeyBytes), bytes.Repeat([]byte{key + 1}, userKeyBytes)
 	return command.AppendSetUser(nil, 0, 0, name, public, node, rights)
@@ -22,14 +22,14 @@ func setUser(name string, key byte, rights ...string) []byte {
 
 func removeUser(name string) []byte { return command.AppendSetUser(nil, 0, 0, name, nil, nil, nil) }
 
-// as is a command of a user with the login that there is now.
+// as wraps cmd as a command sent by user, under the user's current login.
 func (r *rig) as(user string, cmd []byte) []byte {
 	u := (*r.m.Users())[user]
-	u.Name = user // of one who is nobody too
+	u.Name = user // even if the user does not exist
 	return command.AppendBy(nil, u.Login(), cmd)
 }
 
-// by applies one command of a user.
+// by applies one command as the given user.
 func (r *rig) by(user string, cmd []byte) string {
 	r.t.Helper()
 	return show(r.apply(r.as(user, cmd))[0])
@@ -49,7 +49,7 @@ func TestUsers(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		cmd        []byte
-		want, have string // beginning of the result; the users then
+		want, have string // prefix of the result; the users afterwards
 	}{
 		{"add", setUser("anna", 1, "read", "call:counter,kv*"), "", "{{anna,{read,call:counter,kv*}}}"},
 		{"add another", setUser("Al", 3, "admin"), "", "{{Al,{admin}},{anna,{read,call:counter,kv*}}}"},
@@ -85,7 +85,7 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: restored %v, want %v", c.name, *again, *r.m.Users())
 		}
 	}
-	// Another way to the same users gives the same state.
+	// Reaching the same users by other commands gives the same state.
 	other := newRig(t)
 	other.apply(setUser("anna", 5, "deploy"))
 	a, b := r.m.store.Section(sectionUsers), other.m.store.Section(sectionUsers)
@@ -138,9 +138,8 @@ func TestUsersAreBoundedInBytes(t *testing.T) {
 	}
 }
 
-// A dump may hold anything; one whose users can't be read is refused, as nobody could
-// tell whom it lets in.
-func TestRestoreRefusesStrangeUsers(t *testing.T) {
+// A snapshot with undecodable users is rejected, because it would be unclear who has access.
+func TestRestoreRejectsMalformedUsers(t *testing.T) {
 	key := strings.Repeat("k", userKeyBytes)
 	for name, parts := range map[string][]lua.LValue{
 		"nothing":     {},
@@ -167,9 +166,9 @@ func TestRestoreRefusesStrangeUsers(t *testing.T) {
 	}
 }
 
-// Rights are asked again when a command is applied: the node did before, but since
-// then the user may have lost them.
-func TestRightsWhenApplied(t *testing.T) {
+// Permissions are checked again when a command is applied, because the user may have lost them
+// since the node's own check.
+func TestPermissionsAreCheckedOnApply(t *testing.T) {
 	r, _ := sessionRig(t)
 	r.apply(setUser("anna", 1, "read", "call:t"), setUser("dan", 3, "deploy"), setUser("root", 5, "admin"), setUser("rita", 7, "read"))
 	inc := command.AppendCall(nil, 0, 0, "t", "inc", nil)
@@ -242,12 +241,12 @@ func TestSessionsHaveOwners(t *testing.T) {
 	try("", members, fmt.Sprintf("%016x nil", members))
 	try("anna", members, another)
 	r.apply(setUser("anna", 5, "call"))
-	try("anna", annas, another) // who knows the new secret only
+	try("anna", annas, another) // a client that knows only the new secret
 	r.apply(setUser("anna", 1, "call"))
 	try("anna", annas, fmt.Sprintf("%016x anna", annas))
 
-	// What has happened is told again, also if the right is gone since; a user who
-	// is gone is told nothing.
+	// A retry gets the original result even if the permission has since been revoked. A deleted user
+	// gets no result.
 	call := r.as("anna", in(annas, 100, 0, "t", "inc"))
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Fatal(got)
@@ -256,8 +255,8 @@ func TestSessionsHaveOwners(t *testing.T) {
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Error(got)
 	}
-	// A node that lags behind lets in who knows only the old secret: of the next login
-	// that command has no rights, whatever they are.
+	// A lagging node may still accept the old secret. Such a command gets none of the new login's
+	// permissions.
 	r.apply(setUser("anna", 7, "admin"))
 	if got := show(r.apply(call)[0]); got != "denied: user anna has another secret by now" {
 		t.Error(got)
@@ -295,8 +294,7 @@ function T.query:ask() return caller() end`)
 	}
 }
 
-// A new leader tries out what a user deploys before it may have applied that the user
-// was added.
+// A new leader may dry-run a user's deploy before it has applied the entry that added the user.
 func TestDryRunOfUnknownUser(t *testing.T) {
 	r, _ := sessionRig(t)
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "u.lua", Source: `local U = object "u"`}})
@@ -311,8 +309,7 @@ func TestDryRunOfUnknownUser(t *testing.T) {
 	}
 }
 
-// A user who opens more sessions than there is room for ends the own ones, and nobody
-// else's.
+// A user who exceeds the session limit evicts their own sessions, and nobody else's.
 func TestSessionsOfAUser(t *testing.T) {
 	r, a := sessionRig(t)
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 6))
@@ -350,8 +347,8 @@ func TestSessionsOfAUser(t *testing.T) {
 	}
 }
 
-// Earlier machine versions keep their error messages, and accept a permission that names
-// nothing. A user who has one can still be loaded.
+// Earlier machine versions keep their error messages, and accept a permission that names no object.
+// A user with such a permission can still be loaded.
 func TestUsersOfEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	for _, c := range []struct {

@@ -38,8 +38,8 @@ func TestJSONKeepsValues(t *testing.T) {
 	}
 }
 
-// An empty list and a map with the keys 1..n come back as they were sent, also from a copy
-// and from a snapshot. Version 1 knows only the keys.
+// An empty list and a map with the keys 1..n are returned as they were sent, even after a copy or a
+// snapshot. Version 1 infers the form from the keys alone.
 func TestTablesKeepTheirForm(t *testing.T) {
 	emptyList, emptyMap := codec.AppendArrayLen(nil, 0), codec.AppendMapLen(nil, 0)
 	list := codec.AppendBool(codec.AppendArrayLen(nil, 1), true)

@@ -14,8 +14,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// In generated programs, calls and queries give the results, errors and tracebacks of version 2
-// for no more steps or bytes, up to the first that exceeds its budget in version 2.
+// In generated programs, calls and queries have the same results, errors and tracebacks as in
+// version 2, and cost no more steps or bytes. The comparison stops at the first one that exceeds
+// its budget in version 2.
 func TestVMAgreesOnGeneratedPrograms(t *testing.T) {
 	first, n := programs(t)
 	compared := 0
@@ -51,8 +52,8 @@ program:
 	}
 }
 
-// vmCases are bodies of methods that reach what generated programs rarely do: positions and
-// levels of errors, tracebacks, callbacks, and the edges of the fast paths.
+// vmCases are method bodies for what generated programs rarely reach: error positions and levels,
+// tracebacks, callbacks, and the boundaries of the fast paths.
 var vmCases = strings.Split(strings.TrimSpace(`
 local function f() error("x", 2) end | local function g() f() end | g()
 local function f() error("x", 2) end | local function g() return f() end | g()
@@ -145,8 +146,8 @@ func TestVMAgreesWithVersion2(t *testing.T) {
 	}
 }
 
-// A call that runs out of steps stops at the same line with the same charges, whether the
-// caches of its instructions are filled or not.
+// A call that runs out of steps stops at the same line with the same charges, whether its
+// instruction caches are warm or cold.
 func TestVMCachesChangeNoCharge(t *testing.T) {
 	const source = `local T = object "t"
 function T.replicated:run(pad)

@@ -41,8 +41,8 @@ func (r *rig) migrations() command.MigrationList {
 	return l
 }
 
-// stepped is an object whose migration takes three steps. The second runs body, and the last
-// multiplies n by 100.
+// stepped returns a script for an object whose migration takes three steps. The second runs body,
+// and the last multiplies n by 100.
 func stepped(name string, version int, body string) command.Script {
 	return command.Script{Name: name + ".lua", Source: fmt.Sprintf(`local T = object(%q, {version = %d, stepwise = true})
 function T:init() self.n, self.log = 10, "" end
@@ -128,7 +128,8 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
-// The timers of a finish in order while b still migrates, even if version 2 parked some.
+// Once object a has migrated, its timers fire in order while b is still migrating, even if version 2 parked
+// some of them.
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)
@@ -188,7 +189,7 @@ func TestWaitingTimersAreBounded(t *testing.T) {
 	r.mustDeploy("g.lua", growScript+`
 function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
-	const bytesEach = 300 // at least, that parking adds
+	const bytesEach = 300 // the minimum that parking a timer adds
 	for range shareBaseMin/32/bytesEach/1000 + 2 {
 		r.call("g", "many")
 	}
@@ -310,7 +311,7 @@ function K.replicated:clear() self.data = nil end`)
 	runtime.KeepAlive(r)
 }
 
-// The result goes into the session, so a difference would be a divergence.
+// The error is stored in the session, so replicas would diverge if it differed after a restore.
 func TestDeployBudgetErrorSurvivesRestore(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("b.lua", `object "b"`)

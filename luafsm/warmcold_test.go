@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// twins are two machines that get the same entries and must report the same.
+// twins are two state machines that apply the same entries and must report the same effects.
 //
 // The warm one keeps its caches, and is disturbed by dry runs, queries, other scripts and
 // versions published within an entry. The cold one has its fast paths disabled, and is
@@ -73,7 +73,7 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	w.tryQuery(query, cold.query)
 }
 
-// tryQuery checks that Try gives up or returns want, also at the edge of its own limit.
+// tryQuery checks that Try either gives up or returns want, even right at its own limit.
 func (w *twins) tryQuery(query, want []byte) {
 	w.t.Helper()
 	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
@@ -109,8 +109,8 @@ func (w *twins) apply(query []byte, cmds ...[]byte) {
 	w.applyEntry(raft.Entry{Index: w.warm.m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: batch(w.clock, 7, cmds...)}, query)
 }
 
-// edgeScript defines an object that uses up n units of a limit, and then calls the method or
-// query that is filled in.
+// edgeScript defines an object that uses up n units of a limit and then calls the method or query
+// under test.
 const edgeScript = `local Edge = object "edge"
 local NOTHING, pad = {}, {}
 function pad.instructions(n, f)
@@ -189,7 +189,7 @@ func (w *twins) driveToEdges(call, query string) {
 		if 0 < exceeds && exceeds < limit.beyond {
 			w.edges[limit.name]++
 		}
-		// The call that fits comes last, because it may change the state and with it the edge.
+		// The call that fits comes last, because it may change the state and so move the boundary.
 		w.apply(command.AppendQuery(nil, "edge", "query", args(limit.name, max(exceeds-1, 0))),
 			padded(exceeds+21), padded(exceeds+8), padded(exceeds+2), padded(exceeds+1), padded(exceeds), padded(exceeds-1))
 	}

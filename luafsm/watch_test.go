@@ -27,7 +27,7 @@ function T.replicated:big(n) self.blob = ("x"):rep(n) end
 function T.replicated:wide(n) self.blob = {}; for i = 1, n do self.blob[i] = i end end
 `
 
-// watchRig is a rig whose watches have names.
+// watchRig is a rig with named watches.
 type watchRig struct {
 	*rig
 	names map[*Watch]string
@@ -39,7 +39,7 @@ func newWatchRig(t *testing.T) *watchRig {
 	return &watchRig{r, map[*Watch]string{}}
 }
 
-// place watches one: name.key.key, where keys that are digits are numbers.
+// place watches a path of the form name.key.key. Keys that are digits are treated as numbers.
 func (r *watchRig) place(name string) *Watch {
 	parts := strings.Split(name, ".")
 	var keys []lua.LValue
@@ -62,7 +62,7 @@ func (r *watchRig) topic(name string) *Watch {
 	return w
 }
 
-// told are the changes of the last entry as text.
+// told formats the changes made by the last entry.
 func (r *watchRig) told() string {
 	var out []string
 	for _, c := range r.m.Changes() {
@@ -82,8 +82,7 @@ func (r *watchRig) told() string {
 	return strings.Join(out, "; ")
 }
 
-// Each call's changes are reported under its own index, and only those of calls
-// that happened.
+// Each call's changes are reported under its own index. Failed calls report none.
 func TestWatchCalls(t *testing.T) {
 	r := newWatchRig(t)
 	r.call("t", "inc")
@@ -180,7 +179,7 @@ func TestWatchEvents(t *testing.T) {
 	r.expect("timers, one of which fails", r.told(), "7 t.n[]=1; 9 t.n[]=2")
 }
 
-// What is released is not reported any more, and costs nothing.
+// A released watch gets no more changes and costs nothing.
 func TestWatchRelease(t *testing.T) {
 	r := newWatchRig(t)
 	a, b := r.place("t.n"), r.place("t.n")
@@ -213,7 +212,7 @@ func TestWatchRelease(t *testing.T) {
 	}
 }
 
-// What a watcher can cost those who call is bounded.
+// The cost that a watch can add to a call is bounded.
 func TestWatchTooLarge(t *testing.T) {
 	r := newWatchRig(t)
 	r.place("t.blob")

@@ -451,7 +451,7 @@ func TestMissingPieces(t *testing.T) {
 			c := m.Clone()
 			k.do(c)
 			_, _, err := openLoad(testOptions(c))
-			if k.text == "" { // this case leaves the directory valid
+			if k.text == "" { // the test recreates the same identity, so the load succeeds
 				must(t, err)
 				return
 			}

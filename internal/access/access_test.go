@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// What is not on a list nobody may, whatever its bytes.
+// An unknown or malformed command is denied to everyone.
 func TestUnknownIsDenied(t *testing.T) {
 	all := Rights{{Right: Admin}}
 	for _, b := range [][]byte{nil, {0x90}, {0x91, 0}, {0x93, 99, 0, 0}, {0x91, 99}, {0xc1}, {0x96, 1, 0, 0, 7, 7, 7}, codec.AppendString(nil, "x")} {

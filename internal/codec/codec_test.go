@@ -13,8 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// appendAny appends a value of the kinds that randomValue makes, map keys
-// sorted as everywhere in syncsh.
+// appendAny appends a value from randomValue. Map keys are sorted, as everywhere in syncsh.
 func appendAny(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case nil:
@@ -52,7 +51,7 @@ func appendAny(b []byte, v any) []byte {
 	panic(fmt.Sprintf("%T", v))
 }
 
-// library encodes with the compact forms of the library.
+// library encodes v with the MessagePack library, in its compact forms.
 func library(t *testing.T, v any) []byte {
 	t.Helper()
 	var buf bytes.Buffer
@@ -66,7 +65,7 @@ func library(t *testing.T, v any) []byte {
 	return buf.Bytes()
 }
 
-// edges of the integer formats, and their neighbours.
+// edges returns the boundary values of the integer formats, and their neighbours.
 func edges() []int64 {
 	var out []int64
 	for _, e := range []int64{0, -32, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, -1 << 7, -1 << 15, -1 << 31, -1 << 53,
@@ -120,7 +119,7 @@ func randomValue(r *rand.Rand, depth int) any {
 	return m
 }
 
-func TestBytesEqualTheLibrarys(t *testing.T) {
+func TestEncodingMatchesLibrary(t *testing.T) {
 	check := func(name string, got, want []byte) {
 		t.Helper()
 		if !bytes.Equal(got, want) {
@@ -159,7 +158,7 @@ func TestBytesEqualTheLibrarys(t *testing.T) {
 	check("false", AppendBool(nil, false), library(t, false))
 }
 
-func TestRandomValuesEqualTheLibrarys(t *testing.T) {
+func TestRandomValuesMatchLibrary(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		v := randomValue(r, 3)
@@ -262,7 +261,7 @@ func TestCanonicalNumbers(t *testing.T) {
 		{-1, []byte{0xff}},
 		{1 << 53, []byte{0xcf, 0, 0x20, 0, 0, 0, 0, 0, 0}},
 		{intMin, []byte{0xd3, 0x80, 0, 0, 0, 0, 0, 0, 0}},
-		{intMax, []byte{0xcb, 0x43, 0xe0, 0, 0, 0, 0, 0, 0}}, // 2^63 is no int64
+		{intMax, []byte{0xcb, 0x43, 0xe0, 0, 0, 0, 0, 0, 0}}, // 2^63 does not fit in an int64
 		{math.Inf(1), []byte{0xcb, 0x7f, 0xf0, 0, 0, 0, 0, 0, 0}},
 	} {
 		if got := AppendNumber(nil, c.v); !bytes.Equal(got, c.want) {
@@ -271,8 +270,8 @@ func TestCanonicalNumbers(t *testing.T) {
 	}
 }
 
-// A value of each integer format that is longer than needed is read all the
-// same: a client may write it. What is written again is the shortest form.
+// An integer in a longer format than necessary is accepted, because a client may send it. It is
+// re-encoded in the shortest form.
 func TestLongFormsAreReadAndShortenedWhenWritten(t *testing.T) {
 	for _, long := range [][]byte{
 		{0xcc, 5}, {0xcd, 0, 5}, {0xce, 0, 0, 0, 5}, {0xcf, 0, 0, 0, 0, 0, 0, 0, 5},
@@ -316,7 +315,7 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// Each reader refuses the kinds it is not for, and what syncsh never writes.
+// Each read method rejects values of other kinds, and formats that syncsh never writes.
 func TestWrongKinds(t *testing.T) {
 	readers := map[string]func(*Decoder) error{
 		"Nil":      (*Decoder).Nil,
@@ -368,12 +367,12 @@ func TestWrongKinds(t *testing.T) {
 	}
 }
 
-func TestEveryCutIsRefused(t *testing.T) {
+func TestEveryTruncationIsRejected(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		whole := appendAny(nil, randomValue(r, 2))
 		for n := range whole {
-			// A capacity of its own: a read past the end would panic.
+			// The capacity is clipped, so a read past the end would panic.
 			cut := slices.Clip(slices.Clone(whole[:n]))
 			d := NewDecoder(cut)
 			if err := d.Skip(); !errors.Is(err, ErrTruncated) {
@@ -387,7 +386,7 @@ func TestEveryCutIsRefused(t *testing.T) {
 	}
 }
 
-func TestLengthsBeyondWhatIsLeft(t *testing.T) {
+func TestLengthExceedsInput(t *testing.T) {
 	for _, head := range [][]byte{
 		{0xa1}, {0xbf}, {0xd9, 0xff}, {0xda, 0xff, 0xff}, {0xdb, 0xff, 0xff, 0xff, 0xff},
 		{0xc4, 0xff}, {0xc5, 0xff, 0xff}, {0xc6, 0xff, 0xff, 0xff, 0xff},
@@ -403,7 +402,7 @@ func TestLengthsBeyondWhatIsLeft(t *testing.T) {
 		if !errors.Is(err, ErrTruncated) {
 			t.Errorf("%x: %v", head, err)
 		}
-		if n > 8 { // those of the error
+		if n > 8 { // allows for the error's own allocations
 			t.Errorf("%x: %v allocations", head, n)
 		}
 	}
@@ -468,8 +467,8 @@ func TestKindNames(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, reading ends without a panic, Skip and the typed readers
-// agree on where a value ends, and a value that is written again is canonical.
+// For any input, decoding terminates without a panic, Skip and the typed methods agree on where a
+// value ends, and a re-encoded value is canonical.
 func FuzzDecoder(f *testing.F) {
 	for seed := range uint64(12) {
 		f.Add(appendAny(nil, randomValue(rand.New(rand.NewPCG(seed, 3)), 2)))
@@ -488,7 +487,7 @@ func FuzzDecoder(f *testing.F) {
 		}
 		v, err := readAny(&typed)
 		if err != nil {
-			return // a map key that is no string
+			return // a map key that is not a string
 		}
 		if skip.Offset() != typed.Offset() {
 			t.Fatalf("Skip ends at %d, the typed readers at %d", skip.Offset(), typed.Offset())

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A Reader keeps its first error, and a list ends at it: however many values a
-// stranger announces, one that is bad costs no more than those before it.
+// A Reader keeps its first error and stops reading a list there. However many values the input
+// declares, only those before the bad one cost anything.
 func TestReaderStopsAtFirstError(t *testing.T) {
 	b := AppendArrayLen(nil, 1000)
 	b = AppendString(AppendUints(b, 1, 2), "no number")

@@ -18,7 +18,7 @@ import (
 
 var twoArgs = codec.AppendString(codec.AppendInt(codec.AppendArrayLen(nil, 2), -7), "x")
 
-// commands has one of each kind, encoded, with the fields that follow its head.
+// commands has an encoded command of each kind, with the fields that follow its header.
 var commands = []struct {
 	name    string
 	encoded []byte
@@ -48,7 +48,7 @@ var commands = []struct {
 		if got, err := DecodeScripts(d); err == nil || got != nil {
 			t.Errorf("%d scripts, %v", len(got), err)
 		}
-		if err := d.Skip(); err != nil { // it has read none of them
+		if err := d.Skip(); err != nil { // none of the fields has been read yet
 			t.Error(err)
 		}
 	}},
@@ -122,7 +122,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 	}
 }
 
-func TestEveryCutOfAHeadIsRefused(t *testing.T) {
+func TestEveryTruncatedHeaderIsRejected(t *testing.T) {
 	for _, c := range commands {
 		d := codec.NewDecoder(c.encoded)
 		if _, err := DecodeHead(&d); err != nil {
@@ -222,7 +222,7 @@ func TestQueriesRoundTrip(t *testing.T) {
 	}
 }
 
-// A snapshot could not hold a clock that is no whole number in a float64.
+// The clock is bounded, because a snapshot can hold only values that are exact in a float64.
 func TestClockIsBounded(t *testing.T) {
 	d := codec.NewDecoder(AppendBatchHead(nil, BatchHead{Clock: clockMax + 1}))
 	if h, err := DecodeBatchHead(&d); err == nil {
@@ -385,7 +385,7 @@ func TestResultAsError(t *testing.T) {
 	}
 }
 
-// The names are compared by scripts: they must not change.
+// Scripts compare these names, so they must not change.
 func TestCodeNames(t *testing.T) {
 	want := "ok script budget not_found bad_argument overloaded no_leader timeout denied diverged closed session happened forgotten mismatch code_15"
 	var got []string
@@ -412,7 +412,7 @@ func TestCodeNames(t *testing.T) {
 	}
 }
 
-// What docs/LUA.md tells users of each code is what the code's table says.
+// The description of each code in docs/LUA.md matches the table in the source.
 func TestCodeOutcomes(t *testing.T) {
 	page, err := os.ReadFile("../../docs/LUA.md")
 	if err != nil {
@@ -476,8 +476,8 @@ func TestDescriptionRoundTrips(t *testing.T) {
 	}
 }
 
-// Bytes that were changed at random give an error or a value, no panic, and no
-// memory beyond what they hold.
+// Randomly corrupted input yields an error or a value, without a panic or allocations out of
+// proportion to its size.
 func TestFlippedBytes(t *testing.T) {
 	whole := [][]byte{AppendDescription(nil, description), AppendDeploy(nil, 1, 2, description.Scripts),
 		AppendError(nil, 1, CodeScript, "m", "t", twoArgs), AppendOK(nil, 1, twoArgs)}
@@ -500,7 +500,7 @@ func TestFlippedBytes(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, a result that is read and written again is the same.
+// Any result that decodes survives a round trip.
 func FuzzDecodeResult(f *testing.F) {
 	f.Add(AppendOK(nil, 7, twoArgs))
 	f.Add(AppendOK(nil, 0, nil))

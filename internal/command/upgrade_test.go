@@ -28,8 +28,8 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// A command of the log is split into its user and what the user sent; what a client
-// sends is none, whatever it has in it.
+// A command in the log decodes to its user and the command that the user sent. A command from a
+// client never names a user, whatever it contains.
 func TestBy(t *testing.T) {
 	call := AppendCall(nil, 0, 0, "counter", "inc", nil)
 	b := AppendBy(nil, "anna", call)

@@ -9,14 +9,14 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// encoded is a Go value as the cluster has it.
+// encoded returns a Go value in the cluster's encoding.
 func encoded(t *testing.T, v any) []byte {
 	t.Helper()
 	b, err := client.EncodeArgs(v)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b[1:] // without the head of the list
+	return b[1:] // without the list header
 }
 
 func TestValues(t *testing.T) {
@@ -46,7 +46,7 @@ func TestValues(t *testing.T) {
 		if !json.Valid(b) {
 			t.Errorf("%s is no JSON", b)
 		}
-		// What is sent back is what was there, but for keys that have become text.
+		// A value survives the round trip, except for map keys that were converted to strings.
 		if m, ok := c.value.(map[any]any); ok && !strings.Contains(c.json, "$map") && len(m) > 0 {
 			continue
 		}
@@ -93,7 +93,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// A character that UTF-16 has in two halves is one, however it is written.
+// A character that needs a UTF-16 surrogate pair decodes to one character, whether or not it is escaped.
 func TestParseText(t *testing.T) {
 	for text, want := range map[string]string{
 		`"\ud83d\ude00"`: "\U0001F600", `"\uD83D\uDE00\ud83d\ude00"`: "\U0001F600\U0001F600", "\"\U0001F600\"": "\U0001F600",

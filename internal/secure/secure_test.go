@@ -13,13 +13,13 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// meet connects the two sides and returns what each says.
+// meet runs the handshake between two sides and returns the result of each.
 func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
 	t.Helper()
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
 	for _, c := range []net.Conn{ours, theirs} {
-		c.SetDeadline(time.Now().Add(time.Minute)) // reading reports it
+		c.SetDeadline(time.Now().Add(time.Minute)) // the next read reports any error
 	}
 	done := make(chan struct{})
 	go func() {
@@ -53,14 +53,14 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%s: dial %v, accept %v, want %v", c.what, derr, aerr, c.err)
 		}
 		if c.err == nil {
-			go d.Write([]byte("hello")) // reading reports it
+			go d.Write([]byte("hello")) // the read reports any error
 			b := make([]byte, 5)
 			if _, err := io.ReadFull(a, b); err != nil || string(b) != "hello" || a.User != "" {
 				t.Errorf("%s: %q, %v from %q", c.what, b, err, a.User)
 			}
 		}
 	}
-	// A line is taken away: connections that have proven only that one end.
+	// When a key is removed, connections that authenticated with only that key must end.
 	d, a, _, _ := meet(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
 	if !a.Holds(Keys{two}) || a.Holds(Keys{three}) || d.Holds(Keys{two}) || !d.Holds(Keys{one, two}) {
 		t.Error("which keys a connection has proven")
@@ -85,15 +85,15 @@ func TestUsers(t *testing.T) {
 			t.Error(derr, aerr)
 		}
 	}
-	// A node that takes everybody and knows no secret.
+	// The client rejects a node that accepts everyone without knowing the secret.
 	_, _, derr, _ = meet(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
 	if !errors.Is(derr, ErrNotProven) {
 		t.Error(derr)
 	}
 }
 
-// Close writes nothing, so it can't wait for a side that does not read.
-func TestCloseWaitsForNobody(t *testing.T) {
+// Close writes nothing, so it can't block on a peer that does not read.
+func TestCloseDoesNotBlock(t *testing.T) {
 	key := NewKey()
 	d, a, _, _ := meet(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
 	go d.Close()
@@ -102,8 +102,8 @@ func TestCloseWaitsForNobody(t *testing.T) {
 	}
 }
 
-// TestRelay puts somebody between the two who has a TLS connection to each and
-// passes on all that they say.
+// TestRelay checks that authentication fails through a man in the middle who has a TLS connection
+// to each side and relays all data.
 func TestRelay(t *testing.T) {
 	secret, key := NewSecret(), NewKey()
 	for _, c := range []Credentials{{Keys: Keys{key}}, {User: "anna", Secret: secret}} {
@@ -112,7 +112,7 @@ func TestRelay(t *testing.T) {
 		go func() {
 			in := tls.Server(left, serverConfig())
 			out := tls.Client(right, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
-			go io.Copy(out, in) // until one of them ends
+			go io.Copy(out, in) // until either side closes
 			io.Copy(in, out)
 			in.Close()
 		}()

@@ -29,8 +29,7 @@ func TestStatusAsk(t *testing.T) {
 	}
 }
 
-// Buckets follow each other without a hole, and the middle of one is off by at
-// most a sixteenth of what counts there.
+// Buckets are contiguous, and a bucket's midpoint is within one sixteenth of every value in it.
 func TestLatencyBuckets(t *testing.T) {
 	last := 0
 	for v := int64(0); v < 1<<20; v++ {

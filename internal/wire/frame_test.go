@@ -36,13 +36,13 @@ func TestPreamble(t *testing.T) {
 			t.Errorf("%q: %v", c.in, err)
 		}
 	}
-	// The role of a stranger's version is known: it can be answered.
+	// The role is returned even for an unsupported version, so that the node can respond.
 	if role, _ := ReadPreamble(strings.NewReader("SYNCSHC\x01")); role != RoleClient {
 		t.Errorf("role %q", role)
 	}
 }
 
-// stream makes frames of random lengths, some far larger than a chunk.
+// stream returns frames of random lengths, some far larger than a chunk.
 func stream(seed uint64) (frames [][]byte, b []byte) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for range 60 {
@@ -59,7 +59,7 @@ func stream(seed uint64) (frames [][]byte, b []byte) {
 	return frames, b
 }
 
-// scattered reads pieces of random size.
+// scattered is a reader that returns pieces of random size.
 type scattered struct {
 	r    *rand.Rand
 	from io.Reader
@@ -69,7 +69,7 @@ func (s scattered) Read(p []byte) (int, error) {
 	return s.from.Read(p[:1+s.r.IntN(min(len(p), 1<<s.r.IntN(17)))])
 }
 
-// However the stream arrives, the frames come out, and stay what they were.
+// However the stream is split, the reader returns the same frames, and later reads do not modify them.
 func TestReader(t *testing.T) {
 	for seed := range uint64(30) {
 		want, b := stream(seed)
@@ -90,7 +90,7 @@ func TestReader(t *testing.T) {
 					t.Fatalf("seed %d %s: frame %d: %v", seed, name, len(got), err)
 				}
 				got = append(got, f)
-				_ = append(f, "scribble"...) // must not reach the next frame
+				_ = append(f, "scribble"...) // must not overwrite the next frame
 			}
 			if len(got) != len(want) {
 				t.Fatalf("seed %d %s: %d frames, want %d", seed, name, len(got), len(want))
@@ -154,7 +154,7 @@ func TestReaderSetMax(t *testing.T) {
 	}
 }
 
-// A claimed length allocates nothing; small frames share one chunk.
+// A declared length alone causes no allocation, and small frames share one chunk.
 func TestReaderMemory(t *testing.T) {
 	in := binary.LittleEndian.AppendUint32(nil, FrameBytesMax)
 	in = append(in, make([]byte, 10_000)...) // more than the first chunk holds

@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A form is one frame: how a random value of it is made, written and read.
+// A form is one kind of frame, with functions that generate, encode and decode a random value of it.
 type form struct {
 	name   string
 	make   func(r *rand.Rand) any
@@ -42,7 +42,7 @@ func randomEvent(r *rand.Rand) Event {
 	return Event{randomUint(r), randomUint(r), randomName(r), randomName(r), randomArray(r)}
 }
 
-// randomArray is a msgpack array.
+// randomArray returns a random MessagePack array.
 func randomArray(r *rand.Rand) []byte {
 	n := r.IntN(4)
 	b := codec.AppendArrayLen(nil, n)

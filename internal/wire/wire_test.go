@@ -36,8 +36,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// Every frame that lost its end, or has bytes too many, is refused.
-func TestCutFrames(t *testing.T) {
+// Every frame that is truncated or has trailing bytes is rejected.
+func TestTruncatedFrames(t *testing.T) {
 	for _, f := range forms() {
 		t.Run(f.name, func(t *testing.T) {
 			for seed := range uint64(20) {
@@ -55,8 +55,8 @@ func TestCutFrames(t *testing.T) {
 	}
 }
 
-// A byte that was changed may give another value or an error, never a panic,
-// and what is accepted can be written again.
+// A modified byte may yield another value or an error, but never a panic. Any accepted value can be
+// encoded again.
 func TestChangedBytes(t *testing.T) {
 	for _, f := range forms() {
 		t.Run(f.name, func(t *testing.T) {
@@ -82,8 +82,8 @@ func formOf(sample string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
 }
 
-// No other form accepts a form's frames. Transfer and member-change are payloads,
-// without a type.
+// A frame is rejected by the decoders of all other forms. Transfer and member-change are payloads,
+// which have no type.
 func TestFrameTypes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
 	for _, f := range forms() {
@@ -104,8 +104,7 @@ func isPeer(name string) bool {
 	return name == "raft" || strings.HasPrefix(name, "join") || name == "digest" || name == "runs" || name == "report" || name == "clock" || name == "again" || name == "ping" || strings.HasPrefix(name, "forward")
 }
 
-// TestGolden holds the bytes of one frame of each form: a change of the format
-// has to change Version.
+// TestGolden pins the bytes of one frame of each form. Any change to the format must raise Version.
 func TestGolden(t *testing.T) {
 	var b strings.Builder
 	for _, f := range forms() {
@@ -220,7 +219,7 @@ func TestRefusedEntries(t *testing.T) {
 	}
 }
 
-// A gap between entries can't be written.
+// Entries with a gap between them can't be encoded.
 func TestAppendEntriesGap(t *testing.T) {
 	defer func() {
 		if recover() == nil {
@@ -230,7 +229,7 @@ func TestAppendEntriesGap(t *testing.T) {
 	AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend, LogIndex: 7, Entries: []raft.Entry{{Index: 9, Span: 1, Kind: raft.EntryBatch}}}})
 }
 
-// allocated is how many bytes f allocates.
+// allocated returns the number of bytes that f allocates.
 func allocated(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -239,12 +238,12 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// Lengths that promise much and bring little allocate little.
+// A frame that declares a huge length but holds little data causes only a small allocation.
 func TestHostileLengths(t *testing.T) {
 	head := AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend}})
 	head = head[:len(head)-2] // without the entries and the snapshot
 	claim := append(append([]byte(nil), head...), 0xdd, 0x04, 0, 0, 0)
-	claim = append(claim, make([]byte, 0x4000000)...) // as many bytes as entries are claimed, none of them an entry
+	claim = append(claim, make([]byte, 0x4000000)...) // one byte per declared entry, but no valid entry
 	got := allocated(func() {
 		if _, err := DecodePeer(claim); err == nil {
 			t.Error("accepted")
@@ -278,7 +277,7 @@ func TestNodeStatus(t *testing.T) {
 	}
 }
 
-// The frames of a call cost no allocation to write or to read.
+// Encoding and decoding the frames of a call allocates nothing.
 func TestHotFramesAllocateNothing(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 6))
 	q := randomRequest(r)
@@ -358,7 +357,8 @@ func BenchmarkAppendMessage(b *testing.B) {
 
 func decodeStatus(b []byte) (*NodeStatus, error) { return DecodeStatusValues(AppendBackupPart(nil, b)) }
 
-// A frame of small entries would take ten times its size in memory.
+// The number of entries per frame is limited, because a frame of small entries takes ten times its size in
+// memory.
 func TestEntriesAreBounded(t *testing.T) {
 	for _, n := range []int{raft.AppendEntriesMax, raft.AppendEntriesMax + 1} {
 		m := raft.Message{Kind: raft.MsgAppend, From: 1, To: 2, Term: 1}

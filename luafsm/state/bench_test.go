@@ -10,7 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// filled is a store with one object of n strings and numbers.
+// filled returns a store with one object that maps n strings to numbers.
 func filled(n int) (*Store, *Table, []lua.LValue) {
 	s := NewStore()
 	s.Begin()
@@ -27,7 +27,7 @@ func filled(n int) (*Store, *Table, []lua.LValue) {
 	return s, x, keys
 }
 
-// BenchmarkCounter is one call that increments a field.
+// BenchmarkCounter measures one call that increments a field.
 func BenchmarkCounter(b *testing.B) {
 	s := NewStore()
 	s.Begin()
@@ -94,7 +94,7 @@ func BenchmarkSet1M(b *testing.B) {
 	})
 }
 
-// BenchmarkRecord replaces a table of three fields in one of 10,000.
+// BenchmarkRecord replaces one three-field record in a table of 10,000.
 func BenchmarkRecord(b *testing.B) {
 	s, x, keys := filled(10_000)
 	b.ReportAllocs()

@@ -10,8 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// drawKey draws from families that share long, short and no first bytes, so that
-// nodes begin alike, stop to do so, and do again.
+// drawKey returns a random key from families with long, short or no common prefixes, so that nodes
+// gain, lose and regain a common prefix.
 func drawKey(r *rand.Rand) key {
 	switch r.IntN(8) {
 	case 0:
@@ -26,7 +26,7 @@ func drawKey(r *rand.Rand) key {
 	return stringKey(fmt.Sprintf("user:%024d", r.IntN(2000)))
 }
 
-// checkNodes holds what node promises of skip and heads.
+// checkNodes verifies a node's invariants for skip and heads.
 func checkNodes(t *testing.T, n *node) {
 	t.Helper()
 	for i, it := range n.items {
@@ -58,7 +58,7 @@ func compareKeys(a, b key) int {
 	return 0
 }
 
-func TestSearchBehindCommonPrefix(t *testing.T) {
+func TestSearchAfterCommonPrefix(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		s := NewStore()

@@ -8,8 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Numbers that are equal, or no numbers, have one form in tables, by whatever
-// way they came: the digest, which sees bits, is then that of the dump.
+// Equal numbers, and all NaNs, have one representation in tables however they were produced. The
+// digest hashes their bits, so this keeps it equal to the snapshot's digest.
 func TestNumbersAreCanonical(t *testing.T) {
 	const canonical = 0x7ff8000000000000
 	for _, c := range []struct {

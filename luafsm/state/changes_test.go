@@ -10,9 +10,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// told collects what an observer is told, as text, and repeats it in a copy.
+// told is an observer that records its notifications as text and replays them on a copy of the state.
 type told struct {
-	only  string // an object; empty: all
+	only  string // the object to observe; empty for all
 	lines []string
 	copy  *Store
 }
@@ -99,7 +99,7 @@ func TestObserve(t *testing.T) {
 			g.Begin()
 			k.call(g)
 			must(g.Commit())
-			g.Rollback() // as a dry run
+			g.Rollback() // as a dry run does
 			if len(o.lines) > 0 {
 				t.Fatalf("told of a call that was undone: %s", o.lines)
 			}
@@ -126,8 +126,8 @@ func TestObserveOneObject(t *testing.T) {
 	}
 }
 
-// Whatever calls do, what is told turns a copy of the state before into one of
-// the state after, and a call that leaves the state as it was is told nothing of.
+// For random calls, replaying the notifications on a copy of the old state yields the new state. A
+// call that changes nothing causes no notification.
 func TestObserveRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 7))
@@ -156,14 +156,15 @@ func TestObserveRandom(t *testing.T) {
 	}
 }
 
-// isTable: a table that was replaced by an equal one is told of.
+// isTable reports whether a notification's value is a table. Replacing a table with an equal one does cause a
+// notification.
 func isTable(line string) bool {
 	_, value, _ := strings.Cut(line, "=")
 	return value[0] == '8' || value[0] == '9'
 }
 
-// randomWrites makes a few writes to random tables of the state, and says whether
-// any moved values.
+// randomWrites makes a few writes to random tables of the state, and reports whether any of them
+// shifted values.
 func randomWrites(r *rand.Rand, s *Store) (inserts bool) {
 	tables := func() (all []*Table) {
 		var walk func(t *Table)

@@ -22,7 +22,7 @@ func decodeHex(t testing.TB, s string) []byte {
 	return b
 }
 
-// TestEncodeGolden fixes the bytes of values.
+// TestEncodeGolden pins the encoding of values.
 func TestEncodeGolden(t *testing.T) {
 	s := NewStore()
 	table := func(kv ...lua.LValue) lua.LValue {
@@ -157,7 +157,7 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// TestCopy says that a copy is equal, shares no table, and is charged.
+// TestCopy checks that a copy equals the original, shares no table with it, and is charged.
 func TestCopy(t *testing.T) {
 	g := newGrove()
 	spent := 0
@@ -184,8 +184,7 @@ func TestCopy(t *testing.T) {
 	}
 }
 
-// TestDumpGolden fixes the bytes of a small dump, and the digest on every
-// architecture.
+// TestDumpGolden pins the bytes of a small snapshot, and its digest on every architecture.
 func TestDumpGolden(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -211,7 +210,7 @@ func TestDumpGolden(t *testing.T) {
 
 const goldenDigest = "1e861ebfdce330ad73fe66bee4914194"
 
-// TestDumpDamaged has every cut and many flips refused.
+// TestDumpDamaged checks that every truncation of a snapshot, and many bit flips, are rejected.
 func TestDumpDamaged(t *testing.T) {
 	g := newGrove()
 	v := g.Publish()
@@ -234,7 +233,7 @@ func TestDumpDamaged(t *testing.T) {
 	}
 }
 
-// TestDumpRefused has states that no store can have.
+// TestDumpRefused checks that snapshots of impossible states are rejected.
 func TestDumpRefused(t *testing.T) {
 	for name, payload := range map[string]string{
 		"empty section":         "a161 920000",
@@ -265,8 +264,7 @@ func TestDumpRefused(t *testing.T) {
 	}
 }
 
-// TestDumpChunks has a dump of many chunks, a string longer than one among
-// them.
+// TestDumpChunks covers a snapshot of many chunks, including a string that is longer than a chunk.
 func TestDumpChunks(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -311,8 +309,8 @@ func (w *writes) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The buffer of a large value is made once: by growing it would take several
-// times its size.
+// The buffer for a large value is allocated once. Growing it in steps would allocate several times
+// its size.
 func TestLargeValueGrowsOnce(t *testing.T) {
 	s := NewStore()
 	top := s.NewTable(0, 0)

@@ -8,8 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// TestFork: a call on a fork sees and changes what it would on the store itself,
-// while that store goes on writing, and neither sees anything of the other.
+// TestFork checks that a call on a fork reads and writes as it would on the store itself. The store
+// is written to concurrently, and neither sees the other's changes.
 func TestFork(t *testing.T) {
 	for seed := range uint64(100) {
 		w := newWorld(seed)
@@ -21,7 +21,7 @@ func TestFork(t *testing.T) {
 		s, view := v.Fork()
 		f := &world{s: s, m: w.m.clone(), r: rand.New(rand.NewPCG(seed, 2))}
 		done := make(chan error)
-		go func() { // the race detector looks on
+		go func() { // concurrently, for the race detector
 			s.Begin()
 			for range 20 {
 				f.write()
@@ -48,7 +48,8 @@ func TestFork(t *testing.T) {
 	}
 }
 
-// TestForkCommit: what a Commit refuses and tells is that of the store itself.
+// TestForkCommit checks that Commit on a fork returns the same errors and notifications as on the store
+// itself.
 func TestForkCommit(t *testing.T) {
 	n := func(f float64) lua.LValue { return lua.LNumber(f) }
 	for name, call := range map[string]func(s *Store, a *Table){
@@ -99,7 +100,7 @@ func TestForkCommit(t *testing.T) {
 	}
 }
 
-// toldBy collects what an observer of a store that is read with a view is told.
+// toldBy is an observer that records notifications from a store that is read through a view.
 type toldBy struct {
 	view  *Version
 	lines []string

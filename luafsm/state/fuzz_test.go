@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// FuzzDecodeValue: whatever the bytes, a value or an error; what is decoded
-// encodes to bytes that decode to the same.
+// FuzzDecodeValue checks that any input yields a value or an error, and that a decoded value
+// survives a round trip.
 func FuzzDecodeValue(f *testing.F) {
 	for _, s := range []string{"8601c3c303ff00cb3ff8000000000000c2a16101a16202", "92a16180", "ddffffffff", "81c001", "93c001c0", "919191919190"} {
 		f.Add(decodeHex(f, s))
@@ -37,9 +37,8 @@ func FuzzDecodeValue(f *testing.F) {
 	})
 }
 
-// FuzzRestore: whatever the bytes, an error or a state that dumps to what
-// restores to it. The digest that the bytes claim is left out, as no fuzzer
-// finds it.
+// FuzzRestore checks that any input yields an error or a state that survives a snapshot and
+// restore. The input's digest is not checked, because a fuzzer can't guess it.
 func FuzzRestore(f *testing.F) {
 	v := newGrove().Publish()
 	var b bytes.Buffer

@@ -9,7 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// mixed is {10, 20, 30, [true]=1, [-1]=1, [2.5]=1, a=1, b=1}.
+// mixed returns the table {10, 20, 30, [true]=1, [-1]=1, [2.5]=1, a=1, b=1}.
 func mixed(s *Store) *Table {
 	t := s.NewTable(0, 0)
 	for i := range 3 {
@@ -80,7 +80,7 @@ func TestTraversal(t *testing.T) {
 			if k == lua.LNumber(2) {
 				clear(t, lua.LNumber(1))
 			}
-		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the case that Next's comment names
+		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the case described in Next's comment
 	} {
 		s := NewStore()
 		tb := mixed(s)
@@ -105,7 +105,7 @@ func TestTraversal(t *testing.T) {
 	}
 }
 
-// TestRefKeys has the order of keys that have none of their own.
+// TestRefKeys checks the iteration order of keys that have no natural order, such as tables and functions.
 func TestRefKeys(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
@@ -136,8 +136,9 @@ func TestRefKeys(t *testing.T) {
 	}
 }
 
-// TestIterStays says that what stays is visited once, whatever else happens.
-func TestIterStays(t *testing.T) {
+// TestIterVisitsRemainingKeysOnce checks that a key that stays in the table is visited exactly once, whatever else changes
+// during the iteration.
+func TestIterVisitsRemainingKeysOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		w := &world{s: NewStore(), m: newModel(), r: r}
@@ -172,7 +173,7 @@ func TestIterStays(t *testing.T) {
 	}
 }
 
-// TestKeys has the equalities of keys and the canonical forms of values.
+// TestKeys checks which keys are equal, and that values are stored in canonical form.
 func TestKeys(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
@@ -194,7 +195,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// TestCharges says what Slots, Work and Moves count.
+// TestCharges checks what Slots, Work and Moves count.
 func TestCharges(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
@@ -226,8 +227,8 @@ func TestCharges(t *testing.T) {
 	}
 }
 
-// Moves says before a Set what it will move, in the state twice, and stops
-// counting where it is told.
+// Moves predicts how many entries a Set will move, counting double in the state, and stops counting
+// at the given limit.
 func TestMoves(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)

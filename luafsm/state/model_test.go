@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A plain model of a state: maps of Go, in which a table is a *mTable.
+// mTable is a table in a simple model of the state, built from Go maps.
 type mTable struct {
 	vals map[any]any // keys: bool, float64, string; values: these and *mTable
 }
@@ -50,7 +50,7 @@ func (m *mTable) size() int64 {
 	return n
 }
 
-// keys in canonical order, written out from the contract and not from key.go.
+// keys returns the keys in canonical order. It is written from the specification, independently of key.go.
 func (m *mTable) keys() []any {
 	var keys []any
 	for k := range m.vals {
@@ -152,7 +152,7 @@ func same(view *Version, t *Table, m *mTable) error {
 	return nil
 }
 
-// build makes a store with the content of the model, in an order drawn from r.
+// build returns a store with the model's content, inserted in a random order.
 func build(t testing.TB, m *mTable, r *rand.Rand) *Store {
 	s := NewStore()
 	s.Begin()
@@ -192,7 +192,7 @@ func dumpOf(t testing.TB, v *Version) []byte {
 	return b.Bytes()
 }
 
-// world is a store and its model under random calls.
+// world is a store and its model, to which random calls are applied.
 type world struct {
 	s *Store
 	m *mTable
@@ -223,7 +223,7 @@ func (w *world) scalar() any {
 	return float64(w.r.IntN(6))
 }
 
-// pick walks down to some table of the state, never the root.
+// pick returns a random table of the state, never the root.
 func (w *world) pick() (*Table, *mTable) {
 	t, m := w.s.Root(), w.m
 	for depth := 0; ; depth++ {
@@ -242,7 +242,7 @@ func (w *world) pick() (*Table, *mTable) {
 	}
 }
 
-// write does one random change to both.
+// write makes the same random change to the store and the model.
 func (w *world) write() {
 	t, m := w.pick()
 	switch w.r.IntN(12) {
@@ -259,7 +259,7 @@ func (w *world) write() {
 		k := w.key()
 		must(t.Set(toLua(k), sub.UserData()))
 		m.vals[k] = msub
-	case 1: // move a table, or two places swap
+	case 1: // move a table, or swap two entries
 		if t == w.s.Root() {
 			return
 		}
@@ -317,7 +317,7 @@ func assignModel(m *mTable, k, v any) {
 	}
 }
 
-// seed gives the world its objects.
+// seed creates the initial objects.
 func (w *world) seed() {
 	w.s.Begin()
 	for _, name := range []string{"a", "b"} {
@@ -333,7 +333,7 @@ func newWorld(seed uint64) *world {
 	return w
 }
 
-// call does some writes and ends them either way.
+// call makes some writes and then commits or rolls them back.
 func (w *world) call() {
 	before := w.m.clone()
 	digest := w.s.Digest()
@@ -352,8 +352,8 @@ func (w *world) call() {
 	must(w.s.Commit())
 }
 
-// TestModel holds random calls against the model, and what must be a function
-// of the content against a store freshly built from the model.
+// TestModel compares the effects of random calls with the model. Everything that must depend only
+// on the content is also compared with a store freshly built from the model.
 func TestModel(t *testing.T) {
 	seeds := uint64(60)
 	if testing.Short() {
@@ -386,8 +386,8 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// checkContent compares digest, dump, encoding and the tree of headers with
-// those of equal stores of another history, and of the restored dump.
+// checkContent compares the digest, snapshot, encoding and table headers with those of equal stores
+// that were built differently, and of a restored snapshot.
 func (w *world) checkContent(t *testing.T, at string) {
 	t.Helper()
 	if got, want := w.s.Root().Size(), w.m.size(); got != want {
@@ -423,7 +423,7 @@ func (w *world) checkContent(t *testing.T, at string) {
 	}
 }
 
-// sameHeaders compares what the tables of two equal states know of their places.
+// sameHeaders compares the location data in the table headers of two equal states.
 func sameHeaders(a, b *Table) error {
 	if a.h.sum != b.h.sum || a.h.place != b.h.place || a.rare().kids.low != b.rare().kids.low ||
 		!slices.Equal(a.rare().kids.tall(), b.rare().kids.tall()) || a.inState != b.inState {

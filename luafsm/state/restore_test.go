@@ -77,8 +77,8 @@ func rowsOf(n int, fill func(*Table, int)) *Store {
 	return s
 }
 
-// A restored table finds all its keys, and takes the same writes with the same charges as
-// the table that was dumped.
+// A restored table finds all its keys, and accepts the same writes with the same charges as the
+// original.
 func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 	const rows = 1100 // enough for three levels of nodes, and for several chunks
 	for name, fill := range tableKinds {
@@ -121,7 +121,7 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 	}
 }
 
-// Keys that repeat those of the previous table must still be in order.
+// Keys must be sorted even if they repeat those of the previous table.
 func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 	dump := dumpOf(t, rowsOf(2, func(t *Table, _ int) { fillKeys(t, 3, "key") }).Publish())
 	for from, to := range map[string]string{"key:0": "key:1", "key:1": "key:2", "key:2": "key:0"} {
@@ -133,7 +133,7 @@ func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 	}
 }
 
-// A node restores its snapshot without collecting garbage, so there must be little of it.
+// Garbage collection is off while a node restores its snapshot, so a restore must produce little garbage.
 func TestRestoreLeavesLittleGarbage(t *testing.T) {
 	for name, fill := range tableKinds {
 		dump := dumpOf(t, rowsOf(2000, fill).Publish())

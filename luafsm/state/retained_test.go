@@ -9,8 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Retained is close to the heap that old versions take, however much else is overwritten
-// while they are held, and returns to zero without them.
+// Retained is close to the heap that old versions hold, however much is overwritten meanwhile. It
+// returns to zero once they are released.
 func TestRetained(t *testing.T) {
 	const rows = 1000
 	text := func(i int) lua.LValue { return lua.LString(strings.Repeat("x", 1000) + strconv.Itoa(i)) }
@@ -63,7 +63,7 @@ func TestRetained(t *testing.T) {
 	}
 }
 
-// A string that has moved within a list is still seen by the version.
+// A version still sees a string that has moved within a list.
 func TestRetainedAfterShifts(t *testing.T) {
 	const rows, size = 20, 10_000
 	s := NewStore()

@@ -8,8 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Whether a small table is compact depends on its history, which differs between replicas. It
-// must behave, and be charged, exactly like one that is kept wide.
+// Whether a small table is compact depends on its history, which differs between replicas. It must
+// behave and be charged exactly like a wide one.
 func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 	story := func(seed uint64, wide bool) (told []string, compact int) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()

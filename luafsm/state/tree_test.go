@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A small world for the tree check: objects a and b, each with tables p (with a
-// table q in it) and list (of two tables).
+// grove is a small store for testing the tree check. Objects a and b each have a table p, which
+// contains a table q, and a list of two tables.
 type grove struct {
 	*Store
 	a, b *Table
@@ -227,7 +227,7 @@ var treeCases = []struct {
 	{"an object that goes", func(g *grove) { set(g.Root(), "a", lua.LNil) }, ""},
 }
 
-// chain is a table in a table, n of them.
+// chain returns n nested tables.
 func (g *grove) chain(n int) *lua.LUserData {
 	v := g.tab()
 	for range n - 1 {
@@ -263,7 +263,7 @@ func TestTree(t *testing.T) {
 				t.Fatal("Rollback left another digest")
 			}
 			(&world{s: g.Store, m: model, r: newWorld(1).r}).checkContent(t, c.name)
-			g.Begin() // the state is as usable as before
+			g.Begin() // the state must still be usable
 			set(at(g.a, "p", "q"), "n", lua.LNumber(2))
 			must(g.Commit())
 			g.Begin()
@@ -299,7 +299,7 @@ func fromLua(v lua.LValue) any {
 	return modelOf(t)
 }
 
-// TestWritesRefused has the writes that fail at once.
+// TestWritesRefused covers the writes that fail immediately, not at Commit.
 func TestWritesRefused(t *testing.T) {
 	g := newGrove()
 	nan := lua.LNumber(0) / lua.LNumber(negZero())
@@ -334,7 +334,7 @@ func TestWritesRefused(t *testing.T) {
 
 func negZero() float64 { z := 0.0; return -z }
 
-// isTree is what Commit has to find out, the slow way.
+// isTree is a slow reference implementation of Commit's tree check.
 func isTree(t *Table, seen map[*Table]bool, depth int) bool {
 	if seen[t] || depth > DepthMax {
 		return false
@@ -352,8 +352,8 @@ func isTree(t *Table, seen map[*Table]bool, depth int) bool {
 	return ok
 }
 
-// TestTreeRandom puts tables, old and new, in the state or out of it, into each
-// other at random, and compares the check with a walk of the whole state.
+// TestTreeRandom nests tables at random (old and new, inside and outside the state), and compares
+// the tree check with a walk of the whole state.
 func TestTreeRandom(t *testing.T) {
 	accepted, refused := 0, 0
 	for seed := range uint64(3000) {
@@ -415,7 +415,7 @@ func TestTreeRandom(t *testing.T) {
 	}
 }
 
-// collect is the tables in t.
+// collect returns the set of tables in t.
 func collect(t *Table) map[*Table]bool {
 	all := map[*Table]bool{}
 	t.Each(nil, func(_, v lua.LValue) bool {
@@ -430,7 +430,7 @@ func collect(t *Table) map[*Table]bool {
 	return all
 }
 
-// TestShrinks says that what was large and is small again takes little.
+// TestShrinks checks that a table releases its memory when it shrinks.
 func TestShrinks(t *testing.T) {
 	s := NewStore()
 	x := s.NewTable(0, 0)

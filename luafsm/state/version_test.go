@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// TestVersionsConcurrent has readers compare their versions with the models of
-// then, again and again, on their own goroutines, while calls go on.
+// TestVersionsConcurrent runs calls while concurrent readers repeatedly compare their versions with
+// the model as it was when each was published.
 func TestVersionsConcurrent(t *testing.T) {
 	for seed := range uint64(8) {
 		w := newWorld(seed)
@@ -70,7 +70,7 @@ func restoresTo(v *Version) error {
 	return err
 }
 
-// checkIdle says that nothing of released versions is left.
+// checkIdle checks that released versions leave nothing behind.
 func (w *world) checkIdle(t *testing.T) {
 	t.Helper()
 	for w.s.Sweep(1) {
@@ -93,7 +93,7 @@ func (w *world) checkIdle(t *testing.T) {
 	walk(w.s.Root())
 }
 
-// large is one table with a model of its numbers and strings.
+// large is a table with number and string keys, and its model.
 type large struct {
 	s *Store
 	t *Table
@@ -137,8 +137,8 @@ func (l *large) phase(n int, grow bool) {
 	}
 }
 
-// TestLarge grows and shrinks a table of many nodes and chunks, with versions
-// held across, and calls that roll back.
+// TestLarge grows and shrinks a table of many nodes and chunks, while versions are held and some
+// calls roll back.
 func TestLarge(t *testing.T) {
 	type held struct {
 		v *Version
@@ -189,8 +189,8 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// TestShift inserts and removes at random positions of a sequence of several
-// chunks, in calls that end either way.
+// TestShift inserts and removes at random positions in a sequence of several chunks, in calls that
+// commit or roll back.
 func TestShift(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -253,8 +253,8 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// TestChurn says that a million keys that come and go leave nothing, also with
-// a version published and released around every write, and one held on.
+// TestChurn checks that adding and deleting a million keys leaks nothing, even if a version is
+// published and released around every write and another is held throughout.
 func TestChurn(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -297,9 +297,9 @@ func TestChurn(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// TestReplacedTablesGo: tables that were written to while a version was held, and are then
-// replaced, are gone some calls after it, also if there is always another one held.
-func TestReplacedTablesGo(t *testing.T) {
+// TestReplacedTablesAreFreed replaces tables that were modified while a version was held. They must be
+// freed within a few calls of its release, even if some other version is always held.
+func TestReplacedTablesAreFreed(t *testing.T) {
 	const n, rounds = 1000, 60
 	for _, always := range []bool{false, true} {
 		s := NewStore()
@@ -340,7 +340,7 @@ func TestReplacedTablesGo(t *testing.T) {
 	}
 }
 
-// TestMemory measures the limit of the memory per entry.
+// TestMemory checks the limit on memory per entry.
 func TestMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second")

@@ -67,13 +67,13 @@ func TestCronUsagesMatchTheModule(t *testing.T) {
 	}
 }
 
-// standard lists what replicated code has from standard Lua, which keeps Lua's rules.
+// standard lists the names that replicated code gets from standard Lua. They keep Lua's rules for arguments.
 var standard = strings.Fields(`assert error getmetatable ipairs next pairs pcall print rawequal rawget rawset require select
 	setmetatable tonumber tostring type unpack xpcall math string utf8 bit32
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)
 
-// Every function that syncsh adds to replicated code has a usage, and gets a warning for
-// surplus arguments unless it uses all of them.
+// Every function that syncsh adds to replicated code has a usage string, and warns about extra
+// arguments unless it accepts any number.
 func TestEveryFunctionChecksItsArguments(t *testing.T) {
 	callees := map[string]string{"object": "object"}
 	for _, name := range luafsm.Functions() {

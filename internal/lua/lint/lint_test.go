@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Each faulty script in testdata/check has its findings beside it.
+// Each faulty script in testdata/check has a file of expected findings next to it.
 func TestCheck(t *testing.T) {
 	files, err := filepath.Glob("testdata/check/*.lua")
 	if err != nil || len(files) < 30 {
@@ -48,9 +48,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestHelpersOfTheChunk: a function that runs only while the script is loaded may
-// change the script's variables; one that a method gets hold of may not.
-func TestHelpersOfTheChunk(t *testing.T) {
+// TestLoadTimeFunctionsMayAssignLocals checks that a function that runs only during loading may change the
+// script's variables, but one that a method can reach may not.
+func TestLoadTimeFunctionsMayAssignLocals(t *testing.T) {
 	const build = `local total, names = 0, {}
 local function add(n) total = total + 1 names[total] = n end
 local function build() add("a") add("b") end
@@ -64,9 +64,9 @@ local T = object "t"
 		build + `function T.replicated:n() local f = function() build() end f() end`:       1,
 		`local n = 0 local function f() n = n + 1 f() end local T = object "t"`:            0,
 		`local n = 0 local T = object "t" function T:init() n = n + 1 end`:                 1,
-		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // the load refuses it
+		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // rejected when the script loads
 		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // a global
-		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // the load refuses it
+		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // rejected when the script loads
 	} {
 		if got := Check([]command.Script{{Name: "t.lua", Source: src}}, nil); len(got) != want {
 			t.Errorf("%s\n%d findings, want %d: %v", src, len(got), want, got)
@@ -81,9 +81,9 @@ local T = object "t"
 	}
 }
 
-// TestCheckLetsPass: what only looks like the faults of testdata/check, or may be
-// right as far as the checker can see.
-func TestCheckLetsPass(t *testing.T) {
+// TestCheckAcceptsValidScripts checks that lint accepts code that only resembles the faults in testdata/check,
+// or that it can't prove wrong.
+func TestCheckAcceptsValidScripts(t *testing.T) {
 	const head = `local X = object "x"
 function X:init() self.n, self.t, self.list = 0, {}, {} end
 function X.replicated:inc() self.n = self.n + 1 end
@@ -93,7 +93,7 @@ object("y", "x")
 `
 	for _, src := range []string{
 		head + `function X.query:m(o) local s = self s = o s:inc() s.n = 1 end`,
-		// What libraries do to find out in which Lua they run, and functions that nobody calls.
+		// Idioms with which libraries detect the Lua version, and functions that are never called.
 		`local unpack, pack = table.unpack or unpack, table.pack local clock, load = os.clock, load or loadstring ` + head,
 		`local _ENV, old = nil, _VERSION == "Lua 5.1" and not rawlen if setfenv then setfenv(1, {}) end ` + head,
 		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + head + `function X.replicated:m() return lib end`,
@@ -144,8 +144,8 @@ object("y", "x")
 	}
 }
 
-// TestManyCalls: 1000 queries use a function with 3000 calls that none may make. To
-// go through the methods for each call would take minutes.
+// TestManyCalls has 1000 queries share a function with 3000 calls that queries must not make.
+// Scanning all methods for each call would take minutes.
 func TestManyCalls(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local A = object 'a'\nfunction A.replicated:m() end\nlocal function h()\n" + strings.Repeat("a:m() ", 3000) + "\nend\n")
@@ -164,8 +164,8 @@ func TestManyCalls(t *testing.T) {
 	}
 }
 
-// BenchmarkChain checks 4,000 functions that call each other in a row: the time has to
-// grow as they do, since a leader checks what clients deploy.
+// BenchmarkChain checks a chain of 4,000 functions that call each other. The time must be linear,
+// because the leader lints every script that a client deploys.
 func BenchmarkChain(b *testing.B) {
 	var src strings.Builder
 	src.WriteString("local X = object 'x'\nlocal function f0() emit('x') end\n")
@@ -178,11 +178,10 @@ func BenchmarkChain(b *testing.B) {
 	}
 }
 
-// TestNothingRestsOnLint: scripts that lint refuses are deployed all the same. What
-// they must not do fails when they are loaded or when they run; a machine that is
-// restored in between gives the same answers and has the same state. The outcomes
-// are in testdata/unchecked.txt.
-func TestNothingRestsOnLint(t *testing.T) {
+// TestSafetyDoesNotDependOnLint deploys scripts that lint rejects, bypassing it. Each forbidden operation
+// must fail at load time or run time, and a state machine that is restored in between must have the
+// same results and state. The expected outcomes are in testdata/unchecked.txt.
+func TestSafetyDoesNotDependOnLint(t *testing.T) {
 	files, err := filepath.Glob("testdata/check/*.lua")
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +231,7 @@ func restored(t *testing.T, m *luafsm.Machine) *luafsm.Machine {
 	return out
 }
 
-// callAll calls each method of each object, and has the outcomes a line each.
+// callAll calls every method of every object and returns one line per outcome.
 func callAll(m *luafsm.Machine) string {
 	v := m.Publish()
 	r := decode(luafsm.NewQuerier().Query(v, command.AppendDescribe(nil), nil))
@@ -266,7 +265,7 @@ func callAll(m *luafsm.Machine) string {
 	return b.String()
 }
 
-// deploy is one that no leader has looked at.
+// deploy deploys a script without the leader's checks.
 func deploy(m *luafsm.Machine, name, source string) command.Result {
 	return apply(m, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: name, Source: source}}))
 }
@@ -287,7 +286,7 @@ func decode(b []byte) command.Result {
 	return r
 }
 
-// Faults in annotations are advice that a deploy does not ask for.
+// Mistakes in annotations are reported as advice, and a deploy does not check for them.
 func TestAnnotations(t *testing.T) {
 	scripts := []command.Script{{Name: "t.lua", Source: `#!/usr/bin/env syncsh
 local T = object "t"

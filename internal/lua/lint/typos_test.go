@@ -14,7 +14,7 @@ import (
 	library "github.com/syncsh/syncsh/scripts"
 )
 
-// spellings returns a word with each kind of typo.
+// spellings returns misspellings of a word, one for each kind of typo.
 func spellings(word string) []string {
 	n := len(word) / 2
 	return slices.DeleteFunc([]string{

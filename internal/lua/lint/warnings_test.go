@@ -17,8 +17,8 @@ func texts(findings []luafsm.Finding) string {
 	return strings.Join(lines, "\n")
 }
 
-// expectFindings checks scripts that follow the declaration of an object S. Each must have
-// one finding with the given start, or none.
+// expectFindings checks scripts that follow the declaration of an object S. Each must have one
+// finding with the given prefix, or none.
 func expectFindings(t *testing.T, find func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
 	t.Helper()
 	for source, want := range cases {

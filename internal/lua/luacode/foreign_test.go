@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestHints: where the parser stops at a sign of another language, it says what Lua has.
+// TestHints checks that a syntax error caused by another language's syntax suggests the Lua equivalent.
 func TestHints(t *testing.T) {
 	for _, c := range []struct{ source, near, want string }{
 		{"x = a != b", "!=", "write ~= for it"},
@@ -69,7 +69,7 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestNoBlockHint: a colon in a text, a comment or a label begins no block.
+// TestNoBlockHint checks that a colon in a string, comment or label does not trigger the hint about blocks.
 func TestNoBlockHint(t *testing.T) {
 	for _, source := range []string{
 		"x = [[ if you read this: yes",

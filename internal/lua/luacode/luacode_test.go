@@ -81,9 +81,8 @@ func run(t *testing.T, src string, d *Dialect) string {
 	return strings.Join(out, " ")
 }
 
-// TestCompile has what gopher-lua's compiler got wrong, and one case for each thing
-// that a function of this package decides. luafsm and internal/cli/shell compare
-// generated programs with real Lua.
+// TestCompile covers the bugs in gopher-lua's compiler, and has one case for each decision that
+// this package makes. luafsm and internal/cli/shell compare generated programs with real Lua.
 func TestCompile(t *testing.T) {
 	for _, c := range []struct{ src, want string }{
 		{`local a, b = 1, 2 a, b = b, a return a, b`, "2 1"},
@@ -145,7 +144,8 @@ func TestCompile(t *testing.T) {
 	}
 }
 
-// TestLongConstructor: items and fields in their places, however many they are.
+// TestLongConstructor checks that a very long table constructor stores every item and field under the right
+// key.
 func TestLongConstructor(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local t = {")
@@ -158,7 +158,7 @@ func TestLongConstructor(t *testing.T) {
 	}
 }
 
-// TestTooMuch: what doesn't fit into a function is refused with a line.
+// TestTooMuch checks that a function that exceeds the compiler's limits is rejected with a line number.
 func TestTooMuch(t *testing.T) {
 	vars := "local x\n" + strings.Repeat("local a = x\n", 250)
 	nested := "local v = " + strings.Repeat("{1, ", 250) + strings.Repeat("}", 250)

@@ -8,8 +8,8 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Compile recovers only its own errors. Any other panic is a bug, and must not turn into a
-// missing function without an error.
+// Compile recovers only from its own errors. Any other panic is a bug, and must not be swallowed so
+// that Compile returns neither a function nor an error.
 func TestCompilePropagatesForeignPanic(t *testing.T) {
 	chunk, err := parse.Parse(strings.NewReader("return math.pi"), "t.lua")
 	if err != nil {

@@ -5,9 +5,9 @@ import (
 	"math/big"
 )
 
-// This file has slow reference functions: series in big.Float, with which the
-// tables are made and math.go is measured. refBits is far above the 53 bits of
-// a number, so the rounding of a reference is right but for ties.
+// This file has slow reference functions, computed as series in big.Float. They generate the tables
+// and measure the error of math.go. refBits is far above the 53 bits of a float64, so a reference
+// value rounds correctly except at ties.
 
 const refBits = 320
 
@@ -24,7 +24,7 @@ func shift(x *big.Float, n int) *big.Float {
 	return newBig().SetMantExp(x, n)
 }
 
-// small reports whether x can't change a sum of the size of y any more.
+// small reports whether x is too small to affect a sum of y's magnitude.
 func small(x, y *big.Float) bool {
 	return x.Sign() == 0 || y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits
 }
@@ -80,7 +80,7 @@ func bigLog(x *big.Float) *big.Float {
 	return add(s, mul(bf(float64(e)), bigLn2))
 }
 
-// bigSinCos returns sine and cosine of x, which may be as large as a number gets.
+// bigSinCos returns the sine and cosine of x, which may be any finite float64.
 func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 	r, q := x, 0
 	if x.MantExp(nil) > 0 {
@@ -111,7 +111,7 @@ func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 	return sin, cos
 }
 
-// piLongBits is the precision that the reduction of 2^1024 needs.
+// piLongBits is the precision needed for the argument reduction of 2^1024.
 const piLongBits = 1600
 
 var bigPiLong = func() *big.Float {
@@ -143,7 +143,7 @@ func bigAtan(x *big.Float) *big.Float {
 	return shift(atanSeries(x, -1), halvings)
 }
 
-// bigAtan2 is the angle of the point (x, y); not both are zero.
+// bigAtan2 returns the angle of the point (x, y), which must not be the origin.
 func bigAtan2(y, x *big.Float) *big.Float {
 	if x.Sign() == 0 {
 		return mul(shift(bigPi, -1), bf(float64(y.Sign())))

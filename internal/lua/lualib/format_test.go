@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// texts are arguments of Format that are strings.
+// texts are string arguments for Format.
 type texts []string
 
 func (a texts) String(i int) (string, error) {

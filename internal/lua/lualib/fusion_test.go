@@ -9,14 +9,13 @@ import (
 	"testing"
 )
 
-// fusedLine finds the fused instructions of arm64 in the compiler's listing,
-// with their place in the source.
+// fusedLine matches arm64's fused instructions in the compiler's listing, and captures their source
+// position.
 var fusedLine = regexp.MustCompile(`\((?:[^()]*/)?(\w+\.go):(\d+)\)\s+F(?:N?MADD|N?MSUB)[DS]`)
 
-// TestNoFusion compiles the package for arm64 and looks at each fused
-// instruction: only lines that call math.FMA may have one. A product without
-// float64() around it, added to something, fails here even if no golden hash
-// shows it.
+// TestNoFusion compiles the package for arm64 and checks that only lines that call math.FMA have
+// fused instructions. Adding a product that is not wrapped in float64() fails here even if no
+// golden hash changes.
 func TestNoFusion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the package for arm64")

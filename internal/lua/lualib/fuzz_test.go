@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// fuzzMeter is a small budget, for inputs of a fuzzer.
+// fuzzMeter returns a meter with a small budget for fuzz inputs.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
-// overrun fails when more was charged than a batch or one walk over the
-// pattern beyond the budget.
+// overrun fails the test if the charges exceed the budget by more than a batch or one pass over the
+// pattern.
 func overrun(t *testing.T, m *testMeter, slack int) {
 	t.Helper()
 	if m.steps > m.maxSteps+2*meterBatch+slack {
@@ -20,7 +20,7 @@ func overrun(t *testing.T, m *testMeter, slack int) {
 	}
 }
 
-// knownError fails on an error that is neither the budget's nor the script's.
+// knownError fails the test unless err is a budget error or a script error.
 func knownError(t *testing.T, err error) {
 	t.Helper()
 	var e Error
@@ -83,7 +83,7 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-// both gives numbers and texts.
+// both supplies Format with number and string arguments.
 type both struct {
 	f float64
 	s string
@@ -101,7 +101,7 @@ func FuzzFormat(f *testing.F) {
 		m := fuzzMeter()
 		out, err := Format(m, format, both{x, s})
 		knownError(t, err)
-		// A result that is the end of the format is not built, nor charged.
+		// A result that is a suffix of the format string is neither allocated nor charged.
 		if err == nil && len(out) != m.bytes && !strings.HasSuffix(format, out) {
 			t.Errorf("%d bytes charged for %d", m.bytes, len(out))
 		}
@@ -132,7 +132,7 @@ func FuzzParseNumber(f *testing.F) {
 	})
 }
 
-// writer makes canonical text of the events.
+// writer turns parser events into canonical JSON.
 type writer struct {
 	b     []byte
 	after bool // a value or key was written at this level

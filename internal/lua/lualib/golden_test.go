@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// goldenRounds is how many evaluations stand behind each hash.
+// goldenRounds is the number of evaluations per hash.
 const goldenRounds = 100000
 
 type goldenHash struct{ hash.Hash }
@@ -23,9 +23,9 @@ func (h goldenHash) float(f float64) {
 	h.Write(b[:])
 }
 
-// TestGolden compares a hash over the bits of every function's results with the
-// one in testdata. Built for another architecture and run under an emulator it
-// shows that the results are equal there. -update rewrites the file.
+// TestGolden compares a hash of every function's result bits with the one in testdata. Running it
+// under an emulator shows that another architecture gives identical results. -update rewrites the
+// file.
 func TestGolden(t *testing.T) {
 	var names []string
 	sums := map[string]string{}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// trace writes the events of ParseJSON.
+// trace records the events of ParseJSON.
 type trace struct {
 	strings.Builder
 	fail bool
@@ -39,7 +39,7 @@ func bracket(array bool, ofArray, ofObject string) string {
 	return ofObject
 }
 
-// events hides Builder.String behind the handler's.
+// parse returns the trace or the error. It calls Builder.String, which the handler's String method shadows.
 func parse(m Meter, s string) string {
 	h := &trace{}
 	err := ParseJSON(m, s, h)

@@ -6,11 +6,10 @@ import (
 	"testing"
 )
 
-// ulpMax is what math.go promises. The contract is 1.
+// ulpMax is the maximum error that math.go documents. The contract allows 1 ulp.
 const ulpMax = 0.51
 
-// unary are the functions of one argument, each with its reference and the
-// range its samples are drawn from.
+// unary lists the one-argument functions, each with its reference function and sampling range.
 var unary = []struct {
 	name   string
 	f      func(float64) float64
@@ -33,7 +32,7 @@ var unary = []struct {
 
 func bigSinh(x *big.Float) *big.Float {
 	if x.MantExp(nil) < -64 {
-		return x // the next term is below 2^-128 of it
+		return x // the next term is less than 2^-128 times x
 	}
 	return shift(sub(bigExp(x), bigExp(newBig().Neg(x))), -1)
 }
@@ -72,7 +71,7 @@ func sample(r *Rand, lo, hi float64) float64 {
 	}
 }
 
-// hardCases are places where functions of this kind go wrong.
+// hardCases are inputs on which such functions typically go wrong.
 var hardCases = []float64{
 	1, 0.5, 2, 10, 100, 1e22, 0.1, 1e-5, 1e-300, 5e-324, 0x1p-1022, math.MaxFloat64, math.Pi, math.Pi / 2, math.Pi / 4,
 	6381956970095103 * 0x1p797, 0x1.921fb54442d18p+0, 3 * math.Pi / 4, 1e5 * math.Pi, 0x1p52 * math.Pi,
@@ -175,7 +174,7 @@ func TestAtan2Error(t *testing.T) {
 	t.Logf("atan2: %.5f ulp", worst)
 }
 
-// same compares the bits, with one NaN.
+// same compares two floats bitwise, treating all NaNs as equal.
 func same(a, b float64) bool {
 	return math.Float64bits(Canonical(a)) == math.Float64bits(Canonical(b))
 }
@@ -258,7 +257,7 @@ func TestExactMath(t *testing.T) {
 	}
 }
 
-// a % b by its definition in Lua 5.1, the results those of its own interpreter.
+// a % b follows Lua 5.1's definition. The expected results come from its reference interpreter.
 func TestModulo(t *testing.T) {
 	inf, nan := math.Inf(1), math.NaN()
 	for _, c := range []struct{ a, b, want float64 }{

@@ -9,7 +9,7 @@ import (
 
 var errBudget = errors.New("budget")
 
-// testMeter counts; a limit of 0 is none.
+// testMeter counts charges. A limit of 0 means unlimited.
 type testMeter struct {
 	steps, bytes       int
 	maxSteps, maxBytes int
@@ -31,7 +31,7 @@ func (m *testMeter) Bytes(n int) error {
 	return nil
 }
 
-// numbers are arguments of Format.
+// numbers are numeric arguments for Format.
 type numbers []float64
 
 func (a numbers) Number(i int) (float64, error) {
@@ -46,12 +46,12 @@ func (a numbers) String(i int) (string, error) {
 	return FormatNumber(f), err
 }
 
-// Reading a number is charged before it is done: by its length, and by what its
-// digits may take where strconv has no short way.
+// Parsing a number is charged in advance: for its length, plus extra for digits that miss strconv's
+// fast path.
 func TestReadNumberCharges(t *testing.T) {
 	for _, c := range []struct {
 		text string
-		more int // steps beyond those of the length
+		more int // steps in addition to those for the length
 	}{
 		{"", 0}, {"0", 0}, {"12345.678e3", 1}, {"0.12345678901234567", 0}, {"-17", 0}, {"1e22", 2},
 		{"5e-324", 415}, {"2.4703282292062327208299439634110686182e-324", 462},

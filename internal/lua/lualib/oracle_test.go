@@ -8,10 +8,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// patternItems are combined to patterns; faulty ones come about too.
+// patternItems are combined into patterns, some of which are malformed.
 var patternItems = []string{"a", "b", ".", "%a", "%d", "[ab]", "[^a]", "[a-c1]", "(", ")", "()", "%1", "%b()", "1", " ", "%s", "%W", "$", "%(", "%)", "[%a]", "[^%d]"}
 
-// randomPattern draws a pattern and a subject.
+// randomPattern returns a random subject and pattern.
 func randomPattern(r *Rand) (s, p string) {
 	for n := r.Int(0, 8); n > 0; n-- {
 		s += string("aab1 ()c"[r.Int(0, 7)])
@@ -38,8 +38,7 @@ func randomPattern(r *Rand) (s, p string) {
 	return s, p + strings.Repeat(")", open)
 }
 
-// TestPatternOracle compares find with gopher-lua's, where both find the pattern
-// well formed.
+// TestPatternOracle compares find with gopher-lua's, for patterns that both consider well formed.
 func TestPatternOracle(t *testing.T) {
 	l := lua.NewState()
 	defer l.Close()
@@ -49,8 +48,8 @@ func TestPatternOracle(t *testing.T) {
 	for range 30000 {
 		s, p := randomPattern(&r)
 		m, ok, err := Find(&testMeter{}, s, p, 1, false)
-		// A reference to a position never matches in Lua 5.1; gopher-lua takes
-		// it for an empty text.
+		// A back reference to a position capture never matches in Lua 5.1, but gopher-lua treats it as an
+		// empty string.
 		if err != nil || strings.Contains(p, "()") && strings.Contains(p, "%1") {
 			continue
 		}

@@ -51,7 +51,7 @@ func TestFind(t *testing.T) {
 		{"abc", "[%", 1, "error: malformed pattern (missing ']')"}, {"abc", "[a%]", 1, "error: malformed pattern (missing ']')"}, {"abc", "%", 1, "error: malformed pattern (ends with '%')"},
 		{"abc", "(a", 1, "error: unfinished capture"}, {"abc", "a)", 1, "nil"}, {"abc", ".)", 1, "error: invalid pattern capture"}, {"abc", "%1", 1, "error: invalid capture index"}, {"abc", "(a%1)", 1, "error: invalid capture index"},
 		{"abc", "%0", 1, "error: invalid capture index"}, {"abc", "%b", 1, "error: unbalanced pattern"}, {"abc", "%bx", 1, "error: unbalanced pattern"}, {"abc", "%fa", 1, "error: missing '[' after '%f' in pattern"},
-		{"abc", "x%", 1, "nil"}, // the fault is never reached, as in Lua 5.1
+		{"abc", "x%", 1, "nil"}, // the malformed part is never reached, as in Lua 5.1
 		{"abc", strings.Repeat("()", 32), 1, "1 0" + strings.Repeat(" @1", 32)}, {"abc", strings.Repeat("()", 33), 1, "error: too many captures"},
 		{"ab", "(a)?b", 1, "nil"}, {"a?b", "(a)?b", 1, "1 3 [a]"}, {"aXb", "a(.?)b", 1, "1 3 [X]"}, {"ab", "(a-)(b?)$", 1, "1 2 [a] [b]"},
 	} {
@@ -126,8 +126,8 @@ func TestGmatch(t *testing.T) {
 	}
 }
 
-// TestHostilePatterns has the inputs of the threat list: each ends by the budget or
-// an error, with few bytes.
+// TestHostilePatterns runs pathological patterns. Each must stop with a budget error or another
+// error, and allocate little.
 func TestHostilePatterns(t *testing.T) {
 	as := strings.Repeat("a", 100000)
 	for _, c := range []struct {

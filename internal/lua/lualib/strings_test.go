@@ -59,7 +59,7 @@ func TestRep(t *testing.T) {
 	}
 }
 
-// noMeter refuses nothing.
+// noMeter has no limits.
 type noMeter struct{}
 
 func (noMeter) Steps(int) error { return nil }

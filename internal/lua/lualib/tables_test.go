@@ -19,7 +19,7 @@ func split(x *big.Float) (hi, lo float64) {
 	return hi, lo
 }
 
-// TestTables computes the tables of tables.go anew; -update writes them.
+// TestTables recomputes the tables in tables.go; -update writes them.
 func TestTables(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("package lualib\n\n// This file is written by go test -run TestTables -update.\n\n")
@@ -65,7 +65,7 @@ func TestTables(t *testing.T) {
 		return pair(bigAtan(quo(bf(float64(i)), bf(64))))
 	})
 
-	// Bits of 2/pi behind 64 zeros.
+	// The bits of 2/pi, preceded by 64 zeros.
 	q := new(big.Float).SetPrec(piLongBits).Quo(big.NewFloat(2), bigPiLong)
 	i, _ := q.SetMantExp(q, 22*64).Int(nil)
 	b.WriteString("// twoOverPi holds the bits of 2/pi, after one word of zeros.\nvar twoOverPi = [...]uint64{0,\n")

@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-// cases are what gopher-lua's own compiler and calls get wrong: methods of an
-// object, or what stands in its method run, and what that gives in real Lua.
+// cases cover bugs in gopher-lua's own compiler and calling convention. Each has an object's
+// methods, or the body of its method run, and the result in real Lua.
 var cases = []struct {
 	name string
 	lua  string
 	want string
 }{
-	// Logic is assigned to a variable that has a value already.
+	// A logical expression is assigned to a variable that already has a value.
 	{"and keeps no old value", `
 		local user, action, allowed = "eve", "drop", true
 		allowed = user == self.owner and action
@@ -137,7 +137,7 @@ var cases = []struct {
 		local c, d, e = 3, 4, 5
 		return f(), f()`, "3 5"},
 
-	// Several places are assigned at once.
+	// Multiple assignment.
 	{"a call in an assignment changes another variable", `
 		local a, b = 1
 		local function get() b = a return 0 end
@@ -197,7 +197,7 @@ var cases = []struct {
 		function X.kind:run() return self:m(7) end`, "2"},
 }
 
-// clientCases are for client code only: the machine has bounds.
+// clientCases run only as client code, because they exceed the state machine's limits.
 var clientCases = []struct{ name, lua, want string }{
 	{"a constructor with 30,000 items", "local t = {" + strings.Repeat("1,", 29999) + "2} return #t, t[25551], t[30000]", "30000 1 2"},
 	{"loadstring compiles as well", `return loadstring("local n = 10  n = nil and 5  return n")()`, "nil"},

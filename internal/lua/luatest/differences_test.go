@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// difference is something that is otherwise than in Lua 5.1, on purpose or known.
-// docs/LUA.md has what and why of each as a row of a table.
+// difference is a deliberate or known deviation from Lua 5.1. Its what and why fields form a row of
+// a table in docs/LUA.md.
 type difference struct {
-	what, why string // no what: it is about Lua's tests and not about the language
+	what, why string // what is empty if the entry concerns Lua's test suite, not the language
 	where     where
-	gives     map[string]string // what expressions of testdata/library.txt give
-	lines     map[string]string // of Lua's own tests: what is left out of a file
+	gives     map[string]string // our results for expressions in testdata/library.txt
+	lines     map[string]string // the lines to skip in each file of Lua's test suite
 }
 
 type where int
@@ -175,7 +175,7 @@ var differences = []difference{
 		},
 		lines: map[string]string{
 			"_lua5.1-tests/pm.lua":      "235",
-			"_lua5.1-tests/nextvar.lua": "174-178 180-183 185-188 252 254", // 254 needs what 252 does
+			"_lua5.1-tests/nextvar.lua": "174-178 180-183 185-188 252 254", // line 254 depends on line 252
 		},
 	},
 	{
@@ -202,7 +202,7 @@ var differences = []difference{
 		gives: map[string]string{`(function() count = 1 return count end)()`: `error`},
 	},
 	{
-		// With what needs their results.
+		// The skipped lines include those that depend on these functions' results.
 		what: "There is no `os`, `io`, `debug`, `package`, `module`, `load`, `loadstring`, `loadfile`, `dofile`, `coroutine`, " +
 			"`collectgarbage`, `getfenv`, `setfenv`, `newproxy`, `_G`, `_VERSION`, `arg`, `string.dump`, `math.randomseed`, and no bytecode",
 		why:   "they reach outside the state or are unbounded",
@@ -266,7 +266,7 @@ var differences = []difference{
 	},
 }
 
-// nils is what type gives for n names that are not there.
+// nils returns the results of type for n undefined names.
 func nils(n int) string { return strings.TrimSuffix(strings.Repeat(`"nil", `, n), ", ") }
 
 const (
@@ -276,8 +276,8 @@ const (
 
 var updatePage = flag.Bool("update-page", false, "write the table of docs/LUA.md")
 
-// TestDifferencesOnThePage: docs/LUA.md has this list, no more and no less.
-func TestDifferencesOnThePage(t *testing.T) {
+// TestDifferencesAreDocumented checks that docs/LUA.md has exactly this list.
+func TestDifferencesAreDocumented(t *testing.T) {
 	b, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

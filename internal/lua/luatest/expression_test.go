@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// expression is one of a kind; depth bounds its nesting.
+// expression returns an expression of kind k, nested at most depth levels.
 func (w *writer) expression(k kind, depth int) string {
 	switch k {
 	case number:
@@ -64,8 +64,8 @@ func (w *writer) number(depth int) string {
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
 
-// negative is an expression with a minus, to be added to: it may be -0. Where Lua
-// 5.1 calculates one when it compiles, all 0 of the function become -0.
+// negative returns a negated expression. It may be -0, so the caller must add something to it. If
+// Lua 5.1 folds one at compile time, every constant 0 in the function becomes -0.
 func (w *writer) negative() string {
 	if v := w.some(number); v != "" {
 		return "-" + v
@@ -73,7 +73,7 @@ func (w *writer) negative() string {
 	return "-2"
 }
 
-// effect is a statement that changes a variable from within an expression.
+// effect returns a statement that changes a variable as a side effect of an expression.
 func (w *writer) effect() string {
 	if w.chance(2) {
 		return ""
@@ -121,8 +121,8 @@ func (w *writer) text(depth int) string {
 	return "(" + w.call(method, depth) + ")"
 }
 
-// whatever is an expression that may be nil; it is where comparisons and logic
-// stand, in every position that there is.
+// whatever returns an expression that may be nil. It puts comparisons and logical operators in
+// every possible position.
 func (w *writer) whatever(depth int) string {
 	if v := w.some(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
 		return v
@@ -157,7 +157,7 @@ func (w *writer) whatever(depth int) string {
 	return w.paren(depth-1) + ":sub(1, 4)"
 }
 
-// bare is like whatever, with no brackets around it.
+// bare is like whatever, without the enclosing parentheses.
 func (w *writer) bare(depth int) string {
 	e := w.whatever(depth)
 	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && closes(e) {
@@ -166,7 +166,7 @@ func (w *writer) bare(depth int) string {
 	return e
 }
 
-// closes tells whether the bracket that e begins with ends at its end.
+// closes reports whether the parenthesis that opens e is closed by its last character.
 func closes(e string) bool {
 	open := 0
 	for i, c := range e[:len(e)-1] {
@@ -176,7 +176,7 @@ func closes(e string) bool {
 		case ')':
 			open--
 		case '"', '\'':
-			return false // there may be brackets in it
+			return false // it may contain parentheses
 		}
 		if open == 0 && i > 0 {
 			return false
@@ -199,7 +199,7 @@ func (w *writer) condition(depth int) string {
 	return fmt.Sprintf("not (%s)", w.condition(max(depth-1, 0)))
 }
 
-// item is a field or an item that may not be there.
+// item returns a field or list item that may not exist.
 func (w *writer) item(depth int) string {
 	if v := w.some(list); v != "" && w.chance(2) {
 		return fmt.Sprintf("%s[%s]", v, w.index(v, depth))
@@ -210,7 +210,7 @@ func (w *writer) item(depth int) string {
 	return fmt.Sprintf("(%s)[%s]", w.list(depth), w.number(depth))
 }
 
-// index is a number that mostly is one of the list v.
+// index returns a number that is usually a valid index of the list v.
 func (w *writer) index(v string, depth int) string {
 	return pick(w, "1", "2", "#"+v, "1.0", w.number(depth), fmt.Sprintf("(%s and 1 or 2)", w.condition(max(depth-1, 0))))
 }
@@ -235,7 +235,7 @@ func (w *writer) list(depth int) string {
 	return fmt.Sprintf("{%s, %s:byte(1, 3)}", w.number(d), w.paren(d))
 }
 
-// call calls something that there is, or a new function.
+// call returns a call to an existing function or a new one.
 func (w *writer) call(k kind, depth int) string {
 	d := max(depth-1, 0)
 	if k == method {
@@ -253,7 +253,7 @@ func (w *writer) call(k kind, depth int) string {
 	return fmt.Sprintf("math.max(%s, (%s))", w.number(d), w.number(d))
 }
 
-// numberFirst is a list of arguments.
+// numberFirst returns an argument list that starts with a number.
 func (w *writer) numberFirst(depth int) string {
 	args := w.number(depth)
 	if w.chance(2) {
@@ -262,7 +262,7 @@ func (w *writer) numberFirst(depth int) string {
 	return args
 }
 
-// values is a list of expressions whose last may have several values.
+// values returns a list of expressions, the last of which may have multiple values.
 func (w *writer) values(depth int) string {
 	var out []string
 	for range w.IntN(3) {

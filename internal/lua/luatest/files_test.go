@@ -11,9 +11,8 @@ import (
 	"testing"
 )
 
-// luaFiles are tests of Lua 5.1 and of its goto, as gopher-lua ships them. Its
-// others are of its own messages, of files and processes, or need a Lua that was
-// built for tests.
+// luaFiles are the tests for Lua 5.1 and for goto that ship with gopher-lua. Its other tests check
+// its own error messages, use files and processes, or need a special test build of Lua.
 var luaFiles = []string{
 	"_lua5.1-tests/calls.lua", "_lua5.1-tests/closure.lua", "_lua5.1-tests/constructs.lua", "_lua5.1-tests/events.lua",
 	"_lua5.1-tests/literals.lua", "_lua5.1-tests/locals.lua", "_lua5.1-tests/math.lua", "_lua5.1-tests/nextvar.lua",
@@ -21,7 +20,7 @@ var luaFiles = []string{
 	"_glua-tests/coroutine.lua", "_glua-tests/goto.lua", "_glua-tests/table.lua",
 }
 
-// TestLuaFiles: Lua's own tests pass, but for the lines in the list of differences.
+// TestLuaFiles checks that Lua's own tests pass, except for the lines in the list of differences.
 func TestLuaFiles(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
@@ -43,7 +42,7 @@ func TestLuaFiles(t *testing.T) {
 		if strings.Contains(name, "coroutine") {
 			continue
 		}
-		// What the file has as globals is variables of a function here.
+		// The file's globals become local variables of a function here.
 		source = []byte(without(t, string(source), name, inMethods))
 		for place, method := range map[Place]string{Replicated: "replicated", Query: "query"} {
 			script := fmt.Sprintf("local X = object 'p' function X.%s:run(...) local function all(...) local %s do %s\nend end all(...) return 'passed' end",
@@ -55,7 +54,7 @@ func TestLuaFiles(t *testing.T) {
 	}
 }
 
-// without blanks the lines of a file that the list of differences has for a place.
+// without blanks out the lines of a file that the list of differences excludes in the given environment.
 func without(t *testing.T, source, name string, place where) string {
 	lines := strings.Split(source, "\n")
 	for _, d := range differences {
@@ -78,7 +77,7 @@ func without(t *testing.T, source, name string, place where) string {
 
 var assigned = regexp.MustCompile(`(?m)(?:^|[;\s])(local\s+)?([A-Za-z_]\w*(?:\s*,\s*[A-Za-z_]\w*)*)\s*=[^=]|(?:^|[;\s])function\s+([A-Za-z_]\w*)\s*\(`)
 
-// globalsOf are the names that a file assigns other than with local.
+// globalsOf returns the names that a file assigns without local.
 func globalsOf(source string) []string {
 	names := []string{"_"}
 	for _, m := range assigned.FindAllStringSubmatch(source, -1) {
@@ -87,7 +86,7 @@ func globalsOf(source string) []string {
 		}
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { // a field is called so, or one begins behind a function
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { // drop false matches, such as fields with these names
 		return slices.Contains([]string{"math", "string", "table", "end"}, name)
 	})
 }

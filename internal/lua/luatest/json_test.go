@@ -2,8 +2,8 @@ package luatest
 
 import "testing"
 
-// Methods and client code read and write the same JSON, so that a text built on one side can
-// be compared, hashed or parsed on the other.
+// Methods and client code read and write the same JSON, so that a string built on one side can be
+// compared, hashed or parsed on the other.
 func TestJSONAgrees(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()
@@ -29,7 +29,7 @@ func TestJSONAgrees(t *testing.T) {
 	}
 }
 
-// What client code accepted in a release, it still does.
+// Client code still accepts the JSON that it accepted in earlier releases.
 func TestClientJSONAcceptsMore(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// libraryFile has expressions and, behind an arrow, what they give in Lua 5.1: a
-// text, written by -update.
+// libraryFile has expressions, each followed by an arrow and its result in Lua 5.1. -update writes
+// the results.
 const libraryFile = "testdata/library.txt"
 
 const arrow = " --> "
 
-// expression is a program whose result are the values of an expression, or
-// that it fails: messages are not compared.
+// expressionProgram returns a program that reports the values of an expression, or only that it
+// failed, because error messages are not compared.
 func expressionProgram(e string) Program {
 	return Program{Lines: strings.Split(`local X = object "p"
 function X:init() end

@@ -49,7 +49,7 @@ func TestModules(t *testing.T) {
 		`table.equal(time.date(951827696.5), {year = 2000, month = 2, day = 29, hour = 12, min = 34, sec = 56, wday = 3, yday = 60})`: `true`,
 		`time.time(time.date(951827696)), time.format(time.time({year = 2024, month = 15, day = 0}))`:                                 `951827696, "2025-02-28T00:00:00Z"`,
 		`time.time({year = 2024, month = 1})`: `error`,
-		// The examples of the manuals; TestModulesAgainstLua has the rest.
+		// Examples from the Lua manuals; TestModulesAgainstLua covers the rest.
 		`utf8.char(72, 228, 8364, 128512) == "Hä€😀", utf8.len("Hä€😀"), utf8.len("a\255")`: `true, 4, nil, 2`,
 		`utf8.codepoint("Hä€", 1, -1)`:                              `72, 228, 8364`,
 		`utf8.offset("Hä€", -1), #("€x"):match(utf8.charpattern)`:   `4, 3`,
@@ -61,7 +61,7 @@ func TestModules(t *testing.T) {
 	}
 }
 
-// checksum is the start of a program that sums up the results and errors of many calls.
+// checksum is the prologue of a program that computes a checksum of the results and errors of many calls.
 const checksum = `local sum = 0
 local function try(f, ...)
   local function add(ok, ...)
@@ -75,8 +75,8 @@ local function try(f, ...)
 end
 `
 
-// utf8 and bit32 agree with the versions of Lua that have them. The sums are what those
-// print; they are checked too where they are installed.
+// utf8 and bit32 agree with the Lua versions that have them. The expected checksums come from those
+// interpreters, which are run too if installed.
 func TestModulesAgainstLua(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()

@@ -10,8 +10,7 @@ import (
 // packagesDir is where Debian puts libraries for Lua.
 const packagesDir = "/usr/share/lua/5.1"
 
-// packages are libraries that many use, each in a file that needs no other, and
-// something to do with them.
+// packages are popular self-contained Lua libraries, each with some code that uses it.
 var packages = []struct{ file, run string }{
 	{"ansicolors.lua", `return lib("%{red}stop%{reset} now")`},
 	{"basexx.lua", `return lib.to_base64("hello") .. lib.from_base64("aGVsbG8=") .. lib.to_hex("hello") .. lib.to_base32("hello")`},
@@ -25,8 +24,8 @@ var packages = []struct{ file, run string }{
 	{"inspect.lua", `return lib({1, 2.5, "x\n", a = {b = true, ["c d"] = {}}})`},
 }
 
-// TestPackages: libraries that others wrote load as they are, and give what they
-// give in real Lua.
+// TestPackages checks that third-party libraries load unmodified and give the same results as in
+// real Lua.
 func TestPackages(t *testing.T) {
 	if missing := missingLua(); missing != "" {
 		t.Skipf("skipped: no %s (Debian: apt-get install lua5.1 lua5.2)", missing)

@@ -20,17 +20,16 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// What a result begins with that is none.
+// Prefixes that mark a result as a failure.
 const (
 	failed  = "error: "
 	refused = "refused: "
 )
 
-// All run the method run of the object that a script defines with the same
-// arguments, and give its result as text: what it returned, or "error: " and the
-// error.
+// Every environment calls the method run of the script's object with the same arguments, and
+// returns the outcome as a string: the return value, or "error: " and the error.
 
-// arguments of run, as Lua and encoded.
+// The arguments of run, in Lua notation and encoded.
 const arguments = `"arg", 3, nil, "b", 2.5`
 
 func encodedArguments() []byte {
@@ -113,7 +112,7 @@ func (c *clientCode) chunk(source string) string {
 	}
 	c.out.Reset()
 	if err := c.s.Run(context.Background(), "p.lua", source, nil); err != nil {
-		c.runs = 0 // its instructions may be used up
+		c.runs = 0 // its instruction budget may be exhausted
 		return failed + err.Error()
 	}
 	return strings.TrimSuffix(c.out.String(), "\n")
@@ -125,13 +124,12 @@ func (c *clientCode) close() {
 	}
 }
 
-// called is a script for Plain that calls run and hands its result on.
+// called returns a script for Plain that calls run and passes its result to the function named to.
 func called(script, to string) string {
 	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
 }
 
-// noObjects is a cluster without objects, for the names that a chunk does not
-// know.
+// noObjects is a cluster without objects. A chunk looks up undefined names in it.
 type noObjects struct{}
 
 func (noObjects) Do(_ wire.Op, _ wire.Mode, _ time.Duration, _ []byte, done func(command.Result, error)) {
@@ -142,7 +140,7 @@ func (noObjects) Exec(context.Context, wire.Op, wire.Mode, []byte) (command.Resu
 	return command.Result{}, errors.New("not asked for")
 }
 
-// realLua is a process of an interpreter that runs one script after the other.
+// realLua is an interpreter process that runs scripts one after another.
 type realLua struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Program is a script with one object, "p", whose method run returns a text. It
-// ends, and leaves open nothing that Lua does: no order of keys, no address, no
-// length of a table with gaps, no text of a fault, no NaN and no -0.
+// Program is a script with one object, "p", whose method run returns a string. It terminates and
+// avoids everything that Lua leaves unspecified: key order, addresses, the length of a table with
+// gaps, runtime error messages, NaN and -0.
 type Program struct {
 	Lines []string
-	Goto  bool // it uses goto, which Lua has since 5.2
+	Goto  bool // uses goto, which requires Lua 5.2
 }
 
-// Place is where a program runs.
+// Place is an environment in which a program runs.
 type Place int
 
 const (
@@ -23,19 +23,19 @@ const (
 	Plain // any other Lua: the chunk returns the object
 )
 
-// Script is the program for a place; its lines are the same everywhere.
+// Script returns the program's source for an environment. Line numbers are the same in all of them.
 func (p Program) Script(place Place) string {
 	src := strings.Join(p.Lines, "\n") + "\n"
 	switch place {
 	case Replicated:
 		return strings.ReplaceAll(src, "X.kind:", "X.replicated:")
-	case Query: // it may not change the state
+	case Query: // a query must not change the state
 		return strings.ReplaceAll(strings.ReplaceAll(src, "X.kind:", "X.query:"), "local state = self", "local state = copy(self)")
 	}
 	return strings.Replace(strings.ReplaceAll(src, "X.kind:", "X:"), `object "p"`, "{}", 1) + "return X\n"
 }
 
-// kind of a variable. Types are kept, so that programs get far.
+// kind is the type of a variable. Variables keep their types, so that programs rarely fail early.
 type kind int
 
 const (
@@ -44,33 +44,33 @@ const (
 	whatever              // nil, a boolean, a number or a string
 	list                  // a table of numbers without gaps
 	record                // a table with some of the fields a, b and c, numbers or strings
-	function              // f(number, whatever, ...) returns a number and whatever
-	method                // v:m(number, text) returns a text and a number
+	function              // f(number, whatever, ...) returns a number and a whatever
+	method                // v:m(number, text) returns a string and a number
 	functions             // a table of functions without gaps
 )
 
 type variable struct {
-	name string // of a method: with the object, "v:m"
+	name string // for a method, includes the object: "v:m"
 	kind kind
-	cost int // of a call
+	cost int // cost of one call
 }
 
-// frame is a function that is being written.
+// frame is a function that is being generated.
 type frame struct {
-	gives   kind // what it returns: as a function or method does, or whatever
+	gives   kind // its kind of results: function, method or whatever
 	varargs bool
-	logs    bool // it can put something out
+	logs    bool // it can write to the output
 	leaf    bool // it calls no function of the program
-	times   int  // how often the statement that comes next runs in one call, at most
-	cost    int  // of a call
+	times   int  // the most times that the next statement can run in one call
+	cost    int  // cost of one call
 	inLoop  bool // break is possible
 	labels  []string
 }
 
-// costMax bounds what one call in a program costs, all its repetitions counted.
+// costMax bounds the cost of one call in a program, counting all repetitions.
 const costMax = 300
 
-// definition begins a method of the object.
+// definition is the prefix of a method definition.
 const definition = "function X.kind:"
 
 type writer struct {
@@ -84,7 +84,7 @@ type writer struct {
 	*frame
 }
 
-// Write returns the program of a seed.
+// Write generates the program for a seed.
 func Write(seed uint64) Program {
 	w := &writer{Rand: rand.New(rand.NewPCG(seed, 0x10a)), frame: &frame{times: 1, gives: whatever}}
 	w.jumps = w.IntN(4) == 0
@@ -124,7 +124,7 @@ func (w *writer) line(format string, args ...any) {
 	w.cost += w.times
 }
 
-// name is a new one, or now and then that of a variable, which it hides.
+// name returns a new name, or occasionally one that shadows an existing variable.
 func (w *writer) name() string {
 	if v := w.some(pick(w, number, text, whatever)); v != "" && w.chance(8) && !strings.Contains(v, ".") && !strings.HasPrefix(v, counter) {
 		return v
@@ -133,7 +133,7 @@ func (w *writer) name() string {
 	return fmt.Sprintf("v%d", w.fresh)
 }
 
-// candidates are the variables of a kind that can be seen.
+// candidates returns the variables of kind k that are in scope.
 func (w *writer) candidates(k kind) []variable {
 	var found []variable
 	if w.leaf && (k == function || k == method || k == functions) {
@@ -153,7 +153,7 @@ func (w *writer) candidates(k kind) []variable {
 	return found
 }
 
-// some is a variable of a kind, empty if there is none.
+// some returns a random variable of kind k, or "" if there is none.
 func (w *writer) some(k kind) string {
 	if found := w.candidates(k); len(found) > 0 {
 		v := found[w.IntN(len(found))]

@@ -19,21 +19,20 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
 
-// Environment: how many programs to compare with the installed Lua, and the first
-// seed; without it, the clock gives one.
+// Environment variables: the number of programs to compare with the installed Lua, and the first
+// seed, which defaults to one taken from the clock.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
 )
 
-// keptPrograms is for how many programs testdata has the results of real Lua.
+// keptPrograms is the number of programs whose results in real Lua are stored in testdata.
 const keptPrograms = 300
 
 const keptFile = "testdata/programs.txt"
 
-// TestPrograms: generated programs give in all places what real Lua gives. It
-// compares with what testdata has, or, when the environment says how many, with
-// the Lua that is installed.
+// TestPrograms checks that generated programs give the same results as real Lua in every
+// environment. It uses the results in testdata, or the installed Lua if SYNCSH_PROGRAMS is set.
 func TestPrograms(t *testing.T) {
 	if *update {
 		writeKept(t)
@@ -71,7 +70,7 @@ func TestPrograms(t *testing.T) {
 	done.Wait()
 }
 
-// wrongMax is how many differences are enough to look at.
+// wrongMax is the number of mismatches after which the test stops.
 const wrongMax = 10
 
 func fromEnv(t *testing.T, env string, otherwise int) int {
@@ -97,7 +96,7 @@ func missingLua() string {
 	return ""
 }
 
-// judge runs programs everywhere.
+// judge runs programs in every environment.
 type judge struct {
 	t       *testing.T
 	lua     map[string]*realLua
@@ -116,7 +115,7 @@ func (j *judge) close() {
 	j.client.close()
 }
 
-// verdict is what a program gives.
+// verdict is a program's result in each environment.
 type verdict struct{ lua, replicated, query, client string }
 
 func (v verdict) differs() bool {
@@ -129,12 +128,13 @@ func (v verdict) String() string {
 
 func (j *judge) judge(p Program) verdict { return j.ours(p, j.real(p)) }
 
-// ours runs p in our places.
+// ours runs p in syncsh's three environments.
 func (j *judge) ours(p Program, lua string) verdict {
 	return verdict{lua, plain(j.machine.run(Replicated, p.Script(Replicated))), plain(j.machine.run(Query, p.Script(Query))), plain(j.client.run(p.Script(Plain)))}
 }
 
-// Our errors say more than Lua's, wherever a program shows them: a column, and what was nil.
+// Our error messages have details that Lua's lack, a column and the name of the nil value, which are stripped
+// before comparing.
 var (
 	column  = regexp.MustCompile(`\b(p\.lua:\d+:)\d+:`)
 	operand = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
@@ -144,7 +144,7 @@ func plain(result string) string {
 	return operand.ReplaceAllString(column.ReplaceAllString(result, "$1"), "")
 }
 
-// real is what real Lua gives: 5.1, or 5.2 if it has to know goto.
+// real returns the result in Lua 5.1, or in 5.2 if the program uses goto.
 func (j *judge) real(p Program) string {
 	name := lua51
 	if p.Goto {
@@ -165,7 +165,7 @@ func (j *judge) real(p Program) string {
 	return result
 }
 
-// report is a difference with the smallest program that still has one.
+// report describes a mismatch, using the smallest program that still shows one.
 func (j *judge) report(p Program, seed int) string {
 	p.Lines = shrink(p.Lines, func(lines []string) bool {
 		q := Program{Lines: lines, Goto: p.Goto}
@@ -179,8 +179,8 @@ func (j *judge) report(p Program, seed int) string {
 	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.judge(p), envPrograms, envSeed, seed)
 }
 
-// shrink takes statements away, or what is around them, as long as the rest is
-// still wrong.
+// shrink removes statements, or the blocks around them, as long as the program still gives a wrong
+// result.
 func shrink(lines []string, wrong func([]string) bool) []string {
 	for again := true; again; {
 		again = false
@@ -199,8 +199,8 @@ func shrink(lines []string, wrong func([]string) bool) []string {
 	return lines
 }
 
-// statementEnd is the line behind the statement that begins at i: lines are
-// indented as they nest.
+// statementEnd returns the line after the statement that starts at line i. It relies on
+// indentation.
 func statementEnd(lines []string, i int) int {
 	indent := func(l string) int { return len(l) - len(strings.TrimLeft(l, " ")) }
 	for end := i + 1; end < len(lines); end++ {
@@ -214,11 +214,11 @@ func statementEnd(lines []string, i int) int {
 	return len(lines)
 }
 
-// goesOn matches a line that belongs to the statement above it.
+// goesOn matches a line that continues the statement above it.
 var goesOn = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
 
-// Of a kept program the file has the seed, a hash of its source, and the result,
-// of a long one the beginning and a hash.
+// For each stored program, the file has the seed, a hash of the source, and the result. A long
+// result is stored as a prefix and a hash.
 
 func sum(s string) string {
 	h := fnv.New32a()

@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	depthMax  = 4  // blocks within one another, functions included
+	depthMax  = 4  // nesting depth of blocks, including functions
 	timesMax  = 50 // repetitions of a statement in one call
-	showTimes = 10 // repetitions of a statement that puts something out
+	showTimes = 10 // repetitions of a statement that writes output
 )
 
-// block writes up to n statements and then has its variables put out: nothing
-// may have changed one by mistake. Last is what comes behind that.
+// block generates up to n statements and then prints their variables, to detect any that was
+// changed by mistake. last generates what follows.
 func (w *writer) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
@@ -36,7 +36,7 @@ func (w *writer) scoped(body func()) {
 	w.vars = w.vars[:outer]
 }
 
-// show puts the variables from the one numbered first on out.
+// show prints the variables from index first onward.
 func (w *writer) show(first int) {
 	if !w.logs || w.times > showTimes {
 		return
@@ -127,7 +127,7 @@ func (w *writer) local() {
 	}
 }
 
-// bound keeps variables short, however often they grow.
+// bound keeps a variable's value small, however often it grows.
 func (w *writer) bound(k kind, v, e string) {
 	switch {
 	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.times > 1:
@@ -137,7 +137,7 @@ func (w *writer) bound(k kind, v, e string) {
 	}
 }
 
-// target is a variable that may be assigned, empty if there is none.
+// target returns an assignable variable, or "" if there is none.
 func (w *writer) target(k kind) string {
 	for range 3 {
 		if v := w.some(k); !strings.HasPrefix(v, counter) {
@@ -210,8 +210,8 @@ func (w *writer) together() {
 	}
 }
 
-// place is a number for a place of a list. It calls no function of the program: that
-// could shorten the list while a place of it is assigned to, and leave a gap.
+// place returns an index into a list. The expression calls none of the program's functions, which
+// could shorten the list during the assignment and leave a gap.
 func (w *writer) place(depth int) string {
 	leaf := w.leaf
 	w.leaf = true
@@ -219,7 +219,7 @@ func (w *writer) place(depth int) string {
 	return w.number(depth)
 }
 
-// store changes a table.
+// store generates a write to a table.
 func (w *writer) store() {
 	t, r := w.some(list), w.some(record)
 	if t == "" || r == "" {
@@ -254,7 +254,7 @@ func (w *writer) branch() {
 	w.line("end")
 }
 
-// leave leaves a loop, its round, or the function.
+// leave generates an exit from a loop, an iteration or the function.
 func (w *writer) leave() {
 	var ways []string
 	if w.inLoop {
@@ -276,7 +276,7 @@ func (w *writer) leave() {
 			w.assign()
 		}
 		way := pick(w, ways...)
-		if way == "return" { // of what can be seen after the assignment
+		if way == "return" { // return variables that are in scope after the assignment
 			way += " " + w.results()
 		}
 		w.line("%s", way)
@@ -284,7 +284,7 @@ func (w *writer) leave() {
 	w.line("end")
 }
 
-// results are what a function or method returns.
+// results returns the expressions for a function's or method's return statement.
 func (w *writer) results() string {
 	if w.gives == method {
 		return w.text(1) + ", " + w.number(1)
@@ -302,8 +302,8 @@ func (w *writer) results() string {
 	return out
 }
 
-// counter begins the names of variables that a program may not assign, as loops
-// end by them.
+// counter is the prefix of loop counters. A program must not assign them, or its loops might not
+// end.
 const counter = "k"
 
 func (w *writer) fresher(prefix string) string {
@@ -396,7 +396,7 @@ func (w *writer) loop() {
 	}
 }
 
-// backwards is a loop made of a goto.
+// backwards generates a loop with a backward goto.
 func (w *writer) backwards(rounds int) {
 	outer := *w.frame
 	k, again, v := w.fresher(counter), w.fresher("again"), w.name()
@@ -419,8 +419,8 @@ func (w *writer) backwards(rounds int) {
 	w.cost = cost
 }
 
-// function writes the parameters, the body and the end of a function behind what
-// stands before it, and says what a call costs.
+// function generates a function's parameters, body and end, between before and after. It returns
+// the cost of a call.
 func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	outer := w.frame
 	w.frame = &frame{times: 1, gives: gives, leaf: outer.leaf || leaf, logs: outer.logs && gives != method, varargs: w.chance(2)}
@@ -429,11 +429,11 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	vars := []variable{{p, number, 0}, {q, whatever, 0}}
 	if gives == method {
 		vars[1].kind = text
-		if !strings.HasPrefix(before, definition) { // a query may not change its state
+		if !strings.HasPrefix(before, definition) { // a query must not change its state
 			vars = append(vars, variable{"self", record, 0})
 		}
 	}
-	if w.varargs && gives != method { // of a method the last parameter is what counts
+	if w.varargs && gives != method { // for a method, the last parameter is the case under test
 		params += ", ..."
 	} else {
 		w.varargs = false
@@ -442,7 +442,7 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	w.scoped(func() {
 		w.vars = append(w.vars, vars...)
 		w.logs = w.logs && w.chance(3)
-		if strings.HasPrefix(before, definition) { // what run has changed is seen where self is the state
+		if strings.HasPrefix(before, definition) { // use a local state: in a query, run's changes do not reach self
 			w.line("local state = {n = 2, map = {a = 1}}")
 		}
 		for range w.IntN(4) {
@@ -474,8 +474,8 @@ func (w *writer) closure() {
 	}
 }
 
-// closures makes a table of functions or adds one, which calls no others: they
-// might call it.
+// closures creates a table of functions or adds one to it. The function calls no others, which
+// avoids recursion.
 func (w *writer) closures() {
 	fs := w.some(functions)
 	if fs == "" || w.chance(4) {
@@ -494,10 +494,10 @@ func (w *writer) closures() {
 	w.line("end")
 }
 
-// closureCost is what a function in a table may cost.
+// closureCost is the maximum cost of a function in a table.
 const closureCost = 30
 
-// protected catches an error, mostly.
+// protected generates a protected call, which usually catches an error.
 func (w *writer) protected() {
 	ok, e := w.name(), w.fresher("e")
 	outer := w.frame
@@ -508,7 +508,7 @@ func (w *writer) protected() {
 	w.block(1+w.IntN(3), func() {
 		switch w.IntN(6) {
 		case 0, 1:
-			shown = "type(" + e + ")" // the texts of faults are not Lua's
+			shown = "type(" + e + ")" // our runtime error messages differ from Lua's
 			w.line("%s", pick(w, "local z z.a = 1", "local z = nil + 1", "local z = nil z()", `local z = #nil`, `local z = 1 < "x"`, `local z = {} .. "x"`, "state.none.a = 1", `local z = ("x").y.z`, "return nil .. 1"))
 		case 2, 3:
 			w.line("error(%s)", pick(w, `"bad"`, w.text(1), w.text(1)+", 1", w.text(1)+", 0", "{a = "+w.number(1)+"}", "12, 0", "true"))

@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Scripts of others can't make reading expensive: what is inherited is bounded.
+// An untrusted script can't make parsing annotations expensive, because inheritance is bounded.
 func TestManyClasses(t *testing.T) {
 	var b strings.Builder
 	for i := range 10_000 {

@@ -33,7 +33,7 @@ func TestOf(t *testing.T) {
 		{"x", "@param x Page<integer []>", "(x: Page<integer[]>)"},
 		{"x", "@param x {\n  a: fun(): string,\n  ['b c']: integer # remark\n}", "(x: {a: function, b c: integer})"},
 		{"x", "@param x\n| 'a'\n| nil\n@return string side\n| 1", `(x?: "a") -> string|1`},
-		// Malformed: any.
+		// A malformed type is treated as any.
 		{"x", "@param x table<string", "(x)"},
 		{"x", "@param x", "(x)"},
 		{"x", "@param", "(x)"},
@@ -140,7 +140,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("@param x {\n- a: fun(): b, -- c\n d,\n-}\n-| 'e'\n[[@private]]")
 	f.Fuzz(func(t *testing.T, line string) {
 		s := Of(command.Method{Params: []string{"x"}, Doc: line})
-		// What is shown can be read again.
+		// A formatted type can be parsed again.
 		again := Of(command.Method{Params: []string{"x"}, Doc: "@param x " + s.Params[0].Type.String()})
 		if a, b := s.Params[0].Type.String(), again.Params[0].Type.String(); a != b {
 			t.Errorf("%q: %s, read again %s", line, a, b)
@@ -188,8 +188,8 @@ func TestCyclicClassesAreDeterministic(t *testing.T) {
 	}
 }
 
-// A name means what the method's script and its modules say. Other scripts count only if
-// those are silent and the others agree.
+// A type name is resolved in the method's script and its modules. Other scripts count only if those
+// don't declare it and all the others agree.
 func TestScopes(t *testing.T) {
 	const entry = "---@class Entry\n---@field zip Zip\n\n"
 	d := &command.Description{Scripts: []command.Script{

@@ -104,8 +104,8 @@ func (r *rig) settled() *client.Status {
 	return nil
 }
 
-// after lets time pass and every node poll twice, then checks the store and the alarm. Backups
-// are identified by the minutes after noon at which they were taken.
+// after advances time and lets every node poll twice, then checks the store and the alarm. A backup
+// is identified by its time in minutes after noon.
 func (r *rig) after(d time.Duration, alarm string, want ...int) {
 	r.Helper()
 	r.now = r.now.Add(d)
@@ -144,7 +144,7 @@ func TestOneBackupPerInterval(t *testing.T) {
 	for r.settled().Leader == leader {
 		time.Sleep(10 * time.Millisecond)
 	}
-	r.after(time.Hour, "", 0, 60) // an election is no change
+	r.after(time.Hour, "", 0, 60) // an election does not count as a change
 	for _, n := range r.settled().Nodes {
 		if b := n.Backup; b.TakenMs != noon.Add(time.Hour).UnixMilli() || b.CheckedMs != r.now.UnixMilli() {
 			t.Errorf("%s reports %+v", n.Name, b)
@@ -209,7 +209,7 @@ func TestMissingBackupIsReplaced(t *testing.T) {
 	r.after(time.Hour, "backup_corrupt: ", 62)
 }
 
-// A new leader with a directory of its own does not miss the backup on the old leader's disk.
+// A new leader with its own backup directory does not report the backup on the old leader's disk as missing.
 func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 	r := newRig(t, 2)
 	r.after(0, "", 0)
@@ -248,8 +248,8 @@ func TestBackupsResumeAfterKill(t *testing.T) {
 	}
 }
 
-// If the newest backup becomes corrupt, the node raises an alarm and replaces it, without
-// losing an intact backup to the retention.
+// If the newest backup becomes corrupt, the node raises an alarm and replaces it. Retention must
+// not delete an intact backup as a result.
 func TestCorruptBackupIsReplaced(t *testing.T) {
 	truncate := func(r *rig, file string) { r.check(os.Truncate(file, 100)) }
 	for name, c := range map[string]struct {

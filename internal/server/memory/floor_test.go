@@ -14,8 +14,8 @@ const (
 
 var allocated [][]byte
 
-// pausedFloor pauses a floor that is not adjusted after collections, and restores the
-// collector's settings after the test.
+// pausedFloor pauses a heap floor, without the usual adjustment after each collection. It restores
+// the collector's settings after the test.
 func pausedFloor(t *testing.T, limit int64) (resume func()) {
 	percent, oldLimit := debug.SetGCPercent(100), debug.SetMemoryLimit(limit)
 	t.Cleanup(func() {

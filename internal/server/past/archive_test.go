@@ -16,7 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "write a new archive to testdata, beside those of older builds")
 
-// mixed uses much of what a script can ask the machine for.
+// mixed is a script that uses many of the state machine's features.
 const mixed = `local Mixed = object "mixed"
 function Mixed:init() self.list, self.names, self.sum = {}, {}, 0 end
 function Mixed.replicated:add(name, x)
@@ -38,10 +38,10 @@ function Mixed.replicated:drop(name)
 end
 `
 
-// An archive is a data directory with a history, and the digests that its member had. No
-// build may give it another meaning: with each change of the machine's semantics comes a
-// new machine version, and a new archive beside the old ones.
-func TestArchivesAreMetAgain(t *testing.T) {
+// An archive is a data directory with a history, plus the digests that its member computed. Every
+// build must reproduce them. A change to the state machine's semantics requires a new machine
+// version, and a new archive next to the old ones.
+func TestArchivesReplayIdentically(t *testing.T) {
 	if *update {
 		writeArchive(t, filepath.Join("testdata", fmt.Sprintf("machine-%d", luafsm.MachineVersion)))
 	}
@@ -77,7 +77,7 @@ func TestArchivesAreMetAgain(t *testing.T) {
 	}
 }
 
-// writeArchive makes an archive with sessions, users, timers, chance, events, deploys and
+// writeArchive creates an archive with sessions, users, timers, random numbers, events, deploys and
 // errors.
 func writeArchive(t *testing.T, dir string) {
 	w := newMember(t, dir, nil)

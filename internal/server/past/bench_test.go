@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// BenchmarkPast asks a directory of many calls, with a snapshot each 100,000 as nodes have
-// them by default: docs/BENCHMARKS.md. cpu-ms is the time that the processors spent on a
-// question, which says more than the clock where others use them too.
+// BenchmarkPast queries a directory with many calls and the default of one snapshot per 100,000;
+// see docs/BENCHMARKS.md. cpu-ms is the CPU time per query, which is more reliable than wall time
+// on a shared host.
 func BenchmarkPast(b *testing.B) {
 	const every, batch = 100_000, 100
 	for _, load := range []struct {
@@ -79,7 +79,7 @@ func BenchmarkPast(b *testing.B) {
 	}
 }
 
-// cpuTime is what the process has used of its processors.
+// cpuTime returns the CPU time that the process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -88,7 +88,7 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// sizes are those of the log's segments and of the snapshots.
+// sizes formats the sizes of the log segments and snapshots.
 func sizes(b *testing.B, dir string) string {
 	p, err := persist.OpenPast(dir, nil)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// member writes a data directory as a node would, and knows what was true.
+// member writes a data directory as a node would, and records the true states for comparison.
 type member struct {
 	t       testing.TB
 	dir     *persist.Dir
@@ -28,10 +28,10 @@ type member struct {
 	rng     *rand.Rand
 	clock   int64
 	digests map[uint64]luafsm.Digest   // by index
-	result  func(i int, result []byte) // of a command of commit
+	result  func(i int, result []byte) // receives the result of each command in commit
 }
 
-// began is the clock of the first entry.
+// began is the timestamp of the first entry.
 const began = 1_800_000_000_000
 
 func newMember(t testing.TB, path string, fs persist.FS) *member {
@@ -58,8 +58,8 @@ func (w *member) must(err error) {
 	}
 }
 
-// commit applies and stores commands as one entry, a second after the last one, and
-// returns the index of the last.
+// commit applies and stores commands as one entry, a second after the previous entry, and returns
+// the index of the last command.
 func (w *member) commit(cmds ...[]byte) uint64 {
 	w.t.Helper()
 	w.clock += 1000
@@ -96,7 +96,7 @@ func library(t testing.TB, name string) command.Script {
 	return s
 }
 
-// snapshot takes one and compacts.
+// snapshot takes a snapshot and compacts the log.
 func (w *member) snapshot() {
 	w.t.Helper()
 	s, err := w.dir.CreateSnapshot(w.m.Index(), 1, raft.Configuration{})
@@ -118,7 +118,7 @@ func open(t testing.TB, path string, fs persist.FS) *Past {
 	return p
 }
 
-// blamed are the indexes that Blame finds.
+// blamed returns the indexes that Blame finds.
 func blamed(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 	t.Helper()
 	last, _ := p.Last()
@@ -132,9 +132,9 @@ func blamed(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 	return at
 }
 
-// TestBlameWhatCameBack: bisecting between states that have the same value would miss what
-// was in between.
-func TestBlameWhatCameBack(t *testing.T) {
+// TestBlameFindsRevertedChange covers a value that changes and later changes back. Bisecting between
+// states with the same value would miss those changes.
+func TestBlameFindsRevertedChange(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	w.deploy(library(t, "kv"))
@@ -162,7 +162,7 @@ func TestBlameWhatCameBack(t *testing.T) {
 	}
 }
 
-// TestMoments: indexes within an entry, and times.
+// TestMoments looks up points in time by timestamp and by an index within an entry.
 func TestMoments(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -199,15 +199,15 @@ func TestMoments(t *testing.T) {
 	}
 }
 
-// TestMomentOfNoCall: new leaders, some of whose clocks were ahead, brought the log clock
-// forward. A time that it never showed is the last moment in front of it, wherever
-// segments begin.
-func TestMomentOfNoCall(t *testing.T) {
+// TestTimeSkippedByLogClock covers jumps of the log clock, caused by new leaders whose clocks were
+// sometimes ahead. A time that the clock skipped resolves to the last index before the jump,
+// wherever the segment boundaries are.
+func TestTimeSkippedByLogClock(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	w.deploy(library(t, "counter"))
 	const hour = 3_600_000
-	var jumps []uint64 // the last index in front of each
+	var jumps []uint64 // the last index before each jump
 	for i := range 1000 {
 		if index := w.commit(call("counter", "inc")); i%17 == 0 {
 			jumps = append(jumps, index)
@@ -234,9 +234,9 @@ func pathOf(keys ...any) []byte {
 	return b
 }
 
-// TestMissingInBetween: a state of what is missing is never told as that of an index or
-// a time, and what lies on both sides can be asked.
-func TestMissingInBetween(t *testing.T) {
+// TestGapInHistory covers a gap in the history. No state is returned for an index or time in
+// the gap, and both sides of it can still be queried.
+func TestGapInHistory(t *testing.T) {
 	ctx := context.Background()
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -248,8 +248,8 @@ func TestMissingInBetween(t *testing.T) {
 		w.snapshot()
 	}
 	starts := open(t, "n1", fs).files.Starts()
-	// Missing is what is behind from, up to to: of the last entry in front of it nobody knows
-	// whether it was committed.
+	// The gap is (from, to]. It includes the last entry before the missing segment, because it is
+	// unknown whether that entry was committed.
 	from, to := uint64(starts[2])-1, uint64(starts[3])
 	w.must(fs.Remove("n1/history/000003.wal"))
 	p := open(t, "n1", fs)
@@ -286,7 +286,7 @@ func TestMissingInBetween(t *testing.T) {
 	}
 }
 
-// ledger is smaller than that of the library, whose calls take several times as long.
+// ledger is a simplified version of the library's, whose calls take several times as long.
 const ledger = `local Ledger = object "ledger"
 function Ledger:init() self.accounts, self.last = {}, {} end
 function Ledger.replicated:deposit(to, amount)
@@ -306,9 +306,9 @@ function Ledger.replicated:transfer(from, to, amount)
 end
 `
 
-// TestRehearsalFindsThePlantedFault in one method of a ledger over 100,000 calls, and
-// nothing else.
-func TestRehearsalFindsThePlantedFault(t *testing.T) {
+// TestRehearsalFindsMutant checks that a rehearsal over 100,000 calls finds the mutation
+// in one method of a ledger, and nothing else.
+func TestRehearsalFindsMutant(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	right := command.Script{Name: "ledger.lua", Source: ledger}
@@ -318,7 +318,7 @@ func TestRehearsalFindsThePlantedFault(t *testing.T) {
 		calls = 5000
 	}
 	var batch [][]byte
-	var with77 []int // transfers of that amount in batch
+	var with77 []int // positions in batch of the transfers of 77
 	want := uint64(0)
 	w.result = func(i int, result []byte) {
 		if slices.Contains(with77, i) && decode(result).Code == command.CodeOK {
@@ -386,8 +386,8 @@ func TestRehearsalFindsThePlantedFault(t *testing.T) {
 	}
 }
 
-// TestRehearsalMigrates: scripts that raise the version go on from the state that their
-// migrate makes, also behind a deploy of the old ones.
+// TestRehearsalMigrates checks that scripts with a higher version continue from the state that
+// their migrate produces, even after a recorded deploy of the old scripts.
 func TestRehearsalMigrates(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -406,7 +406,7 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The entry ends at 3. 2 became 20, and the two calls give 1 and 2 in place of 3 and 4.
+	// The entry ends at index 3. The value 2 became 20, and the two calls return 1 and 2 instead of 3 and 4.
 	if !r.Migrates || len(r.Methods) != 1 || r.Methods[0].Calls != 2 || r.Methods[0].Differences[0].Calls != 2 {
 		t.Errorf("%+v %+v", r, r.Methods)
 	}
@@ -415,7 +415,7 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	}
 }
 
-// TestDoubts: a log that another program gave another meaning.
+// TestDoubts covers a log that another build applied with different results.
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -423,7 +423,7 @@ func TestDoubts(t *testing.T) {
 	w.commit(call("counter", "inc"))
 	w.snapshot()
 	first := w.commit(call("counter", "inc"))
-	// As if that program had counted one more.
+	// Simulate a build that counted one extra call.
 	w.m.Apply(raft.Entry{Index: w.m.Index(), Span: 1, Kind: raft.EntryBatch,
 		Data: codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: w.clock, Count: 1}), call("counter", "inc"))}, &luafsm.Results{Each: nothing})
 	w.snapshot()
@@ -551,7 +551,7 @@ func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 	}
 }
 
-// A script will run with today's modules, not with those of the recorded calls.
+// A rehearsed script runs with the current modules, not with those in effect during the recorded calls.
 func TestRehearsalUsesPresentModules(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)

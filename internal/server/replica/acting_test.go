@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// While an older member holds the machine version back, the leader rejects what that member
-// could not apply, and says why.
+// While an older member prevents the machine version from rising, the leader rejects commands that
+// this member could not apply, and explains why.
 func TestActingBeforeTheUpgrade(t *testing.T) {
 	o := newOne(t, 3)
 	o.r.cfg.Runs = command.ActingSince

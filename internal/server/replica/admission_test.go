@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loadedLeader is a leader in virtual time. Its applier is played by the test: a call takes
-// as many microseconds as its argument says.
+// loadedLeader is a leader in virtual time. The test simulates its applier: a call's argument is
+// its duration in microseconds.
 type loadedLeader struct {
 	*one
 	machine  *luafsm.Machine // never runs anything
@@ -22,7 +22,7 @@ type loadedLeader struct {
 	commitIn time.Duration // how long the follower takes to acknowledge
 	inFlight []delayed
 	serial   uint64
-	executed []uint64 // serials, in order
+	executed []uint64 // sequence numbers, in order
 }
 
 // delayed is a message on its way to the follower.
@@ -89,7 +89,7 @@ func (c *caller) send(serial uint64, method string, takes, timeout time.Duration
 	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
 }
 
-// pass lets time go by for the leader and its follower.
+// pass advances time for the leader and its follower.
 func (l *loadedLeader) pass(d time.Duration) {
 	const tick = TickMs * time.Millisecond
 	l.take()
@@ -132,7 +132,7 @@ func (l *loadedLeader) step() {
 	for _, t := range w.Tickets {
 		cmd, _ := d.Bytes()
 		head, fields, _ := command.Split(cmd)
-		if !slices.Contains(l.executed, head.Serial) { // not the retry of a call in the log
+		if !slices.Contains(l.executed, head.Serial) { // unless it is a retry of a call that is already in the log
 			l.executed = append(l.executed, head.Serial)
 		}
 		r := codec.NewReader(fields)
@@ -166,11 +166,11 @@ const (
 	cheap     = 2 * time.Microsecond
 )
 
-func TestCheapCallsPassAFlood(t *testing.T) {
+func TestCheapCallsOvertakeAFlood(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		clients, calls int
-		method         string // of the flood
+		method         string // the method that the flood calls
 		warm           int    // cheap calls of that method that each flooder makes first
 	}{
 		{"a few deep pipelines", 4, 1000, "heavy", 0},
@@ -223,7 +223,7 @@ func TestClientsShareTimeNotCalls(t *testing.T) {
 	}
 }
 
-// After a few commits a pipelined client of a cheap method is not held back at all.
+// After a few commits, a client that pipelines calls to a cheap method is not delayed at all.
 func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	l := newLoadedLeader(t)
 	c := l.caller(1)
@@ -235,7 +235,7 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	}
 }
 
-// Over a slow link the budget grows by the commit latency, or the applier would mostly idle.
+// Over a slow link, the budget grows by the commit latency. Otherwise the applier would mostly be idle.
 func TestBudgetCoversCommitLatency(t *testing.T) {
 	l := newLoadedLeader(t)
 	l.commitIn = 300 * time.Millisecond
@@ -276,8 +276,8 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l.wantIdle()
 }
 
-// A pipeline that takes longer than one attempt lasts is executed in order, although its
-// retries arrive in any order. Without retries it is dropped.
+// A pipeline that outlasts one attempt is executed in order, although its retries arrive in any
+// order. Without retries it is dropped.
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		l := newLoadedLeader(t)
@@ -316,7 +316,7 @@ func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 	l.wantIdle()
 }
 
-func TestFullQueuesLetOtherClientsIn(t *testing.T) {
+func TestFullQueuesAdmitOtherClients(t *testing.T) {
 	l := newLoadedLeader(t)
 	flood, other := l.caller(1), l.caller(2)
 	flood.call(queuedCallsMax+100, "heavy", expensive, time.Minute)
@@ -336,7 +336,7 @@ func TestEstimatesAreBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkAdmission is the leader's time per pipelined call from Submit to the applier's
+// BenchmarkAdmission measures the leader's time per pipelined call, from Submit to the applier's
 // report, with and without estimates.
 func BenchmarkAdmission(b *testing.B) {
 	for _, estimates := range []bool{false, true} {

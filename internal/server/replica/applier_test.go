@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// handed counts what it is given, and what the applier holds at that time.
+// handed counts the results that it receives, and records how much the applier holds at that time.
 type handed struct {
 	a              *Applier
 	answers, bytes int
@@ -23,9 +23,9 @@ func (h *handed) Reply(_ uint64, result []byte) {
 	h.held = max(h.held, len(h.a.results.Buf), cap(h.a.results.Buf))
 }
 
-// The answers of one entry may be more than the memory holds: the applier has
-// one at a time, whether somebody waits for it or not.
-func TestAnswersAreHandedOutOneByOne(t *testing.T) {
+// The results of one entry may not all fit in memory, so the applier holds one at a time, whether
+// or not a client is waiting for it.
+func TestResultsAreDeliveredOneByOne(t *testing.T) {
 	const calls, size = 200, 2 << 20
 	m := luafsm.New(luafsm.Options{})
 	a := newApplier(m, nil)
@@ -54,15 +54,15 @@ function Big.replicated:run() return self.s end`}}))
 	if h.answers != calls || h.bytes < calls*size {
 		t.Errorf("%d answers of %d bytes", h.answers, h.bytes)
 	}
-	w = entry(cmds...) // a follower: nobody waits
+	w = entry(cmds...) // as on a follower, no client is waiting
 	a.Do(&w, &done)
 	if n := max(h.held, cap(a.results.Buf)); n > 2*size {
 		t.Errorf("the applier holds %d bytes", n)
 	}
 }
 
-// TestLogIsNotLinted: what lint finds keeps a deploy from being proposed. One that is in the log is
-// applied all the same: members with another lint must not differ.
+// TestLogIsNotLinted checks that lint errors keep a deploy from being proposed, but not from being
+// applied once it is in the log. Otherwise members with different linters would diverge.
 func TestLogIsNotLinted(t *testing.T) {
 	scripts := []command.Script{{Name: "x.lua", Source: `local X = object "x"
 function X.replicated:m() return os.time() end`}}
@@ -80,9 +80,10 @@ function X.replicated:m() return os.time() end`}}
 	}
 }
 
-// TestDeployThatHappenedIsNotLinted: the answer to a deploy was lost, and the next try reaches a
-// leader whose lint finds more. The deploy has happened, whatever lint says.
-func TestDeployThatHappenedIsNotLinted(t *testing.T) {
+// TestRetryOfExecutedDeployIsNotLinted loses the response to a deploy and sends the retry to a leader
+// with a stricter linter. The retry must get the original result, because the deploy was already
+// executed.
+func TestRetryOfExecutedDeployIsNotLinted(t *testing.T) {
 	m := luafsm.New(luafsm.Options{})
 	a := newApplier(m, nil)
 	apply := func(cmd []byte) {

@@ -64,8 +64,8 @@ func TestNextChange(t *testing.T) {
 	}
 }
 
-// From any roster the policy comes to rest, and no step lowers fault tolerance or touches
-// an observer, except to expire a dead one.
+// From any roster, the policy converges. No step lowers fault tolerance or affects an observer,
+// except to expire a dead one.
 func TestNextChangeNeverHarms(t *testing.T) {
 	tolerance := func(r roster) int {
 		voters, up := 0, 0
@@ -125,7 +125,7 @@ func TestNextChangeNeverHarms(t *testing.T) {
 	}
 }
 
-// join starts a new member and has it let in as a learner.
+// join starts a new member and adds it as a learner.
 func (c *trio) join(name string, expect int) *member {
 	c.t.Helper()
 	m := &member{c: c, id: raft.ID(len(c.members) + 1), fs: persist.NewMemFS()}
@@ -145,7 +145,7 @@ func (c *trio) set(name string, value float64) {
 	c.do(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
 }
 
-// wantMembers checks, some seconds later, the configuration and the setting voters.
+// wantMembers advances time by some seconds, then checks the configuration and the setting "voters".
 func (c *trio) wantMembers(seconds int, want string, voters float64) {
 	c.t.Helper()
 	c.ticks(seconds * secondTicks)
@@ -177,10 +177,10 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 	c.join("d", 3)
 	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
 	c.change(nil, []raft.ID{3})
-	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2) // what d expected is history
+	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2) // d's expect value no longer counts
 	c.change([]raft.ID{4}, nil)
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
-	c.change([]raft.ID{4}, []raft.ID{3}) // done already
+	c.change([]raft.ID{4}, []raft.ID{3}) // already in effect
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
 }
 
@@ -201,7 +201,7 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 	}
 }
 
-// A dead observer expires, and comes back with its data.
+// A dead observer expires, and can rejoin with its data.
 func TestObserverExpires(t *testing.T) {
 	c := newTrio(t, 1, 2)
 	c.set("dead_after", 10)
@@ -230,8 +230,8 @@ func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
 	c.wantMembers(15, "voters=1 observers=2", 1)
 }
 
-// In a full cluster a new node takes the place of the observer that has been down longest, and is
-// told if there is none.
+// In a full cluster, a new node replaces the observer that has been down longest. If there is none,
+// the node is told why it can't join.
 func TestFullCluster(t *testing.T) {
 	c := newTrio(t, 1, 127)
 	l := c.leader()
@@ -256,7 +256,7 @@ func TestFullCluster(t *testing.T) {
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.member(2).r.SetWatched(true)
-	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} { // also after it has led
+	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} { // even after it has been the leader
 		c.do(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
 		c.ticks(secondTicks)
 	}
@@ -275,7 +275,7 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.wantMembers(9, "voters=1,2,3 learners=4", 3)
 	c.wantMembers(3, "voters=1,2,4 learners=3", 3)
 
-	// It returns with its data, and is the spare.
+	// It returns with its data and becomes the spare.
 	c.member(3).start(raft.Configuration{})
 	if c.wantMembers(3, "voters=1,2,4 learners=3", 3); c.leader().r.Applied().Autopilot.Demoted != "" {
 		t.Error("the demotion is still recorded")
@@ -283,7 +283,7 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.member(2).down = true
 	c.wantMembers(12, "voters=1,3,4 learners=2", 3)
 
-	// The three days outlast snapshots, restarts and leaders.
+	// The three-day countdown survives snapshots, restarts and leader changes.
 	for _, step := range []struct {
 		ms   int64
 		want string

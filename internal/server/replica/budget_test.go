@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// While a snapshot is being written, a full log takes no more: not from clients, nor from the leader.
+// While a snapshot is being written, a full log accepts no more entries from clients or from the leader.
 func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -38,8 +38,8 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	}
 }
 
-// A member without a disk drops its snapshot for one that is arriving. If it leads before that
-// is complete, it writes a new one for its followers.
+// A member without a disk drops its snapshot to make room for an incoming one. If it becomes the
+// leader before the transfer completes, it writes a new snapshot for its followers.
 func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// callsUntilDump applies calls of one cost until a dump begins.
+// callsUntilDump applies calls of equal cost until a snapshot starts.
 func (d *dumper) callsUntilDump(each time.Duration) int {
 	d.t.Helper()
 	for n := 1; n < 1000; n++ {

@@ -12,7 +12,7 @@ const (
 	yearMs  = 365 * 24 * 3_600_000
 )
 
-// reports passes a member's report of its wall clock.
+// reports delivers a member's report of its wall clock.
 func (o *one) reports(from raft.ID, clock int64) {
 	o.t.Helper()
 	if err := o.r.Step(wire.PeerMessage{From: from, Report: &wire.Report{ClockMs: clock}}, nil); err != nil {
@@ -21,7 +21,7 @@ func (o *one) reports(from raft.ID, clock int64) {
 	o.take()
 }
 
-// clockAhead makes a call and returns how far its stamp is ahead of the right time.
+// clockAhead makes a call and returns how far its timestamp is ahead of the true time.
 func (c *trio) clockAhead() int64 {
 	c.t.Helper()
 	c.ticks(3 * secondTicks)
@@ -29,8 +29,8 @@ func (c *trio) clockAhead() int64 {
 	return c.leader().r.Applied().Clock - c.now
 }
 
-// Whichever single clock is wrong, and whoever leads, the log clock is right: after an
-// election, a minute later, and after all nodes were down for a night.
+// If any one member's clock is wrong, the log clock is still right, whichever member leads: after
+// an election, a minute later, and after all nodes were down overnight.
 func TestOneWrongClock(t *testing.T) {
 	for skew, alarm := range map[int64]string{yearMs: " is 365 days ahead", -yearMs: " is 365 days behind", 30_000: " is 30 s ahead"} {
 		for _, wrong := range []raft.ID{2, 3} {
@@ -63,7 +63,8 @@ func TestOneWrongClock(t *testing.T) {
 	}
 }
 
-// With one voter down and two that disagree, the log clock keeps its own pace between them.
+// If one voter is down and the other two clocks disagree, the log clock advances at its own pace between
+// them.
 func TestTwoClocksThatDisagree(t *testing.T) {
 	for _, skew := range []int64{yearMs, -yearMs} {
 		c := newTrio(t, 3, 0)
@@ -75,7 +76,8 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 	}
 }
 
-// A call that was stamped before the jump would have its ttl cut short by it.
+// Calls wait until the log clock has jumped forward. The jump would shorten the TTL of a call that was
+// stamped before it.
 func TestCallsWaitForTheJump(t *testing.T) {
 	for name, hears := range map[string]func(*one){
 		"a report": func(o *one) { o.reports(2, o.now) },

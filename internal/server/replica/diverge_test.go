@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// TestFollowerDiverges: a follower whose state is wrong is out of service within
-// a second, is healed by a snapshot of the leader, and stays so after a restart,
-// while the others serve.
+// TestFollowerDiverges checks that a follower with a wrong state stops serving within a second, is
+// repaired by a snapshot from the leader, and is still correct after a restart. The others keep
+// serving.
 func TestFollowerDiverges(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
@@ -67,7 +67,7 @@ func TestFollowerDiverges(t *testing.T) {
 	}
 }
 
-// TestLeaderDiverges: a leader whose state is wrong hands over, then heals.
+// TestLeaderDiverges checks that a leader with a wrong state transfers leadership and is then repaired.
 func TestLeaderDiverges(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.leader()
@@ -90,20 +90,20 @@ func TestLeaderDiverges(t *testing.T) {
 	c.wantGet(m.id, wire.Linearizable, 4)
 }
 
-// TestDivergedLeaderRefuses: while no other voter can lead, a leader with a wrong
-// state refuses what is forwarded, answers calls under way with "unknown", and
-// dumps and sends nothing.
+// TestDivergedLeaderRefuses covers a leader with a wrong state while no other voter can take over.
+// It rejects forwarded requests, reports an unknown outcome for calls in flight, and neither takes
+// nor sends a snapshot.
 func TestDivergedLeaderRefuses(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.leader()
 	c.ticks(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	// The votes of the others arrive, but no leadership can be handed over.
+	// The others' digests arrive, but leadership can't be transferred.
 	x := m.r.Applied()
 	right := c.member(2).r.Applied().Digest
 	m.r.Submit(m, wire.Request{ID: 1000, Op: wire.OpPropose, Payload: inc()})
-	m.run() // in the log
+	m.run() // the call is now in the log
 	m.r.Submit(m, wire.Request{ID: 1001, Op: wire.OpPropose, Payload: inc()})
 	for _, id := range []raft.ID{2, 3} {
 		c.member(id).down = true
@@ -133,7 +133,7 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 	c.wantGet(1, wire.Linearizable, 2)
 }
 
-// TestObserverDiverges: who does not vote compares with those who do.
+// TestObserverDiverges checks that an observer compares its digest with the voters'.
 func TestObserverDiverges(t *testing.T) {
 	c := newTrio(t, 1, 1)
 	m := c.member(2)
@@ -153,8 +153,8 @@ func TestObserverDiverges(t *testing.T) {
 	}
 }
 
-// TestUndecided: two voters that differ: nobody is in the minority. Both say so
-// and serve.
+// TestUndecided covers two voters whose states differ, so that neither is in the minority. Both
+// report it and keep serving.
 func TestUndecided(t *testing.T) {
 	for _, voters := range []int{2, 3} {
 		c := newTrio(t, voters, 0)
@@ -190,8 +190,8 @@ func TestUndecided(t *testing.T) {
 	}
 }
 
-// TestMajorityIsRight: two of three that are wrong in the same way are right by
-// definition; the third takes their state over.
+// TestMajorityIsRight checks that two of three members with the same wrong state count as right,
+// and that the third adopts their state.
 func TestMajorityIsRight(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.ticks(2 * digestTicks)
@@ -205,8 +205,8 @@ func TestMajorityIsRight(t *testing.T) {
 	c.wantGet(1, wire.Linearizable, 1000)
 }
 
-// TestRestartDiverged: snapshots of the wrong state, on the disk before it was
-// found out or under way then, don't bring it back.
+// TestRestartDiverged checks that a snapshot of the wrong state does not bring that state back,
+// whether it was already on disk or still being written when the divergence was detected.
 func TestRestartDiverged(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
@@ -225,8 +225,8 @@ func TestRestartDiverged(t *testing.T) {
 	c.until("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 })
 	c.wantEqual()
 
-	// Once more, with a dump under way that is slower than the comparison, and no
-	// later entry: the two snapshots have one index.
+	// Repeat with a snapshot that finishes after the comparison. No entry follows, so the wrong and
+	// the correct snapshot have the same index.
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
 	c.ask(3, wire.Request{Op: wire.OpSnapshot})
@@ -249,8 +249,7 @@ func TestRestartDiverged(t *testing.T) {
 	}
 }
 
-// TestDigestMarks: at every multiple of digestEvery the digests are compared
-// without being asked for.
+// TestDigestMarks checks that digests are compared automatically at every multiple of digestEvery.
 func TestDigestMarks(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	for i := range 3 * digestEvery {
@@ -268,7 +267,7 @@ func TestDigestMarks(t *testing.T) {
 	}
 }
 
-// TestDigestsKept: the last digests are found, and nothing is that is not there.
+// TestDigestsKept checks that lookups find the most recent digests, and no others.
 func TestDigestsKept(t *testing.T) {
 	var d digests
 	const last = 7 * digestsKept
@@ -286,7 +285,7 @@ func TestDigestsKept(t *testing.T) {
 	}
 }
 
-// TestOldDigests: what can't be compared any more is forgotten; the number of
+// TestOldDigests checks that digests too old to compare are dropped, so the number of pending
 // comparisons is bounded.
 func TestOldDigests(t *testing.T) {
 	c := newTrio(t, 3, 0)
@@ -313,9 +312,9 @@ func TestOldDigests(t *testing.T) {
 	}
 }
 
-// TestReadsUnderWay: queries that wait for an index when the state is found
-// wrong are refused.
-func TestReadsUnderWay(t *testing.T) {
+// TestDivergenceRejectsPendingReads checks that queries waiting for an index are rejected when the state is found
+// to be wrong.
+func TestDivergenceRejectsPendingReads(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
 	c.ticks(2 * digestTicks)
@@ -328,7 +327,7 @@ func TestReadsUnderWay(t *testing.T) {
 		m.r.Submit(m, req)
 	}
 	submit(1000)
-	m.run() // the leader is asked
+	m.run() // the read index is requested from the leader
 	m.r.readable = []readyRead{{index: right.Index + 100, queries: []Query{{Ticket: Ticket{To: m, ID: 1001}}}}}
 	m.r.Submit(m, wire.Request{ID: 1002, Op: wire.OpQuery, Mode: wire.Stale, Payload: getRequest(wire.Stale).Payload})
 	m.run() // in time
@@ -346,8 +345,8 @@ func TestReadsUnderWay(t *testing.T) {
 	}
 }
 
-// TestDigestOfLater: a replica that is behind compares when it gets there.
-func TestDigestOfLater(t *testing.T) {
+// TestLaggingReplicaComparesDigestLater checks that a lagging replica compares a digest once it reaches that index.
+func TestLaggingReplicaComparesDigestLater(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
 	at := m.r.Applied().Index + 1
@@ -364,9 +363,9 @@ func TestDigestOfLater(t *testing.T) {
 	}
 }
 
-// TestRandomDivergence: one state at a time becomes wrong, while members go down
-// and come back, restart, dump and change leadership. In the end all are equal
-// and in service.
+// TestRandomDivergence corrupts one member's state at a time while members go down, return,
+// restart, take snapshots and change leaders. In the end, all must have the same state and be
+// serving.
 func TestRandomDivergence(t *testing.T) {
 	healed := uint64(0)
 	for seed := range uint64(20) {
@@ -414,7 +413,7 @@ func (c *trio) randomEvent(rng *rand.Rand) {
 	}
 }
 
-// right tells whether no state is wrong, or about to be.
+// right reports whether no member's state is wrong or about to become wrong.
 func (c *trio) right() bool {
 	for _, m := range c.members {
 		if m.down || m.spoil != 0 || m.a.State() != c.members[0].a.State() {

@@ -12,15 +12,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// voter is a member of three that others ask for votes, on a disk that can be
-// full. Nothing is written before the test says so.
+// voter is one of three members, which receives vote requests and whose disk can be full. It writes
+// nothing until the test tells it to.
 type voter struct {
 	t     *testing.T
 	disk  *persist.MemFS
 	store *Store
 	d     *Driver
-	votes []raft.Term // that have left
-	beats int         // answers to heartbeats that have left
+	votes []raft.Term // terms of the votes sent
+	beats int         // heartbeat responses sent
 }
 
 func newVoter(t *testing.T) *voter {
@@ -56,7 +56,7 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// next takes outputs up to one with a save.
+// next consumes outputs up to the first one with a save.
 func (v *voter) next() raft.Save {
 	v.t.Helper()
 	for {
@@ -71,7 +71,7 @@ func (v *voter) next() raft.Save {
 	}
 }
 
-// ask has member 2 ask for a vote and returns the save that it takes.
+// ask sends a vote request from member 2 and returns the resulting save.
 func (v *voter) ask(term raft.Term) raft.Save {
 	v.t.Helper()
 	v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
@@ -89,9 +89,9 @@ func (v *voter) want(when string, votes ...raft.Term) {
 	}
 }
 
-// A vote is on disk before it leaves, also when others are under way: a member that
-// forgot it in a crash could vote for another candidate of the term.
-func TestVoteLeavesWhenDurable(t *testing.T) {
+// A vote is durable before it is sent, even if other writes are in flight. A member that forgot its
+// vote in a crash could vote for another candidate in the same term.
+func TestVoteIsSentWhenDurable(t *testing.T) {
 	v := newVoter(t)
 	first, second := v.ask(2), v.ask(3)
 	v.next()
@@ -104,9 +104,9 @@ func TestVoteLeavesWhenDurable(t *testing.T) {
 	v.want("behind both", 2, 3)
 }
 
-// What the disk has no space for is never said, and the core learns that it is
-// durable once it is.
-func TestNothingLeavesWithoutSpace(t *testing.T) {
+// A vote that can't be saved on a full disk is not sent. Once it is saved, the core is told that it
+// is durable.
+func TestFullDiskHoldsBackVotes(t *testing.T) {
 	v := newVoter(t)
 	v.disk.SetSpace(0)
 	term, full := raft.Term(2), error(nil)
@@ -140,9 +140,9 @@ func TestNothingLeavesWithoutSpace(t *testing.T) {
 	}
 }
 
-// What a member says while its term is not on disk is lost: nothing would let it leave,
-// as there are no further saves.
-func TestNothingWaitsForSpace(t *testing.T) {
+// Messages produced while a full disk keeps the term from being saved are dropped, because no later
+// save would release them.
+func TestFullDiskDropsDependentMessages(t *testing.T) {
 	v := newVoter(t)
 	v.disk.SetSpace(0)
 	term := raft.Term(1)

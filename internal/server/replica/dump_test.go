@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// dumper is a leader that has just dumped: nothing is new.
+// dumper is a leader that has just taken a snapshot and has no newer entries.
 type dumper struct {
 	*one
 	calls uint64
@@ -24,7 +24,7 @@ func newDumper(t *testing.T, when Config) *dumper {
 	return d
 }
 
-// call has a call committed and applied.
+// call commits and applies one call.
 func (d *dumper) call() {
 	d.calls++
 	d.one.call(d.calls)
@@ -38,14 +38,14 @@ func (d *dumper) applied() {
 	d.take()
 }
 
-// dumped ends the dump under way.
+// dumped completes the snapshot in progress.
 func (d *dumper) dumped(err error) {
 	d.r.Dumped(d.works[len(d.works)-1].Meta, err)
 	d.works = nil
 	d.take()
 }
 
-// wantDumps compares how many dumps were asked for since the last one ended.
+// wantDumps checks how many snapshots were requested since the last one finished.
 func (d *dumper) wantDumps(when string, want int) {
 	d.t.Helper()
 	n := 0
@@ -84,7 +84,7 @@ func TestDumpAfterBytes(t *testing.T) {
 	d.wantDumps("after a call", 1)
 }
 
-// Periodically: a state that changes is dumped, one that does not is not again.
+// With a snapshot interval, a changed state is snapshotted periodically, and an unchanged one is not.
 func TestDumpAfterTime(t *testing.T) {
 	const ticks = 20
 	d := newDumper(t, Config{SnapshotIntervalMs: ticks * TickMs})
@@ -98,7 +98,7 @@ func TestDumpAfterTime(t *testing.T) {
 	d.wantDumps("with nothing new", 0)
 }
 
-// A dump that failed, on a full disk say, is not tried again at once.
+// A failed snapshot, for example on a full disk, is not retried immediately.
 func TestDumpFails(t *testing.T) {
 	d := newDumper(t, Config{SnapshotEntries: 1})
 	d.call()
@@ -111,8 +111,8 @@ func TestDumpFails(t *testing.T) {
 	d.wantDumps("after the pause", 1)
 }
 
-// TestCatchUpWhileDumping: a follower catches up with one snapshot, also when the leader
-// dumps several times while that one is installed.
+// TestCatchUpWhileDumping checks that a follower catches up with one snapshot, even if the leader
+// takes several more while it is being installed.
 func TestCatchUpWhileDumping(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.every, c.keeps = 5, 1<<20
@@ -131,14 +131,14 @@ func TestCatchUpWhileDumping(t *testing.T) {
 	}
 	m := c.member(3)
 	m.down = true
-	c.ticks(31) // the log does not wait for it
+	c.ticks(31) // the leader stops retaining the log for it
 	calls(20)
 	m.down, m.hold = false, true
 	c.until("a snapshot", func() bool { return len(m.works) > 0 && m.works[0].Kind == WorkInstall })
 	calls(40) // longer than an election timeout
 	m.hold = false
 	c.settle()
-	m.hold = true // another one would wait
+	m.hold = true // a second installation would block
 	c.ticks(2)
 	c.wantEqual()
 }

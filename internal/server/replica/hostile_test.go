@@ -19,14 +19,13 @@ var (
 	hostileSeeds = flag.Int("seeds", 100, "how many seeds TestHostileMember plays")
 )
 
-// A member that lies: two others that work hear from it any well-formed frame, made of
-// what members send and of extreme values. Neither panics, stops, goes back behind what
-// it has applied, or is unable to start again. TestHostileMember of raft is the same for the
-// core alone, with more seeds.
+// Two correct members receive arbitrary well-formed frames from a faulty one, built from real
+// messages and extreme values. Neither may panic, stop, lose applied entries or fail to restart.
+// TestHostileMember in raft does the same for the core alone, with more seeds.
 func TestHostileMember(t *testing.T) {
 	seeds := []uint64{
-		3379, // a snapshot that ended within an entry of its term: the member did not start again
-		4502, // a clock that no snapshot could hold: the same
+		3379, // a snapshot that ended inside an entry of its term prevented a restart
+		4502, // so did a clock value that no snapshot could hold
 	}
 	for seed := range uint64(*hostileSeeds) {
 		seeds = append(seeds, seed+1)
@@ -54,7 +53,7 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	}()
 	c := newTrio(t, 3, 0)
 	rng := rand.New(rand.NewPCG(seed, 5))
-	c.every = 8 // with each start
+	c.every = 8 // takes effect at each start
 	liar := c.member(3)
 	config := liar.r.Configuration()
 	liar.down, c.lied = true, true
@@ -110,8 +109,8 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	return alarms
 }
 
-// forge returns a whole snapshot of a state that the cluster never had, so many indexes
-// ahead.
+// forge returns a complete snapshot of a state that the cluster never had, the given number of
+// indexes ahead.
 func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	for range ahead {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})
@@ -129,7 +128,7 @@ func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	return chunk
 }
 
-// lie makes a message of one that was sent, or of what the victim knows.
+// lie forges a message from one that was sent, or from the victim's own state.
 func lie(rng *rand.Rand, to *member, seen []wire.PeerMessage, forged *raft.SnapshotChunk) wire.PeerMessage {
 	const liar = 3
 	number := func(near uint64) uint64 {

@@ -8,7 +8,7 @@ import (
 
 const secondTicks = 1000 / TickMs
 
-// ticksUntilLeads lets time pass until a member leads, for at most a minute.
+// ticksUntilLeads advances time until a member is the leader, for at most a minute.
 func (c *trio) ticksUntilLeads(id raft.ID) int {
 	c.t.Helper()
 	for n := range 60 * secondTicks {
@@ -53,7 +53,7 @@ func TestLeadershipStays(t *testing.T) {
 	}
 }
 
-// A preferred voter that fails whenever it leads waits twice as long each time.
+// A preferred voter that fails whenever it becomes the leader waits twice as long before each new attempt.
 func TestPlacementBacksOff(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	preferred := c.member(3)

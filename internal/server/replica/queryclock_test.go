@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// queryTime returns what now() is in a query through a member, in ms.
+// queryTime returns the value of now(), in ms, in a query sent to a member.
 func (c *trio) queryTime(id raft.ID, mode wire.Mode) int64 {
 	c.t.Helper()
 	res, ok := c.ask(id, wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
@@ -29,8 +29,8 @@ func newClockTrio(t *testing.T, voters, observers int) *trio {
 	return c
 }
 
-// Without writes, queries through every member see the time pass, whatever its own wall clock
-// shows. The log does not grow, and the next call is not stamped earlier.
+// Even without writes, queries on every member see time advance, whatever that member's wall clock
+// shows. The log does not grow, and the next call does not get an earlier timestamp.
 func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 	for _, c := range []*trio{newClockTrio(t, 1, 0), newClockTrio(t, 3, 1)} {
 		if len(c.members) > 1 {
@@ -72,8 +72,8 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	}
 }
 
-// A member that restarts has missed the leader's announcements. Its first confirmed read sees
-// the time all the same.
+// A restarted member has missed the leader's time announcements, but its first confirmed read still
+// sees the current time.
 func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
 	c.ticks(10 * secondTicks)

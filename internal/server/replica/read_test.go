@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// reader is replica 1 with the other members played by the test, and a monotonic
-// clock that only the test moves.
+// reader is replica 1, whose peers are simulated by the test. Only the test advances its monotonic
+// clock.
 type reader struct {
 	*one
 	id uint64
@@ -24,7 +24,7 @@ func newReader(t *testing.T) *reader {
 
 func (o *reader) at(ms uint64) { o.r.SetClocks(0, ms) }
 
-// ask submits a query and tells whether it is answered at once.
+// ask submits a query and reports whether it is served immediately.
 func (o *reader) ask(mode wire.Mode) bool {
 	o.works, o.messages = nil, nil
 	o.id++
@@ -33,7 +33,7 @@ func (o *reader) ask(mode wire.Mode) bool {
 	return o.served()
 }
 
-// served tells whether the last query is in the stream of work.
+// served reports whether the last query has been passed to the applier.
 func (o *reader) served() bool {
 	for _, w := range o.works {
 		for _, q := range w.Queries {
@@ -45,7 +45,7 @@ func (o *reader) served() bool {
 	return false
 }
 
-// heartbeats has 2 answer the heartbeats under way.
+// heartbeats makes member 2 respond to the heartbeats in flight.
 func (o *reader) heartbeats() {
 	o.t.Helper()
 	messages := o.messages
@@ -57,7 +57,7 @@ func (o *reader) heartbeats() {
 	}
 }
 
-// word has 2, which leads, answer the questions under way.
+// word makes member 2, the leader, respond to the read index requests in flight.
 func (o *reader) word(index raft.Index) {
 	o.t.Helper()
 	messages := o.messages
@@ -69,7 +69,7 @@ func (o *reader) word(index raft.Index) {
 	}
 }
 
-// beat lets a heartbeat interval of ticks pass and has it answered.
+// beat advances by one heartbeat interval and responds to the heartbeat.
 func (o *reader) beat() {
 	o.t.Helper()
 	o.messages = nil
@@ -77,8 +77,8 @@ func (o *reader) beat() {
 	o.heartbeats()
 }
 
-// Scenarios 32, 72: with a lease a read needs no round; a process that stood
-// still asks for one, although it has not seen a tick since.
+// With a lease, a read needs no heartbeat round. A process that was paused starts a round, even
+// though it has not seen a tick since (scenarios 32 and 72).
 func TestLeaseReads(t *testing.T) {
 	o := newReader(t)
 	o.lead()
@@ -111,8 +111,8 @@ func TestLeaseReads(t *testing.T) {
 	}
 }
 
-// Scenarios 29, 32: a deposed leader that wakes serves nothing from its lease,
-// also before it hears of the other one.
+// A deposed leader that resumes after a pause serves no lease reads, even before it hears of the
+// new leader (scenarios 29 and 32).
 func TestLeaseOfTheDeposed(t *testing.T) {
 	o := newReader(t)
 	o.lead()
@@ -129,13 +129,14 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 		t.Fatal("answered by a lease that was over")
 	}
 	o.ticks(1)
-	o.word(2) // the other leader is asked, and has no lease
+	o.word(2) // the request goes to the new leader, which has no lease
 	if !o.served() {
 		t.Error("no answer by the new leader's word")
 	}
 }
 
-// Scenario 31: a follower asks for the leader's lease, and waits for the index.
+// A follower requests a lease-based read index from the leader, and waits until it has applied that index
+// (scenario 31).
 func TestLeaseAtAFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
@@ -162,9 +163,9 @@ func TestLeaseAtAFollower(t *testing.T) {
 	}
 }
 
-// TestBoundedReads: within the bound of a round that was asked for, no other is
-// needed, by the member's own monotonic clock. Without a leader the bound can't be
-// met, and that is said.
+// TestBoundedReads checks that a read needs no new round if an earlier one started within its
+// staleness bound, by the member's own monotonic clock. Without a leader the bound can't be met,
+// and the read fails.
 func TestBoundedReads(t *testing.T) {
 	const bound = 500
 	bounded := wire.Bounded(bound * time.Millisecond)
@@ -174,7 +175,7 @@ func TestBoundedReads(t *testing.T) {
 	if o.ask(bounded) {
 		t.Fatal("answered without any word of a leader")
 	}
-	o.at(1300) // the answer is late: the bound counts from the question
+	o.at(1300) // the response is late, and the bound counts from the request
 	o.word(1)
 	if !o.served() {
 		t.Fatal("no answer after the round")
@@ -210,9 +211,9 @@ func TestBoundedReads(t *testing.T) {
 	}
 }
 
-// A follower that lacks entries for long, as one with a full disk does, sends readers
-// to another member.
-func TestReadAtALaggard(t *testing.T) {
+// A follower that lacks entries for a long time, as with a full disk, sends readers to another
+// member.
+func TestReadAtLaggingFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	o.ask(wire.Linearizable)
@@ -227,9 +228,9 @@ func TestReadAtALaggard(t *testing.T) {
 	o.want("1 no_leader")
 }
 
-// TestLeaseIsNoBound: what a lease told says nothing to bounded reads, which ask
-// nothing of other members' clocks.
-func TestLeaseIsNoBound(t *testing.T) {
+// TestBoundedReadsIgnoreLeases checks that bounded reads do not reuse a lease-based read index, because they
+// must not depend on other members' clocks.
+func TestBoundedReadsIgnoreLeases(t *testing.T) {
 	o := newReader(t)
 	o.lead()
 	o.beat()
@@ -241,8 +242,8 @@ func TestLeaseIsNoBound(t *testing.T) {
 	}
 }
 
-// A core with too many reads under way loses the next one at once. It is asked again, but
-// not in the same turn, which would not end.
+// A core with too many reads in flight drops the next one immediately. The read is retried, but not
+// in the same turn, which would loop forever.
 func TestReadLostAtOnce(t *testing.T) {
 	for name, c := range map[string]struct{ begin, answer func(*reader) }{
 		"leader":   {func(o *reader) { o.lead() }, (*reader).heartbeats},
@@ -276,8 +277,8 @@ func TestReadLostAtOnce(t *testing.T) {
 	}
 }
 
-// Scenario 28: an applier that lags stops the intake, and memory stays bounded;
-// what was lost by that comes again.
+// When the applier lags, the replica stops accepting entries, so memory stays bounded. The dropped
+// entries are resent later (scenario 28).
 func TestLaggingApplier(t *testing.T) {
 	o := newOne(t, 3)
 	index := raft.Index(1)
@@ -304,13 +305,13 @@ func TestLaggingApplier(t *testing.T) {
 	o.call(1)
 	o.want("1 overloaded")
 	o.r.unapplied = 0
-	o.r.emitted = o.r.applied.Index + UnappliedCallsMax + 1 // small ones are many
+	o.r.emitted = o.r.applied.Index + UnappliedCallsMax + 1 // small entries reach the limit on their number
 	o.call(2)
 	o.want("2 overloaded")
 }
 
-// Queries that wait for a read index are bounded by their bytes, and those that were
-// let go make room.
+// The total size of queries waiting for a read index is bounded, and released queries free their
+// share.
 func TestReadBytesAreBounded(t *testing.T) {
 	o := newReader(t)
 	o.lead()

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A follower with a full disk takes the entry that begins a leader's term, without
-// which that one answers no read, and no calls.
+// A follower with a full disk accepts no calls, but does accept the first entry of a leader's term,
+// without which that leader can't serve reads.
 func TestFullFollowerTakesANewTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

@@ -29,13 +29,13 @@ func loaded(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 	return d, rec
 }
 
-// Scenario 55: what finds no space on the disk is not durable for those who wait for
-// it, and is when reserve has found space and it is synced. A power failure just
-// then loses nothing of it, in either mode: reserve syncs what was held.
+// A save to a full disk is not reported as durable until reserve has found space and synced it. A
+// power failure right after that loses none of it, in either mode, because reserve syncs the held
+// data (scenario 55).
 func TestStoreWithoutSpace(t *testing.T) {
 	for name, mode := range map[string]Durability{"fsync": Fsync, "async": Async} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range int64(20) { // each keeps another part of what was not synced
+			for seed := range int64(20) { // each seed keeps a different part of the unsynced data
 				storeWithoutSpace(t, mode, seed)
 			}
 		})
@@ -79,8 +79,8 @@ func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 	}
 }
 
-// TestVoteWithoutSpace: a vote for which the disk had no space is durable only once it
-// is synced, in the async mode too, whatever is saved after it.
+// TestVoteWithoutSpace checks that a vote held back by a full disk counts as durable only once it
+// is synced, even in async mode and whatever is saved after it.
 func TestVoteWithoutSpace(t *testing.T) {
 	vote := raft.HardState{Term: 3, Vote: 2}
 	for seed := range int64(20) {
@@ -95,7 +95,7 @@ func TestVoteWithoutSpace(t *testing.T) {
 		}
 		for save(nil) == nil {
 		}
-		for i := range 8 { // more than half of the segment that there will be space for
+		for i := range 8 { // more than half of the one segment that will fit
 			if err := save(&vote); !errors.Is(err, persist.ErrNoSpace) {
 				t.Fatalf("there is space for save %d: %v", i, err)
 			}
@@ -114,9 +114,9 @@ func TestVoteWithoutSpace(t *testing.T) {
 	}
 }
 
-// TestSavedOutlivesPower: what Save calls durable outlives a power failure, all of it
-// with Fsync, and the term, the vote and configurations in the async mode too.
-func TestSavedOutlivesPower(t *testing.T) {
+// TestSavedDataSurvivesPowerFailure checks that data that Save reports as durable survives a power failure.
+// With Fsync that covers everything; in async mode, the term, the vote and configurations.
+func TestSavedDataSurvivesPowerFailure(t *testing.T) {
 	batch := []raft.Entry{{Index: 1, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: []byte("x")}}
 	config := []raft.Entry{raft.Bootstrap(raft.Configuration{Members: []raft.Member{{ID: 1, Role: raft.Voter}}})}
 	for name, c := range map[string]struct {
@@ -128,7 +128,7 @@ func TestSavedOutlivesPower(t *testing.T) {
 		"async, a vote":          {Async, raft.Save{LSN: 1, HardState: &raft.HardState{Term: 3, Vote: 2}}},
 		"async, a configuration": {Async, raft.Save{LSN: 1, Entries: config}},
 	} {
-		for seed := range int64(20) { // each keeps another part of what was not synced
+		for seed := range int64(20) { // each seed keeps a different part of the unsynced data
 			m := persist.NewMemFS()
 			d, _ := loaded(t, m)
 			if err := NewStore(d, c.mode, luafsm.Options{}).Save(c.save); err != nil {

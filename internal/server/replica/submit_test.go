@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// one is a single replica, number 1 of three voters, whose peers and applier are
-// played by the test. Saves are durable at once.
+// one is replica 1 of three voters. The test simulates its peers and its applier, and saves are
+// durable immediately.
 type one struct {
 	Effects
 	t        *testing.T
@@ -24,11 +24,11 @@ type one struct {
 	store    *Store
 	now      int64
 	mono     uint64
-	pace     uint64 // ms of mono that pass with a tick
+	pace     uint64 // ms by which each tick advances the monotonic clock
 	messages []raft.Message
 	peer     []peerSend
 	works    []Work
-	answers  []string // "id code" in the order given
+	answers  []string // responses as "id code", in order
 }
 
 const wallStart = 1_800_000_000_000
@@ -37,7 +37,7 @@ func newOne(t *testing.T, voters int) *one {
 	return newOneWith(t, voters, raft.Config{})
 }
 
-// newOneWith has a core with more settings.
+// newOneWith is like newOne, with extra settings for the Raft core.
 func newOneWith(t *testing.T, voters int, core raft.Config) *one {
 	var config raft.Configuration
 	for i := 1; i <= voters; i++ {
@@ -60,7 +60,7 @@ func newOneWith(t *testing.T, voters int, core raft.Config) *one {
 	return o
 }
 
-// Users implements Effects, of which nothing else is asked.
+// Users implements Effects. No other method of Effects is called.
 func (o *one) Users(access.Users) {}
 
 // Reply implements Replier.
@@ -73,7 +73,7 @@ func (o *one) Reply(id uint64, result []byte) {
 	o.answers = append(o.answers, fmt.Sprintf("%d %v", id, res.Code))
 }
 
-// send takes what the replica says to its peers.
+// send records the replica's messages to its peers.
 func (o *one) send(to raft.ID, m wire.PeerMessage) bool {
 	if m.Raft != nil {
 		o.messages = append(o.messages, *m.Raft)
@@ -83,7 +83,7 @@ func (o *one) send(to raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// take carries out what the replica asks for.
+// take executes the replica's output.
 func (o *one) take() {
 	o.t.Helper()
 	for out, err := o.r.Next(); out != nil; out, err = o.r.Next() {
@@ -97,7 +97,7 @@ func (o *one) take() {
 	}
 }
 
-// step passes a message of a peer's core.
+// step delivers a Raft message from a peer.
 func (o *one) step(m raft.Message) {
 	o.t.Helper()
 	m.To = 1
@@ -124,21 +124,21 @@ func (o *one) ticks(n int) {
 	}
 }
 
-// lead wins an election and has the first entry of the term committed.
+// lead wins an election and commits the first entry of the term.
 func (o *one) lead() {
 	o.t.Helper()
 	o.elected()
 	o.ackAll(2)
 }
 
-// elected wins an election with the vote of 2, whose clock agrees.
+// elected wins an election with the vote of member 2, which reports the same clock.
 func (o *one) elected() {
 	o.t.Helper()
 	o.wins()
 	o.reports(2, o.now)
 }
 
-// wins is elected without a report from 2.
+// wins wins an election without a clock report from member 2.
 func (o *one) wins() {
 	o.t.Helper()
 	for i := 0; o.r.State() != raft.Leader; i++ {
@@ -157,7 +157,7 @@ func (o *one) wins() {
 	}
 }
 
-// ackAll lets a follower confirm what the leader has sent to it.
+// ackAll makes a follower acknowledge everything that the leader has sent to it.
 func (o *one) ackAll(from raft.ID) {
 	o.t.Helper()
 	for range 3 {
@@ -191,7 +191,7 @@ func (o *one) submit(id uint64, timeoutMs uint32, payload []byte) {
 
 func (o *one) call(id uint64) { o.submit(id, 1000, command.AppendCall(nil, 0, id, "o", "m", nil)) }
 
-// want compares the answers given since the last time.
+// want checks the responses since its last call.
 func (o *one) want(answers ...string) {
 	o.t.Helper()
 	o.take()
@@ -201,8 +201,7 @@ func (o *one) want(answers ...string) {
 	o.answers = nil
 }
 
-// waiting returns the ids of those who wait for the entries that were handed to
-// the applier.
+// waiting returns the ids of the requests that wait for entries passed to the applier.
 func (o *one) waiting() (ids []uint64) {
 	for _, w := range o.works {
 		for _, t := range w.Tickets {
@@ -250,7 +249,7 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoCallIsRefused(t *testing.T) {
+func TestNonCallsAreRejected(t *testing.T) {
 	o := newOne(t, 1)
 	o.submit(1, 1000, []byte("garbage"))
 	o.submit(2, 1000, command.AppendDeploy(nil, 0, 0, nil))
@@ -292,12 +291,12 @@ func TestForwardedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	answer(3) // it was not asked
+	answer(3) // from a member that was not asked
 	o.want()
 	answer(2)
 	answer(2)
 	o.want("2 ok")
-	// What another member forwarded is not passed on.
+	// A request forwarded by another member is not forwarded again.
 	o.peer = nil
 	req := wire.Request{ID: 3, Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 3, "o", "m", nil)}
 	if err := o.r.Step(wire.PeerMessage{From: 3, Forward: &req}, o); err != nil {
@@ -309,9 +308,8 @@ func TestForwardedOnce(t *testing.T) {
 	}
 }
 
-// Answers come in the order in which the calls were forwarded, whatever the
-// order of a Go map; the first ids are below the end of the numbers here, the
-// later ones behind it.
+// Lost forwarded calls get their responses in the order in which they were forwarded, regardless of
+// Go's map order. The ids wrap around in this test.
 func TestForwardsAreLostInOrder(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -327,8 +325,8 @@ func TestForwardsAreLostInOrder(t *testing.T) {
 	o.want(want...)
 }
 
-// A transfer through a follower ends the term of the leader that answers it:
-// the new term is no reason to call its outcome unknown.
+// A leadership transfer forwarded by a follower ends the term of the leader that responds to it.
+// The new term must not make its outcome unknown.
 func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -345,8 +343,8 @@ func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 	o.want("1 ok")
 }
 
-// Scenario 63: a clock that jumps back keeps nobody waiting, one that jumps
-// forward ends nobody's wait.
+// A wall clock that jumps back does not extend a deadline, and one that jumps forward does not
+// shorten it (scenario 63).
 func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -363,9 +361,9 @@ func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
 	o.want("1 timeout")
 }
 
-// A new leader may not have applied a deploy that the old one committed: it would
-// say of the next try that nothing happened.
-func TestNewLeaderTriesNoDeployTooEarly(t *testing.T) {
+// A new leader may not yet have applied a deploy that the old one committed. If it dry-ran the
+// retry too early, it could wrongly report that the deploy had no effect.
+func TestNewLeaderDelaysDryRunOfDeploy(t *testing.T) {
 	o := newOne(t, 3)
 	deploy := func(id uint64) {
 		o.r.Submit(o, wire.Request{ID: id, Op: wire.OpDeploy, TimeoutMs: 1000, Payload: command.AppendDeploy(nil, 0, 0, nil)})
@@ -382,7 +380,7 @@ func TestNewLeaderTriesNoDeployTooEarly(t *testing.T) {
 	}
 }
 
-// stamp is the clock of the entry that this leader makes of a call.
+// stamp makes a call and returns the timestamp that the leader gives its entry.
 func (o *one) stamp() int64 {
 	o.t.Helper()
 	o.works = nil
@@ -404,16 +402,16 @@ func (o *one) stamp() int64 {
 	return 0
 }
 
-// A leader's wall clock that jumps changes nothing at once: its stamps go on by the
-// time that passes, a twentieth faster or slower until they agree with it.
+// A jump in the leader's wall clock has no immediate effect. Timestamps follow elapsed time,
+// running 5% faster or slower until they match the wall clock again.
 func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	const day, minute = 24 * 3_600_000, 60_000
 	o := newOne(t, 1)
 	for _, c := range []struct {
 		name           string
-		jump           int64 // of the wall clock
+		jump           int64 // the wall clock's jump
 		ticks          int
-		passes, within int64 // what the log clock does
+		passes, within int64 // the log clock's expected advance, and the tolerance
 	}{
 		{"right", 0, 50, 1000, 0},
 		{"a day ahead for one batch", day, 1, 20, 1},
@@ -435,18 +433,18 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	}
 }
 
-// A new leader takes its wall clock if that is ahead, as after a night in which all were
-// down. Else it goes on from the last stamp, by the time that has passed since.
+// A new leader adopts its wall clock if that is ahead, as after all nodes were down overnight.
+// Otherwise it continues from the last timestamp plus the time elapsed since.
 func TestNewLeadersClock(t *testing.T) {
 	const hour = 3_600_000
 	for _, c := range []struct {
 		name        string
-		wall, began int64 // behind the last stamp: the wall clock, and where the new leader begins
+		wall, began int64 // the wall clock and the new leader's first timestamp, relative to the last one
 	}{{"ahead", 8 * hour, 8 * hour}, {"behind", -hour, 20_000}} {
 		o := newOne(t, 3)
 		o.lead()
 		last := o.stamp()
-		o.now += 24 * hour // what a follower's clock shows is not asked for
+		o.now += 24 * hour // a follower's wall clock is ignored
 		o.follow()
 		for range 1000 {
 			o.ticks(1)
@@ -454,15 +452,15 @@ func TestNewLeadersClock(t *testing.T) {
 		}
 		o.now = last + c.wall
 		o.lead()
-		if got := o.stamp() - last; got < c.began || got > c.began+5000 { // the election
+		if got := o.stamp() - last; got < c.began || got > c.began+5000 { // allows for the election
 			t.Errorf("%s: the clock goes on %d ms behind the last stamp, want %d", c.name, got, c.began)
 		}
 	}
 }
 
-// The stamps in a log never fall, also where a new leader has not applied the last ones yet:
-// what was there at a time is found by looking at a few of them (internal/server/past).
-func TestStampsNeverFall(t *testing.T) {
+// Timestamps in the log never decrease, even if a new leader has not yet applied the latest
+// entries. internal/server/past relies on that to search the log by time.
+func TestTimestampsNeverDecrease(t *testing.T) {
 	const hour = 3_600_000
 	o := newOne(t, 3)
 	o.lead()
@@ -491,8 +489,8 @@ func TestStampsNeverFall(t *testing.T) {
 	}
 }
 
-// Scenario 26: a leader that steps down does not know what becomes of its calls;
-// the next leader commits them.
+// A leader that steps down does not know the outcome of its pending calls. The next leader commits
+// them (scenario 26).
 func TestCallsOutliveTheTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -526,7 +524,7 @@ func TestOverwrittenCallsDidNotHappen(t *testing.T) {
 	o.want("1 no_leader")
 }
 
-// receive lets a snapshot of another leader arrive in one piece.
+// receive delivers a snapshot from another leader in one chunk.
 func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Index: index, Term: term, Config: o.r.Configuration(), Bytes: 3, Sum: [16]byte{1}}
 	o.step(raft.Message{Kind: raft.MsgSnapshot, From: 2, Term: o.r.Term(), Stream: 1,
@@ -537,7 +535,8 @@ func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
 	return meta
 }
 
-// Scenario 26 again; seed 102 of internal/test/simulator.
+// Calls that an installed snapshot covers have an unknown outcome (scenario 26; seed 102 of
+// internal/test/simulator).
 func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -551,9 +550,9 @@ func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o.want("1 timeout")
 }
 
-// Seed 29 of internal/test/simulator: the machine is at another index behind the
-// installation.
-func TestNoDumpBehindAnInstallation(t *testing.T) {
+// No snapshot may be queued after an installation, which moves the state machine to another index
+// (seed 29 of internal/test/simulator).
+func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	dumps := func(o *one) (n int) {
 		for _, w := range o.works {
 			if w.Kind == WorkDump {
@@ -581,8 +580,8 @@ func TestNoDumpBehindAnInstallation(t *testing.T) {
 	o.want("1 ok")
 }
 
-// Seed 1141 of internal/test/simulator: a learner whose entry in the configuration was never
-// committed has it in its own log all the same.
+// A member without a leader asks to join even if its own log lists it as a learner, because that
+// entry may never have been committed (seed 1141 of internal/test/simulator).
 func TestAsksToJoinWithoutALeader(t *testing.T) {
 	o := newOne(t, 3)
 	if me := o.r.JoinRequest(); me == nil || me.Role != raft.Learner {
@@ -608,8 +607,8 @@ func TestAsksToJoinWithoutALeader(t *testing.T) {
 	}
 }
 
-// Names are unique among the members that answer, and a node that lost its data
-// takes its place again.
+// Names are unique among responsive members, and a node that lost its data can replace its former
+// self.
 func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -627,12 +626,12 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	if join(8, "x"); !member(8) {
 		t.Fatal("8 was not let in")
 	}
-	// 8 was let in just now, so it counts as one that answers.
+	// 8 has only just joined, so it counts as responsive.
 	got := join(9, "x")
 	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || member(9) {
 		t.Fatalf("9 with the name of 8: told %+v, config %v", got, o.r.Configuration())
 	}
-	for range 60 { // two election timeouts in which 2 answers and 8 does not
+	for range 60 { // two election timeouts in which 2 responds and 8 does not
 		o.messages = nil
 		o.ticks(1)
 		for _, m := range o.messages {
@@ -667,8 +666,8 @@ func TestReadsWithoutALeader(t *testing.T) {
 	}
 }
 
-// Scenarios 29, 30: one round serves all reads that came before it, and nothing
-// is read before a majority has answered it.
+// One heartbeat round serves all reads that arrived before it, and none is served until a majority
+// has responded (scenarios 29 and 30).
 func TestReadsWaitForARound(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -688,7 +687,7 @@ func TestReadsWaitForARound(t *testing.T) {
 	if len(o.works) != 1 || len(o.works[0].Queries) != 3 {
 		t.Fatalf("works %+v", o.works)
 	}
-	// A deposed leader answers none; the reads wait for the next round.
+	// A deposed leader serves none of them; the reads wait for the next round.
 	o.works, o.messages = nil, nil
 	o.r.Submit(o, wire.Request{ID: 4, Op: wire.OpQuery, TimeoutMs: 200})
 	o.take()
@@ -700,8 +699,8 @@ func TestReadsWaitForARound(t *testing.T) {
 	o.want("4 timeout")
 }
 
-// Scenario 45: a transfer to nobody in particular goes to the voter that is best
-// prepared, and calls are refused from then on.
+// A transfer without a target goes to the most up-to-date voter, and calls are rejected from then
+// on (scenario 45).
 func TestTransferToAny(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -721,8 +720,8 @@ func TestTransferToAny(t *testing.T) {
 	o.want("2 no_leader")
 }
 
-// Commands that wait to be tried out are bounded, in number and bytes, and what was
-// tried makes room: the applier works them off one after the other.
+// The commands waiting for a dry run are bounded in number and bytes. The applier runs them one at
+// a time, and each finished one makes room.
 func TestDryRunsAreBounded(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -762,9 +761,8 @@ func TestDryRunsAreBounded(t *testing.T) {
 	}
 }
 
-// A command that would never find room is refused as what it is, by a follower too:
-// as the leader's frame, under a longer id, one at the limit of frames would break the
-// connection to it.
+// A command that can never fit is rejected as too large, by a follower too. Forwarded under a
+// longer id, a command at the frame limit would exceed it and break the connection to the leader.
 func TestTooLargeToForward(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -797,13 +795,13 @@ func TestTooLargeToForward(t *testing.T) {
 	}
 }
 
-// Requests for a snapshot that wait for one to begin are bounded.
-func TestDumpAsksAreBounded(t *testing.T) {
+// The number of requests waiting for a snapshot to start is bounded.
+func TestSnapshotRequestsAreBounded(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
 	o.answers = nil
-	for i := range uint64(DumpAsksMax + 3) { // the first has its dump begun
+	for i := range uint64(DumpAsksMax + 3) { // the first request starts a snapshot
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}
 	o.take()

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// applyTicks plays the applier of a machine on which timers are due, and says
-// how many ticks came, entry by entry.
+// applyTicks simulates the applier of a state machine with due timers, and returns the number of
+// ticks in each entry.
 func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 	o.t.Helper()
 	for len(o.works) > 0 {
@@ -37,8 +37,8 @@ func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 	return ticks
 }
 
-// A tick fires one timer. While timers are left each entry has twice as many;
-// none is proposed once none is due.
+// A tick fires one timer. While timers remain due, each entry has twice as many ticks as the last.
+// No tick is proposed once none is due.
 func TestTicksFollowTheTimers(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -64,7 +64,7 @@ func TestTicksFollowTheTimers(t *testing.T) {
 	}
 }
 
-// A tick that could not enter the log is proposed again.
+// A tick that could not be appended to the log is proposed again.
 func TestTickIsNotLost(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// trio drives replicas on one goroutine, with disks and a network that never
-// fail: what is tested here is what happens when a state is wrong.
+// trio drives replicas on one goroutine, with disks and a network that never fail. Its main purpose
+// is to test what happens when a state is wrong.
 type trio struct {
 	t       *testing.T
 	members []*member
@@ -24,8 +24,8 @@ type trio struct {
 	now     int64
 	calls   uint64
 	every   uint64 // Config.SnapshotEntries
-	keeps   uint64 // raft.Config.CompactHoldBytes; 0: 1
-	lied    bool   // alarms are expected, and what can't be stored
+	keeps   uint64 // raft.Config.CompactHoldBytes; 0 means 1
+	lied    bool   // alarms and data that can't be stored are expected
 }
 
 type sent struct {
@@ -42,18 +42,18 @@ type member struct {
 	a       *Applier
 	works   []Work
 	dumped  []func()
-	spoil   raft.Index // an entry from here on is applied wrongly, once
-	hold    bool       // installations wait
+	spoil   raft.Index // the first entry at or after this index is applied wrongly
+	hold    bool       // blocks snapshot installations
 	down    bool
-	skew    int64 // ms of its wall clock
-	started int64 // trio.now at its start
+	skew    int64 // offset of its wall clock, in ms
+	started int64 // trio.now when it started
 	notes   []string
 	alarms  int
 	answers map[uint64]command.Result
 
 	changes  []luafsm.Change // what the applier reported
 	replaced []raft.Index
-	users    []access.Users // each that it heard of
+	users    []access.Users // every set of users reported to it
 }
 
 const counterScript = `local Counter = object "counter"
@@ -80,11 +80,11 @@ func newTrio(t *testing.T, voters, observers int) *trio {
 	c.members[0].campaign()
 	c.ticks(1) // all report their machine version, which is then raised
 	c.do(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}}))
-	c.ticks(1) // all learn of its commit
+	c.ticks(1) // all learn that the upgrade is committed
 	return c
 }
 
-// start boots a member from its disk, or founds the cluster.
+// start boots a member from its disk, or bootstraps the cluster.
 func (m *member) start(config raft.Configuration) {
 	t := m.c.t
 	must := func(err error) {
@@ -196,7 +196,7 @@ func (m *member) Replaced(index raft.Index) { m.replaced = append(m.replaced, in
 // Users implements Effects.
 func (m *member) Users(u access.Users) { m.users = append(m.users, u) }
 
-// back answers a forwarded request.
+// back sends the response to a forwarded request.
 type back struct {
 	m  *member
 	to raft.ID
@@ -208,7 +208,7 @@ func (b back) Reply(id uint64, result []byte) {
 
 func (c *trio) member(id raft.ID) *member { return c.members[id-1] }
 
-// settle runs until nothing moves.
+// settle runs until the cluster is idle.
 func (c *trio) settle() {
 	c.t.Helper()
 	for range 10_000 {
@@ -270,7 +270,7 @@ func (m *member) run() (moved bool) {
 	return moved
 }
 
-// spoilt is another batch for the same indexes: each call counts 1000 more.
+// spoilt returns a different batch for the same indexes, in which each call adds 1000 more.
 func spoilt(e raft.Entry) []byte {
 	d := codec.NewDecoder(e.Data)
 	h, err := command.DecodeBatchHead(&d)
@@ -284,7 +284,7 @@ func spoilt(e raft.Entry) []byte {
 	return data
 }
 
-// ticks lets time pass for all.
+// ticks advances time on all members.
 func (c *trio) ticks(n int) {
 	c.t.Helper()
 	for range n {
@@ -304,7 +304,7 @@ func (c *trio) ticks(n int) {
 	}
 }
 
-// ask submits a request and returns its answer, as soon as there is one.
+// ask submits a request and returns its response as soon as there is one.
 func (c *trio) ask(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	c.t.Helper()
 	c.calls++
@@ -316,7 +316,7 @@ func (c *trio) ask(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	return res, ok
 }
 
-// do is a request that must succeed.
+// do sends a request that must succeed.
 func (c *trio) do(id raft.ID, op wire.Op, payload []byte) command.Result {
 	c.t.Helper()
 	res, ok := c.ask(id, wire.Request{Op: op, Payload: payload})
@@ -330,7 +330,7 @@ func inc() []byte {
 	return command.AppendCall(nil, 0, 0, "counter", "inc", codec.AppendArrayLen(nil, 0))
 }
 
-// inc makes a call and has all learn of its commit, which takes a tick.
+// inc makes a call and waits one tick, so that all members learn of its commit.
 func (c *trio) inc(id raft.ID) {
 	c.t.Helper()
 	c.do(id, wire.OpPropose, inc())
@@ -341,7 +341,7 @@ func getRequest(mode wire.Mode) wire.Request {
 	return wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "counter", "get", codec.AppendArrayLen(nil, 0))}
 }
 
-// wantGet checks what a member answers.
+// wantGet checks a member's response to a query.
 func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
 	c.t.Helper()
 	res, ok := c.ask(id, getRequest(mode))
@@ -357,7 +357,7 @@ func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
 	}
 }
 
-// wantRefused checks that a member refuses.
+// wantRefused checks that a member rejects requests.
 func (c *trio) wantRefused(id raft.ID) {
 	c.t.Helper()
 	for name, req := range map[string]wire.Request{
@@ -380,7 +380,7 @@ func (c *trio) leader() *member {
 	return nil
 }
 
-// wantEqual checks that all have applied the same and have the same state.
+// wantEqual checks that all members have the same applied index and state.
 func (c *trio) wantEqual() {
 	c.t.Helper()
 	for _, m := range c.members {
@@ -390,7 +390,7 @@ func (c *trio) wantEqual() {
 	}
 }
 
-// until ticks until something holds.
+// until ticks until ok returns true.
 func (c *trio) until(what string, ok func() bool) {
 	c.t.Helper()
 	for range 500 {

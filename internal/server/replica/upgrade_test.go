@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// upgradesProposed are the versions that entries since the last time ask for.
+// upgradesProposed returns the machine versions proposed since its last call.
 func (o *one) upgradesProposed() (out []int) {
 	o.t.Helper()
 	o.ackAll(2)
@@ -37,7 +37,7 @@ func (o *one) upgradesProposed() (out []int) {
 	return out
 }
 
-// stillLeads passes a tick in which 2 goes on following.
+// stillLeads advances one tick, in which member 2 keeps following.
 func (o *one) stillLeads() {
 	o.t.Helper()
 	o.ticks(1)
@@ -73,9 +73,9 @@ func (o *one) wantUpgrades(what string, ticks int, want ...int) {
 	}
 }
 
-// The leader raises the machine's version when every member has said lately
-// that its program runs it, and not before.
-func TestUpgradeWhenAllRunIt(t *testing.T) {
+// The leader raises the machine version only once every member has recently reported that its
+// binary supports it.
+func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o := newOne(t, 3)
 	o.r.cfg.Runs = 3
 	o.lead()
@@ -85,7 +85,7 @@ func TestUpgradeWhenAllRunIt(t *testing.T) {
 	o.wantUpgrades("nobody has said anything", 2*runsTicks)
 	o.runs(2, 3)
 	o.wantUpgrades("one is silent", runsTicks)
-	o.runs(9, 3) // a stranger
+	o.runs(9, 3) // not a member
 	o.wantUpgrades("a stranger", runsTicks)
 	o.runs(2, 3)
 	o.runs(3, 1)
@@ -107,8 +107,8 @@ func TestUpgradeWhenAllRunIt(t *testing.T) {
 	o.wantUpgrades("a word is old", runsTicks)
 }
 
-// A follower tells the leader, and only the leader.
-func TestFollowerTellsWhatItRuns(t *testing.T) {
+// A follower reports its supported machine version to the leader only.
+func TestFollowerReportsItsMachineVersion(t *testing.T) {
 	o := newOne(t, 3)
 	o.r.cfg.Runs = 7
 	o.follow()
@@ -129,7 +129,7 @@ func TestFollowerTellsWhatItRuns(t *testing.T) {
 	if told == 0 {
 		t.Error("told nobody")
 	}
-	o.runs(2, 9) // it is no leader: of no use
+	o.runs(2, 9) // ignored, because this replica is not the leader
 	if len(o.r.upgrades.heard) != 0 {
 		t.Error("a follower keeps what others run")
 	}

@@ -19,14 +19,14 @@ func setUser(name string, rights ...string) []byte {
 	return command.AppendSetUser(nil, 0, 0, name, userKey, userKey, rights)
 }
 
-// heard is who may log in as a member last told its host.
+// heard returns the users that a member last reported to its host.
 func (m *member) heard() string {
 	return fmt.Sprint(slices.Sorted(maps.Keys(m.users[len(m.users)-1])))
 }
 
-// TestUsersAreTold: the host hears of users when they change, and not more often: with
-// each entry, from a snapshot that is installed, at the start.
-func TestUsersAreTold(t *testing.T) {
+// TestHostIsNotifiedOfUsers checks that the host is notified of the users at startup and whenever they
+// change, through an entry or an installed snapshot, and at no other time.
+func TestHostIsNotifiedOfUsers(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
 	want := func(when, users string, times int) {
@@ -60,8 +60,8 @@ func TestUsersAreTold(t *testing.T) {
 	want("started again", "[anna ben]", 4)
 }
 
-// TestCommandsHaveTheirUser: through the leader or another member, a call or a deploy,
-// the log says who sent it, and the machine refuses what the user may not do.
+// TestCommandsHaveTheirUser checks that the log records who sent a call or deploy, through the
+// leader or another member, and that the state machine rejects what the user has no permission for.
 func TestCommandsHaveTheirUser(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	who := []command.Script{{Name: "who.lua", Source: `local Who = object "who"

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// sized submits a call of a session with about so many bytes, and a second to live.
+// sized submits a session call of about the given size, with a timeout of one second.
 func (o *one) sized(session, id uint64, bytes int) {
 	args := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", bytes))
 	o.submit(id, 1000, command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", "m", args), session, id, 0))
@@ -76,7 +76,7 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 		o.sized(1, 1+id, windowBytesMin)
 	}
 	o.sized(1, 5, 10) // keeps its place among its client's calls
-	o.sized(2, 6, 10) // passes
+	o.sized(2, 6, 10) // overtakes them
 	o.sized(3, 7, windowBytesMin)
 	forwarded("[1 6]")
 
@@ -99,7 +99,7 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 }
 
-// The host is told to stop reading while a leader's window of entries can still be taken.
+// The host is told to stop reading while there is still room for a leader's window of entries.
 func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	const size = 16 << 20
 	o := newOne(t, 3)
@@ -123,7 +123,7 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	}
 }
 
-// forwards returns the calls and the probes that were forwarded since the last time.
+// forwards returns the calls and probes forwarded since its last call.
 func (o *one) forwards() (calls, probes []*wire.Request) {
 	for _, p := range o.peer {
 		switch f := p.msg.Forward; {
@@ -138,7 +138,7 @@ func (o *one) forwards() (calls, probes []*wire.Request) {
 	return calls, probes
 }
 
-// respond plays the leader's responses to forwarded requests.
+// respond simulates the leader's responses to forwarded requests.
 func (o *one) respond(requests ...*wire.Request) {
 	o.t.Helper()
 	for _, f := range requests {
@@ -149,8 +149,8 @@ func (o *one) respond(requests ...*wire.Request) {
 	o.take()
 }
 
-// A follower rejects a call that its link can't carry in time, even though the window has
-// room. It tells the leader how much time the others have once the link's delay is deducted.
+// A follower rejects a call that its link can't deliver in time, even though the window has room.
+// For other calls, it tells the leader the time remaining after the link's delay.
 func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -192,7 +192,8 @@ func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o.want("2 overloaded")
 }
 
-// Calls that wait for the leader's applier are no reason to reject others: the link is fast.
+// Calls that wait for the leader's applier must not cause others to be rejected, because the link itself is
+// fast.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -209,8 +210,8 @@ func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	}
 }
 
-// A starved process gets one tick in 200 ms. Its deadlines keep to the clock, so it rejects
-// a queued call before the client gives up.
+// A starved process gets only one tick per 200 ms. Its deadlines follow the clock, not the ticks,
+// so it rejects a queued call before the client gives up.
 func TestDeadlinesSurviveLostTicks(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

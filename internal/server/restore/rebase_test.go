@@ -11,7 +11,7 @@ func TestIndexesToSkip(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		taken     time.Time
-		perSecond uint64 // that the first restored cluster may use before a second restore
+		perSecond uint64 // indexes per second that the first restored cluster may use before a second restore
 	}{
 		{"fresh", now, 5e6},
 		{"a day old", now.Add(-24 * time.Hour), 5e6},

@@ -67,7 +67,7 @@ func (m *clockedMachine) state(object string) string {
 }
 
 func TestResetClock(t *testing.T) {
-	// No other number in these states looks like a time of this clock.
+	// No other number in these states resembles a timestamp from this clock.
 	wrong, wrongTime := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
 	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, wrong}
 	m.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
@@ -119,7 +119,7 @@ func TestResetClock(t *testing.T) {
 	}
 	for _, s := range append(scripts.All(), command.Script{Name: "doors"}) {
 		name := strings.TrimSuffix(s.Name, ".lua")
-		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") { // a user's value stays
+		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") { // a user's own value is not adjusted
 			t.Errorf("%s is %s", name, state)
 		}
 	}

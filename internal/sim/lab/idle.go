@@ -19,7 +19,7 @@ const (
 	horizon = 20 * 365 * 24 * time.Hour
 )
 
-// idleness is what SkipIdle knows about the last activity.
+// idleness records the last activity, for SkipIdle.
 type idleness struct {
 	checkAt  time.Duration // SkipIdle does nothing before this time
 	applied  raft.Index    // the leader's applied index at the last check
@@ -27,7 +27,7 @@ type idleness struct {
 	skipped  time.Duration
 }
 
-// Alarm is like After, for something that a client waits for. SkipIdle never passes it.
+// Alarm is like After, for an event that a client waits for. SkipIdle never skips past it.
 func (w *World) Alarm(delay time.Duration, run func()) *virtual.Event {
 	return w.clock.Alarm(delay, func() {
 		w.idle.checkAt = w.clock.Now + idleMargin
@@ -63,8 +63,8 @@ func (w *World) SkipIdle() {
 	}
 }
 
-// WhyNotIdle describes what keeps SkipIdle from skipping at present, or returns "". It leaves
-// out what passes by itself, such as a random fault.
+// WhyNotIdle describes what currently prevents SkipIdle from skipping, or returns "". It omits
+// transient causes, such as a random fault.
 func (w *World) WhyNotIdle() string {
 	var reasons []string
 	for _, m := range w.members {

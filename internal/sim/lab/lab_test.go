@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// counting is a world with a counter.
+// counting returns a world with a counter deployed.
 func counting(t *testing.T, seed uint64, story func(string)) *World {
 	t.Helper()
 	w := New(Config{Seed: seed, Nodes: 3, Story: story})
@@ -44,8 +44,8 @@ func inc() []byte {
 
 func get() []byte { return command.AppendQuery(nil, "counter", "get", nil) }
 
-// TestCallsHappenOnce counts under faults: each call that is answered happened
-// once, whatever was lost on the way.
+// TestCallsHappenOnce increments a counter under faults. Each call that gets a response must have
+// been executed exactly once, whichever messages were lost.
 func TestCallsHappenOnce(t *testing.T) {
 	const calls = 50
 	var total Stats
@@ -68,7 +68,7 @@ func TestCallsHappenOnce(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameWorld tells two stories of a seed and one of another.
+// TestSameSeedSameWorld checks that the same seed gives the same trace, and another seed a different one.
 func TestSameSeedSameWorld(t *testing.T) {
 	tell := func(seed uint64) string {
 		var story []string
@@ -93,7 +93,7 @@ func TestSameSeedSameWorld(t *testing.T) {
 	}
 }
 
-// TestControl does to nodes what a spec does.
+// TestControl exercises the operations that a spec can perform on nodes.
 func TestControl(t *testing.T) {
 	w := counting(t, 1, nil)
 	c := w.NewClient("c")
@@ -131,8 +131,8 @@ func TestControl(t *testing.T) {
 	}
 }
 
-// TestDeadClient: what a client asked for that is killed may happen, and it is not
-// told.
+// TestDeadClient checks that a killed client's request may still execute, but its callback does not
+// run.
 func TestDeadClient(t *testing.T) {
 	w := counting(t, 1, nil)
 	c := w.NewClient("c")
@@ -147,8 +147,8 @@ func TestDeadClient(t *testing.T) {
 	}
 }
 
-// TestOpenCalls has many more calls open than a session takes at once: each waits for
-// its place without costing the others anything.
+// TestOpenCalls starts many more calls than a session allows at once. Each waits for its turn
+// without slowing down the others.
 func TestOpenCalls(t *testing.T) {
 	const calls = 20_000
 	w := counting(t, 1, nil)
@@ -168,7 +168,7 @@ func TestOpenCalls(t *testing.T) {
 	}
 }
 
-// viewer keeps what a View is told.
+// viewer is a View that records its events.
 type viewer struct {
 	sent    map[MessageKind]int
 	lost    int
@@ -183,7 +183,7 @@ func (v *viewer) Sent(m Message) {
 func (v *viewer) Started(node string, _ *persist.Recovered) { v.written[node] = 0 }
 func (v *viewer) Wrote(node string, s *raft.Save)           { v.written[node] += len(s.Entries) }
 
-// TestView cuts a link and mends it, and looks at the nodes meanwhile.
+// TestView cuts and restores a link, and checks the nodes' status along the way.
 func TestView(t *testing.T) {
 	v := &viewer{sent: map[MessageKind]int{}, written: map[string]int{}}
 	w := New(Config{Seed: 1, Nodes: 3, View: v})

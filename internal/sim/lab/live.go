@@ -21,9 +21,9 @@ const rerunEvery = time.Second
 // record what a query reads: it reruns every query after every entry.
 type liveQuery struct {
 	running bool // a read is in flight
-	due     bool // another must follow it
+	due     bool // another read must follow this one
 	ranAt   time.Duration
-	index   raft.Index // of the last result
+	index   raft.Index // index of the last result
 	last    command.Result
 }
 
@@ -53,7 +53,7 @@ func (w *Watch) rerunIfDue() {
 	}
 }
 
-// A queryRun is one run of a live query. It is void once the watch has left the node.
+// A queryRun is one run of a live query. Its result is ignored once the watch has left the node.
 type queryRun struct {
 	w      *Watch
 	number uint64

@@ -91,8 +91,8 @@ func same(a, b lua.LValue, depth int) bool {
 	return equal
 }
 
-// checkOperands warns if a comparison was written with only one value. A second one that is
-// a call without results is no mistake: it stands for nil.
+// checkOperands warns if a comparison was written with only one value. A second argument that is a
+// call without results is fine, and counts as nil.
 func (p *testRun) checkOperands(l *lua.LState, assertion string) {
 	const needed = 3 // t and two values
 	if written, _ := luacode.Written(l, 1); max(written, l.GetTop()) < needed {
@@ -100,7 +100,7 @@ func (p *testRun) checkOperands(l *lua.LState, assertion string) {
 	}
 }
 
-// checkResult warns if an assertion holds only because v is not yet the result to check.
+// checkResult warns if an assertion passes only because v is not the actual result yet.
 func (p *testRun) checkResult(l *lua.LState, assertion string, v lua.LValue) {
 	switch {
 	case v.Type() == lua.LTFunction:
@@ -198,8 +198,8 @@ var (
 	mistake = regexp.MustCompile(`^not_found: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
 )
 
-// fits reports whether an error has the wanted code or contains the wanted text. A file name
-// counts only if a position is wanted, or "lock" would fit every error from lock.lua.
+// fits reports whether an error has the wanted code or contains the wanted string. The file name is
+// searched only if want is a position. Otherwise "lock" would match every error from lock.lua.
 func (p *testRun) fits(raised lua.LValue, want string) bool {
 	if _, isCode := command.ParseCode(want); isCode {
 		if c, ok := p.session.CallError(raised); ok {

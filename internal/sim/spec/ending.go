@@ -17,15 +17,15 @@ import (
 // has returned. A worker that loops forever would otherwise keep the test from ending.
 const lateRequestsMax = 100
 
-// An ending is the time after the test function has returned. Calls still complete, so that
-// their errors and the assertions that follow them count. Nothing else wakes a task: if
-// sleeps ended too, a task that checks an invariant would see the locks of the test expire.
+// An ending is the phase after the test function has returned. Calls still complete, so their
+// errors and the assertions after them count. Nothing else wakes a task: if sleeps ended too, a
+// task that checks an invariant would see the test's locks expire.
 type ending struct {
 	requests int    // sent since the test function returned
 	done     func() // resumes the test's task
 }
 
-// A link is a client's connection, which keeps track of its requests for the ending.
+// A link is a client's connection. It tracks requests in flight for the ending phase.
 type link struct {
 	Connection
 	*traffic

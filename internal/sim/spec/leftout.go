@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
-// LeftOut returns the files below the directories in paths that may hold tests, but are not
-// among files. Those in notRun are specs. Those in unrecognized are in a spec directory, where
-// they have no other apparent purpose.
+// LeftOut returns the files under the directories in paths that may hold tests but are not in
+// files. notRun lists the specs among them. unrecognized lists other files in a spec directory that
+// have no apparent purpose.
 func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	known := map[string]bool{}
 	isNew := func(path string) bool {
@@ -41,8 +41,8 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	return notRun, unrecognized
 }
 
-// specLike matches the names of Lua files, and of specs whose ending is missing or mistyped.
-// It does not match test data, such as orders.csv.
+// specLike matches the names of Lua files, and of specs whose extension is missing or mistyped. It
+// does not match test data, such as orders.csv.
 var specLike = regexp.MustCompile(`(?i)\.lua\b|_(spec|test)(\.lu\w*|\.txt)?$`)
 
 // inSpecDir reports whether dir, or a directory between it and path, is a spec directory.
@@ -52,8 +52,8 @@ func inSpecDir(dir, path string) bool {
 	return filepath.Base(abs) == specDir || slices.Contains(strings.Split(rel, string(filepath.Separator)), specDir)
 }
 
-// supports reports whether a file is there for the specs to use: it is a script or a module, or
-// a spec names it, as in require("spec.setup").
+// supports reports whether the specs use a file: it is a script or a module, or a spec names it, as
+// in require("spec.setup").
 func supports(path string, specs []*File) bool {
 	stem, isLua := strings.CutSuffix(filepath.Base(path), ".lua")
 	if !isLua {

@@ -246,8 +246,8 @@ type testUser struct {
 	rights access.Rights
 }
 
-// checkUsers warns about permissions that name nothing, since a misspelt one makes any test
-// for "denied" pass. It runs after the test, which may create objects after their users.
+// checkUsers warns about permissions that match no object or method, since a misspelt one makes any
+// test for "denied" pass. It runs after the test, which may create objects after their users.
 func (p *testRun) checkUsers() {
 	objects := p.session.Description()
 	if len(objects.Objects) == 0 { // the test never used an object

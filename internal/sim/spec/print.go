@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// notRunShown is how many of the specs that were left out the summary names.
+// notRunShown is the maximum number of omitted specs that the summary lists.
 const notRunShown = 10
 
 // Lines prints the results of one file: a single line if no test failed, and otherwise the

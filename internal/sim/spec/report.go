@@ -110,7 +110,7 @@ type Report struct {
 	Worlds int       `json:"worlds"`
 	Faults lab.Stats `json:"faults"`
 	Counts Counts    `json:"counts"`
-	// NotRun lists the specs that the directories left out. The caller sets it; see LeftOut.
+	// NotRun lists the specs under the given directories that were not run. The caller sets it; see LeftOut.
 	NotRun []string `json:"not_run,omitempty"`
 	// Unrecognized lists the files in spec directories that were not run because they don't
 	// look like specs. The caller sets it too.

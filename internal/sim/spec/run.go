@@ -95,8 +95,8 @@ type testRun struct {
 	place   string         // where the test's error was raised
 	loaded  bool           // the spec's top level has run
 	skipped string
-	// asserted is the message of the last failed assertion, and hidden that of the first one
-	// that a local method could catch.
+	// asserted is the message of the last failed assertion. hidden is the message of the first one
+	// that a local method could have caught.
 	asserted, hidden string
 	out              outcome
 }

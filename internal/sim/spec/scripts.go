@@ -57,8 +57,8 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 	return nil
 }
 
-// scriptDirs returns the directories that hold a spec's scripts, nearest first: its own and
-// the parent or, for a spec deep in spec/, all up to the parent of that.
+// scriptDirs returns the directories to search for a spec's scripts, nearest first: its own
+// directory and the parent. For a spec nested under spec/, it continues up to the parent of spec/.
 func scriptDirs(spec string) []string {
 	levels := 1
 	if abs, err := filepath.Abs(filepath.Dir(spec)); err == nil {
@@ -137,8 +137,8 @@ func (p project) definers(dirs []string, object string) []string {
 // definition finds an object in a script that doesn't parse.
 var definition = regexp.MustCompile(`\bobject\s*\(?\s*["'](\w+)["']`)
 
-// definitions returns the scripts in dir by the objects that they define. It includes scripts
-// with syntax errors, so that a built-in object is never tested in their place.
+// definitions maps each object to the scripts in dir that define it. It includes scripts with
+// syntax errors, so that a built-in object is never tested in their place.
 func definitions(dir string) map[string][]string {
 	found := map[string][]string{}
 	entries, _ := os.ReadDir(dir) // a parent directory need not be readable

@@ -38,7 +38,7 @@ import (
 // spec if it calls test().
 var endings = []string{"_spec.lua", "_test.lua"}
 
-// specDir is the subdirectory that belongs to a directory of specs, at any depth.
+// specDir is the name of the subdirectory that is searched for specs recursively.
 const specDir = "spec"
 
 type File struct {
@@ -196,8 +196,8 @@ func isSpec(path, source string) (bool, error) {
 	return true, nil
 }
 
-// companions returns the specs that are named after the given scripts. A built-in script
-// needs none, since it may be given for the sake of another.
+// companions returns the specs that are named after the given scripts. A built-in script needs no
+// spec, since it may be given only as a dependency of another.
 func companions(paths []string) (files []*File, err error) {
 	missing := func(path string) error {
 		name := strings.TrimSuffix(filepath.Base(path), ".lua") + endings[0]

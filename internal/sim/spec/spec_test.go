@@ -18,7 +18,7 @@ import (
 
 const library = "../../../scripts/spec"
 
-// config is that of the command, with few seeds.
+// config returns the command's default configuration, with the given number of seeds.
 func config(seeds uint64) *Config {
 	return &Config{Seeds: seeds, Faults: true, Nodes: NodesDefault, Limit: LimitDefault}
 }
@@ -32,7 +32,7 @@ func load(t *testing.T, paths ...string) []*File {
 	return files
 }
 
-// run plays files and returns the report as people see it, too.
+// run runs files and returns the report and its printed form.
 func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 	t.Helper()
 	var b bytes.Buffer
@@ -70,7 +70,7 @@ func TestLibrary(t *testing.T) {
 		t.Error(text)
 	}
 	if testing.Short() {
-		return // too few worlds to meet all that can go wrong
+		return // too few seeds to encounter every kind of fault
 	}
 	f := r.Faults
 	for what, n := range map[string]int{"crash": f.Crashes, "crash of a leader": f.Leaders, "cut": f.Cuts, "pause": f.Pauses, "transfer": f.Transfers,
@@ -81,7 +81,7 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// bugs are planted in the library; the spec of the object has to find each.
+// bugs are mutants of the library. Each must be detected by the object's spec.
 var bugs = []struct{ name, script, right, wrong string }{
 	{"anybody releases a lock", "lock.lua", "if lock and lock.owner == owner then\n    emit(\"released\"", "if lock then\n    emit(\"released\""},
 	{"a lock's time is forgotten", "lock.lua", grants + " = owner, self.last_token, now() + ttl", "ttl = 86400 " + grants + " = owner, self.last_token, now() + ttl"},
@@ -106,7 +106,7 @@ func TestSpecsFindBugs(t *testing.T) {
 	}
 }
 
-// plant changes a script of the library that a file is run with.
+// plant mutates one of the library scripts that a spec runs with.
 func plant(t *testing.T, f *File, script, right, wrong string) {
 	t.Helper()
 	i := slices.IndexFunc(f.Scripts, func(x command.Script) bool { return x.Name == script })
@@ -117,8 +117,8 @@ func plant(t *testing.T, f *File, script, right, wrong string) {
 	*source = strings.Replace(*source, right, wrong, 1)
 }
 
-// TestCampaignsGoOn: who can't be elected for a while, because disks are full, say, is
-// elected afterwards.
+// TestCampaignsGoOn checks that a candidate that can't be elected for a while, for example because
+// disks are full, is elected afterwards.
 func TestCampaignsGoOn(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "campaign_spec.lua")
 	const spec = `test("campaign", function(t)
@@ -140,9 +140,8 @@ end)
 	}
 }
 
-// TestSameSeedSameRun holds a world to its seed: event by event, with clients that
-// come and go and tasks that wait for each other.
-// TestNamedClient: a name is one client, so that a test kills the one that it means.
+// TestNamedClient checks that a name always refers to the same client, so that a test kills the one
+// it intends to.
 func TestNamedClient(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "client_spec.lua")
 	const spec = `test("clients", function(t)
@@ -164,6 +163,8 @@ end)
 	}
 }
 
+// TestSameSeedSameRun checks that a seed determines every event, even with clients that come and go
+// and tasks that wait for each other.
 func TestSameSeedSameRun(t *testing.T) {
 	f := load(t, filepath.Join(library, "lock_spec.lua"))[0]
 	tell := func(name string, seed uint64) string {
@@ -191,8 +192,8 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// TestDocs runs the examples of docs/TESTING.md, and holds it to show all that a
-// test can say.
+// TestDocs runs the examples in docs/TESTING.md, and checks that the page covers the whole test
+// API.
 func TestDocs(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/TESTING.md")
 	if err != nil {

@@ -20,8 +20,8 @@ var typoSites = []*regexp.Regexp{
 	regexp.MustCompile(`"(call):`),
 }
 
-// typos returns copies of source with one name misspelt, by a description of the change. A name
-// is misspelt only where it first occurs, and where it occurs inside t:fails.
+// typos returns copies of source with one name misspelt, keyed by a description of the change. A
+// name is misspelt only at its first occurrence and inside t:fails.
 func typos(source string) map[string]string {
 	mutants, seen := map[string]string{}, map[string]bool{}
 	for _, site := range typoSites {
@@ -60,8 +60,8 @@ var clientExamples = map[string]string{
 	"ledger/load.lua":      `args = {"stop"} local n = 0 io.open = function() n = n + 1 return n == 3 end`,
 }
 
-// With any one name misspelt, an example's spec or client script is reported or behaves like
-// the original. A script that catches the error reports it by printing it.
+// If any one name in an example's spec or client script is misspelt, the typo is reported or the
+// behaviour is unchanged. A script that catches the error reports it by printing it.
 func TestTyposInExamples(t *testing.T) {
 	const root = "../../../"
 	read := func(path string) string {

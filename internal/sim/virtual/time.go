@@ -51,8 +51,8 @@ func (t *Time) NextAlarm() time.Duration {
 	return next
 }
 
-// Skip advances the clock by d, which must not pass NextAlarm, and postpones all other
-// events by as much.
+// Skip advances the clock by d, which must not pass NextAlarm, and postpones all events other than
+// alarms by d.
 func (t *Time) Skip(d time.Duration) {
 	t.Now += d
 	t.events = slices.DeleteFunc(t.events, func(e *Event) bool { return e.run == nil })

@@ -2,7 +2,7 @@ package wiretest
 
 import "testing"
 
-// What one test has no other gets, until it ends.
+// No other test gets a test's addresses until that test ends.
 func TestAddrs(t *testing.T) {
 	mine := map[string]bool{}
 	for _, addr := range Addrs(t, 2*blockSize) {
@@ -17,7 +17,7 @@ func TestAddrs(t *testing.T) {
 			t.Errorf("%s was given away twice", other)
 		}
 	})
-	for range 2 * blockSize { // it comes round again
+	for range 2 * blockSize { // enough for the allocator to wrap around
 		if addr := Addrs(t, 1)[0]; addr == other {
 			return
 		}

@@ -37,7 +37,7 @@ func configure(t *testing.T, config, credentials string, variables ...string) {
 	}
 }
 
-// openMock ends the test before the first request if that would not go to the mock.
+// openMock opens a store, and stops the test before any request if the endpoint is not the mock.
 func openMock(t *testing.T, mock *httptest.Server) *Store {
 	s, err := Open("s3://bucket")
 	if err != nil {
