@@ -7,7 +7,7 @@ import (
 )
 
 // Data uses at most 1.3 times its counted size in memory, both when written and after a restore.
-func TestCountedSizeBoundsHeapUse(t *testing.T) {
+func TestCountedSizeIsHonest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}

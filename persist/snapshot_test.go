@@ -147,9 +147,9 @@ func TestSnapshotReceiveRefuses(t *testing.T) {
 	}
 }
 
-// TestSnapshotDetectsEveryCorruption flips each bit of a snapshot file and truncates it to each
+// TestSnapshotEveryDamage flips each bit of a snapshot file and truncates it to each
 // length. None of the results may be accepted as a snapshot.
-func TestSnapshotDetectsEveryCorruption(t *testing.T) {
+func TestSnapshotEveryDamage(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	meta := writeSnapshot(t, d, 5, []byte(strings.Repeat("some state ", 30)))

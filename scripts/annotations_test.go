@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/spec"
 )
 
-// recording stands before a spec: in the place of its object is a table whose methods
-// write what they were given and what they returned to a file. A missing value is null, and
-// so is one that JSON does not have.
+// recording is prepended to a spec. It replaces the spec's object with a proxy whose methods write
+// their arguments and results to a file. A missing value, or one that JSON can't represent, is
+// written as null.
 const recording = `do
   local real, out = NAME, assert(io.open("FILE", "a"))
   local function encoded(...)
@@ -40,7 +40,7 @@ const recording = `do
   end})
 end `
 
-// more calls what the specs leave out, also with nothing there.
+// more has calls that the specs omit, including calls on empty objects.
 var more = map[string]string{
 	"barrier":     `barrier:arrive("a", "x", 2, 9) barrier:leave("a", "x")`,
 	"dict":        `dict:reset() dict:reset({a = 1}) dict:values() dict:values(1, "a")`,
@@ -61,7 +61,7 @@ const moreOfQueue = `queue:configure({tries = 1}) queue:put({1}) queue:peek() lo
 	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()
 	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)`
 
-// What the specs hand to methods and get from them is what the annotations say.
+// The arguments and results of all method calls in the specs match the methods' annotations.
 func TestAnnotationsAreTrue(t *testing.T) {
 	d := described(t)
 	signatures := signature.Read(&d)
@@ -124,8 +124,7 @@ func TestAnnotationsAreTrue(t *testing.T) {
 	}
 }
 
-// fit says whether values are what a signature says; those at the end that are nil may be
-// missing.
+// fit reports whether values match a signature. Trailing nil values may be omitted.
 func fit(types signature.Types, fields []signature.Field, values []any) bool {
 	for len(values) < len(fields) {
 		values = append(values, nil)

@@ -78,7 +78,8 @@ func TestOptionsAreChecked(t *testing.T) {
 	}
 }
 
-// An error about an empty name gives the allowed length, since the name is a string.
+// The error for an empty name states the allowed length, because "must be a string" alone would be
+// misleading.
 func TestEmptyNamesAreExplained(t *testing.T) {
 	l, length := newLibrary(t), regexp.MustCompile(`must be a string of 1 to \d+ bytes$`)
 	for _, c := range [][]any{

@@ -110,8 +110,8 @@ func unix(t *testing.T, text string) int64 {
 	return at.Unix()
 }
 
-// In every zone, the local time agrees with Go's on both sides of each change up to 2040, and
-// of those in a much later year.
+// In every zone, the local time agrees with Go's on both sides of each offset change up to 2040,
+// and of the changes in one much later year.
 func TestCronZonesAgreeWithGo(t *testing.T) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {

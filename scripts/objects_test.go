@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "write docs/OBJECTS.md")
 
-// described is what a cluster with the whole library says of it.
+// described returns the description of a cluster with the whole library deployed.
 func described(t *testing.T) command.Description {
 	t.Helper()
 	f := shelltest.New()
@@ -38,7 +38,7 @@ func pageHead(t *testing.T) string {
 	return string(head)
 }
 
-// docs/OBJECTS.md is the head and the --- comments of the scripts; make docs writes
+// docs/OBJECTS.md must match the introduction plus the scripts' --- comments. make docs regenerates
 // it.
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
@@ -70,7 +70,7 @@ func TestPageIsFresh(t *testing.T) {
 	}
 }
 
-// paragraphs joins the lines of a comment, except where one is empty.
+// paragraphs joins the lines of a comment into paragraphs, which end at empty lines.
 func paragraphs(doc string) string {
 	var out []string
 	for _, p := range strings.Split(doc, "\n\n") {

@@ -117,9 +117,9 @@ func plant(t *testing.T, f *File, script, right, wrong string) {
 	*source = strings.Replace(*source, right, wrong, 1)
 }
 
-// TestCampaignsGoOn checks that a candidate that can't be elected for a while, for example because
+// TestCampaignsResume checks that a candidate that can't be elected for a while, for example because
 // disks are full, is elected afterwards.
-func TestCampaignsGoOn(t *testing.T) {
+func TestCampaignsResume(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "campaign_spec.lua")
 	const spec = `test("campaign", function(t)
   t:sleep(600 - now() % 600)

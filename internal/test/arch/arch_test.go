@@ -17,9 +17,9 @@ import (
 
 const module = "github.com/syncsh/syncsh"
 
-// allowed says which of our packages a package may import. A package without a line
-// counts as the nearest one above it, on both sides, and all that share a line may
-// import each other. "*" allows all. Tests may import what they need.
+// allowed lists which of our packages each package may import; "*" allows all. A package without an
+// entry, whether importer or imported, counts as its nearest listed parent. Packages that share an
+// entry may import each other. Tests may import anything.
 var allowed = map[string][]string{
 	"internal/server/backup/s3":    {"internal/server/backup", "internal/wire"},
 	"internal/cli/shell/shelltest": {"raft", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
@@ -85,55 +85,54 @@ var allowed = map[string][]string{
 	"examples":                {".", "client"},
 }
 
-// core is the part that decides and never acts, and what plays it in virtual time.
+// core lists the packages that perform no I/O, and the one that runs them in virtual time.
 var core = []string{"raft", "luafsm", "internal/server/replica", "internal/sim/virtual", "internal/access", "internal/codec", "internal/command", "internal/lua"}
 
-// ofTime is what of package time the core may name: types, as in
-// context.Context's methods, and the UTC calendar; no clock and no time zone.
+// ofTime lists the names from package time that the core may use: types, as in context.Context's
+// methods, and the UTC calendar, but no clock or time zone.
 var ofTime = []string{"Time", "Duration", "Date", "Month", "UTC"}
 
-// ofFmt is what of package fmt the core may not name: it reads and writes files.
+// ofFmt lists the functions of package fmt that the core must not use, because they perform I/O.
 var ofFmt = []string{"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"}
 
-// inCore is what the core may import beside our own: what can't act and is equal
-// on all replicas. What is forbidden could not be listed: hash/maphash is a
-// random source, context has clocks, iter starts goroutines.
+// inCore lists the outside packages that the core may import. They have no side effects and behave
+// the same on all replicas. A deny list would never be complete: hash/maphash is a random source,
+// context has clocks, and iter starts goroutines.
 var inCore = []string{
 	"bytes", "cmp", "encoding/binary", "encoding/hex", "errors", "fmt", "io", "maps", "math", "math/bits", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 }
 
-// inCoreExcept are the uses that a package has a reason for.
+// inCoreExcept lists the justified exceptions for each package.
 var inCoreExcept = map[string][]string{
 	"luafsm": {
-		// Versions of the state are read by queries and the dump on other
-		// goroutines while the one owner goes on.
+		// Queries and snapshots read versions of the state on other goroutines while its owner keeps
+		// writing.
 		"sync", "sync/atomic",
 		// A shape stores its keys as a pointer and a one-byte length.
 		"unsafe",
-		// The interpreter, none of whose libraries that act is opened.
+		// The interpreter. None of its libraries with side effects is opened.
 		"github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse",
 		"github.com/zeebo/xxh3",
 	},
-	// The receipt of a snapshot passes from the goroutine of the replica to that
-	// of the applier.
+	// A received snapshot is passed from the replica's goroutine to the applier's.
 	"internal/server/replica": {"sync"},
 	"internal/sim/virtual":    {"container/heap"},
-	"internal/command":        {"crypto/sha256"}, // of scripts
+	"internal/command":        {"crypto/sha256"}, // for hashing scripts
 	"internal/codec":          {"github.com/vmihailenco/msgpack/v5/msgpcode"},
-	// gopher-lua does not export the names of globals and the variables of closures; its
-	// scanner knows the columns. Hints for scripts that are refused match patterns.
-	// The built-in modules wrap hashes and encodings.
+	// gopher-lua does not export the names of globals or the variables of closures, and its scanner
+	// provides columns. Hints for rejected scripts use regular expressions. The built-in modules wrap
+	// hashes and encodings.
 	"internal/lua": {"crypto/hmac", "crypto/sha1", "crypto/sha256", "encoding/base64", "regexp", "reflect", "unsafe", "github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse"},
 }
 
-// osAndNet may be used by these; the rest is handed its files and connections.
+// osAndNet lists the packages that may use os and net. The others are given their files and connections.
 var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
-// ofFS are the files of persist that are file systems; the rest of it reaches
-// files through them only, so that a simulator sees all that it does.
+// ofFS matches the files in persist that implement file systems. The rest of the package accesses
+// files only through them, so that a simulator sees every operation.
 var ofFS = regexp.MustCompile(`^persist/(osfs(_[a-z]+)?|inspect_fs)\.go$`)
 
-// root is the directory of go.mod.
+// root returns the directory that contains go.mod.
 func root(t *testing.T) string {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -150,7 +149,7 @@ func root(t *testing.T) string {
 	}
 }
 
-// source is one file that is no test.
+// source is a Go file other than a test.
 type source struct {
 	pkg  string // directory below the root, with slashes
 	name string // path below the root
@@ -213,14 +212,14 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s[:i], s[i+len(sep):], true
 }
 
-// within tells whether pkg is one of the list or below one.
+// within reports whether pkg is in the list, or below a package in it.
 func within(list []string, pkg string) bool {
 	return slices.ContainsFunc(list, func(p string) bool {
 		return p == pkg || strings.HasPrefix(pkg, p+"/")
 	})
 }
 
-// listed is the nearest package from pkg upwards that has a line in the table.
+// listed returns pkg or its nearest parent that has an entry in allowed.
 func listed(pkg string) string {
 	for pkg != "" && allowed[pkg] == nil {
 		pkg, _, _ = cutLast(pkg, "/")
@@ -233,7 +232,7 @@ func forTests(pkg string) bool {
 	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium"
 }
 
-// checkImport returns what is wrong with pkg importing path, empty if nothing.
+// checkImport returns the reason why pkg must not import path, or "" if it may.
 func checkImport(pkg, path string) string {
 	if path == module {
 		path += "/."
@@ -260,8 +259,8 @@ func checkImport(pkg, path string) string {
 	return ""
 }
 
-// TestPersistHasOneFS: what goes past its interface can't be torn, lost or filled
-// up by a test.
+// TestPersistHasOneFS checks that persist accesses files only through its FS interface. Tests could
+// not inject torn writes, data loss or a full disk into any other access.
 func TestPersistHasOneFS(t *testing.T) {
 	found := 0
 	for _, s := range sources(t) {
@@ -277,10 +276,11 @@ func TestPersistHasOneFS(t *testing.T) {
 	}
 }
 
-// pastGuard is output of a command that a terminal would obey.
+// pastGuard matches output that bypasses the escaping of terminal control characters.
 var pastGuard = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
 
-// TestTextIsGuarded: commands show names, values and messages of other people.
+// TestTextIsGuarded checks that commands escape their output, because it includes other users' names, values
+// and messages.
 func TestTextIsGuarded(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.pkg != "cmd/syncsh" && s.pkg != "internal/cli/repl" {
@@ -306,12 +306,12 @@ func TestImportsPointInward(t *testing.T) {
 	}
 }
 
-// layers orders the groups of packages, innermost first. All others, the public packages and
-// what they share, come before them.
+// layers orders the groups of packages, innermost first. The unlisted ones, which are the public
+// packages and what they share, come before all of these.
 var layers = []string{"internal/server", ".", "contrib", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
 
-// TestGroupsPointInward keeps the table itself in order: a node never depends on the shell,
-// nor the product on a test rig.
+// TestGroupsPointInward checks the allowed table itself: a node never depends on the shell, and the
+// product never depends on a test rig.
 func TestGroupsPointInward(t *testing.T) {
 	layer := func(pkg string) int {
 		return slices.IndexFunc(layers, func(group string) bool { return within([]string{group}, pkg) })
@@ -325,7 +325,7 @@ func TestGroupsPointInward(t *testing.T) {
 	}
 }
 
-// TestPackagesAreListed: who looks for a package finds it in docs/ARCHITECTURE.md.
+// TestPackagesAreListed checks that docs/ARCHITECTURE.md lists every package.
 func TestPackagesAreListed(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
 	if err != nil {
@@ -338,8 +338,8 @@ func TestPackagesAreListed(t *testing.T) {
 	}
 }
 
-// TestFaultsAreNotShipped: only a file of a build for the chaos test may bring
-// the faults in, so that no production binary can be told to fail.
+// TestFaultsAreNotShipped checks that only files built for the chaos test import fault injection,
+// so that no production binary can be told to fail.
 func TestFaultsAreNotShipped(t *testing.T) {
 	found := false
 	for _, s := range sources(t) {
@@ -371,8 +371,7 @@ func TestCoreNeverActs(t *testing.T) {
 	}
 }
 
-// acts lists the goroutines that the file starts, its uses of the clock and what
-// it prints.
+// acts lists a file's go statements, clock reads and print calls.
 func acts(fset *token.FileSet, file *ast.File) []string {
 	var list []string
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -401,13 +400,13 @@ func acts(fset *token.FileSet, file *ast.File) []string {
 	return list
 }
 
-// imports tells whether a name is that of a package that the file imports.
+// imports reports whether the file imports a package with this name.
 func imports(file *ast.File, name string) bool {
 	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(name) })
 }
 
-// TestChecksSee makes sure that the checks above would find what they look for.
-func TestChecksSee(t *testing.T) {
+// TestChecksDetectViolations verifies that the checks above detect violations.
+func TestChecksDetectViolations(t *testing.T) {
 	for _, c := range []struct {
 		pkg, path string
 		wrong     bool

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// formats are where the code has the versions that docs/FORMATS.md states: the
-// row of its table, the file, the constant.
+// formats lists, for each version in docs/FORMATS.md, its row in the table and the file and
+// constant that define it.
 var formats = []struct{ row, file, constant string }{
 	{"batch", "internal/command/command.go", "batchVersion"},
 	{"configuration", "raft/membership.go", "configurationVersion"},
@@ -21,8 +21,8 @@ var formats = []struct{ row, file, constant string }{
 	{"client and peer protocols", "internal/wire/version.go", "Version"},
 }
 
-// The versions in the table of docs/FORMATS.md, and where its text repeats that
-// of the protocols, are those of the code.
+// The versions in docs/FORMATS.md match the code, both in the table and where the text repeats the
+// protocol version.
 func TestFormatVersions(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/FORMATS.md")
 	if err != nil {
@@ -50,8 +50,7 @@ func TestFormatVersions(t *testing.T) {
 	}
 }
 
-// constantIn reads a constant from the source: most of them are of no use
-// outside of their packages.
+// constantIn reads a constant from the source, because most of them are not exported.
 func constantIn(t *testing.T, file, name string) int {
 	t.Helper()
 	src, err := os.ReadFile(filepath.Join("../../..", filepath.FromSlash(file)))

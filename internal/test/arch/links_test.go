@@ -18,8 +18,8 @@ var (
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// TestLinks: what a page links to is there, with its heading, and so are the files
-// that pages name and the pages that the code names.
+// TestLinks checks that every linked page and heading exists, as do the files that pages mention
+// and the pages that the code mentions.
 func TestLinks(t *testing.T) {
 	dir, pages := root(t), 0
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -40,7 +40,7 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s names %s, which is not there", path, name)
 			}
 		}
-		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" { // which is a part of docs/OBJECTS.md
+		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" { // objects.md is only a fragment of docs/OBJECTS.md
 			pages++
 			for _, wrong := range brokenLinks(dir, path, string(text), os.ReadFile) {
 				t.Errorf("%s: %s", path, wrong)
@@ -81,7 +81,7 @@ func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wro
 	return wrong
 }
 
-// TestArchitectureNames: the functions that docs/ARCHITECTURE.md names are there.
+// TestArchitectureNames checks that the functions named in docs/ARCHITECTURE.md exist.
 func TestArchitectureNames(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
 	if err != nil {
@@ -111,7 +111,7 @@ func TestArchitectureNames(t *testing.T) {
 	}
 }
 
-// headings are those of a page as links name them.
+// headings returns the link anchors of a page's headings.
 func headings(page string) map[string]bool {
 	all := map[string]bool{}
 	for line := range strings.Lines(fenced.ReplaceAllString(page, "")) {
@@ -123,8 +123,8 @@ func headings(page string) map[string]bool {
 	return all
 }
 
-// TestLinksSee: the check sees what it is there for.
-func TestLinksSee(t *testing.T) {
+// TestLinkCheckDetectsBrokenLinks verifies that the link check detects broken links.
+func TestLinkCheckDetectsBrokenLinks(t *testing.T) {
 	read := func(path string) ([]byte, error) {
 		if path == "pages/B.md" || path == "a/b.go" {
 			return []byte("# Exit codes, of `all`\n"), nil

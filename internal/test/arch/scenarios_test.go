@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// scenarios is how many scenarios docs/EVIDENCE.md has.
+// scenarios is the number of scenarios in docs/EVIDENCE.md.
 const scenarios = 84
 
 var (
@@ -22,9 +22,9 @@ var (
 	listedScenario = regexp.MustCompile(`\(([0-9]+)\)`)
 )
 
-// TestScenarios: every scenario stands in docs/EVIDENCE.md once, and what is
-// said to show it is there: a transcript has a heading with its number, a test a
-// function of its name.
+// TestScenarios checks that every scenario appears once in docs/EVIDENCE.md, and that the cited
+// evidence exists: a transcript with the scenario's number in a heading, or a test function of the
+// given name.
 func TestScenarios(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/EVIDENCE.md")
 	if err != nil {
@@ -65,7 +65,7 @@ func scenarioProblems(page string, read func(string) ([]byte, error)) (problems 
 	return problems
 }
 
-// unshown says why a file does not show a scenario, or nothing.
+// unshown returns the reason why a file is not evidence for a scenario, or "" if it is.
 func unshown(number, file string, tests []string, read func(string) ([]byte, error)) string {
 	path := file
 	if !strings.Contains(file, "/") {
@@ -93,8 +93,8 @@ func unshown(number, file string, tests []string, read func(string) ([]byte, err
 	return ""
 }
 
-// TestScenariosSee: the check sees what it is there for.
-func TestScenariosSee(t *testing.T) {
+// TestScenarioCheckDetectsMissingEvidence verifies that the scenario check detects missing evidence.
+func TestScenarioCheckDetectsMissingEvidence(t *testing.T) {
 	files := map[string]string{"../../../raft/testdata/a.txt": "# scenario 1, 2: both\n", "../../../b/b_test.go": "\nfunc TestB(t *testing.T) {}\n"}
 	read := func(path string) ([]byte, error) {
 		if s, ok := files[path]; ok {

@@ -74,7 +74,7 @@ func typeCheck(t *testing.T, goos, goarch string) {
 				return checked[path], nil
 			}),
 		}
-		checked[p.ImportPath], _ = conf.Check(p.ImportPath, fset, files, nil) // reported by conf.Error
+		checked[p.ImportPath], _ = conf.Check(p.ImportPath, fset, files, nil) // errors are reported through conf.Error
 	}
 	if checked[module+"/cmd/syncsh"] == nil {
 		t.Error("the binary was not checked")

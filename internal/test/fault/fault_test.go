@@ -14,7 +14,7 @@ import (
 
 const seeds = 50
 
-// content reads a file past the faults.
+// content reads a file directly, bypassing fault injection.
 func content(t *testing.T, path string) []byte {
 	t.Helper()
 	f, err := persist.OSFS().Open(path)
@@ -33,8 +33,7 @@ func content(t *testing.T, path string) []byte {
 	return b
 }
 
-// half makes a file of two sectors of 'a' that are synced, and overwrites them
-// with 'b' that are not.
+// half creates a file with two synced sectors of 'a', and overwrites them with 'b' without syncing.
 func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
@@ -56,7 +55,7 @@ func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	return d, f, path
 }
 
-// sectors names what each sector of a file holds, and fails when one is torn.
+// sectors describes the contents of each sector of a file, and fails the test if one is torn.
 func sectors(t *testing.T, b []byte) string {
 	t.Helper()
 	var s strings.Builder
@@ -69,7 +68,7 @@ func sectors(t *testing.T, b []byte) string {
 	return s.String()
 }
 
-// What was not synced stays, vanishes or stays in part; what was synced is there.
+// After a power cut, unsynced writes are kept, lost or partly kept. Synced data always survives.
 func TestPowerCut(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(seeds) {

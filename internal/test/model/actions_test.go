@@ -9,15 +9,15 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The migration of bonus pays into accounts. Instances sort both before and after their
-// prototypes, because migrations run in the order of names.
+// Migrating bonus pays into accounts. Migrations run in name order, so there are instances that
+// sort before their prototypes and instances that sort after them.
 var (
 	prototypes = []string{"accounts", "bonus"}
 	instances  = []string{"a1", "a2", "z1", "z2"}
 	objects    = append(prototypes[:2:2], instances...)
 )
 
-// action makes the next command of a run. It may read the state before the command's entry.
+// action generates the next command of a run. It may read the state as it was before the command's entry.
 type action struct {
 	name    string
 	weight  int
@@ -74,12 +74,12 @@ var actions = []action{
 	}},
 }
 
-// generator is what actions draw from.
+// generator is the random source and state that actions use.
 type generator struct {
 	*rand.Rand
 	*recorder
 	serial uint64
-	sent   [][]byte // in the session
+	sent   [][]byte // commands sent in the session
 }
 
 const session = 42
@@ -132,9 +132,9 @@ type config struct {
 	version  int
 	stepwise bool
 	strict   bool
-	lean     bool // without the method optional
+	lean     bool // omits the method named "optional"
 	idle     bool // migrate changes nothing
-	payAt    int  // the step of bonus that pays into accounts; 0: none
+	payAt    int  // the migration step in which bonus pays into accounts; 0 means none
 }
 
 func (c config) script() command.Script {
@@ -151,7 +151,7 @@ func money(bug bool) command.Script {
 		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}
 }
 
-// clock has a timer that is always due while it spins.
+// clock is an object that, while spinning, always has a timer due.
 var clock = command.Script{Name: "clock.lua", Source: `local C = object "clock"
 function C.replicated:spin(on) self.on = on self:turn() end
 function C.replicated:turn() if self.on then after(0, "turn") end end`}

@@ -78,8 +78,9 @@ func checkBlame(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkRehearse rehearses two periods without a deploy: the longest with the scripts that were
-// in force, and the first, from the empty state, with a migration in steps that changes nothing.
+// checkRehearse rehearses two periods that contain no deploy. The longest is rehearsed with the
+// scripts in effect at the time. The first, which starts from the empty state, is rehearsed with a
+// stepwise migration that changes nothing.
 func checkRehearse(r *run, p *past.Past) error {
 	var from, to, firstEnd, start raft.Index
 	for _, e := range r.entries[3:] {

@@ -21,8 +21,8 @@ func (q *liveQuery) Result(result []byte) { q.result = decodeResult(result) }
 func (q *liveQuery) Delayed([]byte)       {}
 func (q *liveQuery) Evicted()             { panic("a live query was evicted without a limit") }
 
-// checkLive starts live queries at random times. After each entry, their results must be
-// those of the same queries run afresh, unless a migration is hiding an object.
+// checkLive starts live queries at random times. After each entry, each result must match a fresh
+// run of the query, unless a migration is hiding an object.
 func checkLive(r *run) error {
 	m, random := newMachine(), r.random()
 	live := luafsm.NewLive(luafsm.NewQuerier())

@@ -31,7 +31,7 @@ var oracles = []oracle{
 	{"history", checkHistory},
 }
 
-// expected are states that some run must reach, or the oracles would prove little.
+// expected lists the states that some run must reach, or the oracles would prove little.
 var expected = map[string]func(s step) bool{
 	"several running migrations": func(s step) bool { return s.running > 2 },
 	"a halted migration":         func(s step) bool { return s.halted > 0 },
@@ -97,7 +97,7 @@ func (o oracle) run(r *run) (err error) {
 	return o.check(r)
 }
 
-// The oracles must be able to see: machine version 2 has known faults.
+// The oracles must detect the known bugs of machine version 2.
 func TestModelFindsFaultsOfVersion2(t *testing.T) {
 	const seedsMax = 100
 	missing := []struct {

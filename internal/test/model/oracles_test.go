@@ -14,8 +14,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// checkRestore replays the log on a machine that is often replaced by one restored from its
-// snapshot, and that makes dry runs and explains calls in between.
+// checkRestore replays the log on a state machine that is often snapshotted and restored, and that
+// does dry runs and explains calls in between.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -34,9 +34,9 @@ func checkRestore(r *run) error {
 	return nil
 }
 
-// checkBatching applies the commands in entries of their own. While no migration runs, that must
-// change nothing. Otherwise it adds steps, since an entry runs only one, and the guarantees must
-// still hold.
+// checkBatching applies each command in its own entry. While no migration is running, that must
+// change nothing. During a migration it adds steps, since each entry runs only one, and the
+// guarantees must still hold.
 func checkBatching(r *run) error {
 	m, split := newMachine(), newRecorder(r.seed)
 	for _, e := range r.entries {
@@ -75,12 +75,12 @@ func checkBatching(r *run) error {
 	return nil
 }
 
-// settle removes all obstacles and ticks as a leader would, until no work is left. Migrations
-// must finish although a timer is always due.
+// settle removes everything that blocks progress, and ticks as a leader would until no work is
+// left. Migrations must finish even though a timer is always due.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
-	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 { // a running one may yet meet the bug
+	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 { // a running migration may still hit the bug
 		r.commit(deploy(money(false)))
 	}
 	r.commit(call("clock", "spin", true))
@@ -105,7 +105,8 @@ func settle(r *recorder) error {
 }
 
 // checkTimers checks that timers fire at most once, in order, and between migration steps. It
-// returns those that must still fire without an operator or a deploy, by the index that set them.
+// returns the timers that must still fire without help from an operator or a deploy, keyed by the
+// index that set them.
 func checkTimers(r *run) (waiting map[any]string, err error) {
 	waiting = map[any]string{}
 	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
@@ -135,7 +136,7 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 				rang[token] = true
 				delete(waiting, token)
 				if due, ordered := at(values, 3.0).(float64); ordered && current {
-					if due+1 < lastDue[e.Object] { // after rounds up
+					if due+1 < lastDue[e.Object] { // after() rounds up
 						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
 					}
 					lastDue[e.Object] = due
@@ -152,7 +153,7 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 	return waiting, nil
 }
 
-// checkDraws checks that no two calls or migration steps draw the same UUID.
+// checkDraws checks that no two calls or migration steps generate the same UUID.
 func checkDraws(r *run) error {
 	drawn := map[string]bool{}
 	for _, s := range r.steps[r.since:] {
@@ -169,7 +170,7 @@ func checkDraws(r *run) error {
 	return nil
 }
 
-// checkStepwise migrates some states of the run twice: in steps and in one deploy, and the
+// checkStepwise migrates some states of the run in two ways: stepwise in a single deploy, and the
 // ordinary way, accounts before bonus. The stepwise deploy may be rejected only if bonus pays
 // during the deploy itself.
 func checkStepwise(r *run) error {
@@ -220,7 +221,7 @@ func tickWhileDue(m *luafsm.Machine) {
 	panic("the machine never becomes idle")
 }
 
-// place is a path below an object. Its keys are strings and float64.
+// place is a path within an object. Its keys are strings or float64s.
 type place struct {
 	object string
 	path   []any
@@ -230,7 +231,7 @@ func (p place) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// in returns the value after a step; available is false while the object is being migrated.
+// in returns the value at the path after a step. available is false while the object is being migrated.
 func (p place) in(s step) (value any, available bool) {
 	read := s.objects[p.object]
 	return at(at(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
@@ -239,7 +240,7 @@ func (p place) in(s step) (value any, available bool) {
 // checkWatch starts watches at random times and applies their changes to a copy of the value.
 func checkWatch(r *run) error {
 	m, random := newMachine(), r.random()
-	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{} // the copy is at the key nil
+	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{} // each copy is stored under the key nil
 	for _, e := range r.entries {
 		if random.IntN(10) == 0 {
 			p := place{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}

@@ -12,17 +12,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// run is a log and what the machine did with it.
+// run is a log and the state machine's response to each command.
 type run struct {
 	seed    uint64
 	entries []entry
 	steps   []step // by log index; steps[0] is the empty state
-	// since is the index that raised the machine to the version under test. What earlier
-	// versions got wrong is not checked before it.
+	// since is the index of the upgrade to the version under test. Known bugs of earlier versions are
+	// not checked for before it.
 	since raft.Index
 }
 
-// entry is a log entry and the machine after it.
+// entry is a log entry and a summary of the state machine after it.
 type entry struct {
 	raft.Entry
 	head     command.BatchHead
@@ -37,17 +37,17 @@ type step struct {
 	result  command.Result
 	clock   int64
 	events  []luafsm.Event
-	objects map[string]command.Result // of reading each object
+	objects map[string]command.Result // the result of reading each object
 
 	running, halted, failedTimers int
-	nextTimer                     int64 // 0: none
+	nextTimer                     int64 // 0 means none
 }
 
-// summary is what equal machines agree on after an entry.
+// summary holds what identical state machines must agree on after an entry.
 type summary struct {
 	digest    luafsm.Digest
 	usage     luafsm.Usage
-	charged   luafsm.Charges // by the entry
+	charged   luafsm.Charges // the entry's charges
 	nextTimer int64
 	results   string
 }
@@ -92,7 +92,7 @@ type recorder struct {
 	clock int64
 }
 
-// memo spares the machines of all runs from compiling the same scripts again.
+// memo is shared by all runs, so that each script is compiled only once.
 var memo = new(luafsm.Memo)
 
 func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: memo}) }
@@ -149,7 +149,7 @@ func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) ra
 		Data: command.AppendBatch(nil, head, commands...)}
 }
 
-// apply applies an entry; each, if set, is called after every command.
+// apply applies an entry. If each is not nil, it is called after every command.
 func apply(m *luafsm.Machine, e raft.Entry, each func(i int, result []byte)) summary {
 	var results []byte
 	before := m.Charged()
@@ -233,7 +233,7 @@ func decodeResult(b []byte) command.Result {
 // table is a decoded Lua table; its number keys are float64.
 type table = map[any]any
 
-// decode decodes a msgpack value; no bytes are nil.
+// decode decodes a MessagePack value. Empty input decodes to nil.
 func decode(b []byte) any {
 	if len(b) == 0 {
 		return nil

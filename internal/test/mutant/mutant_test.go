@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Every line that a bug replaces is where it was: who moves one moves it in the bug
+// Every line that a mutant replaces must still exist. If you change such a line, update the mutant
 // too.
-func TestBugsFitTheCode(t *testing.T) {
+func TestMutantsMatchTheSource(t *testing.T) {
 	sources, err := Sources(func(file string) ([]byte, error) { return os.ReadFile(filepath.Join("../../..", file)) })
 	if err != nil {
 		t.Fatal(err)

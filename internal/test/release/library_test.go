@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// continued is a released state that goes on in this build.
+// continued is a release's state, on which this build applies further commands.
 type continued struct {
 	t     *testing.T
 	m     *luafsm.Machine
@@ -40,7 +40,8 @@ func (c *continued) apply(cmd []byte) {
 	}
 }
 
-// run calls a replicated method with this body, times times; n counts the calls from 0.
+// run calls a replicated method with this body the given number of times. In the body, n counts the calls
+// from 0.
 func (c *continued) run(times int, body string) {
 	c.t.Helper()
 	c.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "run.lua", Source: `local R = object "run" function R.replicated:run(n) ` + body + "\nend"}}))
@@ -57,9 +58,9 @@ func (c *continued) pass(seconds int64) {
 	}
 }
 
-// The library deploys over the released one within a small budget, whatever the size of
-// the state, and goes on with what before.lua left: before the upgrade of the machine, and
-// after it.
+// The current library deploys over the released one within a small budget, whatever the size of the
+// state. It keeps working with the data that before.lua left, both before and after the machine
+// version is upgraded.
 func TestLibraryOverReleasedState(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		for _, upgraded := range []bool{false, true} {

@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A node starts on the released directory with the released key file, raises the machine
-// version, takes today's library over the old state, and accepts the released login.
+// A node starts from the release's data directory and key file, raises the machine version, deploys
+// the current library over the old state, and accepts the release's login.
 func TestNodeStarts(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
@@ -69,8 +69,8 @@ func TestNodeStarts(t *testing.T) {
 	})
 }
 
-// A call within the release's limits still succeeds on a small node, which warns about them.
-// From machine version 3 on, the limits already follow the node's memory.
+// A call within the release's limits still succeeds on a small node, which warns about those
+// limits. From machine version 3 on, the limits already follow the node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		if continueFrom(t, fixtures).m.Version() >= 3 {
@@ -103,7 +103,7 @@ function B.query:query(a, b, c) return #a + #b + #c end`}}); err != nil {
 	})
 }
 
-// The released backup has the state that the log had at its index.
+// A release's backup has the same state as its log at the backup's index.
 func TestBackupOpens(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		r := must(persist.OpenSnapshotFile(filepath.Join(fixtures, "backup.snap"), nil))

@@ -78,8 +78,8 @@ func replay(t *testing.T, log *persist.Past, m *luafsm.Machine) (trace []string)
 	return trace
 }
 
-// The released log gives the same digests, charges and results, from its start and from its
-// snapshot.
+// Replaying a release's log gives the recorded digests, charges and results, both from the start
+// and from its snapshot.
 func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		log := must(persist.OpenPast(unpack(t, fixtures), nil))

@@ -69,7 +69,7 @@ func main() {
 
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }
 
-// tell is like the play function, but also records a trace.
+// tell is like play, but also records a trace.
 func tell(seed uint64, print func(string)) (*world, error) { return end(newWorld(seed, true, print)) }
 
 func end(w *world) (*world, error) {

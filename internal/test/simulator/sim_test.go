@@ -10,15 +10,14 @@ import (
 )
 
 const (
-	// seedsDefault is how many seeds a plain go test plays. Each counter of stats.go
-	// must have moved within so many.
+	// seedsDefault is the number of seeds that a plain go test runs. Every counter in stats.go must be
+	// non-zero after that many.
 	seedsDefault = 300
-	// seedsShort are those of go test -short.
+	// seedsShort is the number of seeds with go test -short.
 	seedsShort = 30
-	// dullSeeds is how many worlds are spoiled in each way.
+	// dullSeeds is the number of seeds for each way of making a world trivial.
 	dullSeeds = 10
-	// classMin is how often each class of faults must be injected by classSeeds
-	// seeds or more.
+	// A run of at least classSeeds seeds must inject each class of fault at least classMin times.
 	classMin   = 1000
 	classSeeds = 10_000
 )
@@ -28,7 +27,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSeeds plays seeds from 1: SYNCSH_SIM_SEEDS of them if set.
+// TestSeeds runs consecutive seeds from 1. SYNCSH_SIM_SEEDS overrides their number.
 func TestSeeds(t *testing.T) {
 	seeds := uint64(seedsDefault)
 	if s := os.Getenv("SYNCSH_SIM_SEEDS"); s != "" {
@@ -53,8 +52,9 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// A leader that stood still commits the first entry of its term after the next leader has,
-// and changes the members. The checks took that for a change before such a commit.
+// A paused leader commits the first entry of its term after the next leader has committed its own,
+// and then changes the membership. The checks must not mistake this for a change made before such a
+// commit.
 func TestLateCommitOfAPausedLeader(t *testing.T) {
 	const seed = 7295
 	if _, err := play(seed); err != nil {
@@ -62,9 +62,9 @@ func TestLateCommitOfAPausedLeader(t *testing.T) {
 	}
 }
 
-// A seed that fails must fail again: two worlds of one seed tell the same story,
-// whether anybody listens or not.
-func TestEqualSeedsTellEqualStories(t *testing.T) {
+// Failures must be reproducible: two runs of a seed produce the same trace, whether or not it is
+// printed.
+func TestSameSeedGivesSameTrace(t *testing.T) {
 	for seed := uint64(1); seed <= 6; seed++ {
 		a, err := tell(seed, nil)
 		if err != nil {
@@ -79,21 +79,21 @@ func TestEqualSeedsTellEqualStories(t *testing.T) {
 	}
 }
 
-// A world that nothing disturbs, and one in which next to nothing is committed,
-// test nothing: they fail, whatever clients and operators do in them.
-func TestDullWorldsFail(t *testing.T) {
+// A world without faults, or one that commits almost nothing, tests nothing. It must fail, whatever
+// its clients and operators do.
+func TestTrivialWorldsFail(t *testing.T) {
 	quiet := func(p *profile) {
 		p.CrashEvery, p.CutEvery, p.PauseEvery, p.JumpEvery, p.DiskEvery, p.FullEvery, p.DamageEvery, p.RivalEvery, p.TrapEvery = 0, 0, 0, 0, 0, 0, 0, 0, 0
 		p.Drop, p.Double, p.Slow, p.VoteCrash, p.CutSnapshots, p.Stall, p.SaveCrash = 0, 0, 0, 0, 0, 0, 0
 	}
-	mute := func(p *profile) { p.Drop = 1 } // no member hears another
+	mute := func(p *profile) { p.Drop = 1 } // no peer message is delivered
 	for _, c := range []struct {
 		spoil func(*profile)
 		says  string
 	}{{quiet, "faults were injected"}, {mute, "calls took effect"}} {
 		for seed, played := uint64(1), 0; played < dullSeeds; seed++ {
 			w := newWorld(seed, false, nil)
-			if w.profile.Voters == 1 { // it needs to hear nobody
+			if w.profile.Voters == 1 { // a single voter needs no messages
 				continue
 			}
 			played++
