@@ -237,7 +237,7 @@ function T.query:count() return self.early end
 }
 
 // Queries keep reading their own version while the writer continues.
-func TestQueriesDuringWrites(t *testing.T) {
+func TestQueriesBesideTheWriter(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("c.lua", `local C = object "c"
 function C:init() self.a = 0 self.b = {x = 0} end
