@@ -154,7 +154,7 @@ func TestScriptError(t *testing.T) {
 }
 
 // Many goroutines share a connection, and a node may respond in any order.
-func TestAnswersOutOfOrder(t *testing.T) {
+func TestResponsesOutOfOrder(t *testing.T) {
 	var held []wire.Request // used only by the connection's goroutine
 	n := &wiretest.Node{}
 	addr := start(t, n, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -239,7 +239,7 @@ func TestConnectionLostIsUnknown(t *testing.T) {
 }
 
 // A query is retried on another node.
-func TestQueryMovesOn(t *testing.T) {
+func TestQueryFailsOver(t *testing.T) {
 	a := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		c.Close()
 		return b
@@ -342,7 +342,7 @@ func TestCancel(t *testing.T) {
 }
 
 // The late response to an abandoned call is not delivered to the next call.
-func TestLateAnswer(t *testing.T) {
+func TestLateResponse(t *testing.T) {
 	var first *wire.Request
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
@@ -368,7 +368,7 @@ func TestLateAnswer(t *testing.T) {
 
 // no_leader means that the call had no effect, so it is retried on another
 // node.
-func TestNoLeaderMovesOn(t *testing.T) {
+func TestNoLeaderFailsOver(t *testing.T) {
 	a := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return answerCode(b, r, CodeNoLeader, "no leader")
 	})
@@ -573,7 +573,7 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-func TestBadAnswerBreaksConnection(t *testing.T) {
+func TestBadResponseBreaksConnection(t *testing.T) {
 	for name, body := range map[string][]byte{
 		"not open": wire.AppendReply(nil, 77, command.AppendOK(nil, 1, nil)),
 		"garbage":  {0xc1},
@@ -802,7 +802,7 @@ func TestSilentConnection(t *testing.T) {
 
 // If a retry times out, the request fails with the error from the previous attempt's
 // response.
-func TestLastAnswerCounts(t *testing.T) {
+func TestTimeoutReportsLastResponse(t *testing.T) {
 	var err error
 	for range 10 { // on a busy host, the first response may arrive too late
 		asked := 0

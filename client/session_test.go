@@ -136,7 +136,7 @@ func TestLostResponseIsRetried(t *testing.T) {
 
 // If a user loses the permission between two attempts, the outcome is reported
 // as unknown, not as denied.
-func TestDeniedAfterALostAnswer(t *testing.T) {
+func TestDeniedAfterALostResponse(t *testing.T) {
 	m := new(machine)
 	var calls atomic.Int32
 	c := dial(t, Config{Addrs: []string{m.node(t, func(*wiretest.Conn, wire.Request, []byte) []byte {

@@ -47,7 +47,7 @@ func TestValues(t *testing.T) {
 
 // EncodeCall and EncodeQuery, which the docs of OpPropose and OpQuery
 // recommend, produce valid requests.
-func TestRequestsOfDo(t *testing.T) {
+func TestEncodeCallAndQuery(t *testing.T) {
 	args, _ := EncodeArgs(5, "a")
 	call, err1 := EncodeCall("counter", "inc", 5, "a")
 	query, err2 := EncodeQuery("counter", "get", 5, "a")

@@ -12,7 +12,7 @@ import (
 
 // A backup gets its final name even if the file system has no hard links, and never
 // replaces another file.
-func TestNameNew(t *testing.T) {
+func TestBackupFileNaming(t *testing.T) {
 	for name, link := range map[string]func(string, string) error{
 		"links":    os.Link,
 		"no links": func(from, to string) error { return &os.LinkError{Op: "link", Old: from, New: to, Err: syscall.EPERM} },

@@ -47,7 +47,7 @@ func TestNotify(t *testing.T) {
 
 // The node logs a warning about settings that are valid but probably
 // unintended.
-func TestNodeAdvises(t *testing.T) {
+func TestNodeWarnsAboutSettings(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	key := filepath.Join(dir, "cluster.key")

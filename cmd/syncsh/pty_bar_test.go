@@ -12,7 +12,7 @@ import (
 
 // Long operations show a progress bar on a terminal, but not in output for
 // programs.
-func TestBars(t *testing.T) {
+func TestProgressBars(t *testing.T) {
 	data := t.TempDir()
 	nodes := nodesIn(t, 1, func(c *node.Config) { c.Data = filepath.Join(data, "n1") })
 	cl := dialNode(t, nodes[0])

@@ -348,7 +348,7 @@ func TestTerminalShows(t *testing.T) {
 // Input in the syntax of other shells is not valid Lua, so the REPL suggests
 // what to type. A caught error prints as text, and help fits the terminal's
 // width.
-func TestTerminalAdvises(t *testing.T) {
+func TestTerminalSuggestions(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 	for _, k := range []struct{ input, want string }{

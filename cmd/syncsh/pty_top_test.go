@@ -182,7 +182,7 @@ func (p *person) sawScreen() {
 
 // Ctrl-C and a signal exit top just as q does. With NO_COLOR it prints no
 // colours.
-func TestTopLeaves(t *testing.T) {
+func TestTopExits(t *testing.T) {
 	nodes := nodesIn(t, 1, nil)
 	for _, way := range []struct {
 		name, none string

@@ -16,7 +16,8 @@ import (
 
 const tsc = "../../.ci/node_modules/.bin/tsc"
 
-// names has what is taken in a language, or no name at all there.
+// names uses identifiers that are reserved or invalid in one of the target
+// languages.
 const names = `
 ---@class class
 ---@field from integer
@@ -60,8 +61,8 @@ local B = object "aB"
 function B:init() end
 `
 
-// The clients of the whole library, and of names that are hard, are programs that
-// nothing is wrong with. Those of internal/test/e2e use them.
+// The clients generated for the whole library and for awkward names are valid
+// programs. The tests in internal/test/e2e run generated clients.
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
 	// The runtimes must work with an object named after any word in them.
@@ -187,7 +188,7 @@ func TestSizeFollowsPrototypes(t *testing.T) {
 	}
 }
 
-// needs skips a test where a program is missing.
+// needs skips the test if one of the programs is missing.
 func needs(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {

@@ -33,7 +33,7 @@ local L = object "t_live"
 local N = object "new_t"
 `
 
-// goProgram checks how results reach the variables of wrappers.
+// goProgram checks how the generated wrappers decode results into variables.
 const goProgram = `package main
 
 import (

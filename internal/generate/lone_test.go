@@ -13,8 +13,9 @@ import (
 	"testing"
 )
 
-// A Python caller that is alone takes a shortcut once its connection is open. Every kind of
-// response must have the same outcome there, and a retry must keep its sequence number.
+// A Python caller with no concurrent calls takes a fast path once its connection is open.
+// Every kind of response must have the same outcome on that path, and a retry must keep its
+// sequence number.
 func TestPythonLoneCaller(t *testing.T) {
 	needs(t, "python3")
 	var mu sync.Mutex

@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// paints has what the library has not.
+// paints uses annotations that the library does not.
 const paints = `
 ---@alias Colour "red"|"blue"
 ---@class Wall
@@ -46,8 +46,9 @@ func describe(t *testing.T, given ...command.Script) command.Description {
 	return f.Description()
 }
 
-// A validator of others reads the document of the whole library, and JSON Schema's own
-// rules say which values fit: node with the packages of .ci/package.json.
+// A third-party validator accepts the document for the whole library, and JSON Schema
+// validation accepts and rejects the expected values. This needs node and the packages
+// in .ci/package.json.
 func TestOpenAPIIsValid(t *testing.T) {
 	modules, err := filepath.Abs("../../.ci/node_modules")
 	if err != nil {
@@ -83,8 +84,8 @@ func TestOpenAPIIsValid(t *testing.T) {
 	}
 }
 
-// samples are arguments and results that fit, and some that don't, as validate.mjs reads
-// them.
+// samples returns valid and invalid arguments and results, in the format that
+// validate.mjs reads.
 func samples(t *testing.T) string {
 	const call, answer = "/post/requestBody/content/application~1json/schema", "/post/responses/200/content/application~1json/schema"
 	var b strings.Builder
@@ -153,7 +154,7 @@ func TestOpenAPI(t *testing.T) {
 	if _, err := OpenAPI(many, signature.Read(&d), "/", "test"); err == nil {
 		t.Error("a document without bounds")
 	}
-	for _, other := range []string{"lock/hold", "counter", "Handle"} { // runs at clients; was not asked for; is used by hold only
+	for _, other := range []string{"lock/hold", "counter", "Handle"} { // a local method; not requested; used only by hold
 		if strings.Contains(string(text), other) {
 			t.Errorf("has %s", other)
 		}

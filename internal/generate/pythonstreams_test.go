@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A sharingNode is a mock node with a shared stream. The result of each live query says where
-// it was served.
+// A sharingNode is a mock node with a shared stream. The result of each live query names the
+// node that served it.
 type sharingNode struct {
 	name     string
 	messages chan string
@@ -65,7 +65,8 @@ func refuseWith(w http.ResponseWriter, status int, code, detail string) bool {
 
 var pythonStreamCases = []struct {
 	name, program string
-	// intercept reports whether it has responded instead of the node, which is a or b.
+	// intercept may respond in place of the node, which is a or b, and reports whether
+	// it did.
 	intercept func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool
 	want      string
 }{
@@ -171,7 +172,8 @@ print(syncsh._Waiter(cluster, ["queue", "ready_count"], bool, "ready").until(lam
 	},
 }
 
-// The Python client's streams behind load balancers, and at nodes that are old or refuse them.
+// The Python client's streams work behind load balancers, and handle nodes that are old or
+// refuse them.
 func TestPythonStreams(t *testing.T) {
 	needs(t, "python3")
 	dir := t.TempDir()

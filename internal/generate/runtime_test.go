@@ -18,16 +18,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// nodes are three that a case answers for, each request on a connection of its own, as some
-// proxies do.
+// nodes is three mock nodes whose responses a test case supplies. Each request gets its own
+// connection, as with some proxies.
 type nodes struct {
 	servers  [3]*httptest.Server
-	sessions atomic.Int32  // that were opened
-	calls    atomic.Int32  // requests of them
-	executed atomic.Int32  // lines
+	sessions atomic.Int32  // number of sessions opened
+	calls    atomic.Int32  // number of requests to /v1/calls
+	executed atomic.Int32  // number of batch lines executed
 	released chan struct{} // closed by release
 	release  func()
-	left     chan struct{} // has one when a watch has ended
+	left     chan struct{} // receives a value when a watch has ended
 }
 
 func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWriter, r *http.Request)) (c *nodes, connect string) {
@@ -56,7 +56,7 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 	return c, strings.Join(addrs, ",")
 }
 
-// tell sends an event; the watch goes on until the client leaves.
+// tell sends an event, and keeps the watch open until the client disconnects.
 func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
 	fmt.Fprintf(w, "retry: 1000\nid: 1\ndata: [{\"kind\":\"event\",\"number\":1,\"values\":[\"%v\"]}]\n\n", value)
 	w.(http.Flusher).Flush()
@@ -67,7 +67,8 @@ func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
 	}
 }
 
-// execute responds to each line of a batch with its rank among all executed lines, or refuses it.
+// execute responds to each line of a batch with its position among all executed lines, or refuses
+// it.
 func (c *nodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
 	body, _ := io.ReadAll(r.Body)
 	var out strings.Builder
@@ -88,8 +89,8 @@ func refusal(code string, status int, happened string) string {
 	return fmt.Sprintf("{\"code\":%q,\"status\":%d,\"detail\":\"a text\",\"happened\":%s}\n", code, status, happened)
 }
 
-// runtimes are cases that real nodes seldom make: what they do, programs that ask them, and
-// what these print.
+// runtimes lists situations that are rare with real nodes. Each case has the nodes'
+// behaviour, the client programs, and their expected output.
 var runtimes = []struct {
 	name, ts, py string
 	serve        func(c *nodes, node int, w http.ResponseWriter, r *http.Request)
@@ -182,7 +183,7 @@ for e in [c.exception() or c.result() for c in calls]:
 		py:   `print(cluster.call("o", "m", "x" * 2_000_000))`,
 		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
-			time.Sleep(5 * time.Second) // as if it came slowly
+			time.Sleep(5 * time.Second) // simulate a slow upload
 			fmt.Fprintf(w, "{\"values\":[%d]}\n", c.calls.Load())
 		},
 		want: "1",
@@ -504,7 +505,8 @@ def together(*calls, object="o"):  # in one batch
 	pyFoot = "\nos.sys.stdout.flush()\nos._exit(0)\n"
 )
 
-// What the clients make of nodes that are lost, slow or behind a proxy.
+// TestRuntimes checks how the clients handle nodes that are down, slow or
+// behind a proxy.
 func TestRuntimes(t *testing.T) {
 	needs(t, "node", "python3", tsc)
 	dir := t.TempDir()

@@ -19,7 +19,7 @@ func TestCleanAndNewReaderAgree(t *testing.T) {
 		{bom, "", nil},
 		{bom + "[1]", "[1]", nil},
 		{"a" + bom, "a" + bom, nil},
-		{"\xef\xbc\xa1", "\xef\xbc\xa1", nil}, // U+FF21 shares its first byte with the mark
+		{"\xef\xbc\xa1", "\xef\xbc\xa1", nil}, // U+FF21 shares its first byte with the byte order mark
 		{"\xff\xfe[\x00]\x00", "", ErrUTF16},
 		{"\xfe\xff\x00[\x00]", "", ErrUTF16},
 		{"[\x00]\x00", "", ErrUTF16},

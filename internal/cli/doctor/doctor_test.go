@@ -22,7 +22,7 @@ func of(n int, most time.Duration, worst time.Duration) []time.Duration {
 	return took
 }
 
-func TestDiskIsJudged(t *testing.T) {
+func TestDiskCheck(t *testing.T) {
 	for name, k := range map[string]struct {
 		got  Check
 		want Status

@@ -72,7 +72,7 @@ func TestFormatCycle(t *testing.T) {
 
 // A large integer key, such as a customer id, does not allocate an array of
 // that size.
-func TestIDsAreKeys(t *testing.T) {
+func TestLargeIntegerKeys(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for id := 10_000_000; id < 10_001_000; id++ {

@@ -196,7 +196,7 @@ func withLibrary(t *testing.T) *client.Client {
 
 // When the TTL of a dead holder expires, its lock or job goes to a waiting
 // client.
-func TestWaitersInherit(t *testing.T) {
+func TestWaitersTakeOverAfterTTL(t *testing.T) {
 	ctx := context.Background()
 	out := shelltest.NewBuffer()
 	s := New(Config{Cluster: withLibrary(t), Out: out, Err: out})

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// The name reaches the script through every node, and appears in the audit log.
+// The name of the user being acted for reaches the script through every node,
+// and appears in the audit log.
 func TestActingAtEveryNode(t *testing.T) {
 	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
 	var log lines
@@ -42,7 +43,7 @@ function W.query:query() return (select(2, caller())) end`)
 		}
 	}
 
-	// An open client follows a change of its permissions.
+	// A change of permissions applies to a client that is already connected.
 	if err := admin.As("otto").SetPermissions(ctx, "app", "call:who"); err != nil {
 		t.Fatal(err)
 	}

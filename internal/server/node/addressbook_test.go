@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// TestOutgoingMemberIsReached: while a configuration is joint, who leaves it still
-// votes: it is not taken for removed, and its address is known.
+// In a joint configuration an outgoing member still votes, so it is not treated as
+// removed and its address stays known.
 func TestOutgoingMemberIsReached(t *testing.T) {
 	n := startNode(t, Config{Name: "solo", Single: true})
 	await(t, n)
@@ -28,8 +28,7 @@ func TestOutgoingMemberIsReached(t *testing.T) {
 	stop(t, n)
 }
 
-// TestFullDisksOfOutgoingVoters: while a configuration is joint, a call needs a majority
-// of those that leave it too.
+// In a joint configuration, a call also needs a majority of the outgoing voters.
 func TestFullDisksOfOutgoingVoters(t *testing.T) {
 	n, _ := solo(t, Config{})
 	voter := raft.Member{ID: n.id, Role: raft.Voter}

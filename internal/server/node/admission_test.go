@@ -19,7 +19,7 @@ function Hog.replicated:loop() while true do end end
 `
 
 // A client that floods the log with calls that exhaust their budget delays only itself,
-// whichever node it calls through.
+// whichever node it is connected to.
 func TestExpensiveCallsDelayTheirClient(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	via := nodes[0]
@@ -51,7 +51,7 @@ func TestExpensiveCallsDelayTheirClient(t *testing.T) {
 	}
 }
 
-func TestStopwatchLeavesOutPauses(t *testing.T) {
+func TestStopwatchExcludesPauses(t *testing.T) {
 	var s stopwatch
 	if took := s.lap(50*time.Millisecond, 1, luafsm.Charges{Steps: 50}); took > time.Millisecond/2 {
 		t.Errorf("a descheduled call of 50 steps took %v", took)
@@ -81,12 +81,12 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 		v, err := cl.Reading(client.Stale).Query(ctx, "counter", "get")
 		return one(t, v, err)
 	}
-	for i := range int64(100) { // with an idle applier it sees every call that was answered here
+	for i := range int64(100) { // with an idle applier, a stale read sees every call that this node acknowledged
 		if _, err := cl.Call(ctx, "counter", "inc"); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		if got := get(); got != i+1 && time.Since(began) < staleWait { // else the applier was descheduled
+		if got := get(); got != i+1 && time.Since(began) < staleWait { // otherwise the applier was descheduled
 			t.Fatalf("read %v after %d calls", got, i+1)
 		}
 	}
@@ -98,7 +98,7 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 	}
 }
 
-func TestPriorityPlacesTheLeader(t *testing.T) {
+func TestPriorityChoosesTheLeader(t *testing.T) {
 	nodes, _ := startThree(t, func(i int, cfg *Config) { cfg.Priority = i - 1 })
 	for _, preferred := range []*Node{nodes[2], nodes[1]} {
 		for deadline := time.Now().Add(patience); !preferred.leads.Load(); time.Sleep(TickInterval) {

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// dialAs connects to a node under the id of another member, who has the key too.
+// dialAs connects to a node with the id and the key of another member.
 func dialAs(t *testing.T, n, as *Node) net.Conn {
 	t.Helper()
 	conn, err := n.Dial(context.Background())
@@ -21,7 +21,7 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // what follows reports it
+	conn.SetDeadline(time.Now().Add(patience)) // later reads and writes report any error
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
 		Versions: wire.Spoken(), Cluster: n.Cluster(), From: as.ID(), To: n.ID(), Name: as.Name(), Addr: as.Addr(), Run: as.run,
@@ -39,8 +39,9 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 	return conn
 }
 
-// A member that lies ends nobody: what it claims to lead, to cut and to replace is
-// refused, calls go on, and the status says what happened.
+// A member that sends false messages can't stop a node. Its attempts to claim
+// leadership, truncate the log and replace the state are refused, calls continue,
+// and the status reports alarms.
 func TestAlarms(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
 	cl, err := client.Dial(context.Background(), client.Config{Addrs: addrs, Timeout: patience})
@@ -90,7 +91,7 @@ func TestAlarms(t *testing.T) {
 	takeAlarms(victim)
 }
 
-// What a peer sends while the loop is busy is not read without end.
+// While the loop is busy, the node reads only a limited amount from a peer.
 func TestPeersAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{})
 	busy, release := context.WithCancel(context.Background())

@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A backup under load holds what was acknowledged before it and nothing that was
-// not asked for, although the node's own retention removes the dump meanwhile;
-// and the node that is made of it is another one.
+// A backup taken under load contains every call acknowledged before it and no
+// call that was never sent, even though retention deletes its snapshot in the
+// meantime. A node restored from it has a new identity.
 func TestBackupUnderLoad(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Data: t.TempDir(), Single: true, SnapshotEntries: 20})
 	defer n.Kill()
@@ -96,7 +96,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 }
 
-// slowFile does something before the first write.
+// slowFile runs a function before the first write.
 type slowFile struct {
 	*os.File
 	once      sync.Once
@@ -108,7 +108,8 @@ func (s *slowFile) WriteAt(p []byte, offset int64) (int, error) {
 	return s.File.WriteAt(p, offset)
 }
 
-// A node keeps few dumps open and lets go of those that were read to their end.
+// A node keeps only a few backup snapshots open, and releases those that have
+// been read to the end.
 func TestBackupsAreBounded(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Single: true})
 	defer n.Kill()
@@ -139,7 +140,8 @@ func TestBackupsAreBounded(t *testing.T) {
 	}
 }
 
-// Without a data directory, an abandoned backup gives way to the next snapshot unless both fit.
+// Without a data directory, the next snapshot evicts an abandoned backup unless both fit in
+// memory.
 func TestBackupsInMemoryAreBounded(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 16 << 20})
 	random := make([]byte, n.budget.Snapshots*2/3)

@@ -54,7 +54,7 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
 				for _, h := range l.memory(0) {
-					if h.Name == "versions" { // without what it borrows of the quota
+					if h.Name == "versions" { // exclude what it borrows from the quota
 						h.Limit = l.budget.Versions
 					}
 					if sum += h.Limit; h.Limit <= 0 {
@@ -69,7 +69,7 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 	}
 }
 
-// Abandoned cursors are evicted, oldest first, once they keep too much that was overwritten.
+// Abandoned cursors are evicted, oldest first, once they retain too much overwritten data.
 func TestCursorsAreBoundedInBytes(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 64 << 20})
 	awaitQuota(t, n)
@@ -115,7 +115,8 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}
 }
 
-// Each long query has a copy of the scripts' constants, so fewer may run if those are large.
+// Each long query has its own copy of the scripts' constants, so fewer can run at once if
+// the constants are large.
 func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
@@ -129,7 +130,7 @@ func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n.readers.long.await(t, 2)
 }
 
-// A stale read within the process runs on its caller's goroutine only if it needs little memory.
+// An in-process stale read runs on its caller's goroutine only if it needs little memory.
 func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	n, cl := solo(t, Config{})
 	deployNamed(t, cl, "rows.lua", rows)
@@ -149,8 +150,8 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	})
 }
 
-// A follower with a large state and no disk has no room for a second state. Its cursors
-// end with the first, and it serves the new one.
+// A follower with a large state and no disk has no room for a second state. It discards
+// the old state and its cursors, and then serves the new one.
 func TestInstallDiscardsALargeState(t *testing.T) {
 	var cut atomic.Uint64
 	var discards discardCounter
@@ -186,7 +187,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 	}
 
 	cut.Store(uint64(follower.ID()))
-	for range 12 { // more log than is kept
+	for range 12 { // more entries than the log retains
 		if _, err := cl.Call(t.Context(), "rows", "fill", 21, strings.Repeat("y", 500_000)); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/replica"
 )
 
-// One entry that would be slow to replay is reason enough for a snapshot.
+// A single entry that would be slow to replay triggers a snapshot.
 func TestSnapshotAfterExpensiveEntry(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool

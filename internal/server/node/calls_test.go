@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// counted is what a report has for a method.
+// counted returns a method's counters from a report.
 func counted(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
 	t.Helper()
 	for _, c := range r.Counts {
@@ -31,7 +31,8 @@ func counted(t *testing.T, r *wire.Calls, object, method string) (calls, failed,
 	return 0, 0, 0
 }
 
-// Calls count at the node whose client made them, once, however they travelled.
+// Each call is counted once, on the node that its client is connected to,
+// however it reached the leader.
 func TestCallsAreCounted(t *testing.T) {
 	ctx := context.Background()
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data = "" })
@@ -98,12 +99,12 @@ func TestCallsAreCounted(t *testing.T) {
 	}
 }
 
-// A call is what arrived as a call request; a client is not there.
+// request1 returns a single call request that has no client connection.
 func request1(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// happens has a call arrive and end.
+// happens records the start and the end of a call.
 func happens(c *calls, object, method string, began, took time.Duration, result []byte) {
 	open := &openCalls{}
 	c.begin(open, c.arrive(nil, request1(7, object, method), began))
@@ -117,8 +118,8 @@ var (
 	none  = command.AppendError(nil, 9, command.CodeNotFound, "no such method", "", nil)
 )
 
-// Only so many methods have counters, names that are not there get none, and
-// one that is idle gives its counter away.
+// The number of per-method counters is limited. Unknown names get no counter,
+// and an idle method's counter is reused.
 func TestCallCountersAreBounded(t *testing.T) {
 	c := newCalls()
 	for i := range 2 * callKeysMax {
@@ -134,7 +135,7 @@ func TestCallCountersAreBounded(t *testing.T) {
 	if others, _, _ := counted(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
 		t.Fatalf("%d counters, %d others", len(r.Counts), others)
 	}
-	for minute := range time.Duration(3) { // the first sweep sees who is called before the next
+	for minute := range time.Duration(3) { // the first sweep only starts to track which methods are idle
 		now := (minute + 2) * callSweep
 		happens(c, "o", "m0", now, time.Millisecond, fine)
 		happens(c, "o", "late", now, time.Millisecond, fine)
@@ -162,7 +163,7 @@ func TestCallCountersAreBounded(t *testing.T) {
 	}
 }
 
-// The slowest calls of the last minute are kept, and none longer than that.
+// The slowest calls are kept for one minute and no longer.
 func TestSlowestCalls(t *testing.T) {
 	c := newCalls()
 	for i := range 100 {
@@ -184,11 +185,11 @@ func TestSlowestCalls(t *testing.T) {
 	}
 }
 
-// The last failed calls are kept, newest first, their messages cut between two
-// characters.
+// The most recent failed calls are kept, newest first. Their messages are
+// truncated at a character boundary.
 func TestFailedCalls(t *testing.T) {
 	c := newCalls()
-	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1}) // .time on
+	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1}) // as with .time on
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,8 +214,8 @@ func TestFailedCalls(t *testing.T) {
 	}
 }
 
-// Calls of one connection end in any order; those beyond the bound count
-// without a latency.
+// The calls of one connection may finish in any order. Calls over the tracking
+// limit are counted without a latency.
 func TestOpenCalls(t *testing.T) {
 	c := newCalls()
 	happens(c, "o", "m", 0, 0, fine)
@@ -227,7 +228,7 @@ func TestOpenCalls(t *testing.T) {
 		t.Fatalf("%d calls are timed at once", len(*open))
 	}
 	for i := range uint64(n) {
-		id := i * 577 % n // 577 is prime to n
+		id := i * 577 % n // 577 and n are coprime
 		if call, ok := open.take(id); ok {
 			if call.id != id {
 				t.Fatalf("call %d is taken for %d", call.id, id)
@@ -251,7 +252,8 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// quiet has a method known and the list of the slowest calls full.
+// quiet returns call statistics in which counter:inc already has a counter and
+// the list of slowest calls is full.
 func quiet() (*calls, *openCalls, []request) {
 	c := newCalls()
 	for range slowKept + 1 {
@@ -277,8 +279,9 @@ func BenchmarkCountCall(b *testing.B) {
 	}
 }
 
-// What is kept of a call that is open is its own, and not of any length.
-func TestOpenCallsKeepLittle(t *testing.T) {
+// The record of a call in flight has its own copy of the names, and their
+// length is limited.
+func TestOpenCallsRetainLittleMemory(t *testing.T) {
 	c := newCalls()
 	arrive := func(object string) (openCall, []byte) {
 		req := wire.Request{ID: 1, Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, object, "m", nil)}

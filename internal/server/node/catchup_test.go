@@ -19,7 +19,7 @@ function Store.replicated:set(k, v) self.data[k] = v end
 function Store.query:get(k) return self.data[k] end
 `
 
-// awaitStatus waits until the nodes' statuses are as wanted.
+// awaitStatus waits until ok accepts the cluster's status.
 func awaitStatus(t *testing.T, cl *client.Client, what string, ok func(*client.Status) bool) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -49,9 +49,9 @@ func converged(nodes int) func(*client.Status) bool {
 	}
 }
 
-// TestCatchUp: a node that was away while the log was compacted gets a
-// snapshot; one with an empty directory joins as a learner, and becomes a voter
-// when it is promoted (scenarios 46, 38).
+// A node that was down while the log was compacted receives a snapshot. A node
+// with an empty directory joins as a learner, and becomes a voter when it is
+// promoted (scenarios 46, 38).
 func TestCatchUp(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -87,7 +87,7 @@ func TestCatchUp(t *testing.T) {
 	}
 	nodes[2].Kill()
 	text := strings.Repeat("x", 128<<10)
-	for i := range 200 { // more than the tail that is kept for slow followers
+	for i := range 200 { // more than the log tail that is kept for slow followers
 		if _, err := cl.Call(ctx, "store", "set", i%20, text); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +109,7 @@ func TestCatchUp(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
-		time.Sleep(TickInterval) // on a busy machine the leader may hear of the learner late
+		time.Sleep(TickInterval) // on a busy host the leader may discover the learner late
 	}
 	awaitStatus(t, cl, "four voters", func(s *client.Status) bool { return s.Voters == 4 && converged(4)(s) })
 	direct, err := client.Dial(ctx, client.Config{Addrs: []string{nodes[3].Addr()}, Timeout: patience,

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A node lets other machines in with a key, or when somebody said so.
+// A node accepts connections from other hosts only if it has a key or was
+// explicitly told to.
 func TestOpenListener(t *testing.T) {
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")
@@ -19,7 +20,7 @@ func TestOpenListener(t *testing.T) {
 	}
 	for _, k := range []struct {
 		addr, advertise string
-		refused         string // what the error names
+		refused         string // text that the error must contain
 	}{
 		{"127.0.0.1:7400", "", ""},
 		{"127.1.2.3:7400", "", ""},

@@ -18,16 +18,16 @@ func unfetching(t *testing.T, n *Node) *clientConn {
 	return &clientConn{node: n, conn: ours, out: newOutbox()}
 }
 
-// budgeted is a node that has nothing but its budget.
+// budgeted returns a node with only its memory budget set up.
 func budgeted(memory int64) *Node {
 	n := &Node{}
 	n.setBudget(replica.NewBudget(memory, replica.Fsync))
 	return n
 }
 
-// A client that fetches nothing is cut off before what waits for it passes the
-// bound, and what it had is given back.
-func TestUnfetchedAnswersOfOneClient(t *testing.T) {
+// A client that does not read its responses is disconnected before they exceed
+// the limit, and their memory is released.
+func TestUnreadResponsesOfOneClient(t *testing.T) {
 	n := budgeted(0)
 	c := unfetching(t, n)
 	const writing = connBytesMax - 4<<20
@@ -42,7 +42,7 @@ func TestUnfetchedAnswersOfOneClient(t *testing.T) {
 	if !c.Gone() || n.unfetched.Load() != writing {
 		t.Errorf("gone %v, %d bytes are left", c.Gone(), n.unfetched.Load())
 	}
-	<-c.out.wake // the writer is at what it has taken
+	<-c.out.wake // the writer is still busy with the bytes that it took
 	done := make(chan struct{})
 	close(done)
 	c.write(done)
@@ -51,11 +51,12 @@ func TestUnfetchedAnswersOfOneClient(t *testing.T) {
 	}
 }
 
-// With many such clients large answers are replaced, small ones pass, and what
-// the writers have sent makes room again.
-func TestUnfetchedAnswersOfAllClients(t *testing.T) {
+// When the unread responses of all clients reach the limit, large responses are
+// replaced by errors and small ones are still sent. Memory is freed as the
+// writers send them.
+func TestUnreadResponsesOfAllClients(t *testing.T) {
 	n := budgeted(0)
-	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // of others
+	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // held for other clients
 	c := unfetching(t, n)
 	answer := func(size int) int {
 		before := len(c.out.buf)
@@ -93,9 +94,10 @@ func TestUnfetchedAnswersOfAllClients(t *testing.T) {
 	}
 }
 
-// Small answers are bounded too: beyond the bound for all, who has not fetched its
-// share is cut off, and who has fetched is not.
-func TestUnfetchedSmallAnswersOfAllClients(t *testing.T) {
+// Small responses are limited too. Over the node's limit, a client with more than
+// its share of unread responses is disconnected, and a client that keeps reading
+// is not.
+func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
 	n := budgeted(512 << 20)
 	small := make([]byte, largeBytes)
 	var clients []*clientConn

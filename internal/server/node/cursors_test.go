@@ -63,7 +63,8 @@ func TestCursors(t *testing.T) {
 		t.Errorf("%d cursors after Close", open())
 	}
 
-	// Inner loops that are left early evict each other, not the outer loop.
+	// The cursors of inner loops that exit early evict each other, not the outer
+	// loop's cursor.
 	abandoned, _ := start()
 	outer, page := start()
 	it := outer.Iterate(first, page)
@@ -88,7 +89,8 @@ func TestCursors(t *testing.T) {
 	}
 }
 
-// No value is too large to read while its strings fit into a message.
+// A value of any size can be read, as long as each of its strings fits in a
+// message.
 func TestReadLargerThanMessage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Single: true})

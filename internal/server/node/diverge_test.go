@@ -15,12 +15,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// spoiler makes the state of one node wrong: the next calls that it applies
-// count 1000 more. It holds back the snapshot that would heal it until told.
+// spoiler corrupts the state of one node: the next calls that it applies add an
+// extra 1000. It blocks the snapshot that would repair the state until it is
+// released.
 type spoiler struct {
 	armed   atomic.Bool
 	once    sync.Once
-	arrived chan struct{} // an installation waits
+	arrived chan struct{} // closed when a snapshot is waiting to be installed
 	release chan struct{}
 }
 
@@ -31,7 +32,7 @@ func newSpoiler() *spoiler {
 func (s *spoiler) onWork(w *replica.Work) {
 	switch {
 	case w.Kind == replica.WorkInstall:
-		s.once.Do(func() { close(s.arrived) }) // a later one may follow
+		s.once.Do(func() { close(s.arrived) }) // more snapshots may follow
 		<-s.release
 	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && s.armed.CompareAndSwap(true, false):
 		d := codec.NewDecoder(w.Entry.Data)
@@ -47,8 +48,8 @@ func (s *spoiler) onWork(w *replica.Work) {
 	}
 }
 
-// startSpoiled starts three nodes with a spoiler each, and the counter, and waits
-// until they have compared their states.
+// startSpoiled starts three nodes with a spoiler each, deploys the counter, and
+// waits until the nodes have compared their states.
 func startSpoiled(t *testing.T, durability string) (nodes []*Node, spoilers []*spoiler, cl *client.Client) {
 	t.Helper()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) {
@@ -56,7 +57,7 @@ func startSpoiled(t *testing.T, durability string) (nodes []*Node, spoilers []*s
 		spoilers = append(spoilers, s)
 		cfg.Durability, cfg.onWork = durability, s.onWork
 	})
-	t.Cleanup(func() { // before the nodes are killed
+	t.Cleanup(func() { // runs before the nodes are killed
 		for _, s := range spoilers {
 			select {
 			case <-s.release:
@@ -82,9 +83,9 @@ func startSpoiled(t *testing.T, durability string) (nodes []*Node, spoilers []*s
 	return nodes, spoilers, cl
 }
 
-// TestDivergence: the state of one node of three becomes wrong, that of a
-// follower or that of the leader. It is found, the node serves nothing and says
-// why, it heals, and calls through the others succeed all the while.
+// The state of one of three nodes, a follower or the leader, is corrupted. The
+// divergence is detected, and the node refuses requests and says why until it
+// is repaired. Calls through the other nodes succeed throughout.
 func TestDivergence(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) { testDivergence(t, role) })
@@ -99,7 +100,7 @@ func testDivergence(t *testing.T, role string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, n := range s.Nodes { // sorted by name, as nodes are
+	for i, n := range s.Nodes { // sorted by name, like nodes
 		if n.Role == role {
 			bad = i
 		}
@@ -107,8 +108,9 @@ func testDivergence(t *testing.T, role string) {
 	direct := dial(t, nodes[bad])
 	defer direct.Close()
 
-	// Calls go through the others from now to the end. Values are those of the
-	// leader's machine, so that they are looked at only where that is right.
+	// From now on, calls go through the other nodes. Their results come from the
+	// leader's state machine, so they are checked only if the leader is not the
+	// corrupted node.
 	var others []string
 	for i, n := range nodes {
 		if i != bad {
@@ -127,8 +129,8 @@ func testDivergence(t *testing.T, role string) {
 	if d := st.Divergence; !st.Diverged || d == nil || d.OwnDigest == d.MajorityDigest || d.HealedBy != 0 || d.After >= d.At || d.Count != 1 {
 		t.Errorf("status of the diverged node: %+v %+v", st, st.Divergence)
 	}
-	// Asked without a client, which would try again until its time is over, and then
-	// tell of whatever its last try ended with.
+	// Use a raw connection, because a client would retry until its timeout and then
+	// report only the error of its last attempt.
 	once := rawDial(t, nodes[bad])
 	for _, r := range []wire.Request{
 		{Op: wire.OpQuery, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendQuery(nil, "counter", "get", nil)},
@@ -155,8 +157,9 @@ func testDivergence(t *testing.T, role string) {
 	}
 }
 
-// keepCalling counts up through nodes until stop is called, which returns how many
-// calls were made. While the leader diverges their outcome may be unknown.
+// keepCalling increments the counter through the given nodes until stop is called,
+// which returns the number of calls. While the leader has diverged, their outcome
+// may be unknown.
 func keepCalling(t *testing.T, addrs []string, diverges string) (stop func() int) {
 	ctx := context.Background()
 	enough, calls := make(chan struct{}), 0

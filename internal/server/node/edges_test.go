@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// rawClient is a client that sends what no client of ours would.
+// rawClient sends requests that our own clients never would.
 type rawClient struct {
 	t    *testing.T
 	conn net.Conn
@@ -32,7 +32,7 @@ func rawDial(t *testing.T, n *Node) *rawClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // what follows reports it
+	conn.SetDeadline(time.Now().Add(patience)) // later reads and writes report any error
 	c := &rawClient{t, conn, wire.NewReader(conn, wire.FrameBytesMax)}
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := conn.Write(wire.EndFrame(wire.AppendHello(b, "raw"), mark)); err != nil {
@@ -69,14 +69,14 @@ func (c *rawClient) answer() command.Result {
 	return res
 }
 
-// onLoop runs f on the loop's goroutine and waits for its end.
+// onLoop runs f on the loop's goroutine and waits for it to return.
 func onLoop(n *Node, f func(*loop)) {
 	done := make(chan struct{})
 	n.inbox.do(func(l *loop) { f(l); close(done) })
 	<-done
 }
 
-// awaitThat waits for what another goroutine does.
+// awaitThat waits until another goroutine has made a condition true.
 func awaitThat(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !is(); runtime.Gosched() {
@@ -90,12 +90,13 @@ type kept struct{ results [][]byte }
 
 func (k *kept) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
 
-// Questions for the status that one drain has are answered together, and so are
-// those for the calls that come while a report is made: their number costs nothing.
-func TestStatusIsToldOnce(t *testing.T) {
+// The status requests in one drain of the inbox share one response, and so do the
+// requests for call statistics that arrive while a report is being built. Many
+// requests therefore cost no more than one.
+func TestStatusIsBuiltOnce(t *testing.T) {
 	n, _ := solo(t, Config{})
 	var plain, counted, later kept
-	n.calls.mu.Lock() // no report ends
+	n.calls.mu.Lock() // keeps any report from finishing
 	const asks = 100
 	onLoop(n, func(l *loop) {
 		for range asks {
@@ -104,7 +105,7 @@ func TestStatusIsToldOnce(t *testing.T) {
 		}
 	})
 	n.calls.mu.Unlock()
-	reported := make(answered) // behind all others
+	reported := make(answered) // completes after all the others
 	onLoop(n, func(l *loop) {
 		l.answerStatus(reported, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
 	})
@@ -127,7 +128,7 @@ func TestStatusIsToldOnce(t *testing.T) {
 		t.Error("a later drain is told what an earlier one was")
 	}
 	large, ask := &kept{}, codec.AppendArrayLen(nil, statusAskBytesMax)
-	for range statusAskBytesMax { // what a later version may ask besides is passed over
+	for range statusAskBytesMax { // extra fields, as from a later version, are ignored
 		ask = codec.AppendUint(ask, 0)
 	}
 	onLoop(n, func(l *loop) {
@@ -138,7 +139,8 @@ func TestStatusIsToldOnce(t *testing.T) {
 	}
 }
 
-// The inbox holds no more bytes than its limit, but for one request alone.
+// The inbox never exceeds its byte limit, unless it holds only a single
+// request.
 func TestInboxBytes(t *testing.T) {
 	budget := replica.NewBudget(512<<20, replica.Fsync)
 	half, all := request{}, request{}
@@ -158,19 +160,19 @@ func TestInboxBytes(t *testing.T) {
 	}
 }
 
-// A client that asks without end waits for the loop; another one is not refused for
-// it.
+// A client that floods the node has to wait for the loop. Other clients are not
+// refused because of it.
 func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	n, _ := solo(t, Config{})
 	flood, other := rawDial(t, n), rawDial(t, n)
-	go func() { // nobody fetches the answers
+	go func() { // the responses are never read
 		for r := (wire.Request{Op: wire.OpStatus, Mode: wire.Stale}); ; r.ID++ {
 			if _, err := flood.conn.Write(requestFrame(r)); err != nil {
 				return
 			}
 		}
 	}()
-	onLoop(n, func(l *loop) { // the loop is busy
+	onLoop(n, func(l *loop) { // keeps the loop busy
 		awaitThat(t, "the flood", func() bool {
 			n.inbox.mu.Lock()
 			defer n.inbox.mu.Unlock()
@@ -195,8 +197,8 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	}
 }
 
-// Queries that wait for a reader are bounded by their bytes; who is refused hears of
-// it, and a client that leaves gives back what it had.
+// Queries waiting for a reader are limited by their size in bytes. A refused query
+// gets an error, and a client that disconnects releases its memory.
 func TestQueryBytesAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{Memory: 1 << 30})
 	flood := rawDial(t, n)
@@ -212,12 +214,13 @@ func TestQueryBytesAreBounded(t *testing.T) {
 			}
 		}
 	}()
-	n.readers.mu.Lock() // none is taken
+	n.readers.mu.Lock() // keeps the readers from taking any query
 	for i := range uint64(queries) {
 		waited, answered := n.readers.bytes.Load(), refused.Load()
 		flood.send(wire.Request{ID: i, Op: wire.OpQuery, Mode: wire.Stale, TimeoutMs: replica.TimeoutMaxMs,
 			Payload: command.AppendQuery(nil, "tally", "none", args)})
-		// One by one: a drain may bring more than the bound.
+		// Send them one at a time, because a single drain may bring in more than the
+		// limit.
 		awaitThat(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
 		if b := n.readers.bytes.Load(); b > readBytesMax {
 			t.Errorf("%d bytes of queries wait", b)
@@ -230,8 +233,8 @@ func TestQueryBytesAreBounded(t *testing.T) {
 	awaitThat(t, "the readers", func() bool { return n.readers.bytes.Load() == 0 })
 }
 
-// What a watch keeps is bounded and its own: no long keys, none that are never
-// found again, not the chunk of the stream that the request came in.
+// A watch retains little memory: it rejects long keys and keys that can never
+// match, and does not keep the buffer that its request arrived in.
 func TestWatchPathIsBounded(t *testing.T) {
 	n, _ := solo(t, Config{})
 	c := rawDial(t, n)
@@ -277,16 +280,16 @@ func TestWatchPathIsBounded(t *testing.T) {
 	})
 }
 
-// Requests for backups, and for parts of them, are worked on in bounded number, and
-// each that is answered makes room.
-func TestBackupAsksAreBounded(t *testing.T) {
+// Only a limited number of requests for backups or their chunks are handled at
+// once. Each response frees a slot.
+func TestBackupRequestsAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{})
 	var first kept
 	onLoop(n, func(l *loop) {
 		l.backup(&first, wire.Request{Op: wire.OpBackup, Mode: wire.Stale, Payload: wire.AppendBackupRead(nil, wire.BackupRead{})})
 	})
 	awaitThat(t, "the backup", func() bool { return n.backups.asks.Load() == 0 })
-	n.backups.mu.Lock() // no request ends
+	n.backups.mu.Lock() // keeps any request from finishing
 	if len(n.backups.open) != 1 {
 		t.Fatalf("%d are open", len(n.backups.open))
 	}
@@ -322,8 +325,8 @@ func TestBackupAsksAreBounded(t *testing.T) {
 	}
 }
 
-// Requests that stop in the middle are bounded in all. One that finds no room is refused
-// without harm to its connection, and the others return their memory.
+// The total memory of partly received requests is limited. A request that does not fit
+// is refused without closing its connection, and the others release their memory.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{Memory: 512 << 20})
 	awaitQuota(t, n)

@@ -16,9 +16,9 @@ function Spin:init() end
 function Spin.query:loop() while true do end end
 `
 
-// TestFloodDelaysItself: a client that sends queries without end in thousands
-// does not keep others from being served, and is forgotten when it leaves.
-func TestFloodDelaysItself(t *testing.T) {
+// A client that keeps sending thousands of queries does not keep others from
+// being served, and its state is removed when it disconnects.
+func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	ctx := context.Background()
 	n := startNode(t, Config{Name: "solo", Single: true})
 	defer n.Kill()

@@ -19,7 +19,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// An event expires after an hour. A condition counts once and lasts until it is cleared.
+// An alarm for an event expires after an hour. An alarm for a condition is counted once
+// and lasts until it is cleared.
 func TestAlarmLifetimes(t *testing.T) {
 	n := &Node{log: slog.New(slog.DiscardHandler)}
 	shown := func() []wire.Alarm {
@@ -60,7 +61,8 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// A node without its directory refuses writes, serves reads, and can still be backed up.
+// A node whose data directory was deleted refuses writes, serves reads, and can still be
+// backed up.
 func TestDataDirectoryDeleted(t *testing.T) {
 	t.Parallel()
 	ctx, dir := context.Background(), t.TempDir()

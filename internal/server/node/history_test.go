@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// lively uses all that depends on more than the state and the arguments.
+// lively uses every feature whose result depends on more than the state and the
+// arguments.
 const lively = `local Lively = object "lively"
 function Lively:init() self.sum, self.rung, self.at = 0, 0, {} end
 function Lively.replicated:step(name)
@@ -30,9 +31,9 @@ function Lively.replicated:ring(name)
 end
 `
 
-// TestPastMeetsDigests: what three nodes under load said of their states while it went on
-// is met again when their directories are played, beside them.
-func TestPastMeetsDigests(t *testing.T) {
+// Replaying the data directories of three running nodes reproduces the state digests that
+// the nodes reported under load.
+func TestReplayMatchesDigests(t *testing.T) {
 	ctx := context.Background()
 	data := make([]string, 3)
 	nodes, addrs := startThree(t, func(i int, cfg *Config) {
@@ -60,7 +61,7 @@ func TestPastMeetsDigests(t *testing.T) {
 	for c := range 8 {
 		calls.Go(func() {
 			for i := range 400 {
-				if c == 0 && i%8 == 0 { // not by the clock: a slow machine would have more to play
+				if c == 0 && i%8 == 0 { // by count, not by time, or a slow host would have more to replay
 					look()
 				}
 				_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(c, i%20))
@@ -94,8 +95,8 @@ func TestPastMeetsDigests(t *testing.T) {
 	}
 }
 
-// TestFullDiskTakesFromHistory: no call is refused while there is a history in whose place
-// the log can go on.
+// On a full disk, the node deletes history to make room for the log. No call is refused
+// while there is history left to delete.
 func TestFullDiskTakesFromHistory(t *testing.T) {
 	t.Parallel()
 	disk := persist.NewMemFS()
@@ -108,7 +109,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	cl := dial(t, n)
 	defer cl.Close()
 	deployNamed(t, cl, "pad.lua", pad)
-	text := strings.Repeat("x", 50<<10) // more than the tail that is kept for slow followers
+	text := strings.Repeat("x", 50<<10) // more than the log tail that is kept for slow followers
 	const rounds = 600
 	for i := range int64(2 * rounds) {
 		if i == rounds {

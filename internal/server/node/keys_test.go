@@ -24,7 +24,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// keyFile writes a key file, or over it.
+// keyFile creates or overwrites a key file.
 func keyFile(t *testing.T, path string, keys ...secure.Key) string {
 	t.Helper()
 	if path == "" {
@@ -48,7 +48,7 @@ func dialWith(cfg client.Config) (*client.Client, error) {
 	return client.Dial(context.Background(), cfg)
 }
 
-// tap keeps what passes over the connections of a client.
+// tap records the traffic on a client's connections.
 type tap struct {
 	mu  sync.Mutex
 	all []byte
@@ -87,8 +87,9 @@ func (c tapped) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// A cluster with a key takes who has it, over TCP and UDP, and nobody else.
-func TestKeyOfACluster(t *testing.T) {
+// A cluster with a key accepts only those who have the key, over both TCP and
+// UDP.
+func TestClusterKey(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
 	var sent tap
@@ -133,8 +134,8 @@ func TestKeyOfACluster(t *testing.T) {
 	}
 }
 
-// The key is replaced while calls go on: none fails, and the old one is refused
-// afterwards.
+// The key is rotated while calls continue. No call fails, and the old key is
+// refused afterwards.
 func TestKeyIsReplaced(t *testing.T) {
 	old, next := secure.NewKey(), secure.NewKey()
 	var files []string
@@ -190,7 +191,8 @@ func TestKeyIsReplaced(t *testing.T) {
 	}
 }
 
-// A connection that was begun before the keys changed is renewed as those that were there.
+// A connection that is still being dialed when the keys change is renewed, like the
+// established ones.
 func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 	old, next := secure.NewKey(), secure.NewKey()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], KeyFile: keyFile(t, "", old), Expect: 1})
@@ -209,8 +211,8 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience)) // reading reports it
-		conn, _, err = peek(conn)                  // it has looked at the keys
+		conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+		conn, _, err = peek(conn)                  // by now the node has read its keys
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +229,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		welcome, mark := wire.BeginFrame(nil)
-		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // reading reports it
+		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // the read reports any error
 		if k == next {
 			return
 		}
@@ -240,7 +242,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 	}
 }
 
-// A key file that can't be read changes nothing, and is told once.
+// An unreadable key file leaves the keys unchanged, and is reported once.
 func TestUnreadableKeyFile(t *testing.T) {
 	var log lines
 	key := secure.NewKey()
@@ -248,7 +250,7 @@ func TestUnreadableKeyFile(t *testing.T) {
 	if err := n.loadKeys(); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"", key.Line()[:20]} { // as while it is copied
+	for _, text := range []string{"", key.Line()[:20]} { // as if it were still being copied
 		if err := os.WriteFile(n.cfg.KeyFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -260,7 +262,7 @@ func TestUnreadableKeyFile(t *testing.T) {
 	}
 }
 
-// An open cluster gets a key node by node.
+// A cluster without a key can be given one, one node at a time.
 func TestOpenClusterGetsAKey(t *testing.T) {
 	var configs []Config
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
@@ -303,7 +305,8 @@ func TestOpenClusterGetsAKey(t *testing.T) {
 	}
 }
 
-// A copy of a data directory does not start beside the original, which goes on.
+// A node on a copy of a data directory does not start while the original is
+// running, and the original is unaffected.
 func TestCopyDoesNotStart(t *testing.T) {
 	var configs []Config
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
@@ -320,9 +323,9 @@ func TestCopyDoesNotStart(t *testing.T) {
 		}
 		t.Errorf("%v, want %q", err, want)
 	}
-	// Without the address of the original the others notice.
+	// If the copy does not know the original's address, the other nodes detect it.
 	hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: nodes[0].Cluster(), From: nodes[1].id, To: nodes[0].id, Name: "n2", Addr: copied.Addr, Run: 1}
-	for again := range 2 { // the first may be what a run has said that has ended meanwhile
+	for again := range 2 { // no alarm the first time: the hello may be from a process that has since exited
 		if _, why := nodes[0].checkHello(hello); why.Reason != wire.RefusedDuplicate || !strings.Contains(why.Text, want) {
 			t.Errorf("%+v", why)
 		}
@@ -335,7 +338,7 @@ func TestCopyDoesNotStart(t *testing.T) {
 	cl := dial(t, nodes[1])
 	defer cl.Close()
 	deploy(t, cl)
-	// Nor does one that claims the address of the original.
+	// A copy that advertises the original's address does not start either.
 	copied.Advertise = addrs[1]
 	if n, err := Start(copied); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), want) {
 		if n != nil {
@@ -351,7 +354,7 @@ func TestCopyDoesNotStart(t *testing.T) {
 	if hello.Run = nodes[1].run; nodes[0].duplicateOf(hello) != "" {
 		t.Error("the original is taken for a copy")
 	}
-	// Once the original has ended its directory may move.
+	// Once the original has stopped, its directory may be moved.
 	nodes[1].Kill()
 	moved := configs[1]
 	moved.Addr = copied.Addr
@@ -360,8 +363,9 @@ func TestCopyDoesNotStart(t *testing.T) {
 	await(t, n)
 }
 
-// Only members that go on to refuse a node as a copy end it.
-func TestOneRefusalAsACopyEndsNobody(t *testing.T) {
+// A node stops only if members keep refusing it as a copy, not after a single
+// refusal.
+func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
 	why := wire.Refusal{Reason: wire.RefusedDuplicate}
 	if n.unwanted(why); n.failed != nil {
@@ -373,20 +377,21 @@ func TestOneRefusalAsACopyEndsNobody(t *testing.T) {
 	}
 }
 
-// renewing changes the users while a node answers to a login.
+// renewing changes the users while a node is responding to a login.
 type renewing struct {
 	net.Conn
 	renew func()
 }
 
 func (c renewing) Write(b []byte) (int, error) {
-	if len(b) < 100 { // the answer; the handshake before it has a certificate
+	if len(b) < 100 { // the response; the preceding handshake is longer because of its certificate
 		c.renew()
 	}
 	return c.Conn.Write(b)
 }
 
-// A login that is replaced while somebody comes in with it lets nobody in.
+// If a user's secret is replaced during authentication, the old secret is not
+// accepted.
 func TestLoginIsReplacedMeanwhile(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], KeyFile: keyFile(t, "", secure.NewKey())})
 	defer n.Kill()
@@ -399,7 +404,7 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 		n.setUsers(users(old))
 		ours, theirs := net.Pipe()
 		go func() {
-			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the node says what came of it
+			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the result is checked on the node's side
 			ours.Close()
 		}()
 		_, _, leave, err := n.prove(renewing{theirs, func() {
@@ -413,13 +418,13 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 	}
 }
 
-// A removed member is told so and asks no more.
-func TestRemovedMemberIsTold(t *testing.T) {
+// A removed member is notified of its removal and stops sending requests.
+func TestRemovedMemberIsNotified(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])
 	defer cl.Close()
 	err := cl.RemoveMember(context.Background(), nodes[2].id.String())
-	if err != nil && client.CodeOf(err) != client.CodeTimeout { // which a leader that is removed may leave behind
+	if err != nil && client.CodeOf(err) != client.CodeTimeout { // removing the leader may leave the outcome unknown
 		t.Fatal(err)
 	}
 	role := func() string {
@@ -430,9 +435,10 @@ func TestRemovedMemberIsTold(t *testing.T) {
 	awaitThat(t, "the member knows that it was removed", func() bool { return role() == "removed" })
 }
 
-// TestRemovalThatIsNotCommitted: the member may still be needed, so nobody refuses it.
+// A member whose removal is not yet committed may still be needed, so no node refuses
+// it.
 func TestRemovalThatIsNotCommitted(t *testing.T) {
-	var lost atomic.Uint64 // the id of a member that nobody hears any more
+	var lost atomic.Uint64 // the id of a member whose messages are dropped
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
 		cfg.Link = func(id raft.ID) bool { return uint64(id) != lost.Load() }
 	})
@@ -444,12 +450,12 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 		}
 		n, removed = nodes[leader], nodes[(leader+1)%3]
 		onLoop(n, func(l *loop) {
-			if l.replica.IsLeader() { // else it would pass the removal on
+			if l.replica.IsLeader() { // a follower would forward the removal
 				lost.Store(uint64(nodes[(leader+2)%3].id))
 				l.replica.Submit(&kept{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
 			}
 		})
-		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) }) // once that was carried out
+		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) }) // runs after the removal was processed
 		if in {
 			lost.Store(0)
 		}
@@ -461,8 +467,9 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 	}
 }
 
-// It may be told in the middle of an election, which then never ends.
-func TestRemovedWhateverItWas(t *testing.T) {
+// A removed node reports the role "removed" whatever its role was. It may be
+// notified in the middle of an election, which then never ends.
+func TestRemovedOverridesRole(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Single: true})
 	defer n.Kill()
 	<-n.Ready()
@@ -477,7 +484,7 @@ func TestRemovedWhateverItWas(t *testing.T) {
 	}
 }
 
-// Connections that say nothing keep nobody out.
+// Connections that send nothing don't lock other clients out.
 func TestSilentConnections(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -488,7 +495,7 @@ func TestSilentConnections(t *testing.T) {
 		}
 		defer conn.Close()
 		if i%2 == 0 {
-			conn.Write([]byte{secure.FirstByte, 3, 1}) // closed by now, perhaps
+			conn.Write([]byte{secure.FirstByte, 3, 1}) // it may be closed by now
 		}
 	}
 	cl, err := dialWith(client.Config{Addrs: addrs[:1], KeyFile: key})
@@ -499,7 +506,8 @@ func TestSilentConnections(t *testing.T) {
 	deploy(t, cl)
 }
 
-// Who opens many connections in a moment, and speaks after that, loses none of them.
+// A client that opens many connections at once, and only then uses them, loses none
+// of them.
 func TestManyConnectionsAtOnce(t *testing.T) {
 	for _, keys := range []secure.Keys{nil, {secure.NewKey()}} {
 		cfg := Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1}
@@ -518,7 +526,7 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			defer conn.Close()
 			conns = append(conns, conn)
 		}
-		first := conns[0] // which would have made room
+		first := conns[0] // the one that would have been evicted
 		if keys != nil {
 			proven, err := secure.Dial(first, &secure.Credentials{Keys: keys})
 			if err != nil {
@@ -527,14 +535,15 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			first = proven
 		}
 		hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // reading reports it
+		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // the read reports any error
 		if _, err := wire.NewReader(first, wire.FrameBytesMax).Next(); err != nil {
 			t.Errorf("with %d keys: %v", len(keys), err)
 		}
 	}
 }
 
-// provenConn is a connection to a node that takes the credentials.
+// provenConn returns a connection that is authenticated with the given
+// credentials.
 func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
@@ -542,7 +551,7 @@ func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(patience)) // reading reports it
+	raw.SetDeadline(time.Now().Add(patience)) // the read reports any error
 	conn, err := secure.Dial(raw, c)
 	if err != nil {
 		t.Fatal(err)
@@ -550,7 +559,8 @@ func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 	return conn
 }
 
-// A connection that has proven only a key that is gone ends.
+// A connection is closed when the only key that it authenticated with is
+// removed.
 func TestConnectionEndsWithItsKey(t *testing.T) {
 	old, addr := secure.NewKey(), wiretest.Addrs(t, 1)[0]
 	file := keyFile(t, "", old)
@@ -559,7 +569,7 @@ func TestConnectionEndsWithItsKey(t *testing.T) {
 	await(t, n)
 	conn := provenConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // reading reports it
+	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // the read reports any error
 	r := wire.NewReader(conn, wire.FrameBytesMax)
 	if _, err := r.Next(); err != nil {
 		t.Fatal(err)

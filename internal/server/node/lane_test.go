@@ -12,13 +12,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// laneFrame is a message that a fake peer has received, and on which connection.
+// laneFrame is a message that a fake peer has received, and the connection that
+// it arrived on.
 type laneFrame struct {
 	wire.PeerMessage
 	bulk bool
 }
 
-// fakePeer accepts peer connections with a protocol version, and reports what they carry.
+// fakePeer accepts peer connections using the given protocol version, and reports the
+// messages that they carry.
 func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,7 +37,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 		frame, _ := r.Next()
 		hello, _ := wire.DecodePeerHello(frame)
 		welcome, mark := wire.BeginFrame(nil)
-		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // the read reports it
+		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // the read reports any error
 		for frame, err := r.Next(); err == nil; frame, err = r.Next() {
 			m, _ := wire.DecodePeer(frame)
 			select {
@@ -52,7 +54,8 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 	return l.Addr().String(), received
 }
 
-// A peer of protocol 4 ends its connection at a second one, or at a ping.
+// A peer of protocol 4 closes its connection if it gets a second connection or
+// a ping, so it must get neither.
 func TestLanesFollowTheProtocolVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1})

@@ -79,7 +79,8 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	awaitThat(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
 }
 
-// A progress report must wait for the rerun, or a client would read its old result as current.
+// A progress report must wait until the query has rerun, or a client would treat its old
+// result as current.
 func TestLiveQueryReadsItsClientsWrites(t *testing.T) {
 	_, cl := newGauge(t)
 	l := liveOf(t, cl, "slow")

@@ -14,7 +14,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	h := limitLines(slog.New(slog.NewTextHandler(&b, nil))).With("node", "n1").Handler()
 	now := time.Now()
 	say := func(text string, after time.Duration) {
-		h.Handle(t.Context(), slog.NewRecord(now.Add(after), slog.LevelWarn, text, 0)) // of a buffer
+		h.Handle(t.Context(), slog.NewRecord(now.Add(after), slog.LevelWarn, text, 0)) // writing to a buffer can't fail
 	}
 	for range 3 * linesMax {
 		say("go away", 0)
@@ -25,7 +25,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	}
 	r := slog.NewRecord(now, slog.LevelWarn, "go away", 0)
 	r.AddAttrs(slog.String("what", "of another kind"))
-	h.Handle(t.Context(), r) // of a buffer
+	h.Handle(t.Context(), r) // writing to a buffer can't fail
 	if !strings.Contains(b.String(), "of another kind") {
 		t.Errorf("a line of another kind is left out:\n%s", b.String())
 	}
@@ -36,8 +36,8 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	}
 }
 
-// What replicated code prints, and the error of a timer, is in the log of each node; that
-// of one method once in a while.
+// The output of replicated code and the errors of timers appear in every node's log,
+// rate-limited per method.
 func TestLogOfReplicatedCode(t *testing.T) {
 	var logs [3]lines
 	nodes, _ := startThree(t, func(i int, cfg *Config) {

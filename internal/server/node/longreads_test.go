@@ -43,7 +43,7 @@ func TestLongQueries(t *testing.T) {
 	}
 	count(300_000)
 
-	// Endless queries, more than there are readers, leave room for short ones of the same client.
+	// Even with more endless queries than readers, short queries from the same client still run.
 	loop := command.AppendQuery(nil, "spin", "loop", nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, longReadsMax+1)

@@ -63,7 +63,7 @@ func (c lateRequest) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// The time that a request took to arrive does not stay in a mirror's age.
+// The delay of a slow request does not permanently add to a mirror's age.
 func TestMirrorAfterSlowRequest(t *testing.T) {
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	var delay atomic.Int64
@@ -89,8 +89,8 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	}
 }
 
-// A mirror shows whole calls and its client's writes, never goes back when its node dies, and
-// ends with its object.
+// A mirror shows each call atomically, reflects its client's writes, never goes back in time
+// when its node dies, and ends when its object is dropped.
 func TestMirrorCluster(t *testing.T) {
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	var dialed atomic.Value
@@ -138,7 +138,8 @@ func TestMirrorCluster(t *testing.T) {
 	}
 }
 
-// A mirror that was disconnected during a drop must not continue with the object's successor.
+// A mirror that was disconnected during a drop must not continue with a new object of the
+// same name.
 func TestMirrorMissesADrop(t *testing.T) {
 	n := startNode(t, Config{Name: "solo", Single: true})
 	defer n.Kill()
@@ -175,7 +176,7 @@ func TestMirrorMissesADrop(t *testing.T) {
 	}
 }
 
-// A node that is partitioned still talks to its clients, but can't keep their mirrors current.
+// A partitioned node still responds to its clients, but can't keep their mirrors current.
 func TestMirrorGoesStale(t *testing.T) {
 	var cut atomic.Bool
 	nodes, _ := startThree(t, func(i int, cfg *Config) {
@@ -204,8 +205,8 @@ func TestMirrorGoesStale(t *testing.T) {
 	awaitThat(t, "recovery", is(client.CodeOK))
 }
 
-// A value comes in pages from one version, and a consumer that takes long over a large one may
-// have a larger backlog.
+// A value is sent in pages that all come from one version. A consumer that needs a long time
+// to read a large value is allowed a larger backlog.
 func TestWatchLargeValue(t *testing.T) {
 	_, cl := solo(t, Config{})
 	deployBank(t, cl)
@@ -230,7 +231,8 @@ func TestWatchLargeValue(t *testing.T) {
 	}
 }
 
-// Updates are in memory once, and at the node's limit the slow watches lag, not the others.
+// Each update is stored once for all watches. At the node's memory limit, only the slow
+// watches lag.
 func TestWatchBudget(t *testing.T) {
 	n, cl := solo(t, Config{})
 	const limit, size = 1 << 20, 40_000
@@ -258,8 +260,8 @@ func TestWatchBudget(t *testing.T) {
 	}
 }
 
-// A subscription has its position when Watch returns, and a quiet one keeps up with the
-// other topics.
+// A subscription knows its position when Watch returns. The position of an idle one
+// advances with the events of other topics.
 func TestWatchQuietTopic(t *testing.T) {
 	n, cl := solo(t, Config{})
 	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
@@ -272,7 +274,7 @@ func TestWatchQuietTopic(t *testing.T) {
 	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: watch.HeartbeatMin, OnProgress: func(p client.Progress) {
 		if p.Seq > noise && !moved {
 			moved = true
-			n.watches.Replaced(raft.Index(p.Index)) // it has to resume
+			n.watches.Replaced(raft.Index(p.Index)) // forces the watch to resume
 			mustCall(t, cl, "tally", "shout", 2)
 		}
 	}})

@@ -65,8 +65,8 @@ func startNode(t *testing.T, cfg Config) *Node {
 	return n
 }
 
-// takeAlarms returns what the core of a node had an alarm for. A test that plans some
-// takes them.
+// takeAlarms returns and clears a node's Raft alarms. A test that causes such alarms
+// on purpose must call it.
 func takeAlarms(n *Node) (taken []*raisedAlarm) {
 	n.alarms.mu.Lock()
 	defer n.alarms.mu.Unlock()
@@ -79,10 +79,10 @@ func takeAlarms(n *Node) (taken []*raisedAlarm) {
 	return taken
 }
 
-// startThree starts three nodes with data directories, which found a cluster, and
-// waits until they serve; they are killed at the end of the test. each, which may
-// be nil, changes the configurations. The test runs beside others: most of the time
-// it waits for a clock.
+// startThree starts three nodes with data directories, and waits until they have
+// bootstrapped a cluster and are serving. They are killed when the test ends. If
+// each is not nil, it can modify the configurations. The test is marked parallel,
+// because it mostly waits for timers.
 func startThree(t *testing.T, each func(i int, cfg *Config)) (nodes []*Node, addrs []string) {
 	t.Helper()
 	t.Parallel()
@@ -158,10 +158,10 @@ func stop(t *testing.T, n *Node) {
 	}
 }
 
-// TestSingle: a node of its own serves, in memory and on disk, and finds its
-// state again, from the log and from a snapshot.
+// A single node serves requests, in memory and on disk, and recovers its state
+// from the log and from a snapshot.
 func TestSingle(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // what earlier tests leave behind is theirs
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // ignore goroutines left by earlier tests
 	ctx := context.Background()
 	for _, durability := range []string{"memory", "fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
@@ -212,7 +212,7 @@ func TestSingle(t *testing.T) {
 	}
 }
 
-// TestThree: three nodes find each other by gossip and serve through each.
+// Three nodes discover each other by gossip, and each of them serves requests.
 func TestThree(t *testing.T) {
 	ctx := context.Background()
 	nodes, _ := startThree(t, nil)
@@ -233,7 +233,7 @@ func TestThree(t *testing.T) {
 	}
 }
 
-// roles keeps the roles that nodes logged.
+// roles records the roles that nodes have logged.
 type roles struct {
 	slog.Handler
 	mu   sync.Mutex
@@ -267,9 +267,9 @@ func (r *roles) last() string {
 func (r *roles) Enabled(context.Context, slog.Level) bool { return true }
 func (r *roles) WithAttrs([]slog.Attr) slog.Handler       { return r }
 
-// TestStopHandsOver: a leader that is told to stop is a follower before it is
-// gone (scenario 45), so that nobody waits for an election timeout. With leases
-// that would take longer, and lease reads work meanwhile.
+// A leader that is asked to stop transfers leadership before it exits (scenario
+// 45), so no client waits for an election timeout. With leases that wait would
+// be even longer. Lease reads keep working during the transfer.
 func TestStopHandsOver(t *testing.T) {
 	var logs []*roles
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
@@ -302,8 +302,8 @@ func TestStopHandsOver(t *testing.T) {
 	}
 }
 
-// TestRefusedStarts: what a node can't be started with changes nothing and is
-// said in one line.
+// An invalid configuration is rejected with a one-line error, and changes
+// nothing.
 func TestRefusedStarts(t *testing.T) {
 	data := t.TempDir()
 	n := startNode(t, Config{Name: "a", Single: true, Data: data})
@@ -335,8 +335,8 @@ func TestRefusedStarts(t *testing.T) {
 	}
 }
 
-// TestNewAddresses: all nodes stop and come back in another order with new
-// addresses; the log knows the old ones, gossip the new (scenario 64).
+// All nodes stop and restart in a different order with new addresses. The log
+// still has the old addresses, and gossip supplies the new ones (scenario 64).
 func TestNewAddresses(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -370,9 +370,9 @@ func TestNewAddresses(t *testing.T) {
 	}
 }
 
-// TestComesBackElsewhere: a node that was killed comes back with another IP address,
-// as a container does, and the one that lived finds it: together they are a majority.
-func TestComesBackElsewhere(t *testing.T) {
+// A killed node restarts with a different IP address, as a container does. The
+// surviving node finds it, and together they form a majority.
+func TestRestartAtNewIPAddress(t *testing.T) {
 	if l, err := net.Listen("tcp", "127.0.0.2:0"); err != nil {
 		t.Skipf("no second loopback address: %v", err)
 	} else {
@@ -395,8 +395,9 @@ func TestComesBackElsewhere(t *testing.T) {
 	}
 }
 
-// TestStoppedObserverLeaves: a node that does not vote and keeps nothing can't come
-// back as the same member. One with a directory stays on the list: it can.
+// An observer without a data directory can't return as the same member, so it
+// leaves the cluster when it stops. One with a directory can return, and stays a
+// member.
 func TestStoppedObserverLeaves(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// What the loop writes to a peer that does not read neither blocks it nor is lost.
+// Writing to a peer that does not read neither blocks the loop nor loses data.
 func TestWriteNow(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -42,12 +42,12 @@ func TestWriteNow(t *testing.T) {
 	defer conn.Close()
 	other := <-accepted
 	defer other.Close()
-	conn.SetDeadline(time.Now().Add(patience))  // reading reports it
+	conn.SetDeadline(time.Now().Add(patience))  // the read reports any error
 	other.SetDeadline(time.Now().Add(patience)) // as above
 	write := directWrite(conn)
 	part := make([]byte, directBytesMax)
 	var sent []byte
-	for i := 0; ; i++ { // until the kernel has no room
+	for i := 0; ; i++ { // until the kernel's buffer is full
 		for j := range part {
 			part[j] = byte(i + j)
 		}
@@ -57,7 +57,7 @@ func TestWriteNow(t *testing.T) {
 		sent = append(sent, part...)
 	}
 	got := make([]byte, len(sent)+len(part))
-	go conn.Write(part) // reading reports it
+	go conn.Write(part) // the read reports any error
 	if _, err := io.ReadFull(other, got); err != nil || !bytes.Equal(got, append(sent, part...)) {
 		t.Errorf("%d bytes were sent, what came is another text; %v", len(sent), err)
 	}

@@ -34,9 +34,9 @@ type brokenFile struct{ persist.File }
 
 func (brokenFile) Sync() error { return errBroken }
 
-// A promise to found a cluster, and the mark of durability async, are durable
-// before anything is done on their word; else the node stops.
-func TestNotesAreDurable(t *testing.T) {
+// The bootstrap promise and the marker file of async durability must be durable
+// before the node acts on them. If they can't be synced, the node stops.
+func TestMarkerFilesAreDurable(t *testing.T) {
 	for _, name := range []string{bootstrapFile, asyncFile} {
 		t.Run(name, func(t *testing.T) {
 			data := t.TempDir()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestOutboxOrder: bytes arrive once and in order, whether they leave by the hand
-// of who wrote them or by the writer, and also when the kernel takes a part only.
+// Bytes arrive once and in order, whether the caller sends them directly or the
+// writer goroutine does, even if the kernel accepts only part of a write.
 func TestOutboxOrder(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -34,11 +34,11 @@ func TestOutboxOrder(t *testing.T) {
 	done, ended := make(chan struct{}), make(chan error, 1)
 	o.wake.set()
 	go func() { ended <- o.write(conn, done) }()
-	for { // the writer has the connection
+	for { // wait until the writer has the connection
 		o.mu.Lock()
 		f := o.direct
 		if f != nil {
-			o.direct = func(b []byte) int { // as a kernel with little room
+			o.direct = func(b []byte) int { // simulate a nearly full kernel buffer
 				n := f(b[:min(len(b), 1000)])
 				direct.Add(int64(n))
 				return n
@@ -64,7 +64,7 @@ func TestOutboxOrder(t *testing.T) {
 		}
 		o.flush(true)
 	}()
-	if err := other.SetReadDeadline(time.Now().Add(patience)); err != nil { // what was lost never comes
+	if err := other.SetReadDeadline(time.Now().Add(patience)); err != nil { // lost bytes would otherwise block the read forever
 		t.Fatal(err)
 	}
 	got := make([]byte, 8*count)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestSilentLinksAreReplaced: from one moment on all packets on the connections between
-// nodes vanish, and neither side is told. New connections work: there is a leader again.
+// All packets on the existing connections between nodes are suddenly dropped, without an
+// error on either side. The nodes open new connections and have a leader again.
 func TestSilentLinksAreReplaced(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])
@@ -30,7 +30,8 @@ func TestSilentLinksAreReplaced(t *testing.T) {
 	}
 }
 
-// awaitLanes waits until a node has so many connections of members.
+// awaitLanes waits until a node has the given number of connections from
+// members.
 func awaitLanes(t *testing.T, n *Node, want int) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(TickInterval) {
@@ -46,7 +47,7 @@ func awaitLanes(t *testing.T, n *Node, want int) {
 	}
 }
 
-// dropAll has the kernel drop all packets that arrive for a connection.
+// dropAll makes the kernel drop all incoming packets of a connection.
 func dropAll(t *testing.T, conn syscall.Conn) {
 	t.Helper()
 	raw, err := conn.SyscallConn()

@@ -22,9 +22,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// TestUsersOfACluster: users log in at any node, do what they may, and are out at once
-// when they are removed.
-func TestUsersOfACluster(t *testing.T) {
+// Users can log in at any node, can do what their permissions allow, and lose access
+// as soon as they are removed.
+func TestClusterUsers(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
 	ctx := context.Background()
@@ -41,7 +41,7 @@ func TestUsersOfACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret}) // a node that may be behind
+		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret}) // this node may be behind
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,7 +75,7 @@ func TestUsersOfACluster(t *testing.T) {
 	if names := d.ObjectNames(); err != nil || fmt.Sprint(names) != "[other]" || len(d.Scripts) != 1 {
 		t.Errorf("shy sees %v and %d scripts, %v", names, len(d.Scripts), err)
 	}
-	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} { // other ways to write it
+	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} { // other encodings of the same query
 		res, err := shy.Exec(ctx, wire.OpQuery, client.Stale, []byte(describe))
 		if err != nil || strings.Contains(string(res.Values), "counter") {
 			t.Errorf("described as %x shy sees %q, %v", describe, res.Values, err)
@@ -101,15 +101,15 @@ func TestUsersOfACluster(t *testing.T) {
 	if err := root.RemoveUser(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
-	denied("the watch of a removed user", <-ended, "") // by a node that knows, or by one that hears of it just then
+	denied("the watch of a removed user", <-ended, "") // whether its node already knew of the removal or learns of it just then
 	if _, err := anna.Query(ctx, "counter", "get"); err == nil {
 		t.Error("a removed user still reads")
 	}
 }
 
-// TestReplacedLoginHasNoRights: a connection whose login was replaced has not the rights of
-// the next one in the moment before it ends.
-func TestReplacedLoginHasNoRights(t *testing.T) {
+// A connection whose login was replaced does not get the new login's permissions in the
+// moment before it is closed.
+func TestReplacedLoginHasNoPermissions(t *testing.T) {
 	user := func(right access.Right) access.User {
 		return access.User{Name: "anna", Public: secure.NewSecret().Verifier().Public, Rights: access.Rights{{Right: right}}}
 	}
@@ -125,8 +125,8 @@ func TestReplacedLoginHasNoRights(t *testing.T) {
 	}
 }
 
-// TestForwardedWithOldLogin: a node that lags behind passes on what somebody asks whose
-// secret was replaced. The leader knows better.
+// A lagging node forwards a request from a user whose secret has been replaced. The
+// leader rejects it.
 func TestForwardedWithOldLogin(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -142,7 +142,7 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 	stays, goes := nodes[0].id, nodes[1].id
 	var members []raft.Member
-	awaitThat(t, "what root asks is done", func() (done bool) { // the leader may change, or not be ready
+	awaitThat(t, "what root asks is done", func() (done bool) { // the leader may change, or not be ready yet
 		for i, n := range nodes {
 			onLoop(n, func(l *loop) {
 				if !l.replica.IsLeader() {
@@ -168,8 +168,8 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 }
 
-// A leader that has not applied all that is committed may not know a new user yet. It says
-// "try again" then, not "denied".
+// A leader that has not applied all committed entries may not know a new user yet. It then
+// returns a retryable error, not "denied".
 func TestUnknownUserWhileApplying(t *testing.T) {
 	applying, goOn := make(chan struct{}), make(chan struct{})
 	n := startNode(t, Config{Name: "solo", Single: true, Print: func(_, _ string) { close(applying); <-goOn }})
@@ -191,7 +191,8 @@ func TestUnknownUserWhileApplying(t *testing.T) {
 	awaitThat(t, "the user to be denied", func() bool { return answer() == command.CodeDenied })
 }
 
-// TestUsersLeaveRoomForAdministrators fills a node with connections of users.
+// An administrator can still connect to a node that is full of user
+// connections.
 func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	key, addr := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0]
 	n := startNode(t, Config{Name: "n1", Addr: addr, KeyFile: key, Expect: 1})
@@ -224,7 +225,7 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	}
 }
 
-// lines are what a node has logged.
+// lines collects a node's log output.
 type lines struct {
 	mu  sync.Mutex
 	all strings.Builder
@@ -242,8 +243,9 @@ func (l *lines) String() string {
 	return l.all.String()
 }
 
-// TestActsAreLogged: what users may do by the thousand takes no lines from it.
-func TestActsAreLogged(t *testing.T) {
+// Administrative actions are logged. Dry runs are not, so a user who makes
+// thousands of them can't use up the log's rate limit.
+func TestAdminActionsAreLogged(t *testing.T) {
 	key, addr, ctx := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0], context.Background()
 	var log lines
 	n := startNode(t, Config{Name: "n1", Addr: addr, KeyFile: key, Expect: 1, Data: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -288,8 +290,8 @@ func TestActsAreLogged(t *testing.T) {
 	}
 }
 
-// TestUserIsNoMember: a user who speaks as a node gets no answer; who has the key does.
-func TestUserIsNoMember(t *testing.T) {
+// A user who connects as a peer gets no response, but a holder of the cluster key does.
+func TestUserCannotConnectAsPeer(t *testing.T) {
 	key, addr := secure.NewKey(), wiretest.Addrs(t, 1)[0]
 	file := keyFile(t, "", key)
 	n := startNode(t, Config{Name: "n1", Addr: addr, KeyFile: file, Expect: 1})
@@ -314,7 +316,7 @@ func TestUserIsNoMember(t *testing.T) {
 	}), mark)
 	for _, c := range []secure.Credentials{{Keys: secure.Keys{key}}, {User: "anna", Secret: secret}} {
 		conn := provenConn(t, addr, &c)
-		conn.Write(hello) // reading reports it
+		conn.Write(hello) // the read reports any error
 		if _, err := wire.NewReader(conn, wire.FrameBytesMax).Next(); (err == nil) != (c.User == "") {
 			t.Errorf("user %q speaks as a node: %v", c.User, err)
 		}

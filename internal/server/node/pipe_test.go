@@ -39,7 +39,7 @@ func TestPipeIsBounded(t *testing.T) {
 	}
 }
 
-func TestPipeWakesThoseWhoWait(t *testing.T) {
+func TestPipeWakesBlockedCallers(t *testing.T) {
 	for name, c := range map[string]struct {
 		act         func(own, other pipeEnd) error
 		read, write error

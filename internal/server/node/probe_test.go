@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// files is what a directory holds, by name.
+// files returns the contents of a directory's files, by name.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -43,7 +43,7 @@ func sameFiles(a, b map[string]string) bool {
 	return len(a) == len(b)
 }
 
-// reach connects a client to nodes by their addresses, as status asks each.
+// reach connects a client to the nodes at the given addresses.
 func reach(t *testing.T, addrs ...string) *client.Client {
 	t.Helper()
 	cl, err := client.Dial(context.Background(), client.Config{Addrs: addrs, Timeout: patience})
@@ -54,7 +54,7 @@ func reach(t *testing.T, addrs ...string) *client.Client {
 	return cl
 }
 
-// founded starts a cluster of one on addr.
+// founded starts a single-node cluster on addr.
 func founded(t *testing.T, name, addr string) *Node {
 	t.Helper()
 	n := startNode(t, Config{Name: name, Addr: addr, Data: t.TempDir(), Expect: 1})
@@ -63,8 +63,7 @@ func founded(t *testing.T, name, addr string) *Node {
 	return n
 }
 
-// TestRefusedStartLeavesNothing: the directory is made when nothing can be
-// refused any more.
+// The data directory is created only after all startup checks have passed.
 func TestRefusedStartLeavesNothing(t *testing.T) {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -105,8 +104,8 @@ func TestRefusedStartLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestChosenPort: a port that the system chooses for TCP and that another program has
-// for UDP is none for a node.
+// If the system chooses a TCP port that another program is using for UDP, the node
+// picks another one.
 func TestChosenPort(t *testing.T) {
 	for range 500 {
 		p, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -115,7 +114,7 @@ func TestChosenPort(t *testing.T) {
 		}
 		defer p.Close()
 	}
-	for range 500 { // one in fifty or so meets one of those
+	for range 500 { // about one in fifty hits such a port
 		n := &Node{cfg: Config{Addr: "127.0.0.1:0"}}
 		if err := n.listen(); err != nil {
 			t.Fatal(err)
@@ -125,9 +124,9 @@ func TestChosenPort(t *testing.T) {
 	}
 }
 
-// TestAnotherClusterRefused: a node whose data is of another cluster than the one
-// that it is told to join ends before it changes or serves anything; one that
-// finds its own cluster too goes on.
+// A node whose data belongs to a different cluster than the one it is told to
+// join exits before it changes or serves anything. If it also finds its own
+// cluster, it continues.
 func TestAnotherClusterRefused(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
@@ -157,7 +156,7 @@ func TestAnotherClusterRefused(t *testing.T) {
 	n2 = startNode(t, cfg)
 	defer n2.Kill()
 	await(t, n2)
-	own.Kill() // what another cluster says later ends nobody
+	own.Kill() // later responses from the other cluster must not stop n2
 	awaitStatus(t, reach(t, addrs[2]), "the leader gone", func(s *client.Status) bool { return s.Leader == "" })
 	select {
 	case <-n2.Done():
@@ -166,9 +165,9 @@ func TestAnotherClusterRefused(t *testing.T) {
 	}
 }
 
-// TestForeign: one answer of the own cluster outweighs what others say, whoever
-// is first.
-func TestForeign(t *testing.T) {
+// One response from the node's own cluster outweighs those from other clusters,
+// in whatever order they arrive.
+func TestForeignClusterResponses(t *testing.T) {
 	own, other := answer{welcome: wire.Welcome{Cluster: "a"}}, answer{welcome: wire.Welcome{Cluster: "b"}}
 	fresh := answer{}
 	for name, k := range map[string]struct {
@@ -192,9 +191,9 @@ func TestForeign(t *testing.T) {
 	}
 }
 
-// TestNameOfAMember: a name is used once among the nodes that answer, and is free
-// again for a node that lost its data.
-func TestNameOfAMember(t *testing.T) {
+// A name must be unique among the live nodes. A node that lost its data can reuse
+// its name.
+func TestDuplicateMemberName(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 4)
 	n1 := startNode(t, Config{Name: "n1", Addr: addrs[0], Data: t.TempDir(), Expect: 1, Join: []string{addrs[3]}})
@@ -217,7 +216,8 @@ func TestNameOfAMember(t *testing.T) {
 		}
 	}
 
-	// Whom it could not ask at the start finds the newcomer: then the leader refuses.
+	// The new node can't check its name at startup, because it has no address to
+	// join. When the cluster discovers it, the leader refuses it.
 	late := startNode(t, Config{Name: "n2", Addr: addrs[3], Data: t.TempDir(), Logger: quiet})
 	select {
 	case <-late.Done():
@@ -244,8 +244,8 @@ func TestNameOfAMember(t *testing.T) {
 	})
 }
 
-// TestNameOfALostVoter: without the autopilot, a voter that came back without its data is a learner, and
-// what it was counts until an operator removes it.
+// Without the autopilot, a voter that restarts without its data becomes a learner. Its old identity
+// counts as a voter until an operator removes it.
 func TestNameOfALostVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data = "" })

@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// How much of a snapshot has arrived is logged every two seconds, not with each part.
+// The progress of a snapshot transfer is logged every two seconds, not for each
+// chunk.
 func TestProgress(t *testing.T) {
 	var log bytes.Buffer
 	n := &loop{Node: &Node{log: slog.New(slog.NewTextHandler(&log, nil))}}
@@ -35,8 +36,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// lateFS reads the first bytes of a file only after others have been read so many times
-// as others has room for.
+// lateFS delays a read at the start of a file until cap(others) other reads have
+// happened.
 type lateFS struct {
 	persist.FS
 	others chan struct{}
@@ -63,7 +64,8 @@ func (f lateFile) ReadAt(b []byte, offset int64) (int, error) {
 	return f.File.ReadAt(b, offset)
 }
 
-// The parts of a snapshot leave in order, in whatever order the disk reads them.
+// A snapshot's chunks are sent in order, even if the disk reads complete out of
+// order.
 func TestChunksLeaveInOrder(t *testing.T) {
 	const parts = 20
 	must := func(err error) {

@@ -31,8 +31,8 @@ func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	return &replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: data}}
 }
 
-// The applier runs short queries only as far as calls have paid for them, and never ahead of
-// the same client's queries in the pool.
+// The applier runs short queries only within a budget that calls replenish, and never ahead
+// of the same client's queries in the pool.
 func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	n, m := steppedNode()
 	n.setBudget(replica.NewBudget(0, replica.Fsync))
@@ -85,7 +85,8 @@ func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	}
 }
 
-// A query prints once, even if the applier or an in-process client begins it and gives up.
+// A query's output is printed once, even if the applier or an in-process client starts the
+// query and then abandons it.
 func TestQueryPrintsOnce(t *testing.T) {
 	var printed atomic.Int64
 	n := startNode(t, Config{Name: "solo", Single: true, Print: func(string, string) { printed.Add(1) }})

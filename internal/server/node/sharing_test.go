@@ -17,8 +17,9 @@ function G.replicated:sign(text) self.by[select(2, caller())] = text end
 function G.query:mine() return self.by[select(2, caller())] end
 `
 
-// Opening the live queries of many views does not reload a large mirror. They fail over with
-// few dials, and then show their client's writes. Closing them frees the node's watches.
+// Opening live queries on many views does not reload a large mirror. The queries fail over
+// with few dials, and then reflect their client's writes. Closing them frees the node's
+// watches.
 func TestManyLiveQueriesFailOver(t *testing.T) {
 	const users = 1000
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })

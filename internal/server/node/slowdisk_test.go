@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// pacedFS is a real file system that takes its time to make data durable.
+// pacedFS is a real file system with slow syncs.
 type pacedFS struct {
 	persist.FS
 	wait *atomic.Int64 // nanoseconds
@@ -37,8 +37,8 @@ func (f pacedFile) Sync() error {
 	return f.File.Sync()
 }
 
-// TestSlowDiskHandsOver, scenario 82: a leader whose disk is much slower than those
-// of a majority of the others gives the lead to one of them.
+// A leader whose disk is much slower than those of a majority of the other nodes
+// transfers leadership to one of them (scenario 82).
 func TestSlowDiskHandsOver(t *testing.T) {
 	var clients []*client.Client
 	disks := make([]*atomic.Int64, 3)
@@ -55,7 +55,8 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	c := &tightCluster{clients: clients}
 	slow := -1
 	awaitThat(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
-	// Far beyond paceFactor times what a busy machine makes of an fsync.
+	// This is far more than paceFactor times the duration of an fsync on a busy
+	// host.
 	disks[slow].Store(int64(400 * time.Millisecond))
 	calls := int64(0)
 	awaitThat(t, "another leader", func() bool {
@@ -82,7 +83,7 @@ func TestTooSlow(t *testing.T) {
 		want   bool
 	}{
 		{own: 128, others: []int{1, 16}, want: true},
-		{own: 128, others: []int{1, 32}},                      // a majority without it needs both
+		{own: 128, others: []int{1, 32}},                      // a majority without this node needs both others
 		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // needs three of four
 		{own: 128, others: []int{1, 1, 32, 1000}},
 		{own: 8, others: []int{0, 0}}, // below the floor
@@ -100,7 +101,7 @@ func TestTooSlow(t *testing.T) {
 
 func TestPaceLook(t *testing.T) {
 	var p pace
-	for range 40 { // a minority of outliers is none
+	for range 40 { // a minority of outliers is ignored
 		p.add(3 * time.Millisecond)
 	}
 	for range 20 {

@@ -15,11 +15,12 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// tightFS is a real file system on which no file can be made or grow while full.
+// tightFS is a real file system on which no file can be created or extended
+// while full is set.
 type tightFS struct {
 	persist.FS
 	full atomic.Bool
-	late time.Duration // after which one hears that there is no space
+	late time.Duration // delay before the out-of-space error is returned
 }
 
 func newTightFS() *tightFS { return &tightFS{FS: persist.OSFS()} }
@@ -39,7 +40,7 @@ func (f *tightFS) Free(path string) (int64, error) {
 	return f.FS.Free(path)
 }
 
-// diskFull is what a node says of its space.
+// diskFull returns what a node's status reports about a full disk.
 func diskFull(t *testing.T, cl *client.Client) string {
 	t.Helper()
 	s, err := cl.NodeStatus(context.Background())
@@ -55,9 +56,9 @@ function Pad.replicated:add(text) self.calls = self.calls + 1 return self.calls 
 function Pad.query:get() return self.calls end
 `
 
-// addOnce makes a call and gives the answer as it comes: Call would try a refused
-// one again until its timeout. A call that was in the log before the node noticed that its
-// disk is full waits for space, for as long as the timeout.
+// addOnce makes a single attempt at a call, whereas Call would retry a refused one until
+// its timeout. A call that entered the log before the node noticed the full disk waits for
+// space until the timeout.
 func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration) (int64, error) {
 	t.Helper()
 	args, err := client.EncodeArgs(text)
@@ -86,11 +87,11 @@ func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration
 // heldTimeout is for calls that may wait for space.
 const heldTimeout = 3 * time.Second
 
-// tally is what callers know: how many calls were acknowledged, and of how many more the
-// outcome is unknown.
+// tally counts the calls that were acknowledged, and those whose outcome is unknown.
 type tally struct{ acked, unknown int64 }
 
-// check takes what the object counts.
+// check verifies that the object's number of calls is consistent with the
+// tally.
 func (c *tally) check(t *testing.T, calls any) {
 	t.Helper()
 	if n, _ := calls.(int64); n < c.acked || n > c.acked+c.unknown {
@@ -98,7 +99,8 @@ func (c *tally) check(t *testing.T, calls any) {
 	}
 }
 
-// add makes a call, whose answer says what became of those before it.
+// add makes a call. Its result also resolves the earlier calls whose outcome
+// was unknown.
 func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
 	t.Helper()
 	calls, err := addOnce(t, cl, text, heldTimeout)
@@ -114,7 +116,7 @@ func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
 	return err
 }
 
-// fillUp calls until a call is refused for want of space.
+// fillUp makes calls until one is refused for lack of space.
 func (c *tally) fillUp(t *testing.T, cl *client.Client) {
 	t.Helper()
 	text := strings.Repeat("x", 60<<10)
@@ -129,15 +131,15 @@ func (c *tally) fillUp(t *testing.T, cl *client.Client) {
 	t.Fatal("a full disk refuses nothing")
 }
 
-// TestFullDiskAlone: a node whose disk is full refuses calls with a clear code,
-// says so in its status, reads on, and goes on by itself; a restart in between
-// has all that was acknowledged (scenario 55).
+// A node whose disk is full refuses calls with a clear error code, reports this
+// in its status, keeps serving reads, and recovers by itself. A restart in the
+// meantime loses no acknowledged call (scenario 55).
 func TestFullDiskAlone(t *testing.T) {
 	t.Parallel()
 	for _, durability := range []string{"fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
 			disk := newTightFS()
-			if durability == "async" { // calls are in the log before the node notices
+			if durability == "async" { // calls enter the log before the node notices
 				disk.late = time.Second
 			}
 			cfg := Config{Name: "solo", Single: true, Data: t.TempDir(), Durability: durability, FS: disk, Logger: slog.New(slog.DiscardHandler)}
@@ -165,7 +167,7 @@ func TestFullDiskAlone(t *testing.T) {
 			cl.Close()
 			n.Kill()
 
-			n = startNode(t, cfg) // on the full disk
+			n = startNode(t, cfg) // the disk is still full
 			await(t, n)
 			cl = dial(t, n)
 			defer cl.Close()
@@ -205,7 +207,7 @@ func startTight(t *testing.T) *tightCluster {
 	return c
 }
 
-// leader is the number of the node that leads; -1 if there is none.
+// leader returns the index of the leader, or -1 if there is none.
 func (c *tightCluster) leader(t *testing.T) int {
 	t.Helper()
 	for i, cl := range c.clients {
@@ -220,7 +222,7 @@ func (c *tightCluster) leader(t *testing.T) int {
 	return -1
 }
 
-// equal waits until all nodes have applied the same.
+// equal waits until all nodes have applied the same entries.
 func (c *tightCluster) equal(t *testing.T) {
 	t.Helper()
 	awaitThat(t, "equal nodes", func() bool {
@@ -236,7 +238,7 @@ func (c *tightCluster) equal(t *testing.T) {
 	})
 }
 
-// add makes a call that may be refused while leadership is on its way.
+// add makes a call that may be refused during a leadership transfer.
 func (c *tightCluster) add(t *testing.T, via int, text string) int64 {
 	t.Helper()
 	var got int64
@@ -255,9 +257,9 @@ func (c *tightCluster) add(t *testing.T, via int, text string) int64 {
 	return got
 }
 
-// TestFullDiskOfLeader: a leader whose disk is full hands over, the cluster
-// serves on through every node, and the full one, which is left behind, is
-// brought up to date when it has space (scenario 55).
+// A leader whose disk is full transfers leadership, and the cluster keeps
+// serving through every node. The full node falls behind, and catches up when
+// it has space again (scenario 55).
 func TestFullDiskOfLeader(t *testing.T) {
 	c := startTight(t)
 	full := c.leader(t)
@@ -272,7 +274,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 	if text := diskFull(t, c.clients[full]); text == "" {
 		t.Fatal("the status of the full node says nothing")
 	}
-	for range 20 { // more than its segment has space for
+	for range 20 { // more than fits in its current segment
 		for via := range c.nodes {
 			calls++
 			if got := c.add(t, via, text); got != calls {
@@ -288,8 +290,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 	c.equal(t)
 }
 
-// TestWatchAtFullFollower: a watch at a node that has no space for new entries goes on at
-// another one.
+// A watch moves to another node if its node has no space for new entries.
 func TestWatchAtFullFollower(t *testing.T) {
 	c := startTight(t)
 	leader := c.leader(t)
@@ -314,8 +315,8 @@ func TestWatchAtFullFollower(t *testing.T) {
 	awaitThat(t, "the node to know that it lags", c.nodes[full].Lags)
 }
 
-// TestWatchAtStoppedNode: a node whose loop waits for its disk is as good as lost to those
-// who watch there.
+// A watch moves to another node if its node's loop is blocked on the disk, as if the node
+// had failed.
 func TestWatchAtStoppedNode(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
 	cl := reach(t, addrs[1], addrs[2])
@@ -326,7 +327,7 @@ func TestWatchAtStoppedNode(t *testing.T) {
 	goOn := make(chan struct{})
 	defer close(goOn)
 	nodes[1].inbox.do(func(l *loop) { <-goOn })
-	other := dial(t, nodes[0]) // only there: at the stopped node a call would wait for a third of its time
+	other := dial(t, nodes[0]) // avoid the blocked node, where a call would waste a third of its timeout
 	defer other.Close()
 	if _, err := other.Call(t.Context(), "counter", "inc"); err != nil {
 		t.Fatal(err)
@@ -334,9 +335,9 @@ func TestWatchAtStoppedNode(t *testing.T) {
 	w.next()
 }
 
-// TestFullDiskOfMajority: when no majority could store a call it is refused at
-// once and not left to its timeout; reads go on; and so do calls, when one disk
-// of the majority has space again (scenario 55).
+// When no majority can store a call, it is refused immediately instead of
+// timing out. Reads continue, and calls resume once enough disks for a majority
+// have space again (scenario 55).
 func TestFullDiskOfMajority(t *testing.T) {
 	c := startTight(t)
 	for _, disk := range c.disks {
@@ -354,8 +355,8 @@ func TestFullDiskOfMajority(t *testing.T) {
 		l := c.leader(t)
 		return l >= 0 && diskFull(t, c.clients[l]) != ""
 	})
-	// Through the leader: a follower may be left behind, and waits. The leader may
-	// change meanwhile.
+	// Read through the leader, because a follower may be behind and would wait. The
+	// leader may change in the meantime.
 	l := -1
 	awaitThat(t, "a read", func() bool {
 		if l = c.leader(t); l < 0 {

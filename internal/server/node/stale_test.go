@@ -79,7 +79,7 @@ func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client
 	return n, cl, resume
 }
 
-// Even the first stale read does not wait for a call that may run for long.
+// Even the first stale read does not wait for a long-running call.
 func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	_, cl, _ := stalledNode(t, 1e9)
 	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); one(t, v, err) != int64(0) {
@@ -87,8 +87,8 @@ func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	}
 }
 
-// Without a version, an overdue stale read waits for the current call, but not for the rest
-// of the applier's work.
+// If no version is published, an overdue stale read waits for the current call, but not for
+// the rest of the applier's work.
 func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 	n, cl, resume := stalledNode(t, 1e6)
 	got := make(chan []any, 1)

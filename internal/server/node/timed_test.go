@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// timedCall makes a call that is measured.
+// timedCall makes a call that requests its timings.
 func timedCall(t *testing.T, cl *client.Client) command.Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -22,8 +22,8 @@ func timedCall(t *testing.T, cl *client.Client) command.Result {
 	return r
 }
 
-// TestTimes: a call that asks for it is told where its time went, through the
-// leader and through a follower; others are not.
+// A call that requests timings gets them, through the leader and through a
+// follower. Other calls don't.
 func TestTimes(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])

@@ -20,9 +20,9 @@ function T.replicated:fire(i) table.insert(self.fired, i) end
 function T.query:all() return self.fired end
 `
 
-// TestTimersOutliveTheirLeader: timers that come due while nobody leads fire
-// once and in order when somebody does, after the leader was killed and after all
-// nodes were.
+// Timers that become due while there is no leader fire once and in order when
+// there is one again. This holds after killing the leader, and after killing all
+// nodes.
 func TestTimersOutliveTheirLeader(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -86,10 +86,10 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 		t.Fatal("nobody leads")
 	}
 	other := (leader + 1) % 3
-	set(other, 1, 5, 0.4) // the leader is gone before and the next one there after
+	set(other, 1, 5, 0.4) // due after the leader is killed, before the next one is elected
 	nodes[leader].Kill()
 	fired(other, 5)
-	set(other, 6, 6, 0) // what fires twice would be there by now
+	set(other, 6, 6, 0) // any duplicate would have fired before this one
 	fired(other, 6)
 
 	start(leader)

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// anotherBoot makes the mark of durability async look as if the machine had
-// gone down since.
+// anotherBoot makes the marker file of async durability look as if the host had
+// rebooted since it was written.
 func anotherBoot(t *testing.T, data string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(data, asyncFile), []byte("another boot\n"), 0o644); err != nil {
@@ -27,9 +27,9 @@ func mark(data string) string {
 	return string(b)
 }
 
-// TestAsyncMark: the word that the log may lack something survives a start that
-// fails and a kill, a lone voter leads in spite of it, and a clean stop ends it
-// (scenario 56).
+// The marker that says the log may be incomplete survives a failed start and a
+// kill, and a clean stop removes it. A sole voter becomes leader despite the
+// marker (scenario 56).
 func TestAsyncMark(t *testing.T) {
 	data := t.TempDir()
 	cfg := Config{Name: "solo", Single: true, Data: data, Durability: "async"}
@@ -57,15 +57,15 @@ func TestAsyncMark(t *testing.T) {
 
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	n = startNode(t, cfg)
-	await(t, n) // a lone voter that distrusted itself would never lead
+	await(t, n) // if a sole voter distrusted its log, there would never be a leader
 	stop(t, n)
 	if got := mark(data); got != "" {
 		t.Fatalf("a clean stop left the mark %q", got)
 	}
 }
 
-// TestDistrustKeepsMark: while a member of several voters is not filled up, the
-// old word stays for its next start.
+// In a cluster of several voters, a node keeps the old marker for its next
+// start until it has caught up.
 func TestDistrustKeepsMark(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
@@ -86,7 +86,7 @@ func TestDistrustKeepsMark(t *testing.T) {
 	}
 	data := configs[0].Data
 	anotherBoot(t, data)
-	n := startNode(t, configs[0]) // alone of three: nobody fills it up
+	n := startNode(t, configs[0]) // the other two are down, so it can't catch up
 	stop(t, n)
 	if got := mark(data); got != "another boot\n" {
 		t.Fatalf("a stop before the log was filled up left the mark %q", got)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Connections that never log in keep HTTP/2 from others for a short time only.
-func TestIdleStreamersGiveWay(t *testing.T) {
+// Connections that never authenticate can keep others from using HTTP/2 only
+// briefly.
+func TestIdleHTTP2ConnectionsAreEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var u unproven
 		comes := func() bool {

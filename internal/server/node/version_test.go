@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// TestOtherVersionIsRefused: a node says so to who speaks another version, whether
-// the first bytes have it or the hello of a peer.
+// A node explicitly refuses an unsupported protocol version, whether it appears in
+// the preamble or in a peer's hello.
 func TestOtherVersionIsRefused(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Single: true})
 	t.Cleanup(n.Kill)
@@ -29,7 +29,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(patience)) // reading reports it
+		conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
 		head := wire.AppendPreamble(nil, c.role)
 		head[len(head)-1] += c.preamble
 		b, mark := wire.BeginFrame(head)

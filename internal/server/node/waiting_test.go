@@ -36,8 +36,8 @@ func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *
 	return n, admin, login(client.Config{User: "worker", Secret: secret})
 }
 
-// With permissions for methods only, a waiter is notified when it gets the lock. It would not
-// poll for hours.
+// A waiter that only has method permissions is notified when it gets the lock. Polling would
+// take hours here.
 func TestHoldWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
 		n, admin, worker := workerOf(t, "lock", permission)
@@ -58,7 +58,7 @@ func TestHoldWithMethodPermissions(t *testing.T) {
 	}
 }
 
-// With permissions for methods only, an idle consumer watches the queue.
+// An idle consumer that only has method permissions watches the queue.
 func TestConsumeWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:queue.*", "call:queue.reserve_once,queue.ack,queue.extend"} {
 		n, admin, worker := workerOf(t, "queue", permission)

@@ -25,11 +25,11 @@ function T.replicated:fail() self.value = -1; emit("inc", -1); error("no") end
 function T.replicated:shout(n, text) emit("shout", n, text) end
 `
 
-// watcher collects what a client's watch tells.
+// watcher collects the events of a client's watch.
 type watcher struct {
 	t      *testing.T
 	events chan client.WatchEvent
-	failed chan error // why it ended by itself
+	failed chan error // the error that ended the watch
 	cancel context.CancelFunc
 	ended  chan struct{}
 }
@@ -79,7 +79,7 @@ func (w *watcher) picture() client.WatchEvent {
 	return e
 }
 
-// failure is why the watch ended by itself.
+// failure returns the error that ended the watch.
 func (w *watcher) failure() error {
 	w.t.Helper()
 	select {
@@ -100,7 +100,7 @@ func deployTally(t *testing.T, cl *client.Client) {
 	}
 }
 
-// solo is a node of its own with the tally.
+// solo starts a single node with the object tally.
 func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
 	t.Helper()
 	cfg.Name, cfg.Single = "solo", true
@@ -112,8 +112,8 @@ func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// counts reads "inc" events or changes of the value and checks that they come
-// one by one up to n.
+// counts reads "inc" events or changes of the value, and checks that they count
+// up to n without gaps.
 func (w *watcher) counts(from, n int64) {
 	index, lagged := uint64(0), 0
 	for v := from; v < n; {
@@ -145,10 +145,10 @@ func sameEnd(e client.WatchEvent, want int64) bool {
 	return e.Kind == client.WatchValue && e.Value == want || e.Kind == client.WatchChanged && e.Changes[0].Value == want
 }
 
-// TestWatchCluster: while clients count, the leader dies. One that watches a
-// follower sees every step once and in order, and so does one that watches events
-// at the leader and goes on at another node. One that watches a place at the
-// leader gets a picture there and never goes back.
+// The leader dies while clients increment a counter. A watch on a follower sees
+// every step once and in order. So does an event watch on the leader, which
+// resumes on another node. A path watch on the leader gets a new initial value
+// from the other node, and never goes back in time.
 func TestWatchCluster(t *testing.T) {
 	const clients, each = 4, 60
 	ctx := context.Background()
@@ -172,7 +172,7 @@ func TestWatchCluster(t *testing.T) {
 		}
 	}
 	killed := make(chan struct{})
-	at := func(i int) *client.Client { // the others come behind it
+	at := func(i int) *client.Client { // connects to node i first; the others are fallbacks
 		dial := func(ctx context.Context, addr string) (net.Conn, error) {
 			if addr != addrs[i] { // on a busy host, another node could connect first
 				select {
@@ -247,13 +247,14 @@ func TestWatchCluster(t *testing.T) {
 	close(killed)
 	load.Wait()
 	watching.Wait()
-	// Another node still has all events, and refuses to make up those it has not.
+	// Another node still has all events, so a watch can replay them from the start.
 	again := watchAt(t, at(follower), client.WatchOptions{Topic: client.TopicAll, Resume: true})
 	again.counts(0, clients*each)
 }
 
-// TestWatchPlaces: a path, what is not there, removals, an object that comes.
-func TestWatchPlaces(t *testing.T) {
+// TestWatchPaths covers watches of a path, missing values, removals, and an
+// object that is created later.
+func TestWatchPaths(t *testing.T) {
 	_, cl := solo(t, Config{})
 	ctx := context.Background()
 	colour := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "colour"}})
@@ -308,8 +309,9 @@ func TestWatchPlaces(t *testing.T) {
 	}
 }
 
-// TestWatchLagged: one who does not read holds up no call, is told that it
-// lagged, and goes on: at a place with a picture, with events where it was.
+// A watcher that does not read delays no call, and is notified that it lagged.
+// A path watch then resumes with a new initial value, and an event watch where
+// it left off.
 func TestWatchLagged(t *testing.T) {
 	n, cl := solo(t, Config{})
 	ctx := context.Background()
@@ -365,7 +367,7 @@ func TestWatchLagged(t *testing.T) {
 	if !lagged {
 		t.Error("the watch of the topic was not told that it lagged")
 	}
-	// What is too large to be told is not told in part.
+	// A change that is too large to send is reported as lag, never sent in part.
 	if _, err := cl.Call(ctx, "tally", "put", "x", strings.Repeat("x", 2<<20)); err != nil {
 		t.Fatal(err)
 	}
@@ -377,8 +379,8 @@ func TestWatchLagged(t *testing.T) {
 	}
 }
 
-// TestWatchBehind: when the distributor itself is behind, all who watch are told.
-func TestWatchBehind(t *testing.T) {
+// When the distributor itself falls behind, all watchers are notified.
+func TestWatchDistributorLags(t *testing.T) {
 	hold := make(chan struct{})
 	n, cl := solo(t, Config{onWatchTasks: func() { <-hold }})
 	release := sync.OnceFunc(func() { close(hold) })
@@ -409,12 +411,12 @@ func TestWatchBehind(t *testing.T) {
 	place.picture()
 }
 
-// TestWatchEvents: from now, behind an index, and refused when the ring no
-// longer reaches there.
+// An event watch can start now or after an index, and is refused if the ring no
+// longer has the events from that index.
 func TestWatchEvents(t *testing.T) {
 	_, cl := solo(t, Config{})
 	ctx := context.Background()
-	const kept = 2500 // more than one answer has
+	const kept = 2500 // more than fit in one response
 	if err := cl.SetSetting(ctx, "events", kept); err != nil {
 		t.Fatal(err)
 	}
@@ -444,7 +446,8 @@ func TestWatchEvents(t *testing.T) {
 	now := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
 	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: lost})
 	w.counts(first.Event.Values[0].(int64), (kept+500)/8*8)
-	// now has no picture to wait for: it has begun once it tells something.
+	// The watch called now has no initial value to wait for, so make calls until it
+	// delivers an event.
 	var e client.WatchEvent
 	for told := false; !told; {
 		if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -466,9 +469,9 @@ func TestWatchEvents(t *testing.T) {
 	}
 }
 
-// TestWatchOpens: watches that begin in the midst of calls have no gap behind the
-// picture, and nothing comes before it.
-func TestWatchOpens(t *testing.T) {
+// A watch that starts while calls are in flight gets its initial value first, and
+// then every change without a gap.
+func TestWatchStartsWithoutGap(t *testing.T) {
 	const opened = 150
 	n, cl := solo(t, Config{})
 	var dials atomic.Int64
@@ -509,13 +512,13 @@ func TestWatchOpens(t *testing.T) {
 	}
 	close(stop)
 	calls.Wait()
-	if d := dials.Load(); d != 1+opened { // a node that breaks the rules would be asked again
+	if d := dials.Load(); d != 1+opened { // a protocol violation by the node would cause a redial
 		t.Errorf("%d connections for %d watches", d, opened)
 	}
 }
 
-// TestWatchReplaced: the state of the watched node becomes wrong and is replaced
-// by a snapshot. Its watchers get another picture and see all that follows.
+// The watched node's state is corrupted and replaced by a snapshot. Its watchers
+// get a new initial value and see all later changes.
 func TestWatchReplaced(t *testing.T) {
 	ctx := context.Background()
 	nodes, spoilers, cl := startSpoiled(t, "memory")
@@ -556,9 +559,9 @@ func TestWatchReplaced(t *testing.T) {
 	}
 }
 
-// TestWatchLeaks: a watch that ends leaves nothing behind, at the node either.
+// A watch that ends leaks nothing, in the client or in the node.
 func TestWatchLeaks(t *testing.T) {
-	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // what earlier tests leave behind is theirs
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // ignore goroutines left by earlier tests
 	n := startNode(t, Config{Name: "solo", Single: true})
 	await(t, n)
 	cl := dial(t, n)

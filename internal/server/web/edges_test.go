@@ -41,7 +41,7 @@ func (s *site) raw(text string) *bufio.Reader {
 }
 
 // A malformed request is rejected, never misinterpreted.
-func TestOddRequests(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["","empty"]`)
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["x",{"":{"y":1}}]`)
@@ -196,7 +196,7 @@ func (l leaving) Write(b []byte) (int, error) { l.leave(); return len(b), nil }
 
 // Calls keep running after their client has disconnected, and count as in
 // flight until they finish.
-func TestClientsThatLeave(t *testing.T) {
+func TestDisconnectedClients(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end")
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", chunkBytes)+`"]`)
@@ -223,7 +223,7 @@ func TestClientsThatLeave(t *testing.T) {
 
 // A request body that never arrives can't delay a response forever, even on a route
 // that ignores the body.
-func TestBodiesThatNeverCome(t *testing.T) {
+func TestStalledRequestBodies(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, head := range []string{"GET /livez", "POST /v1/nothing", "POST /v1/session", "POST /v1/call/counter/inc"} {
 		method, path, _ := strings.Cut(head, " ")

@@ -10,7 +10,7 @@ import (
 )
 
 // Each deploy invalidates the description that the preceding request cached.
-func TestDeploysOutdateTheDescription(t *testing.T) {
+func TestDeploysInvalidateTheDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()
 	serial := 0

@@ -105,7 +105,7 @@ func (s *site) state(path string) (value json.RawMessage, index uint64) {
 
 // An initial value that is streamed in pages has the same form as one that is encoded in
 // one piece.
-func TestPagedPicture(t *testing.T) {
+func TestPagedInitialValue(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		for _, path := range []string{"shapes?values=plain", "shapes?values=exact", "shapes/list", "shapes/small/a", "shapes/none"} {
 			got, _ := s.records(ctx, "/v1/watch/"+path)()

@@ -303,7 +303,7 @@ func (s *site) session() string {
 }
 
 // A request that is retried with the same idempotency key executes once.
-func TestKeys(t *testing.T) {
+func TestIdempotencyKeys(t *testing.T) {
 	s := newSite(t, node.Config{})
 	key := "Idempotency-Key: " + s.session()
 	_, first := s.ask("POST /v1/call/counter/inc", `[5]`, key+".1")
@@ -471,7 +471,7 @@ func TestSlowReader(t *testing.T) {
 
 // Cross-origin requests from a browser are refused, and so are foreign host names that
 // resolve to this host.
-func TestOtherSites(t *testing.T) {
+func TestCrossOriginRequests(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, what := range []string{"GET /v1/status", "POST /v1/call/counter/inc", "GET /livez"} {
 		s.expect(403, `/cross-origin`, what, "", "Sec-Fetch-Site: cross-site")
@@ -619,7 +619,7 @@ func (d *deadlines) Write(b []byte) (int, error) {
 
 // Every response has a write deadline, so a client that stops reading can't
 // hold it forever.
-func TestAnswersHaveDeadlines(t *testing.T) {
+func TestResponsesHaveDeadlines(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 1<<20)+`"]`)
 	server := OfClient(s.member, nil)

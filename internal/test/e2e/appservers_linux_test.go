@@ -41,7 +41,8 @@ const (
 	gunicorn = "gunicorn --bind ADDR --workers 2 --max-requests 5 --timeout 600 --graceful-timeout 600 "
 	uwsgi    = "uwsgi --plugin python3 --http-socket ADDR --master --processes 2 --enable-threads --max-requests 5 " +
 		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app"
-	// Debian's packages belong to its own interpreter, which need not be the first on PATH.
+	// Debian's packages are installed for its own interpreter, which may not be the first
+	// on PATH.
 	celery = "/usr/bin/python3 -m celery --app tasks worker --include app --pool prefork --concurrency 2 --max-tasks-per-child 5 " +
 		"--without-gossip --without-mingle --without-heartbeat"
 )
@@ -131,7 +132,8 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		servers = append(servers, startAppServer(t, dir, setup, env))
 	}
 
-	// The leader is killed once every server has had its first requests; until then they get more.
+	// The leader is killed once every server has handled its first requests. Until then, the
+	// faster servers get more.
 	var warm, done sync.WaitGroup
 	var killed atomic.Bool
 	for _, s := range servers {
@@ -229,7 +231,7 @@ func (s *appServer) load(enough func(served int64) bool) {
 				default:
 					s.served.Add(1)
 				}
-				time.Sleep(200 * time.Millisecond) // leaves CPU to the slower servers
+				time.Sleep(200 * time.Millisecond) // leaves CPU time for the slower servers
 			}
 		})
 	}

@@ -56,7 +56,7 @@ func visit(t *testing.T, browser *chromium.Browser, addr, name string, tabs int)
 	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
 	for i := range tabs {
 		tab := browser.NewTab(profile)
-		if i == 0 { // the profile remembers the password; a page can't fetch while it is in the address
+		if i == 0 { // the profile remembers the password; fetch fails while the URL contains it
 			tab.Must("Page.navigate", map[string]any{"url": fmt.Sprintf("https://%s:%[1]s-password@%s/page.js", name, addr)}, nil)
 		}
 		tab.Must("Page.navigate", map[string]any{"url": "https://" + addr}, nil)
@@ -65,7 +65,7 @@ func visit(t *testing.T, browser *chromium.Browser, addr, name string, tabs int)
 	return v
 }
 
-// await waits until JavaScript has the wanted value in a tab.
+// await waits until a JavaScript expression has the expected value in a tab.
 func (v *visitor) await(tab int, js string, want any) {
 	v.t.Helper()
 	for by := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -79,7 +79,7 @@ func (v *visitor) await(tab int, js string, want any) {
 	}
 }
 
-// sees waits until a list is current and has the wanted rows, in every tab.
+// sees waits until a list is current and has the expected rows, in every tab.
 func (v *visitor) sees(list, want string) {
 	v.t.Helper()
 	for tab := range v.tabs {
@@ -93,8 +93,8 @@ func (v *visitor) clicks(list, row string) {
 	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, list, row), true)
 }
 
-// Two visitors see only their own bookings, live, through the loss of the leader and a deploy. One
-// of them has ten tabs open.
+// Two visitors each see only their own bookings, updated live, across a leader failure and a
+// deploy. One of them has ten tabs open.
 func TestBookingPage(t *testing.T) {
 	p := startBookingSite(t)
 	browser := chromium.Start(t, "--ignore-certificate-errors", "--process-per-site")

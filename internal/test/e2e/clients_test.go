@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// program is one that uses a generated client.
+// program is a process that uses a generated client.
 type program struct {
 	t    *testing.T
 	name string
@@ -25,7 +25,7 @@ type program struct {
 	pid  int
 }
 
-// startProgram starts a program; it ends with the test.
+// startProgram starts a program, which is killed when the test ends.
 func (c *cluster) startProgram(dir string, command []string, env ...string) *program {
 	c.t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
@@ -56,16 +56,17 @@ func (p *program) tell(line any) {
 // hear returns the next line that the program prints.
 func (p *program) hear() string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { p.kill() }).Stop() // Scan tells
+	defer time.AfterFunc(patience, func() { p.kill() }).Stop() // Scan then fails
 	if !p.out.Scan() {
 		p.t.Fatalf("%s has ended, or said nothing for %v", p.name, patience)
 	}
 	return p.out.Text()
 }
 
-// writeClients writes the clients of a cluster beside testdata/clients/NAME.ts, which is
-// compiled as strictly as there is, and NAME.py. It returns what to run in dir. With
-// scripts, the clients are for those and need no cluster.
+// writeClients generates a cluster's clients next to copies of testdata/clients/NAME.ts
+// and NAME.py, and compiles the former with the strictest options. It returns the
+// commands to run in dir. If scripts are given, the clients are generated from them,
+// without a cluster.
 func (c *cluster) writeClients(name string, scripts ...string) (dir string, commands [][]string) {
 	c.t.Helper()
 	dir, from := c.t.TempDir(), scripts
@@ -111,7 +112,7 @@ func copyFile(t *testing.T, from, to string) {
 	}
 }
 
-// needClients skips a test where what runs the clients is missing.
+// needClients skips the test if a tool needed to run the clients is missing.
 func needClients(t *testing.T) {
 	t.Helper()
 	for _, name := range []string{"node", "python3", modules + "/.bin/tsc"} {
@@ -121,9 +122,9 @@ func needClients(t *testing.T) {
 	}
 }
 
-// TestClientsCountExactly: programs in TypeScript and Python count on one object while
-// leaders are killed. What was acknowledged is what is there; each event comes once, in
-// order; and who looks at the value sees the last one.
+// TypeScript and Python programs increment one object while leaders are killed. The
+// final count equals the number of acknowledged calls, each event arrives once and in
+// order, and a watch of the value ends with the final count.
 func TestClientsCountExactly(t *testing.T) {
 	needClients(t)
 	c := newCluster(t, 3)
@@ -159,14 +160,14 @@ func (c *cluster) tally() (n int) {
 	return n
 }
 
-// awaitTally waits for n more calls.
+// awaitTally waits until n more calls have been counted.
 func (c *cluster) awaitTally(n int) {
 	before := c.tally()
 	c.await("calls that go on", func() bool { return c.tally() > before+n })
 }
 
-// endTally stops the programs and checks the tally and what they watched. sum is what other
-// clients have counted.
+// endTally stops the programs, and checks the tally and what their watches saw. sum is the
+// number of calls that other clients made.
 func (c *cluster) endTally(programs []*program, sum int) {
 	t := c.t
 	for _, p := range programs {
@@ -193,8 +194,8 @@ func (c *cluster) endTally(programs []*program, sum int) {
 	}
 }
 
-// TestClientsEdges: values, errors, rights, a watch that is ended and a session that
-// expires, over HTTPS and through syncsh web.
+// TestClientsEdges covers values, errors, permissions, a terminated watch and an
+// expired session, over HTTPS and through syncsh web.
 func TestClientsEdges(t *testing.T) {
 	needClients(t)
 	c := newCluster(t, 1)
@@ -212,7 +213,7 @@ func TestClientsEdges(t *testing.T) {
 	env := []string{"READER=" + login("ben", "read"), "NODE_EXTRA_CA_CERTS=" + cert, "SSL_CERT_FILE=" + cert}
 	dir, commands := c.writeClients("edges")
 	web := c.startProgram(dir, []string{binary, "web", "--addr", "127.0.0.1:0"}, "SYNCSH_CONNECT="+ann)
-	web.hear() // the page
+	web.hear() // skip the line with the page's URL
 	for _, connect := range []string{ann, strings.TrimPrefix(web.hear(), "programs: ")} {
 		for _, command := range commands {
 			var got strings.Builder

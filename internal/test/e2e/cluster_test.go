@@ -40,11 +40,11 @@ type cluster struct {
 	nodes []*process
 	extra []string // flags of every node
 	key   string   // the key file of administrators, if the cluster has a key
-	cli   string   // the program that commands run, if not that of the tests
+	cli   string   // the binary that runs commands, if not the one built for the tests
 	env   []string // added to the environment of commands
 }
 
-// command is one of the program, by an administrator.
+// command returns a syncsh command that runs as an administrator.
 func (c *cluster) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(cmp.Or(c.cli, binary), args...)
 	cmd.Env = append(os.Environ(), c.env...)
@@ -54,8 +54,8 @@ func (c *cluster) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// newCluster prepares nodes n1, n2, ... that find each other through --join. The test
-// runs beside others: most of the time it waits for a clock.
+// newCluster prepares nodes n1, n2, ... that discover each other through --join. The
+// test is marked parallel, because it mostly waits for timers.
 func newCluster(t *testing.T, n int, extra ...string) *cluster {
 	t.Helper()
 	t.Parallel()
@@ -77,7 +77,7 @@ func newCluster(t *testing.T, n int, extra ...string) *cluster {
 	return c
 }
 
-// add prepares one more node; it is not started.
+// add prepares another node without starting it.
 func (c *cluster) add(addr string, args ...string) *process {
 	name := fmt.Sprintf("n%d", len(c.nodes)+1)
 	p := &process{addr: addr, data: filepath.Join(c.dir, name)}
@@ -100,7 +100,7 @@ func (c *cluster) startAll() {
 	}
 }
 
-// connect is the flag that names all nodes.
+// connect returns the value of -c that lists all nodes.
 func (c *cluster) connect() string {
 	var addrs []string
 	for _, p := range c.nodes {
@@ -122,18 +122,19 @@ func (c *cluster) syncsh(args ...string) string {
 	return strings.TrimSuffix(string(out), "\n")
 }
 
-// status is nil when no node answers.
+// status returns the cluster's status, or nil if no node responds.
 func (c *cluster) status() *client.Status {
 	return nodetest.Status(c.command("status", "--json", "--timeout", "2s", "-c", c.connect()))
 }
 
-// await waits until ok; what names it in a failure.
+// await waits until ok returns true. The string what describes the condition in
+// the failure message.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	nodetest.Await(c.t, c.nodes, c.status, what, ok)
 }
 
-// awaitHealthy waits for a leader and for so many live nodes.
+// awaitHealthy waits for a leader and the given number of live nodes.
 func (c *cluster) awaitHealthy(alive int) *client.Status {
 	c.t.Helper()
 	var s *client.Status

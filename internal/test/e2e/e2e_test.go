@@ -52,8 +52,9 @@ func (l *load) stop() {
 	l.workers.Wait()
 }
 
-// TestKillLeaderAndPower is the main job: three nodes that found each other by
-// gossip, the leader killed under load several times, then the power of all.
+// TestKillLeaderAndPower is the main scenario: three nodes discover each other
+// by gossip, the leader is killed several times under load, and then all nodes
+// are killed at once.
 func TestKillLeaderAndPower(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "500")
 	c.startAll()
@@ -84,7 +85,7 @@ func TestKillLeaderAndPower(t *testing.T) {
 	l.stop()
 	value := c.counter()
 	t.Logf("acknowledged %d, unknown %d, refused %d, counter %d", l.acked.Load(), l.unknown.Load(), l.refused.Load(), value)
-	// Sessions: every call was answered, and happened once.
+	// Thanks to sessions, every call got a response and executed once.
 	if want := l.acked.Load() + int64(len(c.nodes)); value != want || l.unknown.Load() != 0 {
 		t.Fatalf("counter is %d after %d acknowledged and %d unknown calls: want %d, and none unknown", value, l.acked.Load(), l.unknown.Load(), want)
 	}
@@ -115,8 +116,7 @@ func (c *cluster) counter() int64 {
 	return v[0].(int64)
 }
 
-// lastIndex is the end of the log in the data directory of a node that does not
-// run.
+// lastIndex returns the last log index in the data directory of a stopped node.
 func (c *cluster) lastIndex(p *process) uint64 {
 	c.t.Helper()
 	var held struct {
@@ -130,8 +130,8 @@ func (c *cluster) lastIndex(p *process) uint64 {
 	return held.Log.Last
 }
 
-// TestSnapshotCatchUpAndJoin: a node whose log was compacted away on the others
-// catches up from a snapshot, and a new one with an empty directory joins.
+// A node catches up from a snapshot after the others have compacted the entries
+// that it needs, and a new node with an empty directory joins.
 func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "100")
 	c.startAll()
@@ -146,7 +146,7 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	defer cancel()
 	cl := c.dial(ctx)
 	defer cl.Close()
-	// More than the tail of the log that a leader keeps for slow followers.
+	// Write more than the log tail that a leader keeps for slow followers.
 	text := strings.Repeat("x", 64<<10)
 	const keys = 400
 	for i := range keys {
@@ -155,8 +155,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 	}
 	c.await("the log to be compacted", func() bool {
-		// A leader that believed the killed node alive at its last dump keeps the
-		// tail for it until the next one.
+		// If the leader still considered the killed node alive at its last snapshot, it
+		// keeps the log tail for that node until the next snapshot.
 		for range 20 {
 			if _, err := cl.Call(ctx, "kv", "set", "more", text); err != nil {
 				t.Fatal(err)
@@ -168,7 +168,7 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 		compacted := 0
 		for _, n := range s.Nodes {
-			if n.Alive && n.LogFirst > last+1 { // the entry that away needs next is gone
+			if n.Alive && n.LogFirst > last+1 { // the next entry that the absent node needs has been compacted
 				compacted++
 			}
 		}
@@ -215,7 +215,7 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	})
 }
 
-// TestPlannedStop: SIGTERM hands leadership over and ends with 0 (scenario 45).
+// On SIGTERM, the leader transfers leadership and exits with 0 (scenario 45).
 func TestPlannedStop(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
@@ -233,7 +233,8 @@ func TestPlannedStop(t *testing.T) {
 	c.awaitEqual(3)
 }
 
-// TestAsyncAndMemory: the other durability modes form a cluster and serve.
+// Nodes with the durability modes async and memory form a cluster and serve
+// requests.
 func TestAsyncAndMemory(t *testing.T) {
 	for _, mode := range []string{"async", "memory"} {
 		t.Run(mode, func(t *testing.T) {
@@ -256,7 +257,7 @@ func TestAsyncAndMemory(t *testing.T) {
 				return
 			}
 			for _, p := range c.nodes {
-				p.Kill() // the machine stays up, so nothing that was written is lost
+				p.Kill() // the host stays up, so no written data is lost
 			}
 			c.startAll()
 			c.awaitHealthy(3)
@@ -267,8 +268,9 @@ func TestAsyncAndMemory(t *testing.T) {
 	}
 }
 
-// comesBackAsAnother ends a node that has only memory and starts it again: it has
-// another id, and takes the old one's vote. Commands that ask for that afterwards succeed.
+// comesBackAsAnother kills and restarts a memory-only node. It gets a new id and replaces
+// the old one as a voter. Member commands that request the same change afterwards still
+// succeed.
 func (c *cluster) comesBackAsAnother(p *process) {
 	c.t.Helper()
 	old := ""
@@ -332,14 +334,14 @@ func TestFailover(t *testing.T) {
 	t.Logf("first acknowledged call %v after kill -9 of the leader", time.Since(killed).Round(time.Millisecond))
 }
 
-// TestStatusWithoutLeader: what tells of a cluster needs no leader, and status exits with
-// 1; what needs one exits with 3.
+// Without a leader, commands that describe the cluster still work, and status exits with
+// 1. Commands that need a leader exit with 3.
 func TestStatusWithoutLeader(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	c.awaitHealthy(3)
 	c.syncsh("deploy", "-c", c.connect(), "counter")
-	c.awaitEqual(3) // the node that is left has the deploy
+	c.awaitEqual(3) // so that the remaining node has the deploy
 	for _, p := range c.nodes[1:] {
 		p.Kill()
 	}

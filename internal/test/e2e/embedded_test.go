@@ -9,7 +9,7 @@ import (
 )
 
 // TestEmbeddedFromAnotherModule builds examples/embedded as an application would, and checks
-// what that links.
+// which packages it links.
 func TestEmbeddedFromAnotherModule(t *testing.T) {
 	t.Parallel()
 	checkout, err := filepath.Abs("../../..")

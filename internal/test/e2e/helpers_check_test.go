@@ -14,10 +14,10 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A record is a line of a driver, "TIME KIND SUBJECT N TEXT", or a note of the test.
+// A record is a line that a driver or the test logs: "TIME KIND SUBJECT N TEXT".
 //
 //	ready                 the driver has subscribed
-//	enter LEASE TOKEN     work under a lock, office or job begins; for a job, TEXT is its try
+//	enter LEASE TOKEN     work under a lock, office or job begins; for a job, TEXT is the attempt
 //	lost LEASE TOKEN      the holder was notified of the loss
 //	leave, finish, fail   likewise: work ends, before the release, ack or fail is sent
 //	event tick N          the Nth event has arrived
@@ -29,12 +29,12 @@ import (
 //	visit-failed USER     such a call has failed, and may have happened
 //	mine USER N NAME      the live query probe:mine of USER was read after that, and had these fields
 //	took WHAT MS          a call or a wait has ended
-//	outage, error WHAT    a helper has raised an error that may pass, or another
+//	outage, error WHAT    a helper has raised a transient error, or any other
 //	left - N              the driver is done, and has N threads or tasks left
 //	exit                  its process has ended
-//	put JOB, emit - N     by the test
-//	fault KIND MS         by the test, at the end of the fault
-//	starved cpu MS        by the test, for a driver that the host has kept waiting
+//	put JOB, emit - N     logged by the test
+//	fault KIND MS         logged by the test, at the end of the fault
+//	starved cpu MS        logged by the test, for a driver that the host has kept waiting
 type record struct {
 	at                    time.Time
 	driver, kind, subject string
@@ -52,15 +52,15 @@ func parseRecord(driver, line string) record {
 	return record{time.UnixMicro(int64(seconds * 1e6)), driver, f[1], f[2], n, strings.Trim(f[4], `"`)}
 }
 
-// began is the start of a record whose number is a duration.
+// began returns the start time of a record whose number is a duration.
 func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
 
 type history struct {
 	drivers    []string
-	mirrors    []string // the drivers that have them
+	mirrors    []string // the drivers that have mirrors
 	live       []string // the drivers that have live queries and act for users
-	records    []record // of each driver in order
-	exactTries bool     // the queue can give a job back without using a try
+	records    []record // in order for each driver
+	exactTries bool     // the queue can release a job without counting an attempt
 
 	violations []violation
 }
@@ -78,7 +78,8 @@ func (h *history) report(rule, driver, format string, args ...any) {
 
 const recordTime = "15:04:05.000"
 
-// of returns the records of a kind; with a driver, only its own.
+// of returns the records of a kind. If a driver is given, it returns only that
+// driver's.
 func (h *history) of(kind, driver string) (out []record) {
 	for _, r := range h.records {
 		if r.kind == kind && (driver == "" || r.driver == driver) {
@@ -94,7 +95,7 @@ type tenure struct {
 	end   record // the first of lost, leave, finish and fail; zero if there is none
 }
 
-// tenures returns those of each lease in the order of their tokens.
+// tenures returns the tenures of each lease, ordered by token.
 func (h *history) tenures() map[string][]*tenure {
 	type key struct {
 		driver, lease string
@@ -157,7 +158,8 @@ func (h *history) check() []violation {
 	return h.violations
 }
 
-// A faultFinder reports whether a fault of the given kind, or of any, affected a driver in a period.
+// A faultFinder reports whether a fault affected a driver during a period. An empty kind matches any
+// fault.
 type faultFinder func(kind, driver string, from, to time.Time) bool
 
 func (h *history) checkHolders(lease string, tenures []*tenure, during faultFinder) {
@@ -168,7 +170,7 @@ func (h *history) checkHolders(lease string, tenures []*tenure, during faultFind
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
-		// A fault that ended before the holder entered is no excuse.
+		// A fault that ended before the holder entered can't explain the loss.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
 		if t.end.kind == "lost" && !during("", t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
@@ -324,7 +326,8 @@ func (h *history) summary() string {
 	return text
 }
 
-// save writes the history to a file that outlasts the test, and returns its name.
+// save writes the history to a file that is kept after the test, and returns its
+// name.
 func (h *history) save(t *testing.T) string {
 	f, err := os.CreateTemp("", "syncsh-helpers-*.txt")
 	if err != nil {
@@ -337,7 +340,7 @@ func (h *history) save(t *testing.T) string {
 	return f.Name()
 }
 
-// Each rule finds its violation in a history that is otherwise correct.
+// Each rule detects a violation in a history that is otherwise correct.
 func TestHelperChecks(t *testing.T) {
 	const correct = `a 1 enter shared 1
 a 2 leave shared 1

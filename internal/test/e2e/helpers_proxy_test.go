@@ -21,11 +21,12 @@ const (
 	passResponses  responseFault = iota
 	delayResponses               // until the fault ends
 	dropResponses                // silently; the connection is closed when the fault ends
-	cutResponses                 // some in the middle, large ones more often
+	cutResponses                 // cut some off in the middle, large ones more often
 )
 
-// proxy is the address that a node advertises, so no client can learn a way around it. Peers
-// and gossip pass unharmed. Even without a fault, each client connection has some latency.
+// proxy listens on the address that a node advertises, so clients can't bypass it. Peer and
+// gossip traffic is not affected. Even without a fault, each client connection has some
+// latency.
 type proxy struct {
 	node    string
 	fault   atomic.Int32

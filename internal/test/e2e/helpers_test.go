@@ -34,7 +34,7 @@ var (
 
 const (
 	helperTTL = 4 * time.Second
-	// driversEnd is how long the drivers get for each step of winding down.
+	// driversEnd is how long the drivers get for each step of shutting down.
 	driversEnd = client.DefaultTimeout + 3*helperTTL
 )
 
@@ -96,11 +96,11 @@ func TestHelpers(t *testing.T) {
 type helperRun struct {
 	*cluster
 	proxies []*proxy
-	fronts  []string       // their addresses
-	direct  *client.Client // bypasses them
-	version int            // of the object rows
+	fronts  []string       // the proxies' addresses
+	direct  *client.Client // bypasses the proxies
+	version int            // version of the object "rows"
 	work    string         // the drivers' directory
-	inputs  []io.Closer    // of the drivers
+	inputs  []io.Closer    // the drivers' standard inputs
 
 	mu      sync.Mutex
 	history history
@@ -130,7 +130,8 @@ func startHelperRun(t *testing.T, seed uint64) *helperRun {
 	return r
 }
 
-// checkOut returns the source tree and the binary of a commit; by default, of the tests.
+// checkOut returns the source tree and the binary of a commit. By default it returns
+// those under test.
 func checkOut(t *testing.T, commit string) (tree, program string) {
 	if commit == "" {
 		return "../../..", binary
@@ -222,19 +223,20 @@ func (r *helperRun) note(records ...record) {
 	r.history.records = append(r.history.records, records...)
 }
 
-// noteFault records a fault that began then and has just ended.
+// noteFault records a fault that started at the given time and has just ended.
 func (r *helperRun) noteFault(kind string, began time.Time) {
 	r.note(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
 }
 
-// recorded reports whether a driver has made a record with at least the number n.
+// recorded reports whether a driver has written a record of the given kind whose
+// number is at least n.
 func (r *helperRun) recorded(driver, kind string, n int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
 }
 
-// awaitRecord gives the drivers some time to make such a record.
+// awaitRecord waits a limited time for each driver to write such a record.
 func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
 	within(driversEnd, func() bool {
 		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.recorded(driver, kind, n) })
@@ -268,7 +270,7 @@ func (r *helperRun) tick(ctx context.Context) {
 			r.noteFault("slow", began)
 		}
 		r.note(record{at: time.Now(), driver: "test", kind: "emit", n: n})
-		for lock, token := range tokens { // it was held at some time between the two
+		for lock, token := range tokens { // the lock was held at some point between began and now
 			r.note(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}
 	}
@@ -291,8 +293,8 @@ func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-// noteStalls records when the host was too busy to run this process. The drivers then count
-// as paused.
+// noteStalls records periods in which the host was too busy to run this process. The
+// drivers count as paused during them.
 func (r *helperRun) noteStalls(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -302,8 +304,9 @@ func (r *helperRun) noteStalls(ctx context.Context) {
 	}
 }
 
-// noteStarvation records when a driver's main thread spent most of its time waiting for a CPU,
-// where Linux reports that. Unlike a timer in the driver, it can't excuse a client that blocks itself.
+// noteStarvation records when a driver's main thread spent most of its time waiting for a CPU, if
+// Linux reports that. A timer in the driver would not do, because it would also excuse a client that
+// blocks itself.
 func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) {
 	var before time.Duration
 	for began := time.Now(); ctx.Err() == nil; began = time.Now() {
@@ -361,7 +364,8 @@ func (r *helperRun) round(random *rand.Rand) {
 			r.awaitHealthy(3)
 		}},
 	}
-	// A halted migration is no fault: it must not affect the other objects.
+	// A halted migration does not count as a fault: it must not affect the other
+	// objects.
 	time.Sleep(ttls(0.3, 0.5))
 	r.deployRows(true)
 	time.Sleep(ttls(1.1, 1.2))

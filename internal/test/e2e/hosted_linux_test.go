@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The Python client keeps its promises while its process forks, raises exceptions from signal
-// handlers and closes event loops. TestAppServers has real servers do the same.
+// The Python client keeps its guarantees while its process forks, raises exceptions from
+// signal handlers and closes event loops. TestAppServers checks the same under real servers.
 func TestPythonInAHostileProcess(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -96,8 +96,8 @@ func TestInstall(t *testing.T) {
 		}
 	})
 
-	// This sees what a build in the checkout can't: a replace directive, or an embedded
-	// file that is not committed or that module archives leave out.
+	// This catches problems that a build in the checkout can't: a replace directive, or
+	// an embedded file that is not committed or that module archives leave out.
 	t.Run("go install", func(t *testing.T) {
 		const module = "github.com/syncsh/syncsh"
 		commit := output(t, source, nil, "git", "rev-parse", "HEAD")

@@ -27,9 +27,9 @@ const (
 	podsMax     = 4
 )
 
-// kubelet stands in for what a control plane lacks. It runs each pod as a process in a chroot
-// with the image's layout, and reports the result of its readiness probe. Pod N has the address
-// 127.0.0.(N+2), /etc/hosts replaces DNS, and a free port replaces 7400.
+// kubelet replaces the node agent that a bare control plane lacks. It runs each pod as a
+// process in a chroot with the image's layout, and reports the result of its readiness probe.
+// Pod N has the address 127.0.0.(N+2), /etc/hosts replaces DNS, and a free port replaces 7400.
 type kubelet struct {
 	api   string
 	http  *http.Client
@@ -97,7 +97,7 @@ func ordinal(p *pod) int {
 	return n
 }
 
-// run keeps processes and pods in step until ctx ends.
+// run keeps the processes in sync with the pods until ctx ends.
 func (k *kubelet) run(ctx context.Context, logf func(string, ...any)) {
 	k.running = map[string]*container{}
 	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {

@@ -11,9 +11,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// TestLeaseOfAPausedLeader: a leader that is stopped by a signal while another one
-// is elected and a call acknowledged, and that wakes with lease reads in its
-// socket, answers none of them from before that call (scenario 32).
+// A leader is paused by a signal while another one is elected and acknowledges a
+// call. It resumes with lease reads waiting in its socket, and must not serve any
+// of them from the state before that call (scenario 32).
 func TestLeaseOfAPausedLeader(t *testing.T) {
 	c := newCluster(t, 3, "--lease-reads")
 	c.startAll()
@@ -36,7 +36,7 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 			return cl
 		}
 		reader := at([]string{leader.addr}, func(ctx context.Context, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", leader.addr) // never another
+			return new(net.Dialer).DialContext(ctx, "tcp", leader.addr) // never connect to another node
 		})
 		writer := at(others, nil)
 		if _, err := writer.Call(ctx, "counter", "inc"); err != nil {

@@ -67,14 +67,16 @@ func (m *members) live() {
 		m.inc(programs[1])
 	}
 
-	// The owner of a node that dies is told, and its calls fail over.
+	// When a node dies, the program that owns it is notified, and its calls fail
+	// over.
 	if err := syscall.Kill(nodes[0], syscall.SIGKILL); err != nil {
 		m.t.Fatal(err)
 	}
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
 	m.inc(programs[0])
 
-	// A node ends with its owner, whose workers may live on, and with close.
+	// A node stops when its owner exits, even if the owner's workers keep running,
+	// and when it is closed.
 	programs[1].kill()
 	m.await("the end of a killed owner's node", func() bool { return !listens(m.addrs[1]) })
 	for _, p := range []*program{programs[0], programs[2]} {
@@ -85,7 +87,7 @@ func (m *members) live() {
 		m.t.Error("a closed node still listens")
 	}
 
-	// They have kept their data.
+	// The nodes have kept their data.
 	programs = []*program{m.start(0), m.start(2)}
 	for _, p := range programs {
 		m.ready(p)
@@ -107,7 +109,7 @@ func (m *members) start(i int) *program {
 }
 
 func (m *members) run(options map[string]any, scripts ...string) *program {
-	text, _ := json.Marshal(options) // plain values
+	text, _ := json.Marshal(options) // can't fail for plain values
 	path := "PATH=" + filepath.Dir(binary) + string(os.PathListSeparator) + os.Getenv("PATH")
 	return m.startProgram(m.dir, slices.Concat(m.command, []string{string(text)}, scripts), path)
 }

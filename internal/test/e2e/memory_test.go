@@ -36,8 +36,8 @@ var (
 
 const (
 	memoryCap = 512 << 20
-	overload  = 10 // times its limit that each holder is offered
-	missed    = 2  // times the log's limit that a lagging node misses
+	overload  = 10 // each holder is offered this many times its limit
+	missed    = 2  // a lagging node misses this many times the log's limit
 	rowBytes  = 100_000
 )
 
@@ -66,7 +66,8 @@ function H.query:copy(n)
   return #t
 end`
 
-// A strain offers each node ten times what a holder may keep. Refusals are expected.
+// A strain offers each node ten times as much data as a holder may keep. Refusals
+// are expected.
 type strain struct {
 	*cluster
 	ctx    context.Context // ends when a node dies
@@ -77,18 +78,19 @@ type strain struct {
 	acked, unknown atomic.Int64 // calls of inc
 
 	mu    sync.Mutex
-	peaks map[string]client.HolderUsage // of the present phase, over all nodes
-	open  []net.Conn                    // until its end
+	peaks map[string]client.HolderUsage // in the current phase, over all nodes
+	open  []net.Conn                    // kept open until the phase ends
 }
 
-// loads drive the holders that they are named after. The log's also passes through peers.
+// loads maps each holder to the load that fills it. The log's load also passes through
+// the holder "peers".
 var loads = map[string]func(s *strain, bytes int64){
 	"sessions": func(s *strain, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
 		s.spread(8, bytes/ringBytes/10, func(int64) {
 			c := s.native(s.leader().addr)
 			defer c.Close()
-			for range 10 { // clients that leave with a whole window unacknowledged
+			for range 10 { // clients that disconnect with a whole window unacknowledged
 				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
 					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
 					c.ask(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
@@ -134,7 +136,7 @@ var loads = map[string]func(s *strain, bytes int64){
 		const size = 8 << 20
 		frame := requestFrame(wire.OpPropose, make([]byte, size))
 		body := fmt.Appendf(nil, "POST /v1/call/hog/ignore HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat(" ", size-1))
-		s.onEach(bytes/size/2, func(addr string) { // neither is ever complete
+		s.onEach(bytes/size/2, func(addr string) { // both requests lack their last byte
 			s.native(addr).Write(frame[:len(frame)-1])
 			s.socket(addr).Write(body)
 		})
@@ -165,7 +167,7 @@ var loads = map[string]func(s *strain, bytes int64){
 	},
 	"log": func(s *strain, bytes int64) { s.calls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
 	"queues": func(s *strain, bytes int64) {
-		const connections = 16 // their requests fit the holder requests, so only a queue can refuse them
+		const connections = 16 // their requests fit in the holder "requests", so only a queue can refuse them
 		call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendBytes(codec.AppendArrayLen(nil, 1), make([]byte, 1<<20)))
 		s.onEach(connections, func(addr string) {
 			c := s.native(addr)
@@ -255,7 +257,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// newStrain starts the nodes and fills their quota, but for room for a few timers.
+// newStrain starts the nodes and fills their quota, leaving room for a few timers.
 func newStrain(t *testing.T) *strain {
 	s := &strain{cluster: newCluster(t, 3), limits: map[string]int64{}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
@@ -289,7 +291,8 @@ func newStrain(t *testing.T) *strain {
 	return s
 }
 
-// phase runs a load beside a client that counts, and then waits for normal service.
+// phase runs a load while a client increments a counter, and then waits for normal
+// service.
 func (s *strain) phase(name string, run func()) {
 	began := time.Now()
 	s.peaks = map[string]client.HolderUsage{}
@@ -362,7 +365,7 @@ func (s *strain) counted(err error) {
 	}
 }
 
-// sample notes the fullest that each holder has been, and the most that it has shed.
+// sample records each holder's peak usage, and the most that it has shed.
 func (s *strain) sample() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
@@ -384,7 +387,7 @@ func (s *strain) sample() {
 	}
 }
 
-// refused records a refusal by a holder that does not count them itself.
+// refused records a refusal by a holder that does not count its own refusals.
 func (s *strain) refused(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -439,13 +442,14 @@ func (s *strain) randomize() {
 	})
 }
 
-// fallBehind keeps a node away until the others have dropped the log that it needs.
+// fallBehind keeps a node offline until the others have compacted the entries that
+// it needs.
 func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
 	leave()
 	loads["log"](s, missed*s.limits["log"])
 	for _, other := range s.nodes {
 		if other != p {
-			s.snapshot(other) // or the log's size has caused one
+			s.snapshot(other) // may fail if the log's size has already triggered one
 		}
 	}
 	back()
@@ -495,7 +499,8 @@ func (s *strain) snapshot(p *process) error {
 	return err
 }
 
-// spread calls do n times, on so many goroutines, unless a node dies.
+// spread calls do n times on the given number of goroutines, stopping early if
+// a node dies.
 func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -515,15 +520,15 @@ func (s *strain) onEach(n int64, do func(addr string)) {
 	s.spread(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })
 }
 
-// calls makes n calls with a client of its own, which retries them as any would.
+// calls makes n calls with a new client, which retries them as usual.
 func (s *strain) calls(goroutines int, n int64, method string, args ...any) {
 	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: strings.Split(s.connect(), ","), Timeout: 30 * time.Second})
 	defer cl.Close()
 	s.spread(goroutines, n, func(int64) { cl.Call(s.ctx, "hog", method, args...) })
 }
 
-// socket opens a connection that lasts until the end of the phase. If it can't, all use of
-// the result fails.
+// socket opens a connection that lasts until the end of the phase. If dialing fails, it
+// returns a connection on which every operation fails.
 func (s *strain) socket(addr string) net.Conn {
 	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
 	if err != nil {
@@ -538,7 +543,8 @@ func (s *strain) socket(addr string) net.Conn {
 	return c
 }
 
-// nativeConn speaks the native protocol without a client's good manners.
+// nativeConn speaks the native protocol directly, without a client's flow
+// control or retries.
 type nativeConn struct {
 	net.Conn
 	frames *wire.Reader
@@ -558,7 +564,7 @@ func requestFrame(op wire.Op, payload []byte) []byte {
 	return wire.EndFrame(wire.AppendRequest(b, wire.Request{Op: op, Payload: payload}), mark)
 }
 
-// ask makes one request, and reports whether it has succeeded.
+// ask sends one request, and reports whether it succeeded.
 func (c nativeConn) ask(op wire.Op, payload []byte) (res command.Result, ok bool) {
 	c.Write(requestFrame(op, payload))
 	frame, err := c.frames.Next()

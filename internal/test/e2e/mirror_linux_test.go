@@ -24,8 +24,8 @@ function T.replicated:fill(from, to) for i = from, to do self.rows["k" .. i] = "
 function T.replicated:set(k, v) self.rows[k] = v end
 `
 
-// startMirrored starts durable nodes with a table of so many rows. It returns them and their
-// clients, the leader first.
+// startMirrored starts durable nodes with a table of the given number of rows. It returns
+// the nodes and their clients, the leader first.
 func startMirrored(b *testing.B, count, rows int) (nodes []*process, clients []*client.Client) {
 	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, count)
 	for _, addr := range addrs {
@@ -103,9 +103,9 @@ func leaderAddr(b *testing.B, c *client.Client) string {
 	return s.Addr
 }
 
-// BenchmarkMirrorLag writes 1,000 times a second to a table of 100,000 entries, and measures how
-// long after its start each call shows in a follower's mirror. The reader takes one key, or the
-// whole table, which the next change then has to copy.
+// BenchmarkMirrorLag writes 1,000 times a second to a table of 100,000 entries, and measures the
+// time from the start of each call until it is visible in a follower's mirror. The reader reads
+// either one key or the whole table, which the next change then has to copy.
 func BenchmarkMirrorLag(b *testing.B) {
 	_, clients := startMirrored(b, 3, 100_000)
 	for name, path := range map[string][]any{"key": {"n"}, "table": nil} {

@@ -126,7 +126,8 @@ func TestNginxConfiguration(t *testing.T) {
 	const watch = "/v1/watch/kv/data/app%2Fcolour"
 	expect(200, `"value":"red"`, "GET", watch, "", "Accept", "text/event-stream")
 
-	// Ten pages' streams are spread over the nodes, and each request about one reaches its node.
+	// The streams of ten pages are spread over the nodes, and each request for a stream reaches
+	// the node that serves it.
 	expect(200, `"values"`, "POST", "/v1/call/booking/book", `["Aida"]`)
 	var id string
 	for range 10 {
@@ -150,7 +151,8 @@ func TestNginxConfiguration(t *testing.T) {
 		expect(204, "", "DELETE", "/v1/stream/"+id+"/1", "")
 	}
 
-	// A visitor can't choose the name, and one that the node would decode to another's is refused.
+	// A visitor can't choose the name to act for, and a name that the node would decode to another
+	// visitor's is refused.
 	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:bob")
 	user = "bob"
 	expect(401, "", "GET", "/v1/call/booking/mine", "")

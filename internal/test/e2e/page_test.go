@@ -19,33 +19,33 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A page of the documentation is carried out as a reader would: top down, each
-// fenced block by its kind.
+// A documentation page is executed as a reader would follow it: from top to bottom,
+// with each fenced block handled according to its kind.
 //
-//	console, cluster   "$ " lines are typed at a shell, one for all of the page. "> "
-//	                   lines behind one are typed at the prompt of what it starts.
-//	console NAME       the same at a terminal of that name: the command goes on, and
-//	                   a later block of that name, without a command, goes on with it
-//	repl               "> " lines, typed at the prompt of bin/syncsh
-//	lua, python, ts    that begins with "-- FILE", "# FILE" or "// FILE": is saved under
-//	                   that name
+//	console, cluster   "$ " lines are typed into a shell that the whole page shares. The "> "
+//	                   lines after a command are typed at that command's prompt.
+//	console NAME       likewise, but in a terminal of that name. The command keeps running,
+//	                   and a later block of that name without a command continues it.
+//	repl               "> " lines are typed at the prompt of bin/syncsh.
+//	lua, python, ts    a block that begins with "-- FILE", "# FILE" or "// FILE" is saved
+//	                   under that name.
 //
-// The other lines are what must be printed, where "..." stands for anything within
-// a line, and a text in quotes may come without: a reader has a terminal, the test a
-// pipe. Ports 7400 to 7405 are replaced by free ones. Where a reader looks until it
-// is there, at a file that something in the background writes, so does the test: cat
-// and grep are repeated. Behind commands that start nodes it waits for them.
+// All other lines are expected output. "..." matches anything within a line. A quoted
+// string also matches without its quotes, because a reader has a terminal and the test
+// has a pipe. Ports 7400 to 7405 are replaced by free ones. The commands cat and grep are
+// repeated until their output matches, since a background job may still be writing the
+// file. After commands that start nodes, the test waits for the nodes.
 
-// step is something that is typed, and what must be printed.
+// step is an input to type, and the output that it must produce.
 type step struct {
-	kind, name string // of the block
+	kind, name string // kind and name of the fenced block
 	line       int
 	command    string
-	input      []string // typed at its prompt
+	input      []string // lines typed at the command's prompt
 	want       []string
 }
 
-// comments begin a line in the languages of files.
+// comments maps each file language to the prefix of its line comments.
 var comments = map[string]string{"lua": "-- ", "python": "# ", "ts": "// "}
 
 func parsePage(text string) []step {
@@ -72,7 +72,7 @@ func parsePage(text string) []step {
 			s.want = append(s.want, line)
 		case isCommand:
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, command: command})
-		case isInput && name != "" && len(s.input)+len(s.want) > 0: // one after the other
+		case isInput && name != "" && len(s.input)+len(s.want) > 0: // at a named terminal, each input is a separate step
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, input: []string{typed}})
 		case isInput:
 			s.input = append(s.input, typed)
@@ -83,10 +83,10 @@ func parsePage(text string) []step {
 	return steps
 }
 
-// quotedLine is one text as a terminal shows it.
+// quotedLine matches a single string as a terminal shows it, in quotes.
 var quotedLine = regexp.MustCompile(`^"([^"]*)"$`)
 
-// matches tells whether a text is what a page says is printed.
+// matches reports whether the output matches the lines that a page shows.
 func matches(got string, want []string) bool {
 	var b strings.Builder
 	for _, line := range want {
@@ -96,19 +96,19 @@ func matches(got string, want []string) bool {
 	return regexp.MustCompile(`\A` + b.String() + `\z`).MatchString(got)
 }
 
-// terminal is a process at which lines are typed.
+// terminal is a process that the test types lines into.
 type terminal struct {
 	t       *testing.T
 	cmd     *exec.Cmd
 	in      io.WriteCloser
 	ended   chan struct{}
 	mu      sync.Mutex
-	out     string        // printed and not taken yet
-	printed chan struct{} // capacity 1: out has grown
+	out     string        // output that has not been consumed yet
+	printed chan struct{} // capacity 1; signals that out has grown
 }
 
-// openTerminal starts bash with a script in a directory. All that it starts ends
-// with the test.
+// openTerminal starts bash with a script in a directory. Every process that it
+// starts is killed when the test ends.
 func openTerminal(t *testing.T, dir string, env []string, args ...string) *terminal {
 	t.Helper()
 	x := &terminal{t: t, cmd: exec.Command("bash", args...), ended: make(chan struct{}), printed: make(chan struct{}, 1)}
@@ -122,17 +122,17 @@ func openTerminal(t *testing.T, dir string, env []string, args ...string) *termi
 		t.Fatal(err)
 	}
 	go func() {
-		x.cmd.Wait() // its output is what counts
+		x.cmd.Wait() // only its output matters
 		close(x.ended)
 	}()
 	t.Cleanup(func() {
-		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL) // it may have ended
+		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL) // it may have exited already
 		<-x.ended
 	})
 	return x
 }
 
-// Write takes what is printed.
+// Write collects the process's output.
 func (x *terminal) Write(b []byte) (int, error) {
 	x.mu.Lock()
 	x.out += string(b)
@@ -151,8 +151,8 @@ func (x *terminal) typeLine(line string) {
 	}
 }
 
-// take waits until take takes something of the output; it returns what is there
-// if that does not happen.
+// take waits until the given function accepts a part of the output, and
+// consumes that part. On timeout it returns the output so far.
 func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (string, bool) {
 	deadline := time.After(patience)
 	for {
@@ -174,7 +174,7 @@ func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (st
 	}
 }
 
-// takeLines takes so many lines.
+// takeLines waits for n lines and consumes them.
 func (x *terminal) takeLines(n int) string {
 	got, _ := x.take(func(out string) (string, string, bool) {
 		lines := strings.SplitAfterN(out, "\n", n+1)
@@ -186,10 +186,11 @@ func (x *terminal) takeLines(n int) string {
 	return got
 }
 
-// commandEnd is printed behind each command of a page's shell.
+// commandEnd is printed after each command of a page's shell.
 const commandEnd = "\x01end of command\n"
 
-// killedNote is what a shell that is no terminal says of a job that was killed.
+// killedNote matches the message that a non-interactive shell prints about a
+// killed job.
 var killedNote = regexp.MustCompile(`(?m)^bash: line \d+: +\d+ Killed .*\n`)
 
 // run types a command at a shell and returns what it prints.
@@ -207,7 +208,7 @@ func (x *terminal) run(command string, input []string) string {
 	return killedNote.ReplaceAllString(got, "")
 }
 
-// page is a page that is carried out.
+// page is a documentation page that is being executed.
 type page struct {
 	t         *testing.T
 	file      string
@@ -215,8 +216,8 @@ type page struct {
 	addrs     []string // for ports 7400, 7401, ...
 	shell     *terminal
 	terminals map[string]*terminal
-	starting  bool // nodes were started since there was a wait
-	nodes     int  // how many were started
+	starting  bool // nodes have been started since the last wait
+	nodes     int  // number of nodes started
 }
 
 var (
@@ -224,15 +225,16 @@ var (
 	startNode = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
 	looks     = regexp.MustCompile(`^(cat|grep) `)
 	fileName  = regexp.MustCompile(`^\w+\.\w+$`)
-	// What .ci/run installs for pages about clients in other languages.
+	// tools matches the commands that .ci/run installs for the pages about clients
+	// in other languages.
 	tools = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
 )
 
-// modules are packages of the npm registry.
+// modules is the directory of the installed npm packages.
 const modules = "../../../.ci/node_modules"
 
-// carryOut carries out a page, whose name is below the checkout. It returns how
-// many steps there were, and how many nodes.
+// carryOut executes a page, given by its path in the checkout. It returns the
+// number of steps and of nodes.
 func carryOut(t *testing.T, file string) (steps, nodes int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../../..", file))
@@ -255,10 +257,10 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 			return steps, p.nodes
 		}
 	}
-	if strings.Contains(string(text), "$ examples/nodes stop") { // the page ends with that: nothing else is to stay
+	if strings.Contains(string(text), "$ examples/nodes stop") { // the page ends with this command, so nothing may still be running
 		running := ""
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-			// A shell may overlook that a job has ended until it waits for another one.
+			// A shell may not notice that a job has exited until it waits for another one.
 			if running = p.shell.run("env true; jobs -r", nil); running == "" {
 				break
 			}
@@ -268,7 +270,7 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 		}
 	}
 	for name, x := range p.terminals {
-		x.in.Close() // a pipe
+		x.in.Close() // closing a pipe can't fail
 		select {
 		case <-x.ended:
 		case <-time.After(patience):
@@ -282,7 +284,8 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 	return steps, p.nodes
 }
 
-// checkout is a directory that looks like the checkout to the commands of pages.
+// checkout returns a directory that looks like the checkout to a page's
+// commands.
 func checkout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -303,10 +306,10 @@ func checkout(t *testing.T) string {
 		}
 	}
 	for name, text := range map[string]string{
-		// The real one would build into the checkout.
+		// The real Makefile would build into the checkout.
 		"Makefile": "build:\n\t@:\nrun:\n\t@bin/syncsh\n",
-		// npm install PACKAGE..., which .ci/run has done.
-		// go build -o FILE PACKAGE, of a package of the checkout.
+		// These stubs handle "npm install PACKAGE...", which .ci/run has already done,
+		// and "go build -o FILE PACKAGE" for a package in the checkout.
 		"tools/npm": fmt.Sprintf("#!/bin/sh\nexec ln -sfn '%s' node_modules\n", filepath.Join(root, ".ci/node_modules")),
 		"tools/go":  fmt.Sprintf("#!/bin/sh\nout=$PWD/$3\ncd '%s' && exec '%s' build -buildvcs=false -o \"$out\" \"$4\"\n", root, goTool),
 	} {
@@ -326,8 +329,9 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// env is the environment of the page's commands. Clients find the first node; on a
-// page about logins they have to find it by theirs.
+// env returns the environment of the page's commands. Clients connect to the first
+// node, except on pages where they must find the node by the page's own means,
+// such as a login.
 func (p *page) env() []string {
 	connect := "SYNCSH_CONNECT=" + p.addrs[0]
 	if p.file == "docs/SECURITY.md" || p.file == "docs/HISTORY.md" {
@@ -336,12 +340,12 @@ func (p *page) env() []string {
 	return append(os.Environ(), connect, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 }
 
-// bind replaces the ports of a page by those of the test.
+// bind replaces the page's ports with the test's.
 func (p *page) bind(text string) string {
 	return pagePort.ReplaceAllStringFunc(text, func(a string) string { return p.addrs[a[len(a)-1]-'0'] })
 }
 
-// unbind puts the ports of the page into what is printed.
+// unbind replaces the test's ports in the output with the page's.
 func (p *page) unbind(text string) string {
 	for i, a := range p.addrs {
 		text = strings.ReplaceAll(text, a, fmt.Sprintf("127.0.0.1:740%d", i))
@@ -349,7 +353,7 @@ func (p *page) unbind(text string) string {
 	return text
 }
 
-// step carries out one step; false says that there was nothing to do.
+// step executes one step. It returns false if there was nothing to do.
 func (p *page) step(s step) bool {
 	p.t.Helper()
 	s.command = p.bind(s.command)
@@ -371,7 +375,7 @@ func (p *page) step(s step) bool {
 	case s.name != "":
 		return p.atTerminal(s)
 	case s.command == "":
-		return false // the begin of the block
+		return false // the start of the block
 	}
 	if startNode.MatchString(s.command) {
 		p.starting = true
@@ -389,7 +393,7 @@ func (p *page) step(s step) bool {
 	return true
 }
 
-// atTerminal carries out a step at a terminal of its own.
+// atTerminal executes a step at its named terminal.
 func (p *page) atTerminal(s step) bool {
 	if s.command == "" && len(s.input)+len(s.want) == 0 {
 		return false
@@ -416,7 +420,7 @@ func (p *page) compare(s step, got string) {
 	}
 }
 
-// awaitNodes waits until all nodes that run have a leader.
+// awaitNodes waits until all running nodes have a leader.
 func (p *page) awaitNodes() {
 	if !p.starting {
 		return
@@ -430,14 +434,14 @@ func (p *page) awaitNodes() {
 		c.nodes = append(c.nodes, &process{addr: addr})
 	}
 	c.await("a leader of all nodes that run", func() bool {
-		// A shell may overlook that a job has ended until it waits for another one.
+		// A shell may not notice that a job has exited until it waits for another one.
 		running := strings.Count(p.shell.run("env true; jobs -r", nil), "syncsh node ")
 		s := c.status()
 		return s != nil && s.Health != "unhealthy" && countAlive(s) == running
 	})
 }
 
-// logs shows what the nodes of a page that failed have logged.
+// logs prints the logs of a failed page's nodes.
 func (p *page) logs() {
 	files, _ := filepath.Glob(filepath.Join(p.dir, "*", "n?.log"))
 	more, _ := filepath.Glob(filepath.Join(p.dir, "n?.log"))

@@ -26,7 +26,7 @@ var platforms = flag.Bool("platforms", false, "run the deployments in contrib/ a
 
 const sourceRoot = "../../.."
 
-// platform begins a test of make platforms.
+// platform sets up a test that belongs to "make platforms".
 func platform(t *testing.T, tools ...string) {
 	t.Helper()
 	if !*platforms {
@@ -60,7 +60,7 @@ func crossBuild(t *testing.T, file, target string) string {
 	return file
 }
 
-// image is what the Dockerfile's last stage says.
+// image holds the settings of the Dockerfile's last stage.
 type image struct {
 	user             string
 	env, cmd, health []string
@@ -83,7 +83,8 @@ func readImage(t *testing.T) (im image) {
 	return im
 }
 
-// unpack makes the image's file system in root. Its user can write only to /data.
+// unpack creates the image's file system in root. The image's user can write only
+// to /data.
 func (im image) unpack(root string) error {
 	const script = `umask 022 && mkdir -p "$0/bin" "$0/etc" && install -m 755 "$1" "$0/bin/syncsh" && install -d -m 700 "$0/data" && chown "$2" "$0/data"`
 	if out, err := exec.Command("sh", "-c", script, root, binary, im.user).CombinedOutput(); err != nil {
@@ -92,7 +93,8 @@ func (im image) unpack(root string) error {
 	return nil
 }
 
-// process runs syncsh in root with no other variables than the image's and env.
+// process runs syncsh in root with only the image's environment variables and
+// env.
 func (im image) process(root string, env []string, args ...string) *nodetest.Process {
 	chroot, _ := exec.LookPath("chroot")
 	return &nodetest.Process{Name: filepath.Base(root), Binary: "env",
@@ -150,7 +152,7 @@ func TestPlatformSystemd(t *testing.T) {
 	verify := func(level string) string {
 		cmd := exec.Command("systemd-analyze", "verify", "--man=no", "multi-user.target", "syncsh.service")
 		cmd.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL="+level)
-		out, _ := cmd.CombinedOutput() // the host's own units may have faults
+		out, _ := cmd.CombinedOutput() // it may fail because of the host's own units
 		return string(out)
 	}
 	if out := verify("warning"); strings.Contains(out, "syncsh") {
@@ -191,7 +193,7 @@ func TestPlatformArm64(t *testing.T) {
 	if s := c.awaitEqual(3); s.Nodes[2].Arch != "linux/arm64" || arm.Stop(t) != 0 {
 		t.Errorf("%+v\n%s", s.Nodes[2], arm.Log())
 	}
-	c.syncsh("verify", arm.data) // this host reads what the other wrote
+	c.syncsh("verify", arm.data) // this host can read the arm64 node's data
 }
 
 func TestPlatformWindows(t *testing.T) {
@@ -241,7 +243,8 @@ func TestPlatformWindows(t *testing.T) {
 		}
 		run(fmt.Sprintf(puts, 30, 60_000))
 
-		// The holder has the segment as its input, and keeps running while this listener is silent.
+		// The holder process keeps the segment open as its input. It keeps running as long as this
+		// listener does not respond.
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
 		noError(t, err)
 		defer silent.Close()

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The Python client has live queries, acts for users and waits for locks and jobs, with a login
-// that may only call methods.
+// The Python client can use live queries, act for users, and wait for locks and jobs, with a
+// login that may only call methods.
 func TestPythonLiveQueriesAndActing(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -12,10 +12,12 @@ import (
 	"testing"
 )
 
-// A node under ulimit -d fills its default quota, and stays useful.
+// A node under ulimit -d can fill its default quota, and still take a snapshot
+// and restart.
 func TestFullStateSnapshotsAndRestarts(t *testing.T) {
 	const memory, quota = 320 << 20, 80 << 20
-	// The object, its field and 83 calls that each add 100 strings with 192 digits in all.
+	// The size of the object, its field, and 83 calls that each add 100 strings containing
+	// 192 digits in total.
 	const size = 128 + 64 + 4 + 128 + 83*(100*(64+10_000)+192)
 	c := newCluster(t, 1)
 	p := c.nodes[0]

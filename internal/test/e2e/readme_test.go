@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestReadme carries out README.md as printed.
+// TestReadme runs the commands in README.md exactly as written.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "README.md"); !t.Failed() && (steps < 10 || nodes != 4) {
@@ -16,7 +16,8 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestTutorial: who follows docs/TUTORIAL.md literally sees what it says.
+// A reader who follows docs/TUTORIAL.md literally sees the output that it
+// shows.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "docs/TUTORIAL.md"); !t.Failed() && (steps < 20 || nodes < 7) {
@@ -24,7 +25,7 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// TestREPLPage: what docs/REPL.md shows to programs.
+// TestREPLPage runs the examples in docs/REPL.md.
 func TestREPLPage(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
@@ -40,7 +41,8 @@ func TestDataPage(t *testing.T) {
 	}
 }
 
-// TestClientsPage: what docs/CLIENTS.md says of programs in other languages.
+// TestClientsPage runs the examples in docs/CLIENTS.md, which use clients in
+// other languages.
 func TestClientsPage(t *testing.T) {
 	t.Parallel()
 	if steps, _ := carryOut(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
@@ -55,7 +57,7 @@ func TestPySyncObjPage(t *testing.T) {
 	}
 }
 
-// TestHTTPPage: docs/HTTP.md has each request, with what is answered.
+// TestHTTPPage sends each request in docs/HTTP.md and checks the response.
 func TestHTTPPage(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "docs/HTTP.md"); !t.Failed() && (steps < 30 || nodes != 2) {
@@ -63,7 +65,8 @@ func TestHTTPPage(t *testing.T) {
 	}
 }
 
-// TestHistory: the story of docs/HISTORY.md, from a wrong balance to the deploy.
+// TestHistory runs the walkthrough in docs/HISTORY.md, which traces a wrong
+// balance back to a deploy.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "docs/HISTORY.md"); !t.Failed() && (steps < 15 || nodes != 1) {
@@ -71,7 +74,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestSecurity: from a key to a call of a user, as docs/SECURITY.md says.
+// TestSecurity follows docs/SECURITY.md from creating a key to making a call as
+// a user.
 func TestSecurity(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := carryOut(t, "docs/SECURITY.md"); !t.Failed() && (steps < 10 || nodes != 3) {
@@ -79,8 +83,8 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// TestExamples carries out the page of each example: its claims are what the page
-// says is printed.
+// TestExamples runs the page of each example, and checks that the output is what
+// the page shows.
 func TestExamples(t *testing.T) {
 	pages, err := filepath.Glob("../../../examples/*/README.md")
 	if err != nil || len(pages) == 0 {
@@ -97,7 +101,7 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// TestPages: what is printed differently, not at all, or too often is seen.
+// The page runner detects output that is different, missing or repeated.
 func TestPages(t *testing.T) {
 	for _, k := range []struct {
 		got  string

@@ -42,7 +42,7 @@ end
 function A.query:sum() local s = 0 for _, r in pairs(self.rows) do s = s + r.cents end return s end
 function A.query:size() return table.size(self.rows) end`
 
-// cpu is the CPU time of a node, in the kernel's ticks of 10 ms.
+// cpu returns the CPU time of a node, at the kernel's resolution of 10 ms.
 func (p *process) cpu(t *testing.T) time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err != nil {
@@ -54,7 +54,7 @@ func (p *process) cpu(t *testing.T) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// peakMiB is the most memory that a node has had resident.
+// peakMiB returns a node's peak resident memory.
 func (p *process) peakMiB(t *testing.T) int {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
@@ -64,8 +64,8 @@ func (p *process) peakMiB(t *testing.T) int {
 	return kib >> 10
 }
 
-// TestRecords prints the time and memory of a large table's life. It checks results, not
-// speed: see make bench-records.
+// TestRecords prints the time and memory that each operation on a large table takes. It
+// checks results, not speed. Run it with make bench-records.
 func TestRecords(t *testing.T) {
 	const batch, inFlight = 2000, 4
 	n, ctx := *records, context.Background()
@@ -87,7 +87,7 @@ func TestRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %v, want %d", method, got, err, want)
 		}
 	}
-	// batches calls a method for one range of numbers after the other, and returns the last.
+	// batches calls a method for consecutive ranges of numbers, and returns the last number.
 	batches := func(more func(from int) bool, method string, args ...any) (last int) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -122,7 +122,7 @@ func TestRecords(t *testing.T) {
 	measure("read a page of 100", func() { expect(100, "page", "acct5") })
 	measure("sum", func() { expect(5000*n, "sum") })
 	must(nil, cl.Use(ctx, p.addr))
-	must(cl.Snapshot(ctx)) // waits for one that is in progress
+	must(cl.Snapshot(ctx)) // waits for a snapshot that is in progress
 	must(cl.Call(ctx, "accounts", "credit", 1, 1, n))
 	snapshot := measure("snapshot", func() { must(cl.Snapshot(ctx)) })
 

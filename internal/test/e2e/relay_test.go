@@ -13,7 +13,7 @@ type relay struct {
 	net.Listener
 	frozen atomic.Bool  // connections stay open, and nothing passes
 	cut    atomic.Bool  // the response to the next request that contains "inc" is lost
-	delay  atomic.Int64 // of each request, in nanoseconds
+	delay  atomic.Int64 // added to each request, in nanoseconds
 	calls  atomic.Int64 // requests that contain "inc"
 }
 
@@ -64,7 +64,7 @@ func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 			return
 		}
 		if !r.frozen.Load() {
-			to.Write(b[:n]) // the other direction notices
+			to.Write(b[:n]) // the other direction notices any error
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // scenario is one run of one client, driven through testdata/clients/driver.*.
 type scenario struct {
 	*program
-	name   string // unique: for objects, keys and locks
+	name   string // a unique name for objects, keys and locks
 	node   string
 	member *client.Client
 	http   bool
@@ -27,7 +27,7 @@ type scenario struct {
 // long is a timeout, in seconds, that no scenario reaches.
 const long = 120
 
-// scenarios are what every client must do.
+// scenarios are the behaviours that every client must have.
 var scenarios = map[string]func(s *scenario){
 	"round trip": func(s *scenario) {
 		s.expect(`null`, "connect", s.node+"/", long)
@@ -55,7 +55,8 @@ var scenarios = map[string]func(s *scenario){
 		}
 	},
 	"the deadline with a frozen node": func(s *scenario) {
-		// A client that overruns its deadline does so every time, a busy host only sometimes.
+		// A client that overruns its deadline does so every time, whereas a busy host causes
+		// it only sometimes.
 		for range 8 {
 			r := startRelay(s.t, s.node)
 			s.expect(`null`, "connect", r.addr(), 0.5)
@@ -95,7 +96,7 @@ var scenarios = map[string]func(s *scenario){
 		s.within(20*time.Second, func() { s.expect(`"new"`, "next") })
 	},
 	"behind default nginx": func(s *scenario) {
-		target := s.node // the native protocol has no use for it
+		target := s.node // the native protocol does not go through nginx
 		if s.http {
 			target = "http://" + startNginx(s.t, fmt.Sprintf("server { listen 8080; location /syncsh/ { proxy_pass http://%s/; } }", s.node)) + "/syncsh/"
 		}
@@ -159,7 +160,8 @@ func TestClientScenarios(t *testing.T) {
 			dir, drivers := prepare(&own)
 			var running sync.WaitGroup
 			for name, run := range scenarios {
-				// Not t.Parallel, which runs as many as there are cores: these mostly wait.
+				// These subtests mostly wait, so avoid t.Parallel, which runs only one per
+				// core.
 				for _, driver := range drivers {
 					running.Go(func() {
 						t.Run(fmt.Sprint(name, "/", filepath.Base(driver[0]), driver[min(2, len(driver)):]), func(t *testing.T) {
@@ -218,7 +220,8 @@ func (s *scenario) expect(pattern string, command ...any) {
 	s.hears(pattern)
 }
 
-// within fails if f takes as long as the fault that a scenario is about.
+// within fails the test if f takes longer than limit, which would mean that the
+// client did not cope with the scenario's fault.
 func (s *scenario) within(limit time.Duration, f func()) {
 	s.t.Helper()
 	began := time.Now()

@@ -32,7 +32,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// newSecured prepares three nodes with a key of their own file each.
+// newSecured starts three nodes, each with its own copy of the key file.
 func newSecured(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 3)
@@ -62,8 +62,8 @@ func (c *cluster) copyKey(to string) {
 	}
 }
 
-// as runs a command with what the environment has for it, and returns its exit code
-// and all that it printed.
+// as runs a command with an additional environment variable, and returns its exit
+// code and combined output.
 func (c *cluster) as(env string, args ...string) (code int, out string) {
 	c.t.Helper()
 	cmd := exec.Command(binary, args...)
@@ -78,13 +78,15 @@ func (c *cluster) as(env string, args ...string) (code int, out string) {
 	return cmd.ProcessState.ExitCode(), string(b)
 }
 
-// login adds a user and returns the variable that logs in.
+// login adds a user and returns the environment variable that logs in as that
+// user.
 func (c *cluster) login(name string, rights ...string) string {
 	c.t.Helper()
 	return "SYNCSH_CONNECT=" + c.syncsh(append([]string{"user", "add", name, "-c", c.connect()}, rights...)...)
 }
 
-// operations are commands that ask a cluster, by the right that they need.
+// operations lists commands that send requests to a cluster, with the
+// permission that each needs.
 var operations = []struct {
 	right string
 	args  []string
@@ -107,7 +109,8 @@ var operations = []struct {
 	{"admin", []string{"member", "promote", "n1"}},
 }
 
-// TestSecuredCluster is what docs/SECURITY.md promises, on real processes.
+// TestSecuredCluster checks the guarantees of docs/SECURITY.md on real
+// processes.
 func TestSecuredCluster(t *testing.T) {
 	c := newSecured(t)
 	level := map[string]int{"none": 0, "read": 1, "call": 2, "deploy": 3, "admin": 4}
@@ -158,11 +161,11 @@ func TestSecuredCluster(t *testing.T) {
 		if err := watch.Start(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil { // the picture that it begins with
+		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil { // the initial value
 			t.Fatal(err)
 		}
 		c.syncsh("user", "remove", "anna", "-c", c.connect())
-		if watch.Wait(); watch.ProcessState.ExitCode() != 5 { // the code says it
+		if watch.Wait(); watch.ProcessState.ExitCode() != 5 { // the exit code is enough to check
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
 	})
@@ -172,8 +175,8 @@ func TestSecuredCluster(t *testing.T) {
 	c.secretsAreNowhere(t)
 }
 
-// relayIsRefused puts somebody with a TLS connection to each side between a client and
-// a node.
+// relayIsRefused checks that authentication fails through a man in the middle that has
+// a TLS connection to both the client and the node.
 func (c *cluster) relayIsRefused(t *testing.T) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -190,7 +193,7 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 	}
 	defer l.Close()
 	var mu sync.Mutex
-	var heard bytes.Buffer // of both sides
+	var heard bytes.Buffer // traffic in both directions
 	go func() {
 		for {
 			in, err := l.Accept()
@@ -212,7 +215,7 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 						return w.Write(b)
 					})
 				}
-				go io.Copy(keep(out), in) // until one of them ends
+				go io.Copy(keep(out), in) // until either side closes
 				io.Copy(keep(in), out)
 			}()
 		}
@@ -234,8 +237,9 @@ type writer func(b []byte) (int, error)
 
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
-// liarEndsNobody: somebody with the key poses as n3 to n2, says that it leads, and sends
-// entries and a snapshot of another log, and entries without end.
+// liarEndsNobody checks that no node crashes when a holder of the key impersonates n3 to
+// n2, claims to be the leader, and sends entries and a snapshot from another log, and
+// then an endless stream of entries.
 func (c *cluster) liarEndsNobody(t *testing.T) {
 	s := c.awaitHealthy(3)
 	ids := map[string]raft.ID{}
@@ -266,7 +270,7 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		}
 		return proven
 	}
-	real := dial(liar) // which tells what the others know it by
+	real := dial(liar) // the real node's welcome reveals its identity
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := real.Write(wire.EndFrame(wire.AppendHello(hello, "liar"), mark)); err != nil {
 		t.Fatal(err)
@@ -296,15 +300,15 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		}), mark)
 		b, mark = wire.BeginFrame(b)
 		b = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Raft: &m}), mark)
-		b = append(b, 0xff, 0xff, 0xff, 0x04, 0xdc, 0xff, 0xff) // a frame of 80 MiB that does not go on
+		b = append(b, 0xff, 0xff, 0xff, 0x04, 0xdc, 0xff, 0xff) // the start of an 80 MiB frame that is never completed
 		if _, err := proven.Write(b); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := wire.NewReader(proven, wire.HelloFrameBytesMax).Next(); err != nil { // the welcome: it was let in
+		if _, err := wire.NewReader(proven, wire.HelloFrameBytesMax).Next(); err != nil { // the welcome shows that it was accepted
 			t.Fatal(err)
 		}
 	}
-	c.await("an alarm", func() bool { // and fails if a process has ended
+	c.await("an alarm", func() bool { // also fails if a process has exited
 		s := c.status()
 		return s != nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool {
 			return n.Name == victim.Name && slices.ContainsFunc(n.Alarms, func(a client.Alarm) bool { return a.Name == "bad_message" || a.Name == "second_leader" })
@@ -314,7 +318,8 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 	c.syncsh("call", "counter", "inc", "-c", c.connect())
 }
 
-// strangersCostLittle: 1,000 connections that say nothing.
+// strangersCostLittle checks that 1,000 connections that send nothing cost a
+// node little.
 func (c *cluster) strangersCostLittle(t *testing.T) {
 	p := c.nodes[0]
 	before := p.memory(t)
@@ -334,7 +339,7 @@ func (c *cluster) strangersCostLittle(t *testing.T) {
 	}
 }
 
-// memory of the process in KiB.
+// memory returns the memory of the process in KiB.
 func (p *process) memory(t *testing.T) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
@@ -349,7 +354,8 @@ func (p *process) memory(t *testing.T) int {
 	return kib
 }
 
-// keyIsReplaced follows docs/SECURITY.md while calls go on.
+// keyIsReplaced rotates the key as docs/SECURITY.md describes, while calls
+// continue.
 func (c *cluster) keyIsReplaced(t *testing.T) {
 	old := filepath.Join(c.dir, "old.key")
 	c.copyKey(old)
@@ -388,7 +394,8 @@ func (c *cluster) keyIsReplaced(t *testing.T) {
 	}
 }
 
-// secretsAreNowhere looks through logs, data directories and the list of processes.
+// secretsAreNowhere checks that no secret appears in the logs, the data directories
+// or the process list.
 func (c *cluster) secretsAreNowhere(t *testing.T) {
 	_, secret, _ := strings.Cut(strings.Split(c.login("zoe", "read"), "@")[0], "zoe:")
 	key, err := os.ReadFile(c.key)

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// smallDisk mounts a file system of some MiB. Without the right to mount the
-// test is skipped.
+// smallDisk mounts a file system of a few MiB. It skips the test without
+// permission to mount.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	if runtime.GOOS != "linux" || os.Getuid() != 0 {

@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// journal shows any row that is lost, repeated or out of order.
+// journal is an object that reveals any row that is lost, repeated or out of
+// order.
 const journal = `local J = object "journal"
 function J:init() self.rows = {} end
 function J.replicated:add(row) self.rows[#self.rows + 1] = row.text end
@@ -36,7 +37,8 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		fmt.Fprintf(&want, `{"$key":%d,"$value":"x%0100d"}`+"\n", i, i)
 	}
 
-	// A pipe holds little, so the import is under way when half of the file has been written.
+	// A pipe buffers little, so the import is in progress once half of the file has been
+	// written.
 	importWith := func(midway func(*os.Process), args ...string) (string, error) {
 		cmd := c.command(append([]string{"import", "-c", c.connect(), "--timeout", patience.String(), "journal", "add", "-"}, args...)...)
 		var out strings.Builder

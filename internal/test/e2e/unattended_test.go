@@ -118,7 +118,7 @@ func (c *cluster) fillAndFree(cl *client.Client) {
 	}
 }
 
-// skewAClock lets a node lead whose clock is a year ahead.
+// skewAClock makes a node whose clock is a year ahead the leader.
 func (c *cluster) skewAClock(cl *client.Client) {
 	leader := c.node(c.awaitHealthy(3).Leader)
 	p := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
@@ -139,8 +139,8 @@ func (c *cluster) skewAClock(cl *client.Client) {
 	c.setClock(p, 0)
 }
 
-// destroyAndRestore waits for a backup of all that has happened, and rebuilds the cluster
-// from nothing else.
+// destroyAndRestore waits for a backup that includes every call so far, and rebuilds the
+// cluster from that backup alone.
 func (c *cluster) destroyAndRestore(bucket string) {
 	applied := c.awaitEqual(3).Index.Applied
 	c.await("a backup of the last call", func() bool {

@@ -16,8 +16,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// TestRollingUpgrade replaces the program node by node with one that speaks the next
-// version of the protocol, and back, while calls go on: none fails.
+// TestRollingUpgrade upgrades the nodes one by one to a binary with the next
+// protocol version, and downgrades them again, while calls continue. No call may
+// fail.
 func TestRollingUpgrade(t *testing.T) {
 	dir := t.TempDir()
 	next := filepath.Join(dir, "next")
@@ -176,8 +177,8 @@ func upgradeUnderLoad(t *testing.T, released string) {
 	c.awaitEqual(3)
 }
 
-// TestNewFeaturesBeforeUpgradeFromRelease checks that commands which need the new machine
-// version say so, instead of reporting what the old state machine makes of them.
+// Before the upgrade, commands that need the new machine version must say so, instead of
+// reporting the old state machine's error.
 func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
 	eachRelease(t, refusesNewFeatures)
 }
@@ -212,8 +213,8 @@ func refusesNewFeatures(t *testing.T, released string) {
 	}
 }
 
-// A rolling upgrade waits for each node to be ready, so readiness must not wait for the upgrade,
-// as the startup files do at machine version 1.
+// A rolling upgrade waits for each node to be ready, so readiness must not depend on the
+// upgrade, even though the startup files have to wait for it at machine version 1.
 func TestReadyBeforeUpgradeFromRelease(t *testing.T) {
 	eachRelease(t, func(t *testing.T, released string) {
 		c := newCluster(t, 2, "counter")

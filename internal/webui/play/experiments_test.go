@@ -75,7 +75,7 @@ func TestSplitVote(t *testing.T) {
 }
 
 // An entry that only a minority has is never committed, and is overwritten.
-func TestMinority(t *testing.T) {
+func TestMinorityEntry(t *testing.T) {
 	g := open(t, 3)
 	leader := g.leader()
 	g.ask(Request{Op: "input", Text: "counter:inc()"})

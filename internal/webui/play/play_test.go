@@ -107,7 +107,7 @@ func (g *page) rows() string {
 
 // There is only one cluster. When a new page opens, the previous page's
 // requests fail with "elsewhere".
-func TestElsewhere(t *testing.T) {
+func TestNewPageReplacesOld(t *testing.T) {
 	g := open(t, 3)
 	old := g.world
 	g.world = g.ask(Request{Op: "new", Nodes: 5}).World
