@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// workerOf starts a node with a bundled object, and logs in a user with the given permission.
+// workerOf starts a node with a built-in object, and logs in a user with the given permission.
 func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *client.Client) {
 	key := keyFile(t, "", secure.NewKey())
 	n = startNode(t, Config{Name: "solo", Addr: "127.0.0.1:0", Single: true, KeyFile: key})

@@ -12,7 +12,7 @@ func TestClientsLocalNode(t *testing.T) {
 	runLocalPrograms(t, "local", "testdata/clients/local.lua", "counter", "queue")
 }
 
-// The bundled containers can be read in full, and support Python's operators.
+// The built-in containers can be read in full, and support Python's operators.
 func TestClientsContainers(t *testing.T) {
 	runLocalPrograms(t, "containers", "../../../scripts/dict.lua", "list", "set")
 }

@@ -98,7 +98,7 @@ func machineVersion(t *testing.T, binary string) int {
 	return version.Machine
 }
 
-// startReleasedTally is startTally with the clients that a release generated for its bundled
+// startReleasedTally is startTally with the clients that a release generated for its built-in
 // objects. Their class Counter has the one method that the programs call.
 func (c *cluster) startReleasedTally(commit string) []*program {
 	dir := c.t.TempDir()
