@@ -135,7 +135,7 @@ sim: ## long simulation: SEEDS=10000 clusters, PROGRAMS=10000 generated scripts,
 # Bugs that the first few seeds find; make mutants plants all.
 MUTANTS_SHORT := vote-twice,vote-log-unchecked,learner-counts,no-step-down,resend-on-stall
 
-specs: build ## the specs of the object library: SEEDS=200 simulated clusters for each test
+specs: build ## the specs of the built-in objects: SEEDS=200 simulated clusters for each test
 	@$(call positive,SEEDS)
 	bin/syncsh test scripts/spec --seeds $${SEEDS:-200}
 

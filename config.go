@@ -41,7 +41,7 @@ type Config struct {
 	// script's name is its path relative to the scripts' deepest common directory, with
 	// slashes replaced by dots.
 	Scripts fs.FS
-	// Library names the bundled objects to deploy along with Scripts, such as "counter".
+	// Library names the built-in objects to deploy along with Scripts, such as "counter".
 	Library []string
 
 	// KeyFile is the path of the cluster key (see `syncsh keygen`), which authenticates and

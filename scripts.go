@@ -18,7 +18,7 @@ func (c *Config) scripts() (all []client.Script, err error) {
 	for _, name := range c.Library {
 		s, ok := scripts.Get(name + ".lua")
 		if !ok {
-			return nil, &node.ConfigError{Field: "Library", Text: fmt.Sprintf("no bundled object %q; 'syncsh scripts --library' lists them", name)}
+			return nil, &node.ConfigError{Field: "Library", Text: fmt.Sprintf("no built-in object %q; 'syncsh scripts --library' lists them", name)}
 		}
 		if !slices.Contains(all, s) {
 			all = append(all, s)

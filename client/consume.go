@@ -46,7 +46,7 @@ const (
 )
 
 // Consume calls work for each job of a queue, one job at a time, and waits while the queue
-// is empty. The object argument names the bundled object "queue" or "pqueue", or an
+// is empty. The object argument names the built-in object "queue" or "pqueue", or an
 // instance of either.
 //
 // A job is acknowledged if work returns nil, and redelivered if work returns an error. The

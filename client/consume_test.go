@@ -71,7 +71,7 @@ func call(t *testing.T, c *client.Client, object, method string, args ...any) []
 	return values
 }
 
-// eachQueue runs a test twice: with the bundled queue, and with one that has only the
+// eachQueue runs a test twice: with the built-in queue, and with one that has only the
 // methods of earlier releases.
 func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
 	for _, old := range []bool{false, true} {

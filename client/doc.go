@@ -59,7 +59,7 @@
 // pointer is absent; a nil slice or map is empty, or absent with omitempty. A struct that
 // marshals itself as text, such as time.Time, is a string.
 //
-// A time.Duration is sent as nanoseconds, but the bundled objects expect seconds. Pass
+// A time.Duration is sent as nanoseconds, but the built-in objects expect seconds. Pass
 // d.Seconds(), tag the field `syncsh:"ttl,seconds"`, or use the typed wrappers that "syncsh
 // generate go" writes.
 //

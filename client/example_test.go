@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// connect starts a node in this process and deploys bundled objects. A program would call
+// connect starts a node in this process and deploys built-in objects. A program would call
 // client.Dial with the addresses of its cluster.
 func connect(objects ...string) (c *client.Client, stop func()) {
 	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1})

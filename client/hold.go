@@ -25,7 +25,7 @@ type HoldOptions struct {
 }
 
 // Hold acquires the named lock, calls work, and releases the lock. The object argument
-// names the bundled object "lock" or an instance of it.
+// names the built-in object "lock" or an instance of it.
 //
 // The lock is renewed in the background until work returns. If renewal fails, the context
 // passed to work is cancelled with the cause ErrLost, and Hold returns an error that wraps

@@ -20,7 +20,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// The examples of docs/LUA.md are run. A page is read block by block:
+// TestDocExamples runs the examples of these pages. A page is read block by block:
 //
 //   - ```lua with lines "expr --> result": the lines are the body of a replicated
 //     method of a scratch object. Each expression is evaluated in a call of its
@@ -33,7 +33,7 @@ import (
 //
 // Each heading starts a new state machine. go test -run TestDocExamples -update writes the actual
 // results into the page.
-const docPage = "../docs/LUA.md"
+var docPages = []string{"../docs/LUA.md", "../docs/DEPLOYING.md", "../docs/LIBRARY.md"}
 
 const notRun = "<!-- not run: "
 
@@ -445,23 +445,29 @@ func docValue(d *codec.Decoder) string {
 }
 
 func TestDocExamples(t *testing.T) {
-	text, err := os.ReadFile(docPage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := runDoc(t, string(text))
-	if *update {
-		if err := os.WriteFile(docPage, []byte(strings.Join(d.out, "\n")), 0o644); err != nil {
+	var manual, ran string
+	for _, page := range docPages {
+		text, err := os.ReadFile(page)
+		if err != nil {
 			t.Fatal(err)
 		}
+		d := runDoc(t, string(text))
+		if *update {
+			if err := os.WriteFile(page, []byte(strings.Join(d.out, "\n")), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, w := range d.wrong {
+			t.Errorf("%s: %s", page, w)
+		}
+		if d.checks == 0 {
+			t.Errorf("%s: no result was checked", page)
+		}
+		manual += string(text)
+		ran += d.ran.String()
 	}
-	for _, w := range d.wrong {
-		t.Errorf("%s: %s", docPage, w)
-	}
-	t.Logf("%d results", d.checks)
 
 	// Every function that scripts can reach has an example.
-	ran := d.ran.String()
 	want := slices.Collect(maps.Keys(ownFunctions))
 	want = slices.AppendSeq(want, maps.Keys(baseFunctions))
 	for l, lb := range libraries {
@@ -477,15 +483,14 @@ func TestDocExamples(t *testing.T) {
 	}
 	for _, n := range want {
 		if !regexp.MustCompile(`(^|[^\w.])((string\.|:)?` + regexp.QuoteMeta(n) + `)\b`).MatchString(ran) {
-			t.Errorf("%s: no example of %s", docPage, n)
+			t.Errorf("the manual has no example of %s", n)
 		}
 	}
 
-	// The tables of limits and codes agree with the code.
-	page := string(text)
+	// The tables of limits agree with the code.
 	for _, s := range settings {
-		if row := fmt.Sprintf("| `%s` | %d | %d | %d |", s.name, s.def, s.min, s.max); !strings.Contains(page, row) {
-			t.Errorf("%s: no row %s", docPage, row)
+		if row := fmt.Sprintf("| `%s` | %d | %d | %d |", s.name, s.def, s.min, s.max); !strings.Contains(manual, row) {
+			t.Errorf("the manual has no row %s", row)
 		}
 	}
 	for _, c := range []struct {
@@ -502,13 +507,8 @@ func TestDocExamples(t *testing.T) {
 		{"nested functions", functionsMax}, {"labels and gotos per script", labelsMax}, {"tokens per script", tokensMax},
 		{"upvalues per function", luacode.UpvaluesMax}, {"live locals and temporaries per function", luacode.RegistersMax}, {"open upvalues", openUpvaluesMax},
 	} {
-		if row := fmt.Sprintf("| %s | %d |", c.what, c.n); !strings.Contains(page, row) {
-			t.Errorf("%s: no row %s", docPage, row)
-		}
-	}
-	for c := command.CodeScript; c <= command.CodeHappened; c++ {
-		if !strings.Contains(page, "| `"+c.String()+"` |") {
-			t.Errorf("%s: no row of the code %s", docPage, c)
+		if row := fmt.Sprintf("| %s | %d |", c.what, c.n); !strings.Contains(manual, row) {
+			t.Errorf("the manual has no row %s", row)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestEveryMethodIsDocumented(t *testing.T) {
 	}
 }
 
-// docs/PYSYNCOBJ.md says that the bundled objects have the methods of PySyncObj's batteries.
+// docs/PYSYNCOBJ.md says that the built-in objects have the methods of PySyncObj's batteries.
 func TestBatteriesAreCovered(t *testing.T) {
 	d := described(t)
 	for object, methods := range map[string]string{

@@ -1,4 +1,4 @@
-// Package scripts embeds the source of the object library that ships with syncsh. Every
+// Package scripts embeds the source of the built-in objects and their modules. Every
 // script can be deployed by name; a standalone REPL starts with those returned by Default.
 package scripts
 
@@ -15,7 +15,7 @@ import (
 //go:embed *.lua lib/*.lua
 var files embed.FS
 
-// All returns the scripts of the library, sorted by name.
+// All returns the built-in scripts, sorted by name.
 func All() []command.Script {
 	names, err := fs.Glob(files, "*.lua")
 	if err != nil {
@@ -29,7 +29,7 @@ func All() []command.Script {
 }
 
 // defaults are the scripts that a standalone REPL deploys when it is given no files.
-// Deploying the whole library would make startup seven times slower.
+// Deploying all of them would make startup seven times slower.
 var defaults = []string{"counter.lua", "kv.lua", "lock.lua"}
 
 // Default returns the scripts that are deployed when none are given.
@@ -37,7 +37,7 @@ func Default() []command.Script {
 	return slices.DeleteFunc(All(), func(s command.Script) bool { return !slices.Contains(defaults, s.Name) })
 }
 
-// Get returns the named script and reports whether the library contains it.
+// Get returns the named script and reports whether it is built in.
 //
 // Modules that the script requires are inlined. The script can therefore be deployed on its
 // own, even with releases that predate Lua's require, and deploying it never changes
@@ -47,7 +47,7 @@ func Get(name string) (s command.Script, ok bool) {
 	return command.Script{Name: name, Source: inline(string(source))}, err == nil && !strings.Contains(name, "/")
 }
 
-// Standalone inlines the required modules, as Get does, if s is an unmodified library
+// Standalone inlines the required modules, as Get does, if s is an unmodified built-in
 // source file. Otherwise it returns s unchanged.
 func Standalone(s command.Script) command.Script {
 	if source, err := files.ReadFile(s.Name); err == nil && string(source) == s.Source {
@@ -59,7 +59,7 @@ func Standalone(s command.Script) command.Script {
 // Cron is the name of the module for schedules and local time.
 const Cron = "syncsh.cron"
 
-// Module returns a module of the library. That is Cron, or one that the library's source
+// Module returns a built-in module. That is Cron, or one that the built-in objects' source
 // files require, such as lib.guard.
 func Module(name string) (s command.Script, ok bool) {
 	if name == Cron {

@@ -125,7 +125,7 @@ func clientHint(refused []command.Script) {
 	}
 }
 
-// libraryHint returns a hint if f reports an unknown name that a library script defines.
+// libraryHint returns a hint if f reports an unknown name that a built-in script defines.
 func libraryHint(f luafsm.Finding) string {
 	name, ok := strings.CutPrefix(f.Text, "unknown name '")
 	name = strings.TrimSuffix(name, "'")

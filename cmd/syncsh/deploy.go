@@ -34,8 +34,8 @@ would change in the state, and their timers and events. Warnings that start with
 a position in a file are those of 'syncsh check', and don't affect the exit code.
 The last line of a dry run counts both kinds, and --json lists them as "warnings".
 
-A name such as queue refers to queue.lua in the built-in library, unless a file
-of that name exists. 'syncsh scripts --library' lists the library.
+A name such as queue refers to the built-in object, unless a file of that name
+exists. 'syncsh scripts --library' lists the built-in objects.
 
 --previous takes names of deployed scripts and undoes their last deploy, including
 the modules that it replaced. It restores code, not data. It refuses if that deploy

@@ -39,7 +39,7 @@ Users are not restored by default, because a user removed since the backup would
 regain access. Pass --users to restore them.
 
 If the log clock is ahead, --reset-clock sets it back to this host's time. Timers
-and the bundled objects keep their remaining time. Times that your own scripts
+and the built-in objects keep their remaining time. Times that your own scripts
 stored are not changed.`,
 		Example: `  syncsh restore backup.snap --data ./n1 --name n1
   syncsh restore s3://backups/shop --data ./n1 --name n1
@@ -122,7 +122,7 @@ func clockReport(r restore.Result, resetRequested bool) string {
 	ahead := r.ClockAhead.Round(time.Second)
 	switch {
 	case r.ClockReset:
-		return fmt.Sprintf("the log clock was set back by %v; timers and the bundled objects keep their remaining time, but times that your own scripts stored are unchanged\n", ahead)
+		return fmt.Sprintf("the log clock was set back by %v; timers and the built-in objects keep their remaining time, but times that your own scripts stored are unchanged\n", ahead)
 	case resetRequested:
 		return "the log clock is not ahead of this host's clock and was left as it is\n"
 	case ahead > 0:

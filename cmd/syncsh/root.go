@@ -136,7 +136,7 @@ func usageArgs(cmd *cobra.Command) {
 	}
 }
 
-// noSuchCommand returns a usage error if an argument is neither a file nor a library
+// noSuchCommand returns a usage error if an argument is neither a file nor a built-in
 // script. That is probably a mistyped command, so the error includes a suggestion.
 func noSuchCommand(cmd *cobra.Command, files []string) error {
 	for _, f := range files {

@@ -119,7 +119,7 @@ func (f *clientFlags) completeDeployed(cmd *cobra.Command, _ []string, _ string)
 	})
 }
 
-// listLibrary lists each library script with the first sentence of its documentation.
+// listLibrary lists each built-in script with the first sentence of its documentation.
 func listLibrary(json bool) error {
 	type entry struct {
 		Name string `json:"name"`

@@ -1,4 +1,4 @@
---- Billing on top of the library's `ledger`: customers pay in and are charged, and
+--- Billing on top of the built-in `ledger`: customers pay in and are charged, and
 --- each has a statement. A charge, its line of the statement and the shop's income
 --- are one call, so there is all of it or nothing. Every change has a key, a text
 --- that the caller makes up once: the same key again changes nothing.

@@ -3,7 +3,7 @@
 //
 // A node checks permissions before it executes a request, and every replica checks them
 // again when it applies the command, because the user may have been removed in between.
-// Members and holders of the cluster key are not users, and are exempt. Error messages from
+// Members and clients with the cluster key are not users, and are exempt. Error messages from
 // this package are part of replicated results, and change only with the machine version.
 package access
 

@@ -30,13 +30,13 @@ func Closest(name string, candidates []string) (string, int) {
 	return best, bestAt
 }
 
-// SuggestObject is like Suggest, but first checks for a bundled script with that name.
+// SuggestObject is like Suggest, but first checks for a built-in script with that name.
 func SuggestObject(name string, candidates []string) string {
 	if name == "test" {
 		return "; to run specs, use 'syncsh test'"
 	}
 	if _, ok := scripts.Get(name + ".lua"); ok {
-		return fmt.Sprintf("; to deploy the bundled script, run '.load %s' in the REPL or 'syncsh deploy %s' in a shell", name, name)
+		return fmt.Sprintf("; to deploy the built-in script, run '.load %s' in the REPL or 'syncsh deploy %s' in a shell", name, name)
 	}
 	return Suggest(name, candidates)
 }

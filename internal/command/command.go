@@ -389,7 +389,7 @@ func DecodeUpgrade(cmd []byte) (version int, ok bool) {
 // as [10, login, command binary]. The node that authenticated the user puts the login in
 // the request, and the leader adds the wrapper. DecodeHead rejects this kind, so a client
 // cannot impersonate another user. A command without a wrapper comes from a member or a
-// holder of the cluster key.
+// client with the cluster key.
 //
 // If the sender acts for a user, the encoding is [10, login, command binary, name], and the
 // login may be empty.
@@ -397,7 +397,7 @@ const By Kind = 10
 
 // A Sender is the content of a By wrapper.
 type Sender struct {
-	Login string // empty for a member or a holder of the cluster key
+	Login string // empty for a member or a client with the cluster key
 	As    string // the name that the sender acts for, if any
 }
 

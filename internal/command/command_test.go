@@ -412,19 +412,23 @@ func TestCodeNames(t *testing.T) {
 	}
 }
 
-// The description of each code in docs/LUA.md matches the table in the source.
+// The description of each code in docs/HTTP.md matches the table in the source.
 func TestCodeOutcomes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/LUA.md")
+	page, err := os.ReadFile("../../docs/HTTP.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := map[string]Outcome{"no": Nothing, "not on this attempt": Nothing, "unknown": Unknown, "yes": Happened}
+	said := map[string]Outcome{"false": Nothing, "null": Unknown, "true": Happened}
 	for c := CodeScript; c <= CodeMismatch; c++ {
-		row := regexp.MustCompile("(?m)^\\| `" + c.String() + "` \\| .* \\| (.*) \\|$").FindSubmatch(page)
+		outcome := c.Outcome()
+		if c == CodeSession { // the table describes the call, and an earlier attempt may have run
+			outcome = Unknown
+		}
+		row := regexp.MustCompile("(?m)^\\| <a [^>]*></a>`" + c.String() + "` \\| .* \\| (.*) \\|$").FindSubmatch(page)
 		if row == nil {
-			t.Errorf("docs/LUA.md has no row for %v", c)
-		} else if want, ok := said[string(row[1])]; !ok || c.Outcome() != want {
-			t.Errorf("%v: outcome %d, docs/LUA.md says %q", c, c.Outcome(), row[1])
+			t.Errorf("docs/HTTP.md has no row for %v", c)
+		} else if want, ok := said[string(row[1])]; !ok || outcome != want {
+			t.Errorf("%v: outcome %d, docs/HTTP.md says %q", c, outcome, row[1])
 		}
 		if c.Outcome() == Happened && c.Retry() != Never {
 			t.Errorf("%v: it happened, and is tried again", c)

@@ -10,7 +10,7 @@ import (
 // comment. Byte slices alias the encoded command.
 type Command struct {
 	Head
-	Login string // the sender; empty for a member or a holder of the cluster key
+	Login string // the sender; empty for a member or a client with the cluster key
 	As    string // the name that the sender acts for, if any
 
 	Object    string // Call, Create, Drop

@@ -8,7 +8,7 @@ import (
 
 // Client-side methods run only in Lua clients. The generated clients reimplement the two
 // most useful ones: hold for locks and consume for queues. Objects are recognised by their
-// methods, so instances and edited copies of the bundled scripts qualify.
+// methods, so instances and edited copies of the built-in scripts qualify.
 
 func isLock(o command.Object) bool {
 	return has(o, command.Local, "hold") && has(o, command.Replicated, "try_acquire", "name", "owner", "ttl") &&
@@ -23,7 +23,7 @@ func isQueue(o command.Object) bool {
 		has(o, command.Replicated, "extend", "receipt", "seconds")
 }
 
-// A container is the kind of a bundled collection. The clients read it in pages, and Python
+// A container is the kind of a built-in collection. The clients read it in pages, and Python
 // gives it the operators of its own.
 type container int
 

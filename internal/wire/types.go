@@ -125,7 +125,7 @@ type Request struct {
 	head      Head   // cached by ReadHead; placed here to fit in the struct's padding
 	Payload   []byte
 	// Login identifies the user, as authenticated by the node that received the request. It
-	// is empty for members and holders of the cluster key, and in a cluster without a key.
+	// is empty for members and clients with the cluster key, and in a cluster without a key.
 	Login string
 	// As is the name that the user acts for, or "". It requires protocol version ActingSince:
 	// an older node rejects the frame and closes the connection.

@@ -20,7 +20,7 @@ import (
 func Expand(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		found, err := luaFiles(path)
-		if err != nil { // a file or a bundled script; ReadScripts reports anything else
+		if err != nil { // a file or a built-in script; ReadScripts reports anything else
 			files = append(files, path)
 			continue
 		}

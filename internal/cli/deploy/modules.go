@@ -16,7 +16,7 @@ import (
 
 // WithModules finds the modules that script requires, directly or indirectly, and appends
 // the missing ones to the given list. Module a.b is read from a/b.lua in dir and deployed
-// as a.b.lua. A module that is neither on disk nor in the library is skipped, since it may
+// as a.b.lua. A module that is neither on disk nor built in is skipped, since it may
 // be deployed already.
 func WithModules(given []command.Script, script command.Script, dir string) ([]command.Script, error) {
 	for _, r := range lint.Requires(script) {

@@ -19,7 +19,7 @@ type ArgumentError struct{ Text string }
 func (e *ArgumentError) Error() string { return e.Text }
 
 // ReadScripts reads script files and names each script after its file. If a file does not
-// exist, a name such as queue refers to queue.lua in the library. Required modules are
+// exist, a name such as queue refers to the built-in queue.lua. Required modules are
 // appended.
 func ReadScripts(files []string) ([]command.Script, error) { return readScripts(files, nil) }
 
@@ -65,7 +65,7 @@ func ScriptNames(scripts []command.Script) []string {
 }
 
 // suggestScript returns a "did you mean" hint for a missing file. The candidates are
-// similarly named Lua files in the same directory and the library scripts.
+// similarly named Lua files in the same directory and the built-in scripts.
 func suggestScript(file string) string {
 	var names []string
 	for _, s := range scripts.All() {
@@ -75,7 +75,7 @@ func suggestScript(file string) string {
 		return fmt.Sprintf("; did you mean '%s.lua'?", file)
 	}
 	dir, base := filepath.Split(strings.TrimSuffix(file, ".lua"))
-	entries, _ := os.ReadDir(filepath.Clean(dir)) // on error, suggest only library scripts
+	entries, _ := os.ReadDir(filepath.Clean(dir)) // on error, suggest only built-in scripts
 	var beside []string
 	for _, e := range entries {
 		if stem, ok := strings.CutSuffix(e.Name(), ".lua"); ok {

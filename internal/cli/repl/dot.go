@@ -35,7 +35,7 @@ func init() { // a direct initialiser would form a cycle, because dotHelp lists 
 		{".members", "", "list the members", dotMembers},
 		{".connect", "NODE", "switch to another node", dotConnect},
 		{".as", "[NAME]", "act for a user of the application, whom caller() then returns; without NAME, stop", dotAs},
-		{".load", "FILE", "run a Lua file (or deploy it, if it defines objects); also accepts a bundled object", dotLoad},
+		{".load", "FILE", "run a Lua file (or deploy it, if it defines objects); also accepts a built-in object", dotLoad},
 		{".edit", "[OBJECT]|new", "edit an object's script (or a new one) in $EDITOR, then deploy and save the script", dotEdit},
 		{".drop", "OBJECT", "delete an object and its state", dotDrop},
 		{".all", "", "print the last results in full", dotAll},

@@ -111,7 +111,7 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 }
 
 // CameFrom records the file that a script was loaded from, so that .edit can update it.
-// Bundled scripts have no file and are ignored.
+// Built-in scripts have no file and are ignored.
 func (c *Console) CameFrom(file string) {
 	if whole, err := filepath.Abs(file); err == nil && isFile(whole) {
 		c.files[filepath.Base(file)] = whole

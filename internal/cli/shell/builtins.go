@@ -79,8 +79,8 @@ func (s *Session) builtinName(f *lua.LFunction) string {
 	return ""
 }
 
-// builtins lists all built-in functions. docs/LUA.md has examples of the functions that
-// methods can call.
+// builtins lists all built-in functions. docs/LUA.md and docs/LIBRARY.md have examples of the
+// functions that methods can call.
 var builtins = []builtin{
 	{inMethods, "after(seconds, method, ...)", `Calls one of this object's replicated methods after a delay: after(60, "expire", id). Returns a timer id. Timers use the log clock and survive restarts.`},
 	{inClient, "after(seconds, f)", "Calls f once after a delay. Returns a handle; h:stop() cancels the timer."},

@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Every built-in function of client code and of methods has a line of help, and docs/LUA.md
+// Every built-in function of client code and of methods has a line of help, and the manual
 // mentions those available to methods.
 func TestBuiltinsAreDocumented(t *testing.T) {
 	f, out := shelltest.New(), shelltest.NewBuffer()
@@ -31,15 +31,19 @@ end`
 	}
 	isPrivate := regexp.MustCompile(`^[^A-Za-z]|\._`)
 	there := slices.DeleteFunc(strings.Fields(out.Take()), isPrivate.MatchString)
-	manual, err := os.ReadFile("../../../docs/LUA.md")
-	if err != nil {
-		t.Fatal(err)
+	var manual []byte
+	for _, page := range []string{"LUA.md", "LIBRARY.md"} {
+		text, err := os.ReadFile("../../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		manual = append(manual, text...)
 	}
 	for _, name := range luafsm.Functions() {
 		there = append(there, name)
 		short := name[strings.LastIndexByte(name, '.')+1:]
 		if !regexp.MustCompile("`[^`\n]*\\b" + short + "\\b[^`\n]*`").Match(manual) {
-			t.Errorf("docs/LUA.md does not name %s", name)
+			t.Errorf("neither docs/LUA.md nor docs/LIBRARY.md names %s", name)
 		}
 	}
 	there = append(there, "object")

@@ -1,4 +1,4 @@
-"""Python's container protocols for the bundled dict, list and set."""
+"""Python's container protocols for the built-in dict, list and set."""
 
 from __future__ import annotations
 

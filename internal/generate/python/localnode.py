@@ -16,7 +16,7 @@ _START = 60.0  # seconds for a child that waits for no other
 
 
 class _LocalNode(Cluster):
-    """A client of a node that runs as a child process. It returns once the given script files or bundled objects are deployed.
+    """A client of a node that runs as a child process. It returns once the given script files or built-in objects are deployed.
 
     With options of a node, it runs a full member, and calls fail over to its peers. Without any,
     it is a throwaway node on a free port, whose data is deleted when it ends. The node ends with

@@ -159,7 +159,7 @@ export class Cluster {
     return this.#run(kind, line[0], line, returns, Math.max(Math.min(most, this.#timeout), least));
   }
 
-  /** @internal Reads a bundled container from a cursor to its end. */
+  /** @internal Reads a built-in container from a cursor to its end. */
   _pages(object: string, what: _Entries, cursor: _Value): Promise<_Value> {
     return allPages(this, object, what, cursor);
   }

@@ -49,7 +49,7 @@ export class _LocalNode extends Cluster {
   }
 
   /**
-   * Starts `syncsh` from PATH, and resolves once the given script files or bundled objects are deployed.
+   * Starts `syncsh` from PATH, and resolves once the given script files or built-in objects are deployed.
    *
    * If the last argument has options of a node, it runs a full member, and calls fail over to its peers. Otherwise it is a
    * throwaway node on a free port, whose data is deleted when it ends.

@@ -84,7 +84,7 @@ func TestResults(t *testing.T) {
 	})
 }
 
-func TestBundledScriptsHaveNoWarnings(t *testing.T) {
+func TestBuiltinScriptsHaveNoWarnings(t *testing.T) {
 	if got := texts(append(Warnings(scripts.All()), Results(scripts.All())...)); got != "" {
 		t.Error(got)
 	}

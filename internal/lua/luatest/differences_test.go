@@ -9,7 +9,7 @@ import (
 )
 
 // difference is a deliberate or known deviation from Lua 5.1. Its what and why fields form a row of
-// a table in docs/LUA.md.
+// a table in docs/LIBRARY.md.
 type difference struct {
 	what, why string // what is empty if the entry concerns Lua's test suite, not the language
 	where     where
@@ -270,13 +270,13 @@ var differences = []difference{
 func nils(n int) string { return strings.TrimSuffix(strings.Repeat(`"nil", `, n), ", ") }
 
 const (
-	page      = "../../../docs/LUA.md"
+	page      = "../../../docs/LIBRARY.md"
 	tableHead = "| different from Lua 5.1 | why | in |\n|---|---|---|\n"
 )
 
-var updatePage = flag.Bool("update-page", false, "write the table of docs/LUA.md")
+var updatePage = flag.Bool("update-page", false, "write the table of docs/LIBRARY.md")
 
-// TestDifferencesAreDocumented checks that docs/LUA.md has exactly this list.
+// TestDifferencesAreDocumented checks that docs/LIBRARY.md has exactly this list.
 func TestDifferencesAreDocumented(t *testing.T) {
 	b, err := os.ReadFile(page)
 	if err != nil {

@@ -236,7 +236,7 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 type caller struct {
 	net.Conn
 	socket net.Conn    // the connection beneath TLS
-	user   access.User // the user at login time; empty for a member or key holder, or if the cluster has no key
+	user   access.User // the user at login time; empty for a member or a client with the key, or if the cluster has no key
 	known  func()      // called when the handshake is complete
 }
 

@@ -170,7 +170,7 @@ func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // prove authenticates a new connection. It returns the connection to use from now on, and
-// the user, which is empty for a key holder. The caller calls leave when the connection has
+// the user, which is empty for a client with the key. The caller calls leave when the connection has
 // closed. The error is errWeb if the connection was handed to the HTTP server.
 func (n *Node) prove(conn net.Conn) (proven net.Conn, user access.User, leave func(), err error) {
 	leave = func() {}

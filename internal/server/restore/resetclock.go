@@ -9,10 +9,10 @@ import (
 // A backup's log clock is considered wrong if it is at least clockAheadMin in the future.
 const clockAheadMin = 10 * time.Second
 
-// bundledTimes lists the paths where the bundled scripts store values of now(). A clock
+// builtinTimes lists the paths where the built-in scripts store values of now(). A clock
 // reset must adjust them, or locks would stay held and buckets empty until the clock caught
 // up.
-var bundledTimes = map[string][]string{
+var builtinTimes = map[string][]string{
 	"barrier.lua":     {"gathering.*.expires", "ended.*.at"},
 	"election.lua":    {"offices.*.expires"},
 	"lease.lua":       {"leases.*.expires"},
@@ -35,6 +35,6 @@ func (r *rebase) checkClock(m *luafsm.Machine, now time.Time) {
 	}
 	r.result.ClockAhead, r.result.ClockReset = ahead, r.ResetClock
 	if r.ResetClock {
-		m.ResetClock(now.UnixMilli(), bundledTimes)
+		m.ResetClock(now.UnixMilli(), builtinTimes)
 	}
 }

@@ -94,8 +94,8 @@ func TestResetClock(t *testing.T) {
 	m.call("scheduler", "claim", "tick")
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua")
-		if bundledTimes[s.Name] == nil && strings.Contains(s.Source, "after(") || bundledTimes[s.Name] != nil && !wrongTime.MatchString(m.state(name)) {
-			t.Errorf("%s sets timers and has no entry in bundledTimes, or this test stores no time in it", s.Name)
+		if builtinTimes[s.Name] == nil && strings.Contains(s.Source, "after(") || builtinTimes[s.Name] != nil && !wrongTime.MatchString(m.state(name)) {
+			t.Errorf("%s sets timers and has no entry in builtinTimes, or this test stores no time in it", s.Name)
 		}
 	}
 

@@ -9,7 +9,7 @@ func TestLiveQueries(t *testing.T) {
 	}
 }
 
-// The waiting helpers of the bundled objects wake promptly for a user who may not read the state.
+// The waiting helpers of the built-in objects wake promptly for a user who may not read the state.
 func TestHelpersWithMethodPermissions(t *testing.T) {
 	if r, text := config(0).run(t, load(t, "testdata/watch/helpers_spec.lua")); !r.Passed {
 		t.Error(text)

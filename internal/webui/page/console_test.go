@@ -232,7 +232,7 @@ func TestDeployMatchesReview(t *testing.T) {
 	}
 	mine, theirs := "local cron = require('syncsh.cron')\n"+shopSource, shopSource+"-- theirs\n"
 	r, problem := viewOf[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine})
-	if !slices.Contains(r.Diff, "+local cron = require('syncsh.cron')") || !slices.Contains(r.Report, "also deploys the library module syncsh.cron.lua") || deployed() != shopSource {
+	if !slices.Contains(r.Diff, "+local cron = require('syncsh.cron')") || !slices.Contains(r.Report, "also deploys the built-in module syncsh.cron.lua") || deployed() != shopSource {
 		t.Fatal(r, problem)
 	}
 	deployScript(t, admin, "shop.lua", theirs)

@@ -36,7 +36,7 @@ func reviewDeploy(ctx context.Context, c *client.Client, s client.Script) (revie
 	}
 	for _, module := range all[1:] {
 		if old, _ := deploy.Deployed(d, module.Name); old != module {
-			report = append(report, "also deploys the library module "+module.Name)
+			report = append(report, "also deploys the built-in module "+module.Name)
 		}
 	}
 	for _, f := range lint.Warnings(all) {

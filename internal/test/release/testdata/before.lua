@@ -1,4 +1,4 @@
--- Client code that runs before the snapshot: every bundled object gets state.
+-- Client code that runs before the snapshot: every built-in object gets state.
 local day = 86400
 counter:add(41)
 value:set({limit = 3})

@@ -1,4 +1,4 @@
-"""Checks the bundled containers' operators and pages against Python's own, and prints "ok"."""
+"""Checks the built-in containers' operators and pages against Python's own, and prints "ok"."""
 
 import asyncio
 import subprocess

@@ -1,4 +1,4 @@
-// Checks that the bundled containers are read whole, and prints "ok".
+// Checks that the built-in containers are read whole, and prints "ok".
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { Dict, List, LocalNode, Set } from "./syncsh.js";
