@@ -21,6 +21,7 @@ import (
 //	}
 //
 //	func (e *Error) Error() string
+//	func (e *Error) Result() []byte
 //	func (e *Error) Unwrap() error
 type Error = command.Error
 

@@ -59,7 +59,10 @@ func TestDefinitionsAreComplete(t *testing.T) {
 			defined[strings.NewReplacer("t:", "syncsh.Test.", "client:", "syncsh.Client.").Replace(m[1]+m[2])] = true
 		}
 	}
-	maps.DeleteFunc(defined, func(name string, _ bool) bool { return strings.HasPrefix(name, "syncsh.Response.") }) // covered by the shell's TestHTTP
+	maps.DeleteFunc(defined, func(name string, _ bool) bool {
+		// The shell's TestHTTP covers the fields of a response. Options are passed in, not offered.
+		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
+	})
 
 	offered := map[string]bool{}
 	for name := range strings.FieldsSeq(machineNames(t) + clientNames(t) + specNames(t)) {
@@ -120,6 +123,10 @@ timer:stop()
 // specNames returns the names available in syncsh test.
 func specNames(t *testing.T) string {
 	file := filepath.Join(t.TempDir(), "names_spec.lua")
+	failing := `local F = object "failing" function F.query:get() error("no") end`
+	if err := os.WriteFile(filepath.Join(filepath.Dir(file), "names.lua"), []byte(failing), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(file, []byte(listing+`
 test("names", function(t)
   local function say(name) t:log(name) end
@@ -130,6 +137,9 @@ test("names", function(t)
   local watch = watch(counter)
   watch:wait(1)
   known(say, "syncsh.Watch.", watch, "stop stopped index lagged wait value blind await")
+  local failing = _G.watch("failing:get()")
+  t:eventually(function() return failing.problem end)
+  known(say, "syncsh.Watch.", failing, "problem")
   t:fail()
 end)`), 0o600); err != nil {
 		t.Fatal(err)

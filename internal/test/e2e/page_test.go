@@ -241,7 +241,12 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range tools.FindAllStringSubmatch(string(text), -1) {
+	// A page's setup script runs some of its commands.
+	commands := string(text)
+	if setup, err := os.ReadFile(filepath.Join("../../..", filepath.Dir(file), "setup")); err == nil {
+		commands += strings.ReplaceAll(string(setup), "\n", "\n$ ")
+	}
+	for _, m := range tools.FindAllStringSubmatch(commands, -1) {
 		if _, err := exec.LookPath(m[1]); err != nil || m[1] == "npm" && !exists(modules) {
 			t.Skipf("%s needs curl, openssl, nginx, node, python3 and 'npm install --prefix .ci'", file)
 		}
