@@ -87,6 +87,14 @@ var pythonStreamCases = []struct {
 		want: "a-own",
 	},
 	{
+		name:    "an item that needs its own connection is not retried",
+		program: `print(cluster.live("o", "q").value)`,
+		intercept: func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool {
+			return r.URL.Query().Has("item") && n.requests.Add(1) == 1 && refuseWith(w, 421, "budget", "too large")
+		},
+		want: "a-own",
+	},
+	{
 		name:    "a node without a leader is left",
 		program: `print(cluster.live("o", "q").value)`,
 		intercept: func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool {

@@ -56,7 +56,7 @@ class _Control:
                 return self._keep(link)
             except SyncshError as e:
                 link.close()
-                misdirected = e.status == 421 or e.status == 404 and request.url.startswith("sync/")
+                misdirected = (e.status, e.code) == (421, "closed") or e.status == 404 and request.url.startswith("sync/")
                 closed_while_idle = reused and e.status == 504 and _now() - began < patience / 2
                 if not attempts_left or not (misdirected or closed_while_idle):
                     raise

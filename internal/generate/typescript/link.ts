@@ -203,10 +203,10 @@ export class _Link {
 
 /** Whether an item can't travel on the link: its request has reached another node, or its value is too large. */
 function unshareable(problem: _Problem): boolean {
-  return problem.status === 421 && problem.code === "closed";
+  return problem.status === 421;
 }
 
 /** Whether a request has reached a node that does not have the link. */
 function misdirected(problem: _Problem): boolean {
-  return unshareable(problem) && problem.detail.startsWith("no such stream");
+  return unshareable(problem) && problem.code === "closed";
 }

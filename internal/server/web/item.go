@@ -31,8 +31,8 @@ type item struct {
 }
 
 // errOwnConnection rejects an item whose initial value is one long message, which would
-// delay all other items. Clients react as if the shared stream were on another node.
-var errOwnConnection = refuse(http.StatusMisdirectedRequest, client.CodeClosed.String(), "this value is too large to watch on a shared stream: use a mirror, or a connection of its own")
+// delay all other items. Its code differs from errNoStream's, since a retry would not help.
+var errOwnConnection = refuse(http.StatusMisdirectedRequest, client.CodeBudget.String(), "this value is too large to watch on a shared stream: use a mirror, or a connection of its own")
 
 // serveItem starts st on the shared stream that r names. It responds once st has started,
 // and st then outlives the request.
@@ -54,6 +54,8 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 	go it.run(st, errRestart)
 	select {
 	case err = <-outcome:
+	case <-sh.ctx.Done(): // an item in the stream's group then has no outcome
+		err = errNoStream
 	case <-r.Context().Done():
 		it.cancel()
 		err = errNoStream

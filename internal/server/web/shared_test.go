@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
 // sharing is the client's side of a shared stream.
@@ -165,6 +167,38 @@ func TestItemErrors(t *testing.T) {
 	})
 }
 
+// The request for a live query gets a response even if the shared stream ends before the first
+// result is sent. The stream's group then closes the watch without telling the item.
+func TestStreamEndsBeforeFirstResult(t *testing.T) {
+	s := newSite(t, node.Config{})
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	server := OfNode(s.node, nil)
+	go server.Serve(listener)
+	s.url = "http://" + listener.Addr().String()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	sh := s.share(ctx)
+
+	found, _ := server.shared.Load(sh.id)
+	stream := found.(*sharedStream)
+	stream.group = func() *watch.Group {
+		sh.body.Close()
+		<-stream.ctx.Done()
+		g := watch.NewGroup()
+		g.Run(stream.ctx, func() {})
+		return g
+	}
+	response := s.request(ctx, sh.item(1, "/v1/live/counter/get"), "")
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusMisdirectedRequest {
+		t.Errorf("got the status %d, want 421", response.StatusCode)
+	}
+}
+
 // A stream is invisible to other logins, and ends when its user is removed.
 func TestSharedStreamBelongsToLogin(t *testing.T) {
 	admin := boardSite(t)
@@ -195,7 +229,7 @@ func TestLargeItem(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	sh := s.share(ctx)
-	s.expect(421, `/connection of its own`, sh.item(1, "/v1/watch/kv/data"), "")
+	s.expect(421, `/"code":"budget".*connection of its own`, sh.item(1, "/v1/watch/kv/data"), "")
 	s.expect(204, ``, sh.item(2, "/v1/watch/counter/value"), "")
 	s.expect(204, ``, sh.item(3, "/v1/mirror/kv/data"), "")
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", "")

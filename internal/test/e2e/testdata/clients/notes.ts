@@ -132,7 +132,7 @@ async function twenty(value: string): Promise<Mirror[]> {
 }
 
 { // A load balancer without affinity sends two of three requests to other nodes, or all of them.
-  const elsewhere = () => refusal(421, "closed", "no such stream on this node");
+  const elsewhere = () => refusal(421, "closed", "any text");
   let turn = 0;
   intercept = (request) => request.includes("&item=") && ++turn % 3 > 0 && elsewhere();
   await twenty("balanced");
@@ -141,6 +141,14 @@ async function twenty(value: string): Promise<Mirror[]> {
   intercept = (request) => request.includes("&item=") && elsewhere();
   await twenty("apart");
   await eventually(() => streams.size === 20);
+  await reset();
+}
+
+{ // An item that is too large gets its own connection without a retry.
+  let attempts = 0;
+  intercept = (request) => request.includes("&item=") && (attempts++, refusal(421, "budget", "any text"));
+  await admin.watch("kv", "data", "key").next();
+  assert.deepEqual([attempts, count(/^GET watch/)], [1, 1]);
   await reset();
 }
 
