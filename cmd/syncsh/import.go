@@ -132,6 +132,7 @@ func (o *importFlags) check(file string) (err error) {
 	case o.Key != "" && o.NoKey:
 		return usage("--key and --no-key are mutually exclusive")
 	}
+	o.Tabs = strings.EqualFold(filepath.Ext(file), ".tsv")
 	o.From, o.Format = o.from.Line, cmp.Or(o.Format, formatOfExtension[strings.ToLower(filepath.Ext(file))])
 	return nil
 }

@@ -57,13 +57,38 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 	if o.Delimiter != 0 {
 		candidates = string(o.Delimiter)
 	}
+	var all []layout
 	for _, delimiter := range candidates {
 		l := layout{delimiter: delimiter}
-		if l.findHeader(l.records(sample, firstLine), o); best.header == nil || l.betterThan(&best) {
+		l.findHeader(l.records(sample, firstLine), o)
+		if delimiter == '\t' && o.Tabs && len(l.header) > 1 {
+			return l, l.check(sample, o)
+		}
+		if all = append(all, l); best.header == nil || l.betterThan(&best) {
 			best = l
 		}
 	}
+	for _, other := range all {
+		if err := best.checkRival(&other, o); err != nil {
+			return best, err
+		}
+	}
 	return best, best.check(sample, o)
+}
+
+// checkRival reports that the file can also be read with other's delimiter. That is an error if
+// nothing speaks for l, and otherwise a warning. A comma is no rival, because text and decimal
+// numbers often contain one.
+func (l *layout) checkRival(other *layout, o *Options) error {
+	plausible := len(other.header) > 1 && other.fitting > max(other.unfit, 1) && !strings.Contains(strings.Join(other.header, ""), `"`)
+	switch {
+	case !plausible || other.delimiter == l.delimiter || other.delimiter == ',':
+	case l.delimiter == ',' && other.fitting == l.fitting && (other.delimiter == '\t' || other.delimiter == ';' && len(other.header) == len(l.header)):
+		return fmt.Errorf("the delimiter may be %q or %q; pass --delimiter", l.delimiter, other.delimiter)
+	default:
+		o.notef("the delimiter is taken to be %q, but may be %q; pass --delimiter to choose", l.delimiter, other.delimiter)
+	}
+	return nil
 }
 
 func (l *layout) betterThan(other *layout) bool {
@@ -133,6 +158,9 @@ func (l *layout) take(records []record, at int) bool {
 	return true
 }
 
+// dataCell matches a number, date, time, email address or URL, none of which is a likely column name.
+var dataCell = regexp.MustCompile(`^([-+]?\d[-\d.,:/ TZ]*|\S+@\S+\.\w+|\w+://\S+)$`)
+
 // check rejects an implausible header, and tells the user about skipped title rows.
 func (l *layout) check(sample []byte, o *Options) error {
 	switch {
@@ -150,6 +178,9 @@ func (l *layout) check(sample []byte, o *Options) error {
 		return fmt.Errorf("line %d starts with a number, so it looks like data; add a header row, or pass --header-line %[1]d", l.headerLine)
 	case len(l.header) == 1 && l.detached && l.header[0] != o.Key:
 		return fmt.Errorf("line %d may be a title or the header; pass --header-line", l.headerLine)
+	}
+	if i := slices.IndexFunc(l.header, dataCell.MatchString); i >= 0 {
+		o.notef("line %d is taken as the header and not imported, but %.40q looks like data; add a header row, or pass --header-line %[1]d", l.headerLine, l.header[i])
 	}
 	for _, title := range l.titles {
 		o.notef("line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine)

@@ -42,6 +42,7 @@ type Options struct {
 
 	// For CSV:
 	Delimiter   rune
+	Tabs        bool // the file is named *.tsv, so a tab in the header makes that the delimiter
 	HeaderLine  int
 	Types       map[string]string // column name to one of TypeNames
 	Apostrophes string            // ApostrophesKeep or ApostrophesStrip; if empty, they are kept with a warning

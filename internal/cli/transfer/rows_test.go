@@ -73,6 +73,11 @@ func TestRows(t *testing.T) {
 		{"As of,today,\nid,n,x\n1,2,3\n", Options{}, "! line 2: cell 3, \"x\", has no name in the header in line 1"},
 		{"As of,today\nid,n\n1,2\n", Options{HeaderLine: 2}, `[{"id":"1","n":"2"}]`},
 		{"1,ann\n2,bob\n", Options{}, "! line 1 starts with a number"},
+		{"name;price, EUR\ntea;1,50\n", Options{}, "! the delimiter may be ',' or ';'"},
+		{"last, first, title\tcity\nLee, Ann, Dr\tRome\n", Options{}, `! the delimiter may be ',' or '\t'`},
+		{"last, first\tcity\nLee, Ann\tRome\n", Options{Tabs: true}, `[{"last, first":"Lee, Ann","city":"Rome"}]`},
+		{"a,b\n1,2\n", Options{Tabs: true}, `[{"a":"1","b":"2"}]`},
+		{"n\n12.0\n9007199254740993.0\n", Options{Types: map[string]string{"n": "integer"}}, `[{"n":12}] ! line 3: column "n": "9007199254740993.0" is too large`},
 		{"a,a\n1,2\n", Options{}, `! the header in line 1 has the column "a" twice`},
 		{"a,b\n1,2\n", Options{Key: "id"}, `! no column "id" for --key`},
 		{"a,b\n,2\n", Options{Key: "a"}, `! line 2: the key column "a" is empty`},
@@ -124,6 +129,25 @@ func TestRows(t *testing.T) {
 		got := read(strings.NewReader(c.file), c.o)
 		if got != c.want && !(strings.Contains(c.want, "! ") && strings.HasPrefix(got, c.want)) {
 			t.Errorf("%q:\n got %s\nwant %s", c.file, got, c.want)
+		}
+	}
+}
+
+func TestDoubtfulLayoutsAreNoted(t *testing.T) {
+	for file, want := range map[string]string{
+		"last, first;price, EUR\nLee, Ann;1,50\n": "the delimiter is taken to be ',', but may be ';'",
+		"id,lat|lon\n1,2|3\n":                     "the delimiter is taken to be ',', but may be '|'",
+		"id;name;price, EUR\n1;tea;1,50\n":        "",
+		"id,\"a;b\"\n1,\"2;3\"\n":                 "",
+		"ann,100\nbob,200\n":                      `line 1 is taken as the header and not imported, but "100" looks like data`,
+		"ann@x.org,Ann\nbob@x.org,Bob\n":          `line 1 is taken as the header`,
+		"ann,2024-01-01\nbob,2024-01-02\n":        `line 1 is taken as the header`,
+		"name,2nd line\nann,x\n":                  "",
+	} {
+		var got string
+		rows := read(strings.NewReader(file), Options{Note: func(text string) { got += text }})
+		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}
 }
