@@ -512,7 +512,8 @@ func decodeOne[T any](res command.Result, decode func(*codec.Decoder) (T, error)
 }
 
 // Deploy deploys scripts atomically. It returns a report of the changes and the log index
-// at which they took effect.
+// at which they took effect. Show the report to the user: lines that need attention begin
+// with "warning: " or, if they are the linter's, with "SCRIPT:LINE:COLUMN: warning: ".
 func (c *Client) Deploy(ctx context.Context, scripts []Script) (report []string, index uint64, err error) {
 	return c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendDeploy(nil, 0, 0, scripts)))
 }

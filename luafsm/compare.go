@@ -39,6 +39,9 @@ func compareObjects(before, after *Version, objects []string, found func(path []
 	}
 }
 
+// Objects returns the names of the objects.
+func (v *Version) Objects() []string { return v.roots.names() }
+
 // Migrated returns the names of the objects whose version is higher in after than in before.
 func Migrated(before, after *Version) (objects []string) {
 	for _, name := range after.roots.names() {

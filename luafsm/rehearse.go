@@ -18,7 +18,7 @@ type Outcome struct {
 	State  Digest
 }
 
-// A Rehearsed function is called for each applied call and tick. It receives two outcomes:
+// A Rehearsed function is called for each applied call, create and tick. It receives two outcomes:
 // "was" is the actual outcome, and "tried" is the outcome of the rehearsed scripts on the
 // same state. tried is nil if the command was not rehearsed.
 type Rehearsed func(index uint64, cmd []byte, tried *Outcome, was Outcome)
@@ -48,7 +48,7 @@ func (r *rehearsal) reported(result []byte) []byte {
 	return result
 }
 
-// Observe passes the outcome of every later call and tick to the given callback.
+// Observe passes the outcome of every later call, create and tick to the given callback.
 func (m *Machine) Observe(each Rehearsed) { m.rehearsal = &rehearsal{each: each} }
 
 // Rehearse is like Observe, but first runs each call with the given scripts and rolls it
@@ -112,6 +112,25 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 	return err
 }
 
+// TimerIDs returns the ids of the pending timers, in the order in which they are due.
+func (m *Machine) TimerIDs() (pending []int64) {
+	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, _ *state.Table) bool {
+		pending = append(pending, id)
+		return true
+	})
+	return pending
+}
+
+// TimersGone returns how many of the given timers are no longer pending.
+func (m *Machine) TimersGone(ids []int64) (n int) {
+	for _, id := range ids {
+		if _, pending := m.timer(id); !pending {
+			n++
+		}
+	}
+	return n
+}
+
 // FireTimers fires the timers that are pending now, for a rehearsal, bypassing the log. They
 // fire in order, each at its due time, unless an earlier one cancels them. Timers that they set
 // don't fire. Afterwards the machine no longer matches any log.
@@ -119,11 +138,7 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 // each receives a timer and its encoded error, which is nil if it succeeded. An error from each
 // stops the run. blocked counts the timers that could not run because a migration has halted.
 func (m *Machine) FireTimers(each func(t command.TimerSet, failure []byte) error) (blocked int, err error) {
-	var pending []int64
-	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, _ *state.Table) bool {
-		pending = append(pending, id)
-		return true
-	})
+	pending := m.TimerIDs()
 	m.rehearsal, m.current.index = &rehearsal{}, uint64(m.index)
 	defer func() { m.rehearsal = nil }()
 	for _, id := range pending {
@@ -185,7 +200,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		return
 	}
 	r.cmd, r.timerError = nil, nil
-	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Exec && c.Kind != command.Tick {
+	if c, _ := command.Decode(cmd); c.Kind != command.Call && c.Kind != command.Exec && c.Kind != command.Tick && c.Kind != command.Create {
 		return
 	}
 	r.index, r.cmd = index, cmd

@@ -28,10 +28,10 @@ func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 		before = m.Publish()
 		defer before.Release()
 	}
-	lastTimer, _ := m.timers()
+	lastTimer, waiting := m.timers()
 	t.Result = m.dryRun(cmd, clock, nil, func() {
 		if t.After = m.outline(); preview && t.After.code != t.Before.code {
-			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer))
+			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer, waiting))
 		}
 	})
 	return t
@@ -71,10 +71,10 @@ func (m *Machine) preview(before *Version) []string {
 // previewEffectsMax limits the timers that a preview lists, and also the events.
 const previewEffectsMax = 5
 
-// previewEffects describes the events of the open dry run, and the timers that it set after
-// the one with the given id.
-func (m *Machine) previewEffects(lastTimer int64) (lines []string) {
-	last, _ := m.timers()
+// previewEffects describes the events of the open dry run, and the timers that it set and
+// cancelled. The arguments are the results of m.timers before it.
+func (m *Machine) previewEffects(lastTimer int64, waiting int) (lines []string) {
+	last, left := m.timers()
 	set := 0
 	for id := lastTimer + 1; id <= last; id++ {
 		t, pending := m.timer(id)
@@ -87,6 +87,9 @@ func (m *Machine) previewEffects(lastTimer int64) (lines []string) {
 	}
 	if more := set - previewEffectsMax; more > 0 {
 		lines = append(lines, fmt.Sprintf("  more timers: %d", more))
+	}
+	if cancelled := waiting + set - left; cancelled > 0 {
+		lines = append(lines, fmt.Sprintf("  timers cancelled: %d", cancelled))
 	}
 	events := m.prog.x.events
 	for _, e := range events[:min(len(events), previewEffectsMax)] {
@@ -120,6 +123,9 @@ func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots} }
 
 // Scripts returns the scripts, which the caller must not modify.
 func (o Outline) Scripts() []command.Script { return o.code.scripts }
+
+// DefinesObjects reports whether the script of the given name defines an object.
+func (o Outline) DefinesObjects(script string) bool { return o.prog.definesObjects(script) }
 
 // Methods returns an object's methods and the script that defines them. The map is nil if
 // there is no such object, and empty if no script defines it any more.

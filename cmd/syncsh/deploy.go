@@ -120,7 +120,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 		return err
 	}
 	writeWarnings(tty.Stderr, warnings)
-	report = o.withNotes(report, notes)
+	report = o.withNotes(without(report, warnings), notes)
 	listWarnings(out, warnings, report)
 	for _, line := range report {
 		if deploy.IsWarning(line) {
@@ -146,20 +146,20 @@ func listWarnings(out map[string]any, linted []luafsm.Finding, report []string) 
 	for _, f := range linted {
 		texts = append(texts, findingText(f))
 	}
-	if texts = append(texts, warningsIn(report)...); len(texts) > 0 {
+	if texts = append(texts, command.WarningsIn(report)...); len(texts) > 0 {
 		out["warnings"] = texts
 	}
 	return len(texts)
 }
 
-// warningsIn returns the texts of a deploy report's warnings.
-func warningsIn(report []string) (texts []string) {
-	for _, line := range report {
-		if text, ok := strings.CutPrefix(line, command.Warning); ok {
-			texts = append(texts, text)
-		}
+// without removes from a report the linter's warnings that were found locally. The command
+// lints the scripts itself, because a leader of release 0.3 or earlier reports none.
+func without(report []string, linted []luafsm.Finding) []string {
+	for _, f := range linted {
+		line := command.LintWarning(f.File, f.Line, f.Col, f.Text)
+		report = slices.DeleteFunc(report, func(other string) bool { return other == line })
 	}
-	return texts
+	return report
 }
 
 // warningCount returns the end of a summary line that follows n warnings.
@@ -200,9 +200,10 @@ func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given [
 		return err
 	}
 	writeWarnings(tty.Stderr, warnings)
-	report = o.withNotes(report, notes)
+	report = o.withNotes(without(report, warnings), notes)
 	warned := listWarnings(out, warnings, report)
-	safe, names := !slices.ContainsFunc(report, deploy.IsWarning), deploy.ScriptNames(given)
+	safe := !slices.ContainsFunc(report, func(line string) bool { return strings.HasPrefix(line, command.Warning) })
+	names := deploy.ScriptNames(given)
 	if out["deployed"], out["report"], out["scripts"] = []string{}, report, names; o.json {
 		return failUnless(safe, printJSON(out))
 	}

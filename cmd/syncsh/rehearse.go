@@ -43,10 +43,10 @@ more or fewer steps, and names those that were never called.
 Scripts that create an object, or migrate one by increasing its version, can't
 run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results and errors are compared call by call. In addition,
-migrate runs on the final state. The report shows what it changes, and how the
-result differs from that copy. The latest calls of each method also run directly
-after a deploy on their original state, to find code that fails on old data; the
-report says how many calls did not.
+migrate runs on the final state. The report shows what it changes in any object,
+and how the result differs from that copy. The latest calls of each method also run
+directly after a deploy on their original state, to find code that fails on old
+data; the report says how many calls did not.
 
 Finally, the timers that are pending at the end fire with the new scripts. Queries
 are not in the log, so they are never rehearsed.
@@ -172,6 +172,12 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 		if more := len(g.Forgotten) - forgottenShown; more > 0 {
 			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))
 		}
+		for _, l := range g.Shrunk[:min(len(g.Shrunk), lossesShown)] {
+			warnings = append(warnings, fmt.Sprintf("the deploy removes data from %s, which it does not migrate: %s before and %d after it", l.Object, tty.Count(l.Before, "value"), l.After))
+		}
+		if more := len(g.Shrunk) - lossesShown; more > 0 {
+			warnings = append(warnings, "the deploy also removes data from "+tty.Count(more, "more object"))
+		}
 		for _, object := range g.InitFails {
 			warnings = append(warnings, "could not check that migrate sets the fields that init sets: a new instance of "+object+" can't be created")
 		}
@@ -187,7 +193,7 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 
 // allWarnings returns the warnings of the deploy and those of the rehearsal.
 func allWarnings(r *past.Rehearsal) []string {
-	return append(warningsIn(r.Report), rehearsalWarnings(r)...)
+	return append(command.WarningsIn(r.Report), rehearsalWarnings(r)...)
 }
 
 // failedChunks returns the number of exec chunks that fail with the new scripts.
@@ -218,8 +224,8 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 			}
 		}
 	}
-	writePending(w, r.Pending)
-	differ = differ || len(r.Pending.Failures) > 0
+	writePending(w, r.Pending, r.Migrates)
+	differ = differ || len(r.Pending.Failures)+len(r.Pending.Differences) > 0
 	if r.Migrates && failedChunks(r) > 0 {
 		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
 	}
@@ -258,7 +264,7 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool) error {
 	return err
 }
 
-func writePending(w io.Writer, p past.PendingTimers) {
+func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
 	if p.Fired == 0 {
 		return
 	}
@@ -266,9 +272,15 @@ func writePending(w io.Writer, p past.PendingTimers) {
 	if p.Failing > 0 {
 		fmt.Fprintf(w, "; %d failed, but would with the deployed scripts too", p.Failing)
 	}
+	if migrates {
+		fmt.Fprint(w, "; checked for failures only")
+	}
 	fmt.Fprintln(w)
 	for _, f := range p.Failures {
 		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, past.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
+	}
+	if len(p.Differences) > 0 {
+		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
 	}
 }
 
@@ -293,22 +305,30 @@ func costChanges(m *past.Method) bool {
 }
 
 func writeMigration(w io.Writer, g *past.Migration, index uint64) {
-	if len(g.Changes) == 0 {
+	switch changes := strings.Join(g.Changes, "\n"); {
+	case g.CreatesOnly && changes == "":
+	case g.CreatesOnly:
+		fmt.Fprintf(w, "creating the new objects at index %d changes existing ones:\n%s\n", index, changes)
+	case changes == "":
 		fmt.Fprintf(w, "migrating the state at index %d changes nothing\n", index)
-	} else {
-		fmt.Fprintf(w, "migrating the state at index %d changes:\n%s\n", index, strings.Join(g.Changes, "\n"))
+	default:
+		fmt.Fprintf(w, "migrating the state at index %d changes:\n%s\n", index, changes)
 	}
 	switch {
 	case len(g.Differences) > 0:
 		fmt.Fprintf(w, "other state than the replay with the new scripts arrives at (replayed -> migrated):\n%s\n", strings.Join(g.Differences, "\n"))
-	case g.Compared:
+	case g.Compared && !g.CreatesOnly:
 		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
 	}
+	culprit := "migrate"
+	if g.CreatesOnly {
+		culprit = "init"
+	}
 	for _, l := range g.Losses[:min(len(g.Losses), lossesShown)] {
-		fmt.Fprintf(w, "migrate loses data: %s has %s before and %d after it; the replay has %d\n", l.Object, tty.Count(l.Before, "value"), l.After, l.Replayed)
+		fmt.Fprintf(w, "%s loses data: %s has %s before and %d after it; the replay has %d\n", culprit, l.Object, tty.Count(l.Before, "value"), l.After, l.Replayed)
 	}
 	if more := len(g.Losses) - lossesShown; more > 0 {
-		fmt.Fprintf(w, "migrate loses data in %s\n", tty.Count(more, "more object"))
+		fmt.Fprintf(w, "%s loses data in %s\n", culprit, tty.Count(more, "more object"))
 	}
 }
 

@@ -30,10 +30,11 @@ type (
 		Forgotten   []string   `json:"fields_missing"` // set by init, but nil after the migration
 	}
 	pendingJSON struct {
-		Fired    int                `json:"fired"`
-		Blocked  int                `json:"blocked"`
-		Failing  int                `json:"failing_already"`
-		Failures []timerFailureJSON `json:"failures"`
+		Fired       int                `json:"fired"`
+		Blocked     int                `json:"blocked"`
+		Failing     int                `json:"failing_already"`
+		Failures    []timerFailureJSON `json:"failures"`
+		Differences []string           `json:"differences"` // from the deployed to the new scripts
 	}
 	timerFailureJSON struct {
 		Method string `json:"method"`
@@ -76,7 +77,7 @@ type (
 func rehearsedOf(r *past.Rehearsal) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
-		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}},
+		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
 		Warnings:  append([]string{}, allWarnings(r)...),
 		Report:    append([]string{}, r.Report...),
 		Methods:   []methodJSON{},

@@ -25,7 +25,7 @@ func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
 	}
 	for _, s := range scripts {
 		if !namesObject(s) && !lint.IsModule(s) {
-			findings = append(findings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: "the script defines no object, and is not a module"})
+			findings = append(findings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: lint.NoObject})
 		}
 	}
 	rejected, more := tryAlone(scripts, nil)

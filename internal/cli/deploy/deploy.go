@@ -123,4 +123,7 @@ func AtStart(ctx context.Context, c *client.Client, node string, scripts []comma
 }
 
 // IsWarning reports whether a line of a deploy's report needs attention.
-func IsWarning(line string) bool { return strings.HasPrefix(line, command.Warning) }
+func IsWarning(line string) bool {
+	_, warns := command.WarningText(line)
+	return warns
+}

@@ -13,3 +13,43 @@ func Warnings(scripts []command.Script) []luafsm.Finding {
 	all, parsed := definitions(scripts)
 	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts), Arguments(scripts))
 }
+
+// Report returns the lines that the linter adds to the report of a deploy, given its trial and
+// the scripts that it carries: their warnings, and the calls that it would break.
+func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
+	warnings := Warnings(withModules(scripts, t.After.Scripts()))
+	for _, s := range scripts {
+		replaces := slices.ContainsFunc(t.Before.Scripts(), named(s.Name)) // an empty script is how objects are retired
+		if !replaces && slices.Contains(t.After.Scripts(), s) && !t.After.DefinesObjects(s.Name) && !IsModule(s) {
+			warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
+		}
+	}
+	for _, f := range warnings {
+		if slices.ContainsFunc(scripts, named(f.File)) {
+			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
+		}
+	}
+	return append(lines, BrokenCalls(t)...)
+}
+
+// NoObject is the text of the finding for a script that has no effect.
+const NoObject = "the script defines no object, and is not a module"
+
+// withModules adds the deployed modules that scripts require, directly or indirectly, because
+// those may declare their types.
+func withModules(scripts, deployed []command.Script) []command.Script {
+	all := slices.Clone(scripts)
+	for i := 0; i < len(all); i++ {
+		for _, r := range Requires(all[i]) {
+			module := named(r.Module + ".lua")
+			if at := slices.IndexFunc(deployed, module); at >= 0 && !slices.ContainsFunc(all, module) {
+				all = append(all, deployed[at])
+			}
+		}
+	}
+	return all
+}
+
+func named(name string) func(command.Script) bool {
+	return func(s command.Script) bool { return s.Name == name }
+}

@@ -2,24 +2,31 @@ package past
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A Migration reports what the rehearsed scripts' migrate methods do to the state at the end
-// of a rehearsal.
+// A Migration reports what the rehearsed scripts' migrate methods, and the init methods of their
+// new objects, do to the existing objects at the end of a rehearsal.
 //
 // The replay alone can't show this: it migrates the state at its start, which is often empty.
 // But it provides a reference. Migrating after the calls should give the same state as
 // migrating first and then running the calls with the new scripts.
 type Migration struct {
-	Changes []string // summary of what the migration changes
+	Changes []string // summary of what the migration changes, in any object
+	// CreatesOnly is set if the scripts create an object, but migrate none.
+	CreatesOnly bool
 	// Compared is set if the replay could run the scripts. Differences then summarises how the
 	// migrated state differs from the one that the replay arrived at.
 	Compared    bool
 	Differences []string
 	Losses      []Loss
+	// Shrunk lists the objects that have fewer values afterwards although they are not migrated,
+	// and that are not among the Losses. Their data may have moved to another object.
+	Shrunk []Loss
 	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
 	// InitFails lists the objects for which this is unknown, because init fails on an instance.
 	Forgotten, InitFails []string
@@ -27,7 +34,8 @@ type Migration struct {
 
 // A Loss describes an object whose migration appears to lose data. It has fewer values
 // afterwards than before, and either none at all or fewer than in the replay. A field that the new scripts no
-// longer use is missing from the replay too, so removing it is no loss.
+// longer use is missing from the replay too, so removing it is no loss. An object that is not
+// migrated itself counts only if all objects together also have fewer values.
 type Loss struct {
 	Object                  string
 	Before, After, Replayed int // numbers of strings, numbers and booleans
@@ -38,17 +46,18 @@ type migrated struct {
 	before, after    *luafsm.Version
 	objects          []string // those whose version rose
 	oldInit, newInit luafsm.InitFields
+	cancelled        int // timers
 }
 
-// migrate deploys the scripts on m. It returns nil if that migrates no object.
+// migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
 func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
-	before, oldInit := m.Publish(), m.InitFields()
+	before, oldInit, timers := m.Publish(), m.InitFields(), m.TimerIDs()
 	if err := deployWhole(ctx, m, scripts); err != nil {
 		return nil, err
 	}
 	after := m.Publish()
-	if objects := luafsm.Migrated(before, after); len(objects) > 0 {
-		return &migrated{before, after, objects, oldInit, m.InitFields()}, nil
+	if objects := luafsm.Migrated(before, after); len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
+		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers)}, nil
 	}
 	return nil, nil
 }
@@ -56,20 +65,40 @@ func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (
 // compare compares the two states with each other and with the replayed machine, which may be
 // nil.
 func (s *migrated) compare(replayed *luafsm.Machine) *Migration {
-	before, after, objects := s.before, s.after, s.objects
-	g := &Migration{Changes: luafsm.Summarize(before, after, objects), Compared: replayed != nil}
-	g.Forgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, objects)
+	before, after := s.before, s.after
+	rose := map[string]bool{}
+	for _, name := range s.objects {
+		rose[name] = true
+	}
+	// A migration can write to any object. The migrated ones come first, because a summary is short.
+	existing := slices.Concat(s.objects, slices.DeleteFunc(slices.Clone(before.Objects()), func(name string) bool { return rose[name] }))
+	g := &Migration{Changes: luafsm.Summarize(before, after, existing), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil}
+	if s.cancelled > 0 {
+		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
+	}
+	g.Forgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
 	reference := after
 	if g.Compared {
 		reference = replayed.Publish()
 		defer reference.Release()
-		g.Differences = luafsm.Summarize(reference, after, objects)
+		g.Differences = luafsm.Summarize(reference, after, existing)
 	}
-	for _, name := range objects {
-		l := Loss{name, before.CountValues(name), after.CountValues(name), reference.CountValues(name)}
-		if l.After < l.Before && (l.After == 0 || l.After < l.Replayed) {
+	fewerInAll := countValues(after) < countValues(before)
+	for _, name := range existing {
+		switch l := (Loss{name, before.CountValues(name), after.CountValues(name), reference.CountValues(name)}); {
+		case l.After >= l.Before:
+		case (rose[name] || fewerInAll) && (l.After == 0 || l.After < l.Replayed):
 			g.Losses = append(g.Losses, l)
+		case !rose[name]:
+			g.Shrunk = append(g.Shrunk, l)
 		}
 	}
 	return g
+}
+
+func countValues(v *luafsm.Version) (n int) {
+	for _, name := range v.Objects() {
+		n += v.CountValues(name)
+	}
+	return n
 }

@@ -27,7 +27,7 @@ type Rehearsal struct {
 	// Unsampled is the number of calls that succeeded in both runs, but were not among those.
 	Unsampled uint64
 	Pending   PendingTimers
-	// Migration is set if the scripts raise the version of an existing object.
+	// Migration is set if the scripts raise the version of an existing object, or create one.
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
 	Deployed command.Description
@@ -130,7 +130,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	}
 	given := scripts
 	scripts = slices.Concat(scripts, end.Modules(scripts))
-	if r.Pending, err = p.firePending(ctx, end, &r.Deployed, to); err != nil {
+	if r.Pending, err = p.firePending(ctx, end, &r.Deployed, to, !r.Migrates); err != nil {
 		return nil, err
 	}
 	m, err := p.At(ctx, r.From)
@@ -143,6 +143,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		c, _ := command.Decode(cmd)
 		switch {
 		case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (r.Migrates || now.State == was.State)):
+		case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
 		case now == nil || postponed(*now) || postponed(was):
 			r.Untried++
 		default:
@@ -206,7 +207,7 @@ func tryDeploy(m *luafsm.Machine, scripts []command.Script) (report []string, er
 	if report, err = command.ReadReport(decode(trial.Result)); err != nil {
 		return nil, err
 	}
-	return append(lint.BrokenCalls(&trial), report...), nil
+	return append(lint.Report(&trial, scripts), report...), nil
 }
 
 // deployNow deploys scripts at the next index.
@@ -355,6 +356,8 @@ func methodOf(methods map[string]*Method, c command.Command) *Method {
 	switch c.Kind {
 	case command.Call:
 		name = c.Object + ":" + c.Method
+	case command.Create:
+		name = "create"
 	case command.Exec:
 		name = command.ChunkName
 	}
@@ -413,7 +416,7 @@ func differ(now, was []byte) (kind Kind, text string) {
 		return FailsNow, common(a)
 	case a.Code == command.CodeOK:
 		return WorksNow, common(b)
-	case a.Code != b.Code || withoutLines(a.Message) != withoutLines(b.Message):
+	case a.Code != b.Code || withoutLines(a.Message) != withoutLines(b.Message) || !bytes.Equal(a.Value, b.Value):
 		return OtherError, common(a)
 	}
 	return "", ""

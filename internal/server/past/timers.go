@@ -19,6 +19,9 @@ type PendingTimers struct {
 	// Failing counts the timers that fail with the deployed scripts too. Failures has the others.
 	Failing  int
 	Failures []*TimerFailure
+	// Differences summarises how the state after all timers differs from that with the deployed
+	// scripts. It is empty if the scripts migrate the state, because the two are not comparable.
+	Differences []string
 }
 
 // A TimerFailure groups the timers of one method that fail with the same error.
@@ -30,8 +33,9 @@ type TimerFailure struct {
 }
 
 // firePending fires the pending timers of m, which is the state at index with the scripts
-// deployed, as d describes it. This leaves m unusable.
-func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64) (r PendingTimers, err error) {
+// deployed, as d describes it. This leaves m unusable. If compare is true, it also compares the
+// resulting state with that of the deployed scripts.
+func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64, compare bool) (r PendingTimers, err error) {
 	type kind struct{ prototype, method, text string }
 	groups, failed := map[kind]*TimerFailure{}, map[uint64]*TimerFailure{}
 	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
@@ -46,11 +50,12 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		}
 		return ctx.Err()
 	})
-	if err != nil || len(failed) == 0 {
+	if err != nil || r.Fired == 0 || len(failed) == 0 && !compare {
 		return r, err
 	}
 	old, err := p.At(ctx, index)
 	if err == nil {
+		deployNow(old, nil) // only uses up an index, as the deploy on m did, because timers may store theirs
 		err = old.FinishMigrations(nil, ctx.Err)
 	}
 	if err != nil {
@@ -63,6 +68,12 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		}
 		return ctx.Err()
 	})
+	if compare {
+		was, is := old.Publish(), m.Publish()
+		defer was.Release()
+		defer is.Release()
+		r.Differences = luafsm.Summarize(was, is, was.Objects())
+	}
 	r.Failures = slices.DeleteFunc(slices.Collect(maps.Values(groups)), func(f *TimerFailure) bool { return f.Timers == 0 })
 	slices.SortFunc(r.Failures, func(a, b *TimerFailure) int {
 		return cmp.Or(cmp.Compare(a.Method, b.Method), cmp.Compare(a.Error, b.Error))

@@ -150,7 +150,7 @@ func (a *Applier) Do(w *Work, done *Done) {
 
 // dryRun runs a command and rolls it back. If a deploy has lint findings, they are returned
 // as its error, since they are more informative than the first runtime error. Otherwise its
-// report gains warnings about broken calls and, on request, a preview of the state's changes.
+// report gains the linter's warnings and, on request, a preview of the state's changes.
 //
 // Lint is skipped if the scripts exceeded the budget, because such scripts are too large to
 // lint. It is also skipped when a client retries a deploy that was already applied, because
@@ -172,7 +172,7 @@ func (a *Applier) dryRun(payload []byte, clock int64, preview bool) []byte {
 		if err != nil {
 			return trial.Result
 		}
-		return command.AppendReport(nil, r.Index, slices.Concat(lint.BrokenCalls(&trial), report, trial.Preview))
+		return command.AppendReport(nil, r.Index, slices.Concat(lint.Report(&trial, c.Scripts), report, trial.Preview))
 	}
 	lines := make([]string, len(findings))
 	for i, f := range findings {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -82,7 +81,7 @@ func (s *Service) offer(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return c.DeployAtStart(ctx, s.node.Name(), s.cfg.Scripts, func(line string) {
-		if text, warns := strings.CutPrefix(line, command.Warning); warns {
+		if text, warns := command.WarningText(line); warns {
 			s.cfg.Logger.Warn(text)
 		} else {
 			s.cfg.Logger.Info("deployed", "what", line)

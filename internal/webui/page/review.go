@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -39,7 +40,9 @@ func reviewDeploy(ctx context.Context, c *client.Client, s client.Script) (revie
 			report = append(report, "also deploys the built-in module "+module.Name)
 		}
 	}
-	for _, f := range lint.Warnings(all) {
+	for _, f := range lint.Warnings(all) { // a leader of release 0.3 or earlier reports none
+		fromLeader := command.LintWarning(f.File, f.Line, f.Col, f.Text)
+		report = slices.DeleteFunc(report, func(line string) bool { return line == fromLeader })
 		report = append(report, fmt.Sprintf("warning: %s:%d:%d: %s", f.File, f.Line, f.Col, f.Text))
 	}
 	old, _ := deploy.Deployed(d, s.Name)
