@@ -312,7 +312,7 @@ func (b *batch) appendLine(out []byte, l *line) []byte {
 	err := l.err
 	if err == nil {
 		n := len(out)
-		if out, err = appendResult(out, l.res, l.job.returns); err == nil {
+		if out, err = appendResult(out, l.res, l.job); err == nil {
 			return out
 		}
 		out = out[:n]

@@ -88,6 +88,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		return nil, err
 	}
 	j := &job{returns: returned{declared.Returns, types, o.exact}, d: d, object: c.object, method: c.method}
+	j.warn(c.surplusWarning(m))
 	switch m.Kind {
 	case command.QueryOnly:
 		j.op, j.mode, j.payload = wire.OpQuery, o.mode, command.AppendQuery(nil, c.object, c.method, args)
@@ -96,6 +97,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		if o.read != "" { // a client that sets a read mode expects a query, which is safe to retry
 			return nil, badArgument("%s:%s changes the state: read=%s applies only to queries", c.object, c.method, o.read)
 		}
+		j.warn(o.keyWarning)
 		j.op, j.payload = wire.OpPropose, command.AppendCall(nil, 0, 0, c.object, c.method, args)
 		return j, nil
 	}
@@ -113,6 +115,8 @@ type job struct {
 	by      time.Time
 	backoff client.Backoff
 	via     *client.Client // nil means the account's shared client
+
+	warnings []string // about ignored input; see ignored.go
 
 	// For calls only: the description used to prepare the job, and the method called.
 	d              *description
@@ -280,7 +284,7 @@ func (r returned) shape(i int) jsonvalue.Shape {
 
 func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) error {
 	const envelopeBytes = 64 // enough for what surrounds the values
-	b, err := appendResult(make([]byte, 0, len(res.Values)+envelopeBytes), res, j.returns)
+	b, err := appendResult(make([]byte, 0, len(res.Values)+envelopeBytes), res, j)
 	if err != nil {
 		return err
 	}
@@ -290,8 +294,8 @@ func (s *Server) writeResult(w http.ResponseWriter, res client.Result, j *job) e
 	return nil
 }
 
-// appendResult appends res as JSON, such as {"values":[5],"index":6}.
-func appendResult(b []byte, res client.Result, as returned) ([]byte, error) {
+// appendResult appends res, the result of j, as JSON, such as {"values":[5],"index":6}.
+func appendResult(b []byte, res client.Result, j *job) ([]byte, error) {
 	b = append(b, `{"values":[`...)
 	r := codec.NewReader(res.Values)
 	for i := range r.Len() {
@@ -299,10 +303,10 @@ func appendResult(b []byte, res client.Result, as returned) ([]byte, error) {
 			b = append(b, ',')
 		}
 		var err error
-		if b, err = appendValue(b, r.Raw(), as.shape(i), as.exact); err != nil {
+		if b, err = appendValue(b, r.Raw(), j.returns.shape(i), j.returns.exact); err != nil {
 			return nil, fmt.Errorf("malformed response: %w", err)
 		}
 	}
 	b = append(b, `],"index":`...)
-	return append(strconv.AppendUint(b, res.Index, 10), '}'), r.End()
+	return append(appendWarnings(strconv.AppendUint(b, res.Index, 10), j.warnings), '}'), r.End()
 }

@@ -138,6 +138,9 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 		// requested one.
 		ctx, cancel := context.WithTimeout(t.Context(), client.DefaultTimeout*9/10)
 		r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(c.body))
+		if method == "GET" { // its body only selects a variant of the request
+			r.Body, r.ContentLength = http.NoBody, 0
+		}
 		r.Host = "localhost"
 		w := httptest.NewRecorder()
 		want := `^50[34] `

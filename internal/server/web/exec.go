@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -72,6 +73,9 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 		return err
 	}
 	j := &job{op: wire.OpQuery, mode: o.mode, returns: returned{exact: o.exact}, by: time.Now().Add(o.timeout)}
+	if len(e.args) > 0 && !strings.Contains(e.source, "...") {
+		j.warn(`the source doesn't use "...", so it ignores args`)
+	}
 	switch {
 	case e.dryRun:
 		j.payload = command.AppendExecQuery(nil, command.ExecDryRun, e.source, args)
@@ -82,13 +86,14 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	default:
 		j.op, j.payload = wire.OpPropose, command.AppendExec(nil, e.source, args)
 		o.key.stamp(j, 0)
+		j.warn(o.keyWarning)
 	}
 	res, err := a.wait(r.Context(), j)
 	if err != nil {
 		return o.problemOf(command.ExecError(err))
 	}
 	if e.dryRun {
-		return s.writePreview(w, res, o)
+		return s.writePreview(w, res, o, j.warnings)
 	}
 	return s.writeResult(w, res, j)
 }
@@ -103,6 +108,7 @@ type preview struct {
 	Timers          []previewTimer  `json:"timers"`
 	TimersCancelled uint64          `json:"timers_cancelled"`
 	Prints          []string        `json:"prints,omitempty"`
+	Warnings        []string        `json:"warnings,omitempty"`
 }
 
 type previewChange struct {
@@ -125,7 +131,7 @@ type previewTimer struct {
 }
 
 // writePreview responds with the effects of a dry run, or with the error that it ended in.
-func (s *Server) writePreview(w http.ResponseWriter, res client.Result, o *options) error {
+func (s *Server) writePreview(w http.ResponseWriter, res client.Result, o *options, warnings []string) error {
 	e, result, err := command.DecodeDryRun(res.Values)
 	if err != nil {
 		return fmt.Errorf("malformed response: %w", err)
@@ -148,7 +154,7 @@ func (s *Server) writePreview(w http.ResponseWriter, res client.Result, o *optio
 		}
 		return encode(s.Value)
 	}
-	p := preview{Values: encode(result.Values), Index: res.Index, ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled, Prints: e.Prints,
+	p := preview{Values: encode(result.Values), Index: res.Index, ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled, Prints: e.Prints, Warnings: warnings,
 		Changes: []previewChange{}, Events: []previewEvent{}, Timers: []previewTimer{}}
 	for _, c := range e.Changes {
 		p.Changes = append(p.Changes, previewChange{encode(c.Path), seen(c.Old), seen(c.New)})

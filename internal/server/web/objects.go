@@ -95,9 +95,10 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, o *o
 	list := codec.NewReader(res.Values)
 	report := append([]string{}, codec.List(&list, (*codec.Reader).String)...) // non-nil, so that it encodes as []
 	return s.writeJSON(w, http.StatusOK, struct {
-		Report []string `json:"report"`
-		Index  uint64   `json:"index"`
-	}{report, res.Index})
+		Report   []string `json:"report"`
+		Index    uint64   `json:"index"`
+		Warnings []string `json:"warnings,omitempty"`
+	}{report, res.Index, command.WarningsIn(report)})
 }
 
 func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account, o *options) error {

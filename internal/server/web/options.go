@@ -25,6 +25,8 @@ type options struct {
 	queries bool   // only queries are allowed
 	acting  string // the name to act for, if any
 
+	keyWarning string // set if the Idempotency-Key header is present but empty
+
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the client's integers are 64-bit floats
 	heartbeat time.Duration // keepalive interval of a watch
@@ -92,6 +94,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	}
 	text := r.Header.Get("Idempotency-Key")
 	if text == "" {
+		if r.Header["Idempotency-Key"] != nil {
+			o.keyWarning = "the Idempotency-Key header is empty, so a retry would run again"
+		}
 		return o, nil
 	}
 	o.key, err = parseKey(text)

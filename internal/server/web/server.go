@@ -218,6 +218,9 @@ func (s *Server) asUser(serve handler, others ...string) http.Handler {
 			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
 				var o *options
 				if o, err = optionsOf(r, others...); err == nil {
+					err = s.refuseBody(w, r)
+				}
+				if err == nil {
 					err = serve(w, r, a.as(o.acting), o)
 				}
 			}

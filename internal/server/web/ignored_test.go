@@ -1,0 +1,37 @@
+package web
+
+import (
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/server/node"
+)
+
+func TestIgnoredInputIsReported(t *testing.T) {
+	s := newSite(t, node.Config{})
+	const private = "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end\n"
+	for _, c := range []struct {
+		status              int
+		want, request, body string
+	}{
+		{400, `/takes no request body`, "DELETE /v1/objects/counter", `{"dry_run":true}`},
+		{400, `/takes no request body`, "DELETE /v1/users/ann", `{"dry_run":true}`},
+		{400, `/use POST`, "GET /v1/call/counter/get", `["a"]`},
+		{400, `/takes no request body`, "GET /v1/state/counter", `["value"]`},
+		{400, `/takes no request body`, "GET /v1/live/counter/nothing", `["a"]`},
+		{200, `/^{"values":\[0\],"index":\d+}`, "GET /v1/call/counter/get", `{}`},
+
+		{200, `/"warnings":\["counter:get: argument #1 has no parameter`, "GET /v1/call/counter/get/a", ""},
+		{200, `/"warnings":\["counter:inc: argument #2 has no parameter`, "POST /v1/call/counter/inc", `[1,{"ttl":5}]`},
+		{200, `/"warnings":\["counter:inc: argument #2 has no parameter`, "POST /v1/calls", `["counter","inc",1,2]`},
+		{200, `/"index":\d+}`, "POST /v1/call/counter/inc", `[1,null]`},
+		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1]}`},
+		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1],"dry_run":true}`},
+
+		{200, `/"report":\["vault.lua:2:4: warning: @private has no effect.*"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", private},
+		{200, `/"warnings":\["empty.lua:1:1: the script defines no object`, "PUT /v1/scripts/empty.lua", ""},
+		{200, `/^{"report":\[\],"index":\d+}`, "PUT /v1/scripts/module.lua", "return {}"},
+	} {
+		s.expect(c.status, c.want, c.request, c.body)
+	}
+	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
+}
