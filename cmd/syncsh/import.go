@@ -178,11 +178,15 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 				o.Method, tty.Count(n, "row"), l.Refused.Lines(warnedLinesMax)))
 		}
 	}
+	if l.Earlier > 0 && l.OnRefusal != transfer.RefusalIgnore && !errors.Is(err, transfer.ErrOtherInput) {
+		result["unchecked"] = l.Earlier
+		o.Note(fmt.Sprintf("the earlier import applied %s whose results are no longer known, so refusals among them are not counted", tty.Count(l.Earlier, "row")))
+	}
 	stopped, isStopped := errors.AsType[*transfer.Stopped](err)
 	switch {
 	case err == nil:
 		return f.print(result, "imported %s", tty.Count(l.Applied, "row"))
-	case errors.Is(err, transfer.ErrPastEnd):
+	case errors.Is(err, transfer.ErrPastEnd), errors.Is(err, transfer.ErrOtherInput):
 		return usage("%s: --resume %s: %v", file, o.resume, err)
 	case !isStopped:
 		return err

@@ -73,6 +73,9 @@ type Stopped struct {
 func (e *Stopped) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 func (e *Stopped) Unwrap() error { return e.Err }
 
+// ErrOtherInput is returned if a resumed import can't be the continuation of the earlier one.
+var ErrOtherInput = errors.New("this position belongs to an import of other rows, or into another method, so rows were skipped, possibly all; check the state before you import this file without --resume")
+
 // Loader calls a method exactly once for each row, in order, and stops at the first
 // failure.
 //
@@ -100,7 +103,11 @@ type Loader struct {
 	// Refused holds the rows for which the method returned nil or false. It omits those that
 	// Stopped.Resume would repeat.
 	Refused Refusals
+	// Earlier is the number of rows in Applied that an earlier run applied, and whose results
+	// the cluster no longer has. Refused can't include them.
+	Earlier int
 
+	matched  bool // the cluster has run a row, or recognised it as the earlier run's
 	session  uint64
 	acked    uint64    // the sequence number of window[0], minus 1
 	window   []sentRow // starts with the oldest row that is not known to be applied
@@ -117,6 +124,8 @@ type sentRow struct {
 	Row
 	applied bool
 	refused bool // the method ran, and returned nil or false
+
+	forgotten bool // an earlier run used its sequence number, and the result is gone
 }
 
 type answer struct {
@@ -138,6 +147,11 @@ func (l *Loader) Load(ctx context.Context, rows Rows, from Position) error {
 		return err
 	}
 	err := l.load(ctx, rows, from)
+	// The cluster skips a forgotten call by its number alone. But it keeps the earlier run's last
+	// calls, so the same input goes on to reach them, and matches them.
+	if l.Earlier > 0 && !l.matched && (err == nil || client.CodeOf(err) == command.CodeMismatch) {
+		return ErrOtherInput
+	}
 	if stopped, ok := errors.AsType[*Stopped](err); ok && l.OnRefusal == RefusalStop && l.Refused.Count > 0 {
 		first := l.Refused.runs[0].firstLine
 		if errors.Is(stopped.Err, ErrRefused) {
@@ -308,7 +322,7 @@ func (l *Loader) record(serial uint64, refused bool, err error) bool {
 		return false
 	}
 	row := &l.window[serial-l.acked-1]
-	row.applied, row.refused = true, refused
+	row.applied, row.refused, row.forgotten = true, refused, client.CodeOf(err) == command.CodeForgotten
 	l.unknown = max(l.unknown, serial)
 	for len(l.window) > 0 && l.window[0].applied {
 		l.acknowledge()
@@ -325,6 +339,11 @@ func (l *Loader) acknowledge() {
 	l.window[0], l.window = sentRow{}, l.window[1:]
 	l.bytes -= len(row.Args)
 	l.acked++
+	if row.forgotten {
+		l.Earlier++
+	} else {
+		l.matched = true
+	}
 	l.Refused.record(row.Line, row.refused)
 	if !row.refused || l.OnRefusal != RefusalStop {
 		l.Applied++

@@ -143,6 +143,30 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 	}
 }
 
+func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
+	c := newLossy(t, 1, `local T = object "tally" function T.replicated:add(row) return true end`)
+	var start Position
+	load := func(row string, n int, from Position) error {
+		rows, err := NewRows(strings.NewReader(strings.Repeat(row+"\n", n)), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := &Loader{Cluster: c, Object: "tally", Method: "add", Timeout: time.Hour, Started: func(p Position, _ bool) { start = p }}
+		return l.Load(context.Background(), rows, from)
+	}
+	const n = 2 * command.SessionWindow
+	for range 2 { // the import, and its repetition from the start
+		if err := load(`{"a":1}`, n, start); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, rows := range []int{10, n + 10} {
+		if err := load(`{"b":2}`, rows, start); err == nil || !strings.Contains(err.Error(), "belongs to an import of other rows") {
+			t.Errorf("%d other rows: %v", rows, err)
+		}
+	}
+}
+
 // Refusals are found even if their responses are lost, and each row is either applied once
 // or reported.
 func TestLoadStopsAtRefusal(t *testing.T) {
