@@ -576,7 +576,8 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 }
 
 // ReplaceMember removes a member and promotes a learner in one atomic change, so the number
-// of voters stays the same throughout.
+// of voters stays the same throughout. If learner already votes and old does not, it assumes
+// that the autopilot has done that part, and only removes old. So mind the arguments' order.
 func (c *Client) ReplaceMember(ctx context.Context, old, learner string) error {
 	return c.members(ctx, []string{learner}, []string{old})
 }

@@ -97,6 +97,10 @@ the same name, for example after a host returns with an empty disk.`,
 		if err != nil {
 			return err
 		}
+		if old.Role != "voter" && old.Alive && learner.Role == "voter" { // the leader would only remove old
+			return &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf(
+				"%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", learner.Name, old.Name)}
+		}
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
 			return memberError(memberError(err, learner), old)
 		}
