@@ -281,6 +281,18 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 	}
 }
 
+// An intact backup of an older state, under the newest one's name, does not count as current.
+func TestOverwrittenBackupIsRenewed(t *testing.T) {
+	r := newRig(t, 1)
+	r.after(0, "", 0)
+	older, err := os.ReadFile(r.settled().Backup.Location)
+	r.check(err)
+	r.write()
+	r.after(time.Hour, "", 0, 60)
+	r.check(os.WriteFile(r.settled().Backup.Location, older, 0o600))
+	r.after(time.Hour, "", 60, 120)
+}
+
 func TestResponsible(t *testing.T) {
 	scheduled := &client.BackupStatus{}
 	leader, follower := client.StatusNode{Name: "n2", Role: "leader", Leader: "n2"}, client.StatusNode{Name: "n3", Leader: "n2", Backup: scheduled}

@@ -120,6 +120,9 @@ func checkStored(ctx context.Context, s Store, name string) error {
 		return err
 	}
 	defer r.Close()
+	if n, generated := parseName(name); generated && n.Index != uint64(r.Meta().Index) {
+		return fmt.Errorf("%s holds the state at index %d, not the one in its name", s.Location(name), r.Meta().Index)
+	}
 	_, err = io.Copy(io.Discard, r)
 	return err
 }
