@@ -19,6 +19,9 @@ import (
 func warnOfIgnoredInput(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			if err := swallowedFlag(cmd, args); err != nil {
+				return err
+			}
 			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), overriddenFlags(cmd, args), ignoredFlags(cmd, args))
 			for _, text := range warnings {
 				warn(cmd, text)
@@ -51,9 +54,9 @@ func flagValue(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// overriddenFlags returns a warning for each flag that holds one value but was given several.
-// Only the last one has been kept, so it parses the command line again, without setting anything.
-func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
+// eachGivenFlag visits the flags on the command line, in order. Cobra has kept only the last
+// value of each, so it parses the command line again, without setting anything.
+func eachGivenFlag(cmd *cobra.Command, args []string, visit func(f *pflag.Flag, value string)) {
 	line := os.Args[1:]
 	if cmd.Name() == "run" && len(args) <= len(line) {
 		line = line[:len(line)-len(args)] // the script's own flags
@@ -61,14 +64,44 @@ func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.AddFlagSet(cmd.Flags())
-	previous := map[string]string{}
 	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error { // it has been parsed without error
-		_, isList := f.Value.(pflag.SliceValue)
-		if old, given := previous[f.Name]; given && old != value && !isList && f.Value.Type() != "stringToString" {
-			warnings = append(warnings, fmt.Sprintf("--%s is given more than once, and only its last value applies", f.Name))
-		}
-		previous[f.Name] = value
+		visit(f, value)
 		return nil
+	})
+}
+
+// swallowedFlag returns an error if a flag took the next flag as its value, as it does in
+// "--data $UNSET --observer". The second flag may be one that prevents a change.
+func swallowedFlag(cmd *cobra.Command, args []string) (err error) {
+	eachGivenFlag(cmd, args, func(f *pflag.Flag, value string) {
+		next, isFlag := strings.CutPrefix(value, "--")
+		name, _, _ := strings.Cut(next, "=")
+		if isFlag && cmd.Flags().Lookup(name) != nil && !slices.Contains(os.Args, "--"+f.Name+"="+value) {
+			err = usage("--%s needs a value, but is followed by the flag --%s; if that is the value, write --%[1]s=%[3]s", f.Name, name, value)
+		}
+	})
+	return err
+}
+
+// overriddenFlags returns a warning for each flag that holds one value but was given several,
+// and for each key that a flag such as --type is given twice.
+func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
+	previous := map[string]string{}
+	set := func(name, value string) {
+		if old, given := previous[name]; given && old != value {
+			warnings = append(warnings, fmt.Sprintf("--%s is given more than once, and only its last value applies", name))
+		}
+		previous[name] = value
+	}
+	eachGivenFlag(cmd, args, func(f *pflag.Flag, value string) {
+		if f.Value.Type() == "stringToString" {
+			for pair := range strings.SplitSeq(value, ",") {
+				key, value, _ := strings.Cut(pair, "=")
+				set(f.Name+" "+key, value)
+			}
+		} else if _, isList := f.Value.(pflag.SliceValue); !isList {
+			set(f.Name, value)
+		}
 	})
 	return slices.Compact(warnings)
 }
@@ -100,6 +133,10 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	switch {
 	case slices.Contains(withoutReads, name):
 		ignored("on 'syncsh "+name+"'", "read", "stale")
+	case !cmd.HasParent() && !cmd.Flags().Changed("data") && os.Getenv("SYNCSH_DATA") != "":
+		warnings = append(warnings, "SYNCSH_DATA has no effect on the REPL's own node, which keeps its state in memory; pass --data")
+	case name == "import" && flagValue(cmd, "key") == "":
+		ignored("with an empty value", "key")
 	case name == "scripts" && flagValue(cmd, "library") == "true":
 		ignored("with --library, which uses no cluster", clusterFlags...)
 	case name == "watch" && len(args) > 0 && !cmd.Flags().Changed("topic"):

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
 )
@@ -77,7 +78,7 @@ the user that caller() returns. Administrators may act for anybody.`,
 			if err != nil {
 				return err
 			}
-			warnings, err := permissionWarnings(ctx, c, name, parsed)
+			warnings, err := api.PermissionWarnings(ctx, c, name, parsed)
 			if err != nil {
 				return err
 			}
@@ -118,7 +119,7 @@ that are no longer allowed end.`,
 			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			warnings, err := permissionWarnings(ctx, c, name, parsed)
+			warnings, err := api.PermissionWarnings(ctx, c, name, parsed)
 			if err != nil {
 				return err
 			}

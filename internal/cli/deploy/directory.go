@@ -56,7 +56,8 @@ func Others(paths []string, read []command.Script) (others []command.Script, err
 
 // Skipped returns what a check of the directories among paths does not look at: the
 // subdirectories with Lua files other than specs, type definitions and the scripts that were
-// read, and the files that end in .LUA or the like. If a directory is too large to search, it
+// read, the files that end in .LUA or the like, and the disguised entries.
+// If a directory is too large to search, it
 // is listed as DIR/...
 func Skipped(paths []string, read []command.Script) (skipped []string) {
 	given := func(path string) bool {
@@ -78,11 +79,32 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 				skipped = append(skipped, name)
 			}
 		}
+		skipped = append(skipped, slices.DeleteFunc(disguised(dir), given)...)
 		if !complete {
 			skipped = append(skipped, filepath.Join(dir, "..."))
 		}
 	}
 	return skipped
+}
+
+// disguised returns the entries of dir that hold scripts, but are passed over for their name or
+// type: an object script such as ab_test.lua, and a symbolic link to a directory of Lua files.
+func disguised(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // none if it is not a directory
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name()); {
+		case strings.HasPrefix(e.Name(), "."):
+		case strings.HasSuffix(path, "_test.lua"):
+			if source, err := os.ReadFile(path); err == nil && DefinesObjects(string(source)) {
+				paths = append(paths, path)
+			}
+		case e.Type()&fs.ModeSymlink != 0:
+			if files, _ := luaFiles(path); len(files) > 0 {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
 }
 
 // needsCheck reports whether a Lua file holds code that is not among the scripts that were read.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -12,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -35,9 +35,6 @@ func (c Chunk) Incomplete() bool {
 	return errors.Is(err, ErrIncomplete)
 }
 
-// execFlag matches the flags of "syncsh exec" that prevent a change. To Lua, they start a comment.
-var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b`)
-
 // check rejects a chunk that is valid Lua, but would not do what its author meant. Syntax errors
 // are left for the cluster to report.
 func (c Chunk) check() error {
@@ -45,10 +42,7 @@ func (c Chunk) check() error {
 	if _, err := parseChunk(code, command.ChunkName); err != nil {
 		return nil
 	}
-	// An @ is legal in a string or a comment, and nowhere else. So if putting one in a flag's
-	// place breaks the syntax, that flag was what started the comment.
-	if _, err := parseChunk(execFlag.ReplaceAllString(code, "@"), command.ChunkName); err != nil {
-		flag := execFlag.FindString(code)
+	if flag := lint.CommentedFlag(code); flag != "" {
 		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, flag)}
 	}
 	if statements, err := parseChunk(c.Source, command.ChunkName); err == nil && len(statements) == 0 {
@@ -117,8 +111,21 @@ func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind
 		if err != nil {
 			return command.ExecError(err)
 		}
+		s.lintChunk(t, c)
 		return show(r)
 	})
+}
+
+// lintChunk warns of the arguments and options that the cluster ignored in a chunk. A user who
+// can't fetch the scripts gets only the warnings about built-in functions.
+func (s *Session) lintChunk(t *task, c Chunk) {
+	var deployed []command.Script
+	if strings.Contains(c.Source, ":") && s.refresh(t.thread) == nil {
+		deployed = s.Description().Scripts
+	}
+	for _, f := range lint.ChunkArguments(c.code(), deployed) {
+		fmt.Fprintf(s.conf.Err, "%s%s:%d: %s\n", command.Warning, f.File, f.Line, f.Text)
+	}
 }
 
 func (s *Session) printChunkResults(r command.Result) error {

@@ -106,6 +106,9 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 		return
 	}
 	name := c.builtinName(e.Func)
+	if name == "after" {
+		c.timerArguments(e)
+	}
 	var texts []string
 	for _, u := range c.usages(name) {
 		if texts = ignoredInput(u, e.Args); len(texts) == 0 {
@@ -114,6 +117,22 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 	}
 	for _, text := range texts {
 		c.ignore(name[strings.LastIndexByte(name, '.')+1:], e.Line(), text)
+	}
+}
+
+// timerArguments checks after(delay, "m", ...) against the definition of the method m.
+func (c *checker) timerArguments(e *ast.FuncCallExpr) {
+	const before = 2 // the delay and the method's name
+	_, own := c.fn.context()
+	if own == nil || c.fn.method == 0 || len(e.Args) <= before { // another object's method may run a nested function
+		return
+	}
+	method, named := e.Args[1].(*ast.StringExpr)
+	if !named {
+		return
+	}
+	if d := c.callees[callee{object: own.name, name: method.Value}]; d.fn != nil && !d.fn.ParList.HasVargs && len(e.Args)-before > len(d.params()) {
+		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d is ignored; the usage is %s:%s(%s)", before+len(d.params())+1, own.name, method.Value, strings.Join(d.params(), ", ")))
 	}
 }
 

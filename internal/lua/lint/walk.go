@@ -75,6 +75,7 @@ func (c *checker) stmt(s ast.Stmt) {
 	case *ast.FuncDefStmt:
 		c.funcDef(s)
 	case *ast.ReturnStmt:
+		c.discardedResult(s)
 		c.exprs(s.Exprs)
 	}
 }
@@ -92,6 +93,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		c.note(n, s.Line())
 	}
 	c.exprs(s.Exprs)
+	c.discardedOptions(s)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	builtins := make([]string, len(s.Names))
 	for i := range min(len(s.Names), len(s.Exprs)) {

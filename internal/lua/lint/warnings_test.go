@@ -56,6 +56,22 @@ func TestWarnings(t *testing.T) {
 	})
 }
 
+func TestDiscardedValues(t *testing.T) {
+	const timer = "function S.replicated:m(a) end\nfunction S.replicated:n() "
+	expectFindings(t, Warnings, "version = 2", map[string]string{
+		`local Z = object "z", {strict = true}`:                 "2:11: the value after the call to object is ignored",
+		`local Z, options = object "z", {}`:                     "",
+		"function S.replicated:reset() self = {} end":           "2:31: assigning to self does not change the object",
+		"local function new(self) self = {} end":                "",
+		"function S:init() return {items = {}} end":             "2:1: the result of init is ignored",
+		"function S:migrate() return {v = 1} end":               "2:1: the result of migrate is ignored",
+		"function S:init() pcall(function() return {} end) end": "",
+		timer + `after(1, "m", 1, 2) end`:                       "3:27: after: argument #4 is ignored; the usage is s:m(a)",
+		timer + `after(1, "m", 1) end`:                          "",
+	})
+	expectFindings(t, Warnings, "stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
+}
+
 func TestCursors(t *testing.T) {
 	expectFindings(t, Cursors, "version = 2", map[string]string{
 		"function S:migrate(from, cursor) end": "2:12: migrate has the parameter 'cursor', but runs only once",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -48,6 +49,11 @@ func parseExec(body any) (e execRequest, err error) {
 	}
 	if e.dryRun && e.readOnly {
 		return e, badArgument("dry_run and read_only are mutually exclusive")
+	}
+	if !e.dryRun && !e.readOnly {
+		if flag := lint.CommentedFlag(e.source); flag != "" {
+			return e, badArgument("%s inside the source is only a Lua comment; set the field dry_run or read_only", flag)
+		}
 	}
 	return e, nil
 }

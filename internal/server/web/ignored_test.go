@@ -18,6 +18,7 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{400, `/use POST`, "GET /v1/call/counter/get", `["a"]`},
 		{400, `/takes no request body`, "GET /v1/state/counter", `["value"]`},
 		{400, `/takes no request body`, "GET /v1/live/counter/nothing", `["a"]`},
+		{400, `/only a Lua comment`, "POST /v1/exec", `{"source":"return counter:inc() --dry-run"}`},
 		{200, `/^{"values":\[0\],"index":\d+}`, "GET /v1/call/counter/get", `{}`},
 
 		{200, `/"warnings":\["counter:get: argument #1 has no parameter`, "GET /v1/call/counter/get/a", ""},
@@ -30,8 +31,10 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{200, `/"report":\["vault.lua:2:4: warning: @private has no effect.*"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", private},
 		{200, `/"warnings":\["empty.lua:1:1: the script defines no object`, "PUT /v1/scripts/empty.lua", ""},
 		{200, `/^{"report":\[\],"index":\d+}`, "PUT /v1/scripts/module.lua", "return {}"},
+		{200, `/"warnings":\["call:countr allows nothing`, "PUT /v1/users/bob", `{"rights":["call:countr"]}`},
 	} {
 		s.expect(c.status, c.want, c.request, c.body)
 	}
 	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
+	s.expect(200, `/"warnings":\["Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -35,7 +36,20 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 	if err != nil {
 		return err
 	}
-	return s.writeJSON(w, http.StatusOK, map[string]any{"name": name, "rights": rights, "secret": secret})
+	// The user exists now, so a failed check must not withhold the secret.
+	parsed, _ := access.ParseRights(rights) // readRights has parsed them
+	warnings, err := api.PermissionWarnings(ctx, a.client, name, parsed)
+	if err != nil {
+		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
+	}
+	if o.key != nil {
+		warnings = append(warnings, "Idempotency-Key has no effect here: each request issues a new secret, and revokes the previous one")
+	}
+	response := map[string]any{"name": name, "rights": rights, "secret": secret}
+	if len(warnings) > 0 {
+		response["warnings"] = warnings
+	}
+	return s.writeJSON(w, http.StatusOK, response)
 }
 
 // putRights handles PUT /v1/users/NAME/rights, with a body as for putUser. It keeps the

@@ -134,14 +134,24 @@ func (p *testRun) differ(l *lua.LState) int {
 // truthy implements t:truthy(v [, why]), which returns v.
 func (p *testRun) truthy(l *lua.LState) int {
 	p.checkResult(l, "t:truthy", l.Get(2))
+	p.checkMessage(l, "t:truthy")
 	if v := l.Get(2); !lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want a truthy value", show(v))
 	}
 	return shell.Return(l, l.Get(2))
 }
 
+// checkMessage warns if the message of an assertion on one value looks like a second value.
+func (p *testRun) checkMessage(l *lua.LState, name string) {
+	_, textFirst := l.Get(2).(lua.LString)
+	if kind := l.Get(3).Type(); kind == lua.LTNumber || kind == lua.LTBool && textFirst {
+		p.session.Warn(l, name+": the second argument is only a message, but is a "+kind.String()+"; the value comes first, and t:equal compares two")
+	}
+}
+
 // falsy implements t:falsy(v [, why]).
 func (p *testRun) falsy(l *lua.LState) int {
+	p.checkMessage(l, "t:falsy")
 	if v := l.Get(2); lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want nil or false", show(v))
 	}

@@ -1,4 +1,4 @@
-package main
+package api
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
-	"github.com/syncsh/syncsh/internal/api"
 )
 
 // idlePermissions returns a warning for each name in rights that allows nothing at present.
@@ -24,11 +23,11 @@ func idlePermissions(ctx context.Context, c *client.Client, rights access.Rights
 		if len(names) == 0 {
 			continue
 		}
-		catalog, err := api.ReadCatalog(query, names...)
+		catalog, err := ReadCatalog(query, names...)
 		if err != nil {
 			return nil, err
 		}
-		warnings = append(warnings, api.IdlePermissions(&catalog.Description, access.Rights{g})...)
+		warnings = append(warnings, IdlePermissions(&catalog.Description, access.Rights{g})...)
 	}
 	return warnings, nil
 }
@@ -67,8 +66,8 @@ func firstOf(names []string) string {
 	return fmt.Sprintf("%s (and %d more)", names[0], len(names)-1)
 }
 
-// permissionWarnings returns the warnings about giving a user these permissions.
-func permissionWarnings(ctx context.Context, c *client.Client, name string, rights access.Rights) ([]string, error) {
+// PermissionWarnings returns the warnings about giving a user these permissions.
+func PermissionWarnings(ctx context.Context, c *client.Client, name string, rights access.Rights) ([]string, error) {
 	idle, err := idlePermissions(ctx, c, rights)
 	if err != nil {
 		return nil, err
