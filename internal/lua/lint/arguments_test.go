@@ -39,11 +39,11 @@ func TestIgnoredArguments(t *testing.T) {
 		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                   `[]`,
 		`local A = object "a" function A.query:m(...) self:m(1, 2) end`: `[]`,
 		inMethod(`return json.encode(x:gsub("a", "b"))`):                `[]`,
-		inMethod(`after(1, "m", {any = 1})`):                         `[]`,
+		inMethod(`after(1, "m", {any = 1})`):                            `[]`,
 		inMethod(`local now = x return now(1)`):                         `[]`,
 		inMethod(`local f = now f = x return f(1)`):                     `[]`,
 		inMethod(`return string.len("a", 2), tostring(1, 2)`):           `[]`,
-		`local function helper() after(1, "m", {any = 1}) end`:       `[]`,
+		`local function helper() after(1, "m", {any = 1}) end`:          `[]`,
 		`local time = require("my.time") time.format(1, "%d")`:          `[]`,
 	} {
 		if got := warningsOf(source); !strings.Contains(got, want) {
