@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // The name of the user being acted for reaches the script through every node,
@@ -15,7 +17,7 @@ import (
 func TestActingAtEveryNode(t *testing.T) {
 	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
 	var log lines
-	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile, cfg.Logger = key, slog.New(slog.NewTextHandler(&log, nil)) })
+	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile, cfg.Logger = key, slog.New(slog.NewTextHandler(&log, nil)) })
 	login := func(cfg client.Config) *client.Client {
 		c, err := dialWith(cfg)
 		if err != nil {
@@ -56,7 +58,14 @@ function W.query:query() return (select(2, caller())) end`)
 	if v, err := app.Call(ctx, "who", "call"); one(t, v, err) != "app" {
 		t.Errorf("the login's own call was made by %v", v)
 	}
-	for _, want := range []string{`what=user user="" as=otto from=`, `target="permit app: call:who"`, `what=status user=app as=shop:ben from=`} {
+	user := access.User{Name: "app", Rights: access.Rights{{Right: access.Call}}, Acting: "shop:ben"}
+	if _, err := nodes[0].Watch(user, wire.Watch{Object: "who", Method: "query"}, patience, func() {}); client.CodeOf(err) != client.CodeDenied {
+		t.Errorf("an in-process live query without the permission: %v", err)
+	}
+	for _, want := range []string{
+		`what=user user="" as=otto from=`, `target="permit app: call:who"`, `what=status user=app as=shop:ben from=`,
+		`user=app as=shop:ben op=watch outcome=denied needs=as`,
+	} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %s", want)
 		}

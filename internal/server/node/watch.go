@@ -17,7 +17,11 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec), As: user.Acting}
 	need := watch.Need(spec)
 	if err := user.Authorize(need); err != nil {
-		n.log.Warn("refused", append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", need.Right)...)
+		lacks := need.Right.String()
+		if user.Rights.Allow(need) {
+			lacks = "as"
+		}
+		n.log.Warn("refused", append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", lacks)...)
 		return nil, err
 	}
 	w, err := n.watches.Open(user, req, interrupt)
