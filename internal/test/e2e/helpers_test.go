@@ -29,7 +29,7 @@ var (
 	helpersSeed    = flag.Uint64("helpers.seed", 0, "seed of its faults and jobs; 0: a random one")
 	helpersDrivers = flag.String("helpers.drivers", "lua1,lua2,go,python,asyncio,ts", "clients to run")
 	helpersClients = flag.String("helpers.clients", "", "take the clients from this commit")
-	helpersObjects = flag.String("helpers.objects", "", "take the bundled objects, and so the Lua helpers, from this commit")
+	helpersObjects = flag.String("helpers.objects", "", "take the built-in objects, and so the Lua helpers, from this commit")
 )
 
 const (
