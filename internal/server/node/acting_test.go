@@ -58,7 +58,8 @@ function W.query:query() return (select(2, caller())) end`)
 	if v, err := app.Call(ctx, "who", "call"); one(t, v, err) != "app" {
 		t.Errorf("the login's own call was made by %v", v)
 	}
-	user := access.User{Name: "app", Rights: access.Rights{{Right: access.Call}}, Acting: "shop:ben"}
+	user := nodes[0].users()["app"]
+	user.Rights, user.Acting = access.Rights{{Right: access.Call}}, "shop:ben"
 	if _, err := nodes[0].Watch(user, wire.Watch{Object: "who", Method: "query"}, patience, func() {}); client.CodeOf(err) != client.CodeDenied {
 		t.Errorf("an in-process live query without the permission: %v", err)
 	}

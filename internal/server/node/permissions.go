@@ -35,9 +35,9 @@ func needOf(req *wire.Request) (access.Need, error) {
 	return access.Need{Right: access.Nobody}, nil
 }
 
-// admit attaches the login to a request and checks the user's permissions. If the request
-// is allowed, admit returns the Replier for it. Otherwise admit sends the error itself.
-func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed bool) {
+// admit attaches the login to a request and checks the user's permissions. It returns
+// the Replier with which the request must be submitted, or false if it has sent a response.
+func (c *clientConn) admit(req *wire.Request) (from replica.Replier, submit bool) {
 	n := c.node
 	if req.As != "" {
 		if err := command.CheckActing(req.As); err != nil {
@@ -51,20 +51,29 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, allowed boo
 	}
 	req.Login = c.login
 	need, err := needOf(req)
-	if c.user.Name != "" && (err != nil || !c.rights().Allow(need)) {
-		n.log.Warn("refused", append(c.auditAttrs(req), "outcome", command.CodeDenied.String(), "needs", need.Right)...)
-		c.reject(req, command.CodeDenied, c.rights().Denied(c.user.Name, need))
-		return nil, false
+	if err != nil {
+		need = access.Need{Right: access.Nobody}
 	}
-	if c.user.Name != "" && req.As != "" && !c.rights().ActFor(req.As) {
-		n.log.Warn("refused", append(c.auditAttrs(req), "outcome", command.CodeDenied.String(), "needs", "as")...)
-		c.reject(req, command.CodeDenied, access.DeniedActing(c.user.Name, req.As))
-		return nil, false
+	if c.user.Name != "" && n.currentUser(c.login, c.user.Name, req.As).Authorize(need) != nil {
+		return c.deny(req, need)
 	}
 	if need.Right >= access.Deploy && isAct(req) {
 		return c.audit(req), true
 	}
 	return c, true
+}
+
+// deny replaces a request that lacks a permission with its confirmation. It responds at once
+// to a stale read, which must not depend on other nodes, and if no user may make the request.
+func (c *clientConn) deny(req *wire.Request, need access.Need) (from replica.Replier, submit bool) {
+	d := &denial{node: c.node, to: c, login: c.login, name: c.user.Name, acting: req.As, need: need, attrs: c.auditAttrs(req)}
+	if req.Mode == wire.Stale || need.Right == access.Nobody {
+		d.decide(req.ID)
+		c.node.flushReplies()
+		return nil, false
+	}
+	*req = confirmation(req)
+	return d, true
 }
 
 // reject responds to a request with an error.
@@ -110,15 +119,9 @@ func what(req *wire.Request) string {
 	return head.Command.String()
 }
 
-// rights returns the user's current permissions. It returns none if the user's secret has
-// been replaced: the connection is then about to close, and must not inherit the new
-// login's permissions.
+// rights returns the user's current permissions.
 func (c *clientConn) rights() access.Rights {
-	u, known := c.node.users().Of(c.login)
-	if !known {
-		return nil
-	}
-	return u.Rights
+	return c.node.currentUser(c.login, c.user.Name, "").Rights
 }
 
 // statusFor returns s without the objects and scripts that the user may not read. An empty

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -16,13 +15,8 @@ import (
 func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, interrupt func()) (*watch.Watch, error) {
 	req := wire.Request{Op: wire.OpWatch, TimeoutMs: uint32(max(timeout.Milliseconds(), 1)), Payload: wire.AppendWatch(nil, spec), As: user.Acting}
 	need := watch.Need(spec)
-	if err := user.Authorize(need); err != nil {
-		lacks := need.Right.String()
-		if user.Rights.Allow(need) {
-			lacks = "as"
-		}
-		n.log.Warn("refused", append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String(), "outcome", command.CodeDenied.String(), "needs", lacks)...)
-		return nil, err
+	if user.Authorize(need) != nil {
+		return nil, n.denyWatch(user, &req, need)
 	}
 	w, err := n.watches.Open(user, req, interrupt)
 	if err != nil {
@@ -32,6 +26,24 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 		w.Reply(0, readsBusy)
 	}
 	return w, nil
+}
+
+// denyWatch returns the error for an in-process watch that lacks a permission.
+func (n *Node) denyWatch(user access.User, req *wire.Request, need access.Need) error {
+	response := make(errorReplier, 1)
+	d := &denial{
+		node: n, to: response, login: user.Login(), name: user.Name, acting: user.Acting, need: need,
+		attrs: append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String()),
+	}
+	if taken, _ := n.inbox.addRequests([]request{{d, confirmation(req)}}, &ownInputs{}); taken == 0 {
+		response.Reply(0, readsBusy)
+	}
+	select {
+	case err := <-response:
+		return err
+	case <-n.ctx.Done():
+		return watch.ErrStopping
+	}
 }
 
 // WatchedVersion returns the machine version at the latest start or heartbeat of any watch.

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// A denial responds to a request that this node's copy of the permissions does not allow.
+// That copy may be out of date, for example while the log is replayed after a restart, and
+// clients never retry "denied". So a denial is the Replier of a linearizable read, and checks
+// the permissions again once that read has brought them up to date.
+type denial struct {
+	node   *Node
+	to     replica.Replier
+	login  string
+	name   string
+	acting string
+	need   access.Need
+	attrs  []any // describe the request in the log
+}
+
+var errPermissionsChanged = &command.Error{Code: command.CodeOverloaded, Message: "the user's permissions have just changed; retry"}
+
+// confirmation returns the read that takes the place of a denied request.
+func confirmation(denied *wire.Request) wire.Request {
+	return wire.Request{ID: denied.ID, Op: wire.OpQuery, TimeoutMs: denied.TimeoutMs, Payload: command.AppendCloseCursor(nil, 0)}
+}
+
+// Reply implements replica.Replier. It receives the result of the confirmation.
+func (d *denial) Reply(id uint64, result []byte) {
+	res, err := command.ParseResult(result)
+	if err == nil {
+		d.decide(id)
+		return
+	}
+	if res.Code == command.CodeTimeout { // the request itself has certainly had no effect
+		res.Code = command.CodeNoLeader
+	}
+	d.to.Reply(id, command.AppendError(nil, 0, res.Code, "can't confirm the user's permissions: "+res.Message, "", nil))
+}
+
+// decide responds according to the permissions that the node has now.
+func (d *denial) decide(id uint64) {
+	u := d.node.currentUser(d.login, d.name, d.acting)
+	err := u.Authorize(d.need)
+	if err == nil {
+		d.to.Reply(id, errPermissionsChanged.Result())
+		return
+	}
+	lacks := d.need.Right.String()
+	if u.Rights.Allow(d.need) {
+		lacks = "as"
+	}
+	d.node.log.Warn("refused", append(d.attrs, "outcome", command.CodeDenied.String(), "needs", lacks)...)
+	d.to.Reply(id, err.(*command.Error).Result())
+}
+
+// currentUser returns a login's user with its current permissions. It has none if the secret
+// has been replaced, because the old login must not inherit those of the new one.
+func (n *Node) currentUser(login, name, acting string) access.User {
+	u, known := n.users().Of(login)
+	if !known {
+		u = access.User{Name: name}
+	}
+	u.Acting = acting
+	return u
+}
