@@ -203,6 +203,23 @@ func TestDoubtfulBackupDestinations(t *testing.T) {
 	}
 }
 
+func TestLintWarningsAreReported(t *testing.T) {
+	const source = "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end"
+	var log strings.Builder
+	n := start(t, syncsh.Config{Scripts: lua("vault.lua", source), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := n.Client(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := c.Check(t.Context(), []client.Script{{Name: "vault.lua", Source: source}})
+	if err != nil || !strings.Contains(strings.Join(report, "\n"), "vault.lua:2:4: warning: @private has no effect") {
+		t.Errorf("the client's report: %q, %v", report, err)
+	}
+	if err := n.Shutdown(t.Context()); err != nil || !strings.Contains(log.String(), `level=WARN msg="vault.lua:2:4: @private has no effect`) {
+		t.Errorf("%v; the log has no warning:\n%s", err, &log)
+	}
+}
+
 func TestErrorsNameFields(t *testing.T) {
 	for field, cfg := range map[string]syncsh.Config{
 		"Config.Addr: a node that has peers":     {Join: []string{"127.0.0.1:1"}},

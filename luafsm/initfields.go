@@ -33,6 +33,11 @@ func (m *Machine) InitFields() InitFields {
 			}
 		})
 	}
+	for name, d := range m.prog.defs {
+		if shared, ok := fields[d.prototype]; ok {
+			fields[name] = shared
+		}
+	}
 	return fields
 }
 

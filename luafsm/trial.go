@@ -124,8 +124,25 @@ func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots} }
 // Scripts returns the scripts, which the caller must not modify.
 func (o Outline) Scripts() []command.Script { return o.code.scripts }
 
-// DefinesObjects reports whether the script of the given name defines an object.
-func (o Outline) DefinesObjects(script string) bool { return o.prog.definesObjects(script) }
+// Prototype returns the name of the definition that supplies an object's methods, or "" if there
+// is none.
+func (o Outline) Prototype(object string) string {
+	if found := o.roots.named(object); found != nil && o.prog.class(found) != nil {
+		return o.prog.class(found).name
+	}
+	return ""
+}
+
+// Defined returns the sorted names of the objects that a script defines.
+func (o Outline) Defined(script string) (objects []string) {
+	for name, d := range o.prog.defs {
+		if d.script == script {
+			objects = append(objects, name)
+		}
+	}
+	slices.Sort(objects)
+	return objects
+}
 
 // Methods returns an object's methods and the script that defines them. The map is nil if
 // there is no such object, and empty if no script defines it any more.

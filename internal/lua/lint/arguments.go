@@ -106,6 +106,9 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 		return
 	}
 	name := c.builtinName(e.Func)
+	if library, field, ok := strings.Cut(name, "."); ok && c.inMachine() && !luafsm.IsGlobal(library) && luafsm.ModuleLacks("syncsh."+library, field) {
+		c.ignore(field, e.Line(), fmt.Sprintf("module syncsh.%s has no function '%s'", library, field))
+	}
 	if name == "after" {
 		c.timerArguments(e)
 	}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -19,8 +20,15 @@ func Warnings(scripts []command.Script) []luafsm.Finding {
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := Warnings(withModules(scripts, t.After.Scripts()))
 	for _, s := range scripts {
+		defined := t.After.Defined(s.Name)
+		for _, object := range defined {
+			if was, is := t.Before.Prototype(object), t.After.Prototype(object); was != "" && is != "" && was != is && is != object {
+				text := fmt.Sprintf("%s becomes an instance of %s, but keeps its state, so init does not run; to start over, drop it first", object, is)
+				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: text})
+			}
+		}
 		replaces := slices.ContainsFunc(t.Before.Scripts(), named(s.Name)) // an empty script is how objects are retired
-		if !replaces && slices.Contains(t.After.Scripts(), s) && !t.After.DefinesObjects(s.Name) && !IsModule(s) {
+		if !replaces && slices.Contains(t.After.Scripts(), s) && len(defined) == 0 && !IsModule(s) {
 			warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
 		}
 	}

@@ -72,6 +72,14 @@ func TestDiscardedValues(t *testing.T) {
 	expectFindings(t, Warnings, "stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
 }
 
+func TestBuiltInModuleCalls(t *testing.T) {
+	const query = "local h = require 'syncsh.hash'\nfunction S.query:m() "
+	expectFindings(t, Warnings, "", map[string]string{
+		query + "return h.md5('a') end":    "3:31: module syncsh.hash has no function 'md5'",
+		query + "return h.sha256('a') end": "",
+	})
+}
+
 func TestCursors(t *testing.T) {
 	expectFindings(t, Cursors, "version = 2", map[string]string{
 		"function S:migrate(from, cursor) end": "2:12: migrate has the parameter 'cursor', but runs only once",

@@ -264,6 +264,9 @@ func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account, o 
 		return err
 	}
 	j := &job{returns: returned{exact: o.exact}, op: wire.OpQuery, mode: o.mode, payload: command.AppendGet(nil, r.PathValue("object"), keys), by: time.Now().Add(o.timeout)}
+	if strings.HasSuffix(r.URL.EscapedPath(), "/") {
+		j.warn(`the trailing slash selects the key ""; if that is meant, write %22%22`)
+	}
 	res, err := a.wait(r.Context(), j)
 	if err != nil {
 		return err

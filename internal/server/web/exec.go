@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -73,6 +74,11 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	e, err := parseExec(parsed)
 	if err != nil {
 		return err
+	}
+	if o.exact {
+		if err := checkExact(e.args, signature.Signature{}, nil); err != nil {
+			return err
+		}
 	}
 	args, err := client.EncodeArgs(e.args...)
 	if err != nil {

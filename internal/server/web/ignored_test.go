@@ -13,12 +13,14 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		status              int
 		want, request, body string
 	}{
-		{400, `/takes no request body`, "DELETE /v1/objects/counter", `{"dry_run":true}`},
+		{400, `/takes no request body`, "DELETE /v1/objects/lock", `{"dry_run":true}`},
 		{400, `/takes no request body`, "DELETE /v1/users/ann", `{"dry_run":true}`},
 		{400, `/use POST`, "GET /v1/call/counter/get", `["a"]`},
 		{400, `/takes no request body`, "GET /v1/state/counter", `["value"]`},
 		{400, `/takes no request body`, "GET /v1/live/counter/nothing", `["a"]`},
 		{400, `/only a Lua comment`, "POST /v1/exec", `{"source":"return counter:inc() --dry-run"}`},
+		{400, `/can't hold null`, "POST /v1/exec?values=exact", `{"source":"return ...","args":[[1,null,2]]}`},
+		{200, `/"warnings":\["the trailing slash`, "GET /v1/state/counter/", ""},
 		{200, `/^{"values":\[0\],"index":\d+}`, "GET /v1/call/counter/get", `{}`},
 
 		{200, `/"warnings":\["counter:get: argument #1 has no parameter`, "GET /v1/call/counter/get/a", ""},
@@ -31,6 +33,8 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{200, `/"report":\["vault.lua:2:4: warning: @private has no effect.*"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", private},
 		{200, `/"warnings":\["empty.lua:1:1: the script defines no object`, "PUT /v1/scripts/empty.lua", ""},
 		{200, `/^{"report":\[\],"index":\d+}`, "PUT /v1/scripts/module.lua", "return {}"},
+		{200, `/"index":\d+}`, "PUT /v1/scripts/jobs.lua", `object("jobs", "kv")`},
+		{200, `/"warnings":.*jobs becomes an instance of counter`, "PUT /v1/scripts/jobs.lua", `object("jobs", "counter")`},
 		{200, `/"warnings":\["call:countr allows nothing`, "PUT /v1/users/bob", `{"rights":["call:countr"]}`},
 	} {
 		s.expect(c.status, c.want, c.request, c.body)
