@@ -25,7 +25,8 @@ func BenchmarkProfile(b *testing.B) {
 		last = start(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
 			Library: []string{"counter"}, Scripts: lua("methods.lua", string(methods))})
 	}
-	clientOf(b, last) // waits for the scripts
+	// Getting a client waits until the node has deployed its scripts.
+	clientOf(b, last)
 	loads := []bench.Options{
 		{Object: "counter", Method: "inc", Clients: 64, Pipeline: 16, Duration: 15 * time.Second},
 		{Object: "counter", Method: "get", Clients: 16, Pipeline: 16, Duration: 2 * time.Second},

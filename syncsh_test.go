@@ -126,7 +126,8 @@ func TestScriptsAndRestart(t *testing.T) {
 			"app/lua/price_spec.lua", `describe("price")`,
 			"app/lua/types/syncsh.lua", "---@meta\nfunction now() end")
 		n := start(t, cfg)
-		clientOf(t, n).Close() // closing it does not affect the next client
+		// Closing one client of a node must not affect the client that is created next.
+		clientOf(t, n).Close()
 		want(t, step.want)(clientOf(t, n).Query(t.Context(), "price", "get"))
 		if err := n.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
@@ -247,8 +248,7 @@ func TestErrorsNameFields(t *testing.T) {
 	}
 }
 
-// Start waits for a response from the addresses that it joins, but only until
-// its context ends.
+// Start waits for the addresses in Config.Join to respond, but gives up when its context ends.
 func TestStartHonoursItsContext(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -268,10 +268,11 @@ func TestStartHonoursItsContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.Join, cfg.Expect = nil, 1
-	clientOf(t, start(t, cfg)) // the port and the directory are free again
+	// The failed Start must have released its port and directory, so a new node can use them.
+	clientOf(t, start(t, cfg))
 }
 
-// An in-process stale read sees every call that its node has acknowledged.
+// A stale read through an in-process client sees every call that the same node has acknowledged.
 func TestStaleReadsInProcess(t *testing.T) {
 	c := clientOf(t, start(t, syncsh.Config{Library: []string{"counter"}}))
 	for i := range 200 {
@@ -286,7 +287,8 @@ func TestStaleReadsInProcess(t *testing.T) {
 	}
 }
 
-// BenchmarkStaleRead compares an in-process stale read with one over loopback.
+// BenchmarkStaleRead compares a stale read through an in-process client with one over a loopback
+// connection.
 func BenchmarkStaleRead(b *testing.B) {
 	n := start(b, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}})
 	embedded := clientOf(b, n)

@@ -26,7 +26,8 @@ func TestAutomaticBackupToS3(t *testing.T) {
 	backUpLoseRestore(t, "s3://"+s3test.Bucket+"/shop", s3test.Start(t))
 }
 
-// backUpLoseRestore runs a node that backs itself up, destroys it, and restores it.
+// backUpLoseRestore runs a node with automatic backups, destroys the node, and restores it from its
+// backup.
 func backUpLoseRestore(t *testing.T, to string, env []string) {
 	addr, data := wiretest.Addrs(t, 1)[0], filepath.Join(t.TempDir(), "n1")
 	command := func(args ...string) *exec.Cmd {

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A faultyCounter is a fake node with one counter. Its fault determines how it
+// A faultyCounter is a fake node with one counter. The fault field names the way in which the node
 // misbehaves.
 type faultyCounter struct {
 	fault        string
@@ -53,7 +53,8 @@ func (c *faultyCounter) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byt
 	return reply(c.value.Add(step))
 }
 
-// bench must fail for each injected fault, and still print its report.
+// For each fault injected into the node, syncsh bench must exit with an error and still print its
+// report.
 func TestBenchFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -73,12 +74,14 @@ func TestBenchFaults(t *testing.T) {
 		for _, format := range []string{"--json=false", "--json"} {
 			t.Run(c.fault+","+c.method+format, func(t *testing.T) {
 				t.Parallel()
-				// A short timeout ends the wait for a dead node. On a busy host it may expire
-				// before the fault begins, so a wrong result fails the test only with a long
-				// timeout.
+				// Start with a short timeout, so that bench does not wait long for a dead node. On
+				// a busy host that timeout may expire before the fault begins, so after an
+				// unexpected result the test tries again with a longer one.
 				for timeout := 200 * time.Millisecond; ; timeout *= 4 {
 					code, out := benchWithFault(t, c.fault, timeout, "--method", c.method, format)
-					if code == exitTimeout && c.code == exitNoLeader { // the last request was sent before the node died
+					// If the last request was sent just before the node died, bench reports a
+					// timeout instead of "no leader". Accept either exit code.
+					if code == exitTimeout && c.code == exitNoLeader {
 						code = exitNoLeader
 					}
 					if code == c.code && (strings.Contains(out, "check    "+c.check) || strings.Contains(out, `"check":"`+c.check)) {

@@ -43,11 +43,11 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 	}
 }
 
-// requestsMax exceeds the number of requests that a command sends before it is
-// stopped.
+// requestsMax is the capacity of the channel that reports a mute node's requests. No command sends
+// this many requests before the test stops it.
 const requestsMax = 1 << 12
 
-// sessionID is the id of every session that a mute node opens.
+// sessionID is the id of every session opened by the fake node that mute starts.
 const sessionID = 2
 
 // mute starts a node that opens sessions but responds to nothing else. The
@@ -57,8 +57,8 @@ func mute(ts *testscript.TestScript) <-chan struct{} {
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: strings.Repeat("c", 32), NodeName: "mute", NodeID: 1, Build: "test"}}
 	n.Handle = func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		asked <- struct{}{}
-		// Sessions must open: a call that is still waiting for one has not been sent,
-		// so its outcome would not be unknown.
+		// Respond only to requests that open a session. Without a session the client would never
+		// send its call, and the test needs a call that was sent and has an unknown outcome.
 		if !bytes.Equal(r.Payload, command.AppendOpen(nil)) {
 			return b
 		}
@@ -69,7 +69,8 @@ func mute(ts *testscript.TestScript) <-chan struct{} {
 	return asked
 }
 
-// listen starts a node that commands connect to without -c.
+// listen starts a fake node and sets SYNCSH_CONNECT, so that the script's commands connect to it by
+// default.
 func listen(ts *testscript.TestScript, n *wiretest.Node) {
 	addr, err := n.Start()
 	ts.Check(err)
@@ -117,8 +118,8 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// signalled starts a command, sends it the signal once it is busy, and checks
-// its exit code.
+// signalled starts a command, sends it the named signal once busy returns true, and checks the
+// command's exit code.
 func signalled(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
 	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
 	want, err := strconv.Atoi(code)
@@ -132,10 +133,11 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 	cmd.Stdin = strings.NewReader(ts.Getenv("INPUT"))
 	cmd.Stdout, cmd.Stderr = out, out
 	ts.Check(cmd.Start())
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
+	// Kill the command if it hangs. cmd.Wait then returns an error, which fails the test.
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if !busy(out) {
-		cmd.Process.Kill() // Wait reports the kill
-		cmd.Wait()         // fails because it was killed
+		cmd.Process.Kill()
+		cmd.Wait() // the error only says that the process was killed
 		ts.Fatalf("%v is not busy within %v: %s", command, patience, out)
 	}
 	ts.Check(cmd.Process.Signal(s))
@@ -156,9 +158,10 @@ func signalled(ts *testscript.TestScript, name, code string, command []string, b
 
 // output is what a command has written so far.
 type output struct {
-	mu    sync.Mutex
-	all   []byte
-	wrote chan struct{} // closed and replaced on each write
+	mu  sync.Mutex
+	all []byte
+	// wrote wakes goroutines that wait for more output. Each write closes and replaces it.
+	wrote chan struct{}
 }
 
 func (o *output) Write(b []byte) (int, error) {

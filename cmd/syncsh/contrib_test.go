@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Every option that the files in contrib set is a flag of the node, and has a
-// valid value.
+// Every SYNCSH_* variable that the files in contrib set must correspond to a flag of syncsh node,
+// and its value must be valid for that flag.
 func TestContrib(t *testing.T) {
 	set := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s,"}]*)`)
 	for _, file := range []string{"systemd/syncsh.service", "docker/Dockerfile", "docker/compose.yaml", "kubernetes/syncsh.yaml", "README.md"} {
@@ -32,8 +32,9 @@ func TestContrib(t *testing.T) {
 	}
 }
 
-// rolloutWithFakes runs rollout.sh with a kubectl that reports the budget in $BUDGET, and one
-// pod that is outdated until the file $EVICTED exists.
+// rolloutWithFakes is a shell script that runs rollout.sh against a fake kubectl. The fake reports
+// the disruption budget given in $BUDGET, and one pod that is outdated until the file $EVICTED
+// exists.
 const rolloutWithFakes = `
 kubectl() {
 	case "$*" in
@@ -60,7 +61,8 @@ func TestRolloutRequiresBudget(t *testing.T) {
 	} {
 		evicted := filepath.Join(t.TempDir(), "evicted")
 		cmd := exec.Command("/bin/sh", "-c", rolloutWithFakes)
-		cmd.Env = []string{"PATH=/nonexistent", "BUDGET=" + budget, "EVICTED=" + evicted} // the real kubectl must be out of reach
+		// PATH names no real directory, so that the script can never run the real kubectl.
+		cmd.Env = []string{"PATH=/nonexistent", "BUDGET=" + budget, "EVICTED=" + evicted}
 		out, err := cmd.CombinedOutput()
 		_, notEvicted := os.Stat(evicted)
 		if (err == nil) != safe || (notEvicted == nil) != safe || strings.Contains(string(out), "PodDisruptionBudget") == safe {

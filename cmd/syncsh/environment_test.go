@@ -29,19 +29,22 @@ func TestNodeOutlivesItsLogReader(t *testing.T) {
 			if reader == "closed" {
 				r.Close()
 			} else {
-				go w.Write(make([]byte, 4<<20)) // fills the pipe, until the test closes it
+				// Fill the pipe, so that the node's own writes to it block. This write returns when
+				// the test closes the pipe.
+				go w.Write(make([]byte, 4<<20))
 			}
 			if err := node.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer node.Process.Kill() // normally it has already exited
+			defer node.Process.Kill() // stops the node if the test fails before it has exited
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--wait", wiretest.Patience.String()).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			if out, err := exec.Command("syncsh", "status", "-c", addr, "--ready").CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " is ready\n") {
 				t.Errorf("%v: %s", err, out)
 			}
-			node.Process.Signal(syscall.SIGTERM) // Wait reports any failure
+			// The error is ignored: if the node does not stop cleanly, node.Wait reports it.
+			node.Process.Signal(syscall.SIGTERM)
 			if err := node.Wait(); err != nil {
 				t.Error(err)
 			}

@@ -22,8 +22,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// listing is Lua code that reports every name that a script can reach,
-// including the fields of handles.
+// listing is Lua code that prints the name of every global and function available to a script,
+// including the fields of the handles that functions return.
 const listing = `
 local function list(say, prefix, t)
   for name, v in pairs(t) do
@@ -38,8 +38,8 @@ local function known(say, prefix, handle, names)
 end
 `
 
-// The editor definitions cover exactly what methods, client code and specs can use
-// beyond the standard Lua libraries.
+// The type definitions for editors (types/syncsh.lua) declare exactly the names that methods,
+// client code and specs can use, apart from the standard Lua libraries.
 func TestDefinitionsAreComplete(t *testing.T) {
 	source, err := project.ReadFile("project/types/syncsh.lua")
 	if err != nil {
@@ -60,7 +60,9 @@ func TestDefinitionsAreComplete(t *testing.T) {
 		}
 	}
 	maps.DeleteFunc(defined, func(name string, _ bool) bool {
-		// The shell's TestHTTP covers the fields of a response. Options are passed in, not offered.
+		// Leave out two classes that the listing can't see. The fields of an HTTP response are
+		// checked by TestHTTP in package shell, and WatchOptions is a table that the script itself
+		// creates.
 		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
 	})
 
@@ -70,7 +72,8 @@ func TestDefinitionsAreComplete(t *testing.T) {
 	}
 	l := lua.NewState()
 	defer l.Close()
-	l.SetGlobal("arg", l.NewTable()) // the standalone Lua interpreter defines it
+	// The standalone Lua interpreter defines the global "arg", so count it as standard Lua.
+	l.SetGlobal("arg", l.NewTable())
 	l.G.Global.ForEach(func(k, v lua.LValue) {
 		delete(offered, k.String())
 		if lib, ok := v.(*lua.LTable); ok {

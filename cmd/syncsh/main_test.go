@@ -37,13 +37,16 @@ func TestMain(m *testing.M) {
 	}})
 }
 
-// tests runs the tests, unless testscript has started this binary as a command.
+// tests wraps testing.M with setup that only the tests need. The setup is skipped when testscript
+// runs this binary as the syncsh command.
 type tests struct{ *testing.M }
 
 func (m tests) Run() int {
 	wiretest.ForgetEnv()
 	wiretest.Waiting()
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // otherwise, under nohup, the commands would ignore SIGHUP
+	// Under nohup, SIGHUP is ignored and child processes would inherit that. Installing a handler
+	// restores the default for the commands that the tests start.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	return m.M.Run()
 }
 
@@ -220,8 +223,9 @@ func (c *testCluster) lie(*testscript.TestScript, []string) error {
 func (c *testCluster) start() error {
 	conf := node.Config{Name: "n1", Addr: c.addr, Data: c.dir, Single: true, Build: "test"}
 	n, err := node.Start(conf)
-	// A command that another script is just starting holds a copy of all this process's
-	// descriptors until it calls exec, including the lock and the port of a killed node.
+	// Retry while the directory lock or the port is still in use. A child process that another
+	// script is starting holds copies of this process's file descriptors until it calls exec,
+	// including those of the node that was just killed.
 	held := func() bool { return errors.Is(err, persist.ErrLocked) || errors.Is(err, syscall.EADDRINUSE) }
 	for deadline := time.Now().Add(patience); held() && time.Now().Before(deadline); {
 		runtime.Gosched()

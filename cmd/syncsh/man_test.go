@@ -35,7 +35,9 @@ func TestManPages(t *testing.T) {
 			look(c)
 		}
 	}
-	look(newRoot()) // the generator adds help commands to root
+	// Walk a fresh command tree, because the man page generator has added help commands to root,
+	// and those have no page.
+	look(newRoot())
 	if page, _ := os.ReadFile(filepath.Join(dir, "syncsh.1")); !strings.Contains(string(page), ".EX\n  0   ") {
 		t.Errorf("the table of exit codes is not preformatted:\n%s", page)
 	}
@@ -48,7 +50,8 @@ var indentedBlock = regexp.MustCompile(`(?m)(^  .*\n?)+`)
 func prepareManText(cmd *cobra.Command) {
 	cmd.Long = indentedBlock.ReplaceAllString(cmd.Long, "```\n$0\n```\n")
 	if f := cmd.Flags().Lookup("name"); f != nil && f.DefValue != "" {
-		f.DefValue = "HOSTNAME" // not the name of the host that generates the page
+		// The real default is this machine's host name, which must not appear in the man page.
+		f.DefValue = "HOSTNAME"
 	}
 	for _, c := range cmd.Commands() {
 		prepareManText(c)

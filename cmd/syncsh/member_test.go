@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Raft formats an id the same way as status, so memberError can find it in the
-// message.
+// memberError replaces a member's id in an error message with its name. That works only if package
+// raft formats ids the same way as the status command does.
 func TestMemberErrorNamesTheMember(t *testing.T) {
 	twice := raft.Member{ID: 0xabc, Role: raft.Voter}
 	_, err := raft.New(raft.Config{ID: twice.ID}, raft.Initial{

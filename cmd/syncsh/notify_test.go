@@ -30,7 +30,8 @@ func TestNotify(t *testing.T) {
 		told := func(want string) {
 			t.Helper()
 			b := make([]byte, 100)
-			l.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
+			// The error is ignored: if the socket is unusable, the Read below fails too.
+			l.SetReadDeadline(time.Now().Add(patience))
 			if n, err := l.Read(b); err != nil || string(b[:n]) != want {
 				t.Fatalf("%s: %q, %v; want %s", name, b[:n], err, want)
 			}

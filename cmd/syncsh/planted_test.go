@@ -40,7 +40,9 @@ func reports(code int, pattern string, args ...string) error {
 		var stdout, stderr bytes.Buffer
 		cmd := exec.Command("syncsh", args...)
 		cmd.Stdout, cmd.Stderr = &stdout, &stderr
-		cmd.Run() // the exit code is -1 if the command did not start
+		// The error is ignored because the exit code is checked below. It is -1 if the command did
+		// not start.
+		cmd.Run()
 		output := stdout.String() + stderr.String()
 		if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile(pattern).MatchString(output) {
 			return fmt.Errorf("syncsh %s: exit code %d, want %d and a match for %s in\n%s", strings.Join(args, " "), got, code, pattern, output)
@@ -55,7 +57,8 @@ func reports(code int, pattern string, args ...string) error {
 	return nil
 }
 
-// plantedCluster is a cluster of in-process nodes that runs the default scripts.
+// plantedCluster is a cluster of in-process nodes into which the tests inject faults. It runs the
+// default scripts.
 type plantedCluster struct {
 	*testing.T
 	dir    string
@@ -63,7 +66,7 @@ type plantedCluster struct {
 	confs  []node.Config
 	nodes  []*node.Node
 	client *client.Client
-	skew   atomic.Int64 // how far the last node's clock is ahead
+	skew   atomic.Int64 // offset that is added to the last node's clock
 }
 
 func newPlantedCluster(t *testing.T, size int, conf node.Config) *plantedCluster {
@@ -109,8 +112,8 @@ func (c *plantedCluster) eventually(attempt func() error) {
 	}
 }
 
-// restart starts a killed node again. A command that another test is starting may hold the
-// node's lock and port for a moment.
+// restart starts a killed node again. It retries, because a child process of another test may
+// briefly hold copies of the node's lock and port.
 func (c *plantedCluster) restart(i int) {
 	c.eventually(func() (err error) {
 		c.nodes[i], err = node.Start(c.confs[i])
@@ -141,7 +144,8 @@ func (c *plantedCluster) scheduleBackups(to string) {
 	c.Cleanup(func() { cancel(); running.Wait() })
 }
 
-// corruptions are the ways in which a file is corrupted. Each gets a copy of the content.
+// corruptions lists the ways in which the tests corrupt a file. Each function receives a copy of
+// the file's content and returns the corrupted content.
 var corruptions = map[string]func([]byte) []byte{
 	"first byte":  func(b []byte) []byte { return flip(b, 0) },
 	"middle byte": func(b []byte) []byte { return flip(b, usedBytes(b)/2) },
@@ -156,7 +160,8 @@ func flip(b []byte, at int) []byte {
 	return b
 }
 
-// usedBytes excludes the zeros that fill the rest of a log segment.
+// usedBytes returns the length of a file's content without the zeros that pad the end of a log
+// segment.
 func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
 // corruptInTurn applies each corruption to a file, calls check, and restores the file.
@@ -173,20 +178,25 @@ func (c *plantedCluster) corruptInTurn(file string, check func() error) {
 	c.check(os.WriteFile(file, content, 0o600))
 }
 
-// verify reports the corruption of any file in a data directory, or says that it did not check
-// the file. The files are found by listing the directory, so a new kind can't be overlooked.
+// For every file in a data directory, syncsh verify must either detect its corruption or say that
+// it did not check the file. The test finds the files by listing the directory, so it also covers
+// kinds of file that are added later.
 func TestPlantedFaultsVerify(t *testing.T) {
 	t.Parallel()
 	c := newPlantedCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
-	for range 3 { // fill the first segment
+	// Write enough data to fill the first log segment.
+	for range 3 {
 		c.set(400 << 10)
 	}
 	c.run("snapshot")
 	dir, sealed := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "sealed")
 	c.nodes[0].Kill()
-	c.check(os.CopyFS(sealed, os.DirFS(dir))) // in this copy, the first segment is still part of the log
+	// Copy the data directory now, while the first segment is still part of the live log.
+	c.check(os.CopyFS(sealed, os.DirFS(dir)))
 	c.restart(0)
-	for range 5 { // with so little memory, these push the first segment and snapshot into the history
+	// The node has so little memory that these writes move the first log segment and the first
+	// snapshot into the history directory.
+	for range 5 {
 		c.set(400 << 10)
 		c.run("snapshot")
 	}
@@ -195,7 +205,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	for _, stray := range []string{"notes.txt", "history/notes.txt"} {
 		c.check(os.WriteFile(filepath.Join(dir, stray), []byte("not ours"), 0o600))
 	}
-	c.eventually(func() error { return reports(0, "", "verify", dir) }) // a command that is starting may still hold the lock
+	// Retry, because a child process of another test may briefly hold the directory's lock.
+	c.eventually(func() error { return reports(0, "", "verify", dir) })
 
 	notChecked := []string{"async", "notes.txt", "history/notes.txt"}
 	var kinds []string
@@ -207,7 +218,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		kinds = append(kinds, kind)
 		file, quoted := filepath.Join(dir, name), regexp.QuoteMeta(name)
 		switch {
-		case name == "lock" || kind == "N.free": // a node never reads them
+		// A node never reads the content of these files, so there is nothing to verify.
+		case name == "lock" || kind == "N.free":
 		case slices.Contains(notChecked, name) || strings.HasSuffix(name, ".tmp"):
 			return reports(0, `not checked: `+quoted+`|"not_checked":\[[^]]*"`+quoted, "verify", dir)
 		default:
@@ -229,8 +241,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	c.check(reports(1, `was interrupted here`, "verify", dir))
 }
 
-// restore creates nothing from a corrupt backup, and never falls back to an older one. Given the
-// same argument, verify agrees with it.
+// syncsh restore creates nothing from a corrupt backup, and never falls back to an older backup.
+// syncsh verify must reach the same verdict on the same backup.
 func TestPlantedFaultsRestore(t *testing.T) {
 	t.Parallel()
 	c := newPlantedCluster(t, 1, node.Config{})
@@ -315,8 +327,8 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	}
 }
 
-// status warns about a setup that is healthy but differs from what its operator
-// probably expects.
+// syncsh status warns about a cluster that is healthy but is probably not set up as its operator
+// intended.
 func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	t.Parallel()
 	c, other := newPlantedCluster(t, 2, node.Config{}), newPlantedCluster(t, 1, node.Config{})

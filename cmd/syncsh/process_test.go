@@ -28,7 +28,8 @@ func startProcess(t *testing.T, args ...string) *nodetest.Process {
 	return startNodeWith(t, nil, append([]string{"--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1"}, args...)...)
 }
 
-// startNodeWith is startProcess with more environment variables and no default flags.
+// startNodeWith starts a node like startProcess, but adds the given environment variables and
+// passes no default flags.
 func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process {
 	t.Helper()
 	p := &nodetest.Process{Name: "the node", Binary: "syncsh", Args: append([]string{"node"}, args...), Env: env}
@@ -39,15 +40,15 @@ func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process
 	return p
 }
 
-// A node waits for the directory's lock, because a killed node takes a moment
-// to release it.
+// A starting node waits for the lock on its data directory, because a process that was just killed
+// takes a moment to release that lock.
 func TestStartWaitsForTheLock(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "d")
 	held, err := persist.Open(data, persist.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer held.Close() // only a lock, so an error doesn't matter
+	defer held.Close() // this only releases a lock, so the error is ignored
 	p := startProcess(t, "--data", data, "--log-level", "debug")
 	p.AwaitLine(t, "waiting for the data directory")
 	if err := held.Close(); err != nil {
@@ -86,11 +87,13 @@ func TestStartUnlocked(t *testing.T) {
 func TestDamageError(t *testing.T) {
 	for err, want := range map[error]int{
 		&persist.DamageError{File: "000001.wal", Offset: 64, Reason: "damaged record"}: exitUsage,
-		persist.ErrFormat:   exitUsage,
-		luafsm.ErrBadDump:   exitUsage,
-		syscall.ENOSPC:      exitFailed,
-		persist.ErrDead:     exitFailed,
-		os.ErrPermission:    exitFailed, // at run time; startError handles it at startup
+		persist.ErrFormat: exitUsage,
+		luafsm.ErrBadDump: exitUsage,
+		syscall.ENOSPC:    exitFailed,
+		persist.ErrDead:   exitFailed,
+		// This is the exit code for a running node. A permission error during startup goes through
+		// startError instead.
+		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
 		if got := exitCode(damageError(err)); got != want {
@@ -129,7 +132,7 @@ func TestPickMember(t *testing.T) {
 	}
 }
 
-// No client receives the result of a timer's call, so its error is logged.
+// A method that a timer calls has no client to return an error to, so the node logs the error.
 func TestFailedTimerIsLogged(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "bell.lua")
 	source := "local Bell = object 'bell'\nfunction Bell:init() after(0, 'ring') end\nfunction Bell.replicated:ring() error('cracked') end"
@@ -142,9 +145,9 @@ func TestFailedTimerIsLogged(t *testing.T) {
 // A call to a paused node times out with an unknown outcome.
 func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
 
-// inTime runs a test of what happens when a timeout expires. The test returns false if
-// the host was too slow to finish the preceding steps within the timeout, and is then
-// retried with a longer one.
+// inTime runs try, a test of what happens when a timeout expires. try returns false if the host was
+// so slow that the timeout expired during the test's setup. inTime then runs it again with a longer
+// timeout.
 func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {
@@ -159,8 +162,9 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	_, addr, _ := strings.Cut(ready, "addr=")
 	addr, _, _ = strings.Cut(addr, " ")
 	p.AwaitLine(t, "msg=deployed")
-	// The first call connects and opens the session while the node still responds.
-	// Without a connection, the next call would fail as not sent.
+	// Keep one eval process running for two calls. The first call connects and opens a session
+	// before the node is paused. Otherwise the second call would fail as "not sent" instead of
+	// timing out.
 	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", timeout, "-")
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -185,15 +189,15 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	if !p.Signal(syscall.SIGSTOP) {
 		t.Fatal(p.Crash())
 	}
-	// Wait until the signal has taken effect: the node may still be responding on
-	// another CPU.
+	// Wait until the node's process has really stopped. Signals are asynchronous, so it could
+	// otherwise still respond to the next call.
 	if _, err := syscall.Wait4(p.Pid(), nil, syscall.WUNTRACED, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(in, "counter:inc()\n"); err != nil {
 		t.Fatal(err)
 	}
-	in.Close() // the process then exits by itself
+	in.Close() // the command exits when its input ends
 	err = cmd.Wait()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != exitTimeout || !strings.Contains(stderr.String(), "timeout: ") {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// Long operations show a progress bar on a terminal, but not in output for
-// programs.
+// Long operations show a progress bar on a terminal, but not in output that is meant to be read by
+// a program.
 func TestProgressBars(t *testing.T) {
 	data := t.TempDir()
 	nodes := nodesIn(t, 1, func(c *node.Config) { c.Data = filepath.Join(data, "n1") })

@@ -21,8 +21,9 @@ import (
 // the state in which it leaves the terminal.
 func (p *person) endsWith(cmd *exec.Cmd, code int) {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
-	cmd.Wait()                                                           // the exit code is checked below
+	// Kill the process if it hangs. The check of its exit code then fails.
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
+	cmd.Wait() // the error is ignored because the exit code is checked below
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		p.t.Fatalf("exit code %d, want %d", got, code)
 	}

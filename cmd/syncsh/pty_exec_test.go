@@ -17,6 +17,7 @@ func TestPromptExecAsksFirst(t *testing.T) {
 		p.sees(prompt)
 		p.enters("counter:get()", "\n"+c.value+"\n")
 	}
-	p.enters(".exec return counter.value + 1", "nothing was changed\n") // there is nothing to confirm
+	// Code that only reads the state makes no changes, so .exec asks for no confirmation.
+	p.enters(".exec return counter.value + 1", "nothing was changed\n")
 	p.leave(cmd)
 }

@@ -2,7 +2,8 @@ package main
 
 import "testing"
 
-// Delete and Ctrl-Space never exit, and a terminal may report 0 columns.
+// Pressing Delete or Ctrl-Space never exits the REPL. The test also runs in a terminal that reports
+// a width of 0 columns, as some do.
 func TestTerminalKeysThatDoNotExit(t *testing.T) {
 	const del, left = "\x1b[3~", "\x1b[D"
 	for _, columns := range []uint16{80, 0} {

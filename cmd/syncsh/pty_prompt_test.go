@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// enters types a line at the prompt, and waits for the texts and the next prompt.
+// enters types a line at the prompt, then waits for each string in want and for the next prompt.
 func (p *person) enters(line string, want ...string) {
 	p.t.Helper()
 	p.types(line + "\r")
@@ -71,7 +71,9 @@ func TestPromptAsksBeforeLosing(t *testing.T) {
 		p.enters(k.answer, k.outcome)
 		p.enters("counter:get()", "\n"+k.get+"\n")
 	}
-	p.types(retyped) // removes nothing this time
+	// Deploying the same script again removes no methods, so the REPL does not ask for
+	// confirmation.
+	p.types(retyped)
 	p.sees("deployed counter.lua\n" + prompt)
 
 	p.enters("object('mine', 'kv'):set('a', 1)", "\nnil\n")
@@ -96,13 +98,16 @@ func TestPromptRemembers(t *testing.T) {
 	p.enters("_ * 2", "\n1240\n")
 
 	const up, down = "\x1b[A", "\x1b[B"
-	p.enters("cou"+up+up+up, "\n640\n") // skips the repeated input, and stops at the oldest
+	// Pressing Up goes through the earlier inputs that start with "cou". It skips duplicates and
+	// stops at the oldest one.
+	p.enters("cou"+up+up+up, "\n640\n")
 	p.enters("_"+up+up+down, "\n1280\n")
 	p.enters("_"+up+down+" + 5", "\n1285\n")
 	p.enters(".history 2", "\n_ * 2\n_ + 5\n")
 	p.enters(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
 
-	// Rows after the displayed ones are too wide for the terminal.
+	// The REPL prints only the first rows of this table, which are narrow. .page must also show the
+	// rows from 90 on, which are wider than the terminal.
 	p.enters("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
 	p.enters(".page", "\n99  "+strings.Repeat("x", 90))
 	p.leave(cmd)
@@ -155,7 +160,8 @@ func TestPromptOnCluster(t *testing.T) {
 	_ = node.Wait()
 	p.sees("; retrying\n")
 	start()
-	p.until(func() bool { // the watch and the prompt reconnect in either order
+	// The watch and the prompt reconnect independently, so accept their output in either order.
+	p.until(func() bool {
 		plain := escapes.ReplaceAll(p.seen, nil)
 		return bytes.Contains(plain, []byte("n is\tnil\n")) && bytes.Contains(plain, []byte("reconnected"))
 	}, func() string { return "did not reconnect: " + string(p.seen) })
@@ -217,7 +223,8 @@ func TestLostOutputFails(t *testing.T) {
 	}
 }
 
-// Output that arrives just as the prompt appears is followed by a new prompt.
+// If a timer prints something just as the prompt appears, the REPL must show a new prompt after
+// that output.
 func TestPromptSurvivesTimers(t *testing.T) {
 	t.Parallel()
 	p, cmd := sit(t)

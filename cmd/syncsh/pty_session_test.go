@@ -25,7 +25,7 @@ func inShell(t *testing.T, args ...string) (*person, *exec.Cmd) {
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
-		cmd.Process.Kill() // it has already exited if the test passed
+		cmd.Process.Kill() // stops the process if the test fails before it has exited
 	})
 	go p.look()
 	return p, cmd
@@ -57,7 +57,8 @@ func TestCtrlZWithJobControl(t *testing.T) {
 	p.leaves(cmd)
 }
 
-// With standard output redirected, the file gets only the results.
+// When the REPL's standard output is redirected to a file, the file gets only the results, and the
+// prompt stays on the terminal.
 func TestPromptStaysOnTheTerminal(t *testing.T) {
 	p, cmd := inShell(t, "-c", "syncsh >out")
 	p.sees(prompt)

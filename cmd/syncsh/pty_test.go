@@ -29,7 +29,7 @@ type person struct {
 	all  []byte // all bytes received so far
 }
 
-// escapes are the control sequences with which readline redraws its line.
+// escapes matches the control sequences that readline uses to redraw the input line.
 var escapes = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
 
 // sit opens a REPL in an 80-column terminal. Without args, the REPL uses an
@@ -41,7 +41,8 @@ func sit(t *testing.T, args ...string) (*person, *exec.Cmd) {
 
 func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	t.Helper()
-	exe, err := os.Executable() // testscript makes the test binary act as the command
+	// Run the test binary itself, which testscript makes act as the syncsh command.
+	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +60,7 @@ func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
-		cmd.Process.Kill() // it has already exited if the test passed
+		cmd.Process.Kill() // stops the process if the test fails before it has exited
 	})
 	go p.look()
 	return p, cmd
@@ -90,8 +91,7 @@ func (p *person) count() int {
 
 var patience = wiretest.Patience
 
-// until waits until ok accepts the output so far. It calls ok with the lock
-// held.
+// until waits until ok returns true for the output received so far. It calls ok with p.mu held.
 func (p *person) until(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
@@ -111,7 +111,7 @@ func (p *person) until(ok func() bool, complaint func() string) {
 	}
 }
 
-// sees waits until text appears after the previous match.
+// sees waits until text appears in the terminal's output, after whatever the previous call matched.
 func (p *person) sees(text string) {
 	p.t.Helper()
 	p.seesOne(text)
@@ -130,7 +130,9 @@ func (p *person) seesOne(texts ...string) string {
 				return true
 			}
 		}
-		p.seen = p.seen[max(len(p.seen)-8<<10, 0):] // otherwise long output takes quadratic time
+		// Keep only the last 8 KiB. Searching all of a long output after every read would take
+		// quadratic time.
+		p.seen = p.seen[max(len(p.seen)-8<<10, 0):]
 		return false
 	}, func() string { return fmt.Sprintf("did not see %q but %q", texts, plain) })
 	return seen
@@ -139,7 +141,9 @@ func (p *person) seesOne(texts ...string) string {
 func (p *person) types(keys string) {
 	p.t.Helper()
 	written := make(chan error, 1)
-	go func() { // writes block after a few pages if nobody reads the terminal
+	// Write from a goroutine so that the test can time out: the write blocks after a few KiB if the
+	// program is not reading its terminal.
+	go func() {
 		_, err := p.tty.WriteString(keys)
 		written <- err
 	}()
@@ -172,7 +176,7 @@ func TestTerminal(t *testing.T) {
 	p.types("5)\r")
 	p.sees("6\n")
 
-	// The REPL prompts for more lines until the chunk is complete.
+	// The REPL shows a continuation prompt until the lines form a complete Lua statement.
 	p.types("for i = 1, 2 do\r")
 	p.sees("... ")
 	p.types("\r")
@@ -183,7 +187,7 @@ func TestTerminal(t *testing.T) {
 	p.types("counter.value\r")
 	p.sees("9\n" + prompt)
 
-	// Ctrl-C clears the line, discards an unfinished chunk, and interrupts running
+	// Ctrl-C clears the current line, discards unfinished multi-line input, and interrupts running
 	// code.
 	p.types("nonsense\x03")
 	p.sees("^C")
@@ -194,7 +198,8 @@ func TestTerminal(t *testing.T) {
 	p.sees(prompt)
 	for _, endless := range []string{"sleep(1000)", "while true do end"} {
 		p.types("print('be' .. 'gun') " + endless + "\r")
-		p.sees("begun\n") // readline has released the terminal, so Ctrl-C now sends a signal
+		// Once the code is running, readline no longer reads the terminal, so Ctrl-C sends SIGINT.
+		p.sees("begun\n")
 		p.types("\x03")
 		p.sees("interrupted\n")
 		p.sees(prompt)
@@ -206,8 +211,9 @@ func TestTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// An error does not end the REPL, and a timer prints above the line being typed.
-	// On a busy host, the earlier interrupt may arrive only when this input runs.
+	// An error does not end the REPL, and a timer's output appears above the line being typed. On a
+	// busy host, the SIGINT sent above may arrive late and interrupt this input instead, so repeat
+	// the input if that happens.
 	const wrong, late = "no object or variable 'countr'; did you mean 'counter'?\n", "interrupted\n"
 	for p.types("countr\r"); p.seesOne(wrong, late) == late; p.types("countr\r") {
 		p.sees(prompt)
@@ -219,7 +225,8 @@ func TestTerminal(t *testing.T) {
 
 	p.sees(prompt)
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
+	// Kill the REPL if it hangs. cmd.Wait then returns an error, which fails the test.
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("Ctrl-D: %v", err)
 	}
@@ -233,7 +240,8 @@ func TestTerminal(t *testing.T) {
 func (p *person) leave(cmd *exec.Cmd) string {
 	p.t.Helper()
 	p.types("\x04")
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
+	// Kill the REPL if it hangs. cmd.Wait then returns an error, which fails the test.
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("Ctrl-D: %v", err)
 	}
@@ -249,8 +257,8 @@ func TestTerminalShows(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
 
-	// A hint appears while the arguments are typed. Tab does not insert a name that
-	// is only a hint.
+	// While the user types a call's arguments, the REPL shows the method's signature as a hint. Tab
+	// must not insert the parameter name from that hint.
 	p.types("counter:inc(")
 	p.sees("counter:inc(by?: number) -> number  Adds `by` (default 1) and returns the new v")
 	p.types("\t")
@@ -297,7 +305,7 @@ func TestTerminalShows(t *testing.T) {
 	p.types("counter.value\r")
 	p.sees("> counter.value\n2\n" + prompt)
 
-	// A recalled line is identical to the line that was typed.
+	// A line recalled with the Up key runs exactly as it was typed.
 	p.types("kv:set('key1', 'hello')\r")
 	p.sees("\nnil\n" + prompt)
 	p.types("\x1b[A\r")
@@ -310,9 +318,8 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("kv: ")
 	p.sees(prompt)
 
-	// The history can be searched. Lines with a secret stay in the session's
-	// history but never reach the history file, even if they are recalled and
-	// edited.
+	// Ctrl-R searches the history. Lines that contain a secret can be recalled in the same session,
+	// but are never written to the history file, even after they are recalled and edited.
 	p.types("\x12inc(2\r")
 	p.sees("counter:inc(2)\n4\n")
 	p.types("db_password = 'hunter2'\r")
@@ -326,7 +333,8 @@ func TestTerminalShows(t *testing.T) {
 	p.sees("... ")
 	p.types("'hunter4'}\r")
 	p.sees(prompt)
-	p.types("\x1b[A; t.n = 1\r") // recall both lines as one entry, and edit it
+	// Up recalls both lines as one history entry. Append a statement to it.
+	p.types("\x1b[A; t.n = 1\r")
 	p.sees(prompt)
 
 	// In a narrower terminal the hint is truncated, but the input line is not.
@@ -405,9 +413,9 @@ func TestTerminalSuggestions(t *testing.T) {
 	p.leaves(cmd)
 }
 
-// TestTerminalTools checks the output of .explain and .time, that .watch with a
-// period redraws in place until Ctrl-C, and that a Ctrl-D typed while code is
-// running exits afterwards.
+// TestTerminalTools checks three things: the output of .explain and .time; that a periodic .watch
+// redraws in place until Ctrl-C; and that Ctrl-D, typed while code is running, exits the REPL once
+// the code has finished.
 func TestTerminalTools(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -433,8 +441,8 @@ func TestTerminalTools(t *testing.T) {
 	p.types(".stop\r")
 	p.sees(prompt)
 
-	// The error quotes the line from the file being deployed, not from the deployed
-	// version.
+	// When a deploy has a syntax error, the message quotes the line from the new file, not from the
+	// script of the same name that is already deployed.
 	file := strings.TrimSuffix(cmd.Path, "/syncsh") + "/counter.lua"
 	source := "local Counter = object \"counter\"\nfunction Counter.replicated:inc(by)\n  self.n = = by\nend\n"
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
@@ -444,7 +452,7 @@ func TestTerminalTools(t *testing.T) {
 	p.sees("    3 |   self.n = = by\n      |            ^\n")
 	p.sees(prompt)
 
-	// A traceback includes functions from earlier inputs.
+	// A traceback includes functions that were defined by earlier inputs at the prompt.
 	p.types("function inner() error('boom') end function outer() inner() end\r")
 	p.sees(prompt)
 	p.types("outer() print('no')\r")
@@ -476,7 +484,8 @@ func TestTerminalDefines(t *testing.T) {
 	p.leave(cmd)
 }
 
-// Pressing Up repeatedly stops at the oldest input, even in the first session.
+// Pressing Up repeatedly stops at the oldest input, even if there is no history from an earlier
+// session.
 func TestTerminalRecallsFirst(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -497,8 +506,8 @@ func TestTerminalRecallsFirst(t *testing.T) {
 	p.leave(cmd)
 }
 
-// .edit deploys what the editor saves, and keeps the text if the deploy fails. This
-// editor first makes a mistake, and fixes it when it is given the text again.
+// .edit deploys what the editor saves, and keeps the edited text if the deploy fails. The fake
+// editor below introduces an error on its first run, and fixes it on its second.
 func TestTerminalEdits(t *testing.T) {
 	editor := t.TempDir() + "/editor"
 	script := "#!/bin/sh\nif grep -q 'x = = 1' \"$1\"; then sed -e '/x = = 1/d' -e 's/by or 1/by or 10/' \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n" +
@@ -557,15 +566,16 @@ func TestTerminalEdits(t *testing.T) {
 	p.sees(prompt)
 	p.leave(cmd)
 
-	t.Setenv("EDITOR", "false") // like an editor that quits without saving
+	// The command "false" acts as an editor that fails without saving anything.
+	t.Setenv("EDITOR", "false")
 	p, cmd = sit(t)
 	p.sees(prompt)
 	p.types(".edit counter\r")
 	p.sees("false: exit status 1; set $EDITOR to use another program; nothing was deployed\n" + prompt)
 	p.leave(cmd)
 
-	// If the editor fails after saving, as vi does after :w and :cq, its file is
-	// kept.
+	// If the editor saves and then exits with an error, as vi does after :w and :cq, the REPL keeps
+	// the saved file so that the work is not lost.
 	t.Setenv("TMPDIR", t.TempDir())
 	if err := os.WriteFile(editor, []byte("#!/bin/sh\necho '-- much work' >>\"$1\"; exit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
@@ -646,14 +656,15 @@ func TestTerminalLosesLeader(t *testing.T) {
 	p.sees("restart n2\n")
 	p.types(".kill n3\r")
 	p.sees("kill n3\n")
-	p.types("counter:inc(1)\r") // waits for the next leader
+	// This call waits until a new leader has been elected.
+	p.types("counter:inc(1)\r")
 	p.sees("\n8\n")
 	p.sees("> ")
 	p.leave(cmd)
 }
 
-// At a terminal, strings and numbers look different in other commands too, not
-// only in the REPL.
+// At a terminal, commands other than the REPL also print strings in quotes, so that strings can be
+// told apart from numbers.
 func TestTerminalQuotesText(t *testing.T) {
 	c := wiretest.Addrs(t, 1)[0]
 	node, _ := sit(t, "node", "--addr", c, "--expect", "1", "--name", "n1")
@@ -671,7 +682,8 @@ func TestTerminalColours(t *testing.T) {
 		p, cmd := sit(t)
 		p.sees(prompt)
 		p.types("counter:inc(5)\r")
-		p.sawRaw(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n") // the final input line, and its result
+		// Unless NO_COLOR is set, both the echoed input line and its result are coloured.
+		p.sawRaw(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n")
 		p.sees(prompt)
 		p.leave(cmd)
 	}
@@ -697,7 +709,8 @@ func (p *person) sawRaw(want bool, sequences ...string) {
 	}, func() string { return fmt.Sprintf("no result in %q", p.seen) })
 }
 
-// The output that a paste causes is linear in its length, not quadratic.
+// The amount of output that the REPL writes for pasted text grows linearly with the text's length,
+// not quadratically.
 func TestTerminalPastes(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -730,7 +743,8 @@ func TestTerminalKeys(t *testing.T) {
 		{"\x1b[1~", "\x1b[4~", "\x1b[1;5D", "\x1b[1;5C"},
 		{"\x1b[7~", "\x1b[8~", "\x1bOd", "\x1bOc"},
 	} {
-		for _, keys := range []string{fmt.Sprint("b", i, " c"), k.home, "a ", k.right, "x", k.end, " d", k.left, "5 "} { // send each separately, as a person would
+		// Send each key or word in a separate write, as a person typing would.
+		for _, keys := range []string{fmt.Sprint("b", i, " c"), k.home, "a ", k.right, "x", k.end, " d", k.left, "5 "} {
 			p.types(keys)
 		}
 		p.types("\r")

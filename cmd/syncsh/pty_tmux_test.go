@@ -34,7 +34,8 @@ func openWindow(t *testing.T, columns, home string) *window {
 	}
 	w := &window{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(home, "state"), filepath.Join(home, "syncsh"))
-	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() }) // it may have exited already
+	// The error is ignored, because the tmux server may have exited already.
+	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() })
 	w.shows(prompt)
 	return w
 }
@@ -91,9 +92,12 @@ func TestWindowHistory(t *testing.T) {
 	w.shows("\n8\n" + prompt)
 	w.keys("Up", "Up")
 	w.shows(screen)
-	w.keys("Left", "Left", "Left", "Left", "BSpace", "8") // the y at the end of the previous line
+	// Move left across the line break, and replace the y at the end of the previous line with 8.
+	w.keys("Left", "Left", "Left", "Left", "BSpace", "8")
 	w.shows("\n  return x + 8\nend")
-	w.keys("Home", "Home", "M-f", "re") // the start of the line, then of the whole input
+	// The first Home moves to the start of the line, and the second to the start of the whole
+	// input.
+	w.keys("Home", "Home", "M-f", "re")
 	w.shows("\n" + prompt + "function redouble(x)\n    local y = x -- 語\n  return x + 8\nend")
 	w.keys("Enter", "redouble(4)", "Enter")
 	w.shows("\n12\n" + prompt)
@@ -104,7 +108,8 @@ func TestWindowHistory(t *testing.T) {
 	w = openWindow(t, "60", home)
 	w.keys("Up", "Up")
 	w.shows(prompt + "function typed()\n  return 5\nend")
-	w.keys("Up", "End", "M-Enter", " -- five") // Up stays within the text
+	// Within multi-line input, Up moves the cursor up a line instead of recalling older input.
+	w.keys("Up", "End", "M-Enter", " -- five")
 	w.shows(prompt + "function typed()\n  return 5\n -- five\nend")
 	w.keys("Enter", "typed()", "Enter")
 	w.shows("\n5\n" + prompt)

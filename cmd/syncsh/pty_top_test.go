@@ -37,7 +37,7 @@ func (p *person) frame(what string, ok func(lines []string) bool) {
 	}, func() string { return fmt.Sprintf("did not see %s; after the last picture %q", what, p.seen) })
 }
 
-// line returns a predicate that reports whether some line contains all the
+// line returns a predicate that reports whether any line of the screen contains all the given
 // words, in order.
 func line(words ...string) func(lines []string) bool {
 	return func(lines []string) bool {
@@ -62,19 +62,22 @@ func line(words ...string) func(lines []string) bool {
 // leaves waits for the command to exit and returns its final output.
 func (p *person) leaves(cmd *exec.Cmd) string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop() // Wait reports the kill
+	// Kill the command if it hangs. cmd.Wait then returns an error, which fails the test.
+	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
 		p.t.Fatalf("%s: %v", cmd.Args[1], err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !p.gone { // its output is still in transit
+	// The command has exited, but its last output may not have been read from the terminal yet.
+	for !p.gone {
 		p.cond.Wait()
 	}
 	return string(p.seen)
 }
 
-// nodesIn starts an in-process, in-memory cluster with counter and kv.
+// nodesIn starts a cluster of n in-memory nodes inside the test process, with the objects counter
+// and kv.
 func nodesIn(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
 	t.Helper()
 	for i := range n {
@@ -113,21 +116,23 @@ func dialNode(t *testing.T, n *node.Node) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cl.Close() }) // always nil
+	t.Cleanup(func() { cl.Close() }) // Close never returns an error
 	return cl
 }
 
 const leftScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
-// The live screen reflects calls, terminal resizes and failed nodes, until no
-// node responds. The terminal is restored on exit.
+// The screen of syncsh top follows calls, terminal resizes and node failures, up to the point where
+// no node responds. On exit, top restores the terminal.
 func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := nodesIn(t, 3, nil)
 	cl := dialNode(t, nodes[0])
-	call := func(method string) func([]string) bool { // repeats the call until the screen shows it
+	// call returns a screen predicate that also calls the method each time it is evaluated, so the
+	// call is repeated until the screen shows it.
+	call := func(method string) func([]string) bool {
 		return func(lines []string) bool {
-			cl.Call(context.Background(), "counter", method) // some are meant to fail
+			cl.Call(context.Background(), "counter", method) // the error is ignored: some calls are meant to fail
 			return line("counter  "+method, " 1")(lines)
 		}
 	}
@@ -174,13 +179,13 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// sawScreen waits for the alternate screen.
+// sawScreen waits until the command has switched the terminal to its alternate screen.
 func (p *person) sawScreen() {
 	p.t.Helper()
 	p.frame("a picture", func([]string) bool { return true })
 }
 
-// Ctrl-C and a signal exit top just as q does. With NO_COLOR it prints no
+// Ctrl-C and SIGTERM exit syncsh top just as the q key does. With NO_COLOR set, top prints no
 // colours.
 func TestTopExits(t *testing.T) {
 	nodes := nodesIn(t, 1, nil)
@@ -189,7 +194,7 @@ func TestTopExits(t *testing.T) {
 		leave      func(p *person, cmd *exec.Cmd)
 	}{
 		{"Ctrl-C", "", func(p *person, _ *exec.Cmd) { p.types("\x03") }},
-		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }}, // the process is still running
+		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }},
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Setenv("NO_COLOR", way.none)
@@ -211,8 +216,8 @@ func TestTopExits(t *testing.T) {
 	}
 }
 
-// --watch redraws over its previous output, and keeps running when no node
-// responds.
+// With --watch, the status and members commands redraw their output in place, and keep running when
+// no node responds.
 func TestWatchedStatus(t *testing.T) {
 	for _, name := range []string{"status", "members"} {
 		t.Run(name, func(t *testing.T) {
@@ -229,8 +234,7 @@ func TestWatchedStatus(t *testing.T) {
 	}
 }
 
-// frameAgain waits for output that matches the pattern, including escape
-// sequences.
+// frameAgain waits until the raw output, with its escape sequences, matches the pattern.
 func (p *person) frameAgain(want *regexp.Regexp) {
 	p.t.Helper()
 	p.until(func() bool { return want.Match(p.seen) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.seen) })

@@ -84,8 +84,8 @@ func differ(ts *testscript.TestScript, _ bool, args []string) {
 
 type threeKey struct{}
 
-// threeNodes is one script's cluster. Scripts that run concurrently each have their
-// own.
+// threeNodes is the three-node cluster of one test script. Each script has its own cluster, because
+// scripts run concurrently.
 type threeNodes struct {
 	nodes []*node.Node
 }

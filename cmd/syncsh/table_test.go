@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endings lists each command's possible exit codes, followed by json if it has
-// --json. Code 1 is omitted where only a disk failure or a bug could cause it, and
-// 4 where no request can have an unknown outcome. 7 is a code chosen by a script.
+// endings lists the exit codes that each command can return, followed by "json" if the command has
+// a --json flag. Code 1 is omitted where only a disk failure or a bug could cause it, and code 4
+// where no request can have an unknown outcome. Code 7 stands for any code that a Lua script
+// chooses.
 var endings = map[string]string{
 	"syncsh":                  "0 1 2 7 130 143 json",
 	"syncsh at":               "0 1 2 5 json",
@@ -44,39 +45,40 @@ var endings = map[string]string{
 	"syncsh keygen":           "0 2 json",
 	"syncsh log":              "2",
 	"syncsh log cat":          "0 1 2 json",
-	"syncsh login":            "0 1 2 3 5 json", // 130 needs a terminal: TestLoginAtTerminal
-	"syncsh member":           "2",
-	"syncsh member promote":   "0 1 2 3 4 5 130 json",
-	"syncsh member remove":    "0 1 2 3 4 5 130 json",
-	"syncsh member replace":   "0 1 2 3 4 5 130 json",
-	"syncsh members":          "0 2 3 4 5 130 json",
-	"syncsh node":             "0 2",
-	"syncsh play":             "0 1 2",
-	"syncsh recover":          "0 1 2 json",
-	"syncsh rehearse":         "0 1 2 json",
-	"syncsh repl":             "0 1 2 3 4 5 129 130 json",
-	"syncsh restore":          "0 1 2 json",
-	"syncsh run":              "0 1 2 3 4 5 7 130 json",
-	"syncsh scripts":          "0 2 3 4 5 130 json",
-	"syncsh scripts show":     "0 1 2 json",
-	"syncsh settings":         "0 1 2 3 4 5 130 json",
-	"syncsh snapshot":         "0 2 3 4 5 130 json",
-	"syncsh status":           "0 1 2 3 4 5 130 143 json",
-	"syncsh test":             "0 1 2 130 json",
-	"syncsh timers":           "0 1 2 3 4 5 130 json",
-	"syncsh timers discard":   "0 1 2 3 4 5 130 json",
-	"syncsh timers retry":     "0 1 2 3 4 5 130 json",
-	"syncsh top":              "0 2 3 4 5 130 json",
-	"syncsh transfer":         "0 1 2 3 4 5 130 json",
-	"syncsh user":             "2",
-	"syncsh user add":         "0 2 3 4 5 130 json",
-	"syncsh user list":        "0 2 3 4 5 130 json",
-	"syncsh user permit":      "0 1 2 3 4 5 130 json",
-	"syncsh user remove":      "0 1 2 3 4 5 130 json",
-	"syncsh verify":           "0 1 2 json",
-	"syncsh version":          "0 2 json",
-	"syncsh watch":            "0 1 2 3 5 json",
-	"syncsh web":              "0 2 3 5",
+	// Exit code 130 needs a terminal, so TestLoginAtTerminal covers it instead of a script.
+	"syncsh login":          "0 1 2 3 5 json",
+	"syncsh member":         "2",
+	"syncsh member promote": "0 1 2 3 4 5 130 json",
+	"syncsh member remove":  "0 1 2 3 4 5 130 json",
+	"syncsh member replace": "0 1 2 3 4 5 130 json",
+	"syncsh members":        "0 2 3 4 5 130 json",
+	"syncsh node":           "0 2",
+	"syncsh play":           "0 1 2",
+	"syncsh recover":        "0 1 2 json",
+	"syncsh rehearse":       "0 1 2 json",
+	"syncsh repl":           "0 1 2 3 4 5 129 130 json",
+	"syncsh restore":        "0 1 2 json",
+	"syncsh run":            "0 1 2 3 4 5 7 130 json",
+	"syncsh scripts":        "0 2 3 4 5 130 json",
+	"syncsh scripts show":   "0 1 2 json",
+	"syncsh settings":       "0 1 2 3 4 5 130 json",
+	"syncsh snapshot":       "0 2 3 4 5 130 json",
+	"syncsh status":         "0 1 2 3 4 5 130 143 json",
+	"syncsh test":           "0 1 2 130 json",
+	"syncsh timers":         "0 1 2 3 4 5 130 json",
+	"syncsh timers discard": "0 1 2 3 4 5 130 json",
+	"syncsh timers retry":   "0 1 2 3 4 5 130 json",
+	"syncsh top":            "0 2 3 4 5 130 json",
+	"syncsh transfer":       "0 1 2 3 4 5 130 json",
+	"syncsh user":           "2",
+	"syncsh user add":       "0 2 3 4 5 130 json",
+	"syncsh user list":      "0 2 3 4 5 130 json",
+	"syncsh user permit":    "0 1 2 3 4 5 130 json",
+	"syncsh user remove":    "0 1 2 3 4 5 130 json",
+	"syncsh verify":         "0 1 2 json",
+	"syncsh version":        "0 2 json",
+	"syncsh watch":          "0 1 2 3 5 json",
+	"syncsh web":            "0 2 3 5",
 }
 
 // scriptLine matches a script line that runs syncsh and specifies its exit
@@ -140,7 +142,8 @@ func TestEveryExitCodeIsCovered(t *testing.T) {
 	look(newRoot())
 }
 
-// commandOf returns the path of the command that a command line invokes.
+// commandOf returns the full name, such as "syncsh log cat", of the command that a command line
+// invokes.
 func commandOf(t *testing.T, line string) string {
 	words := strings.Fields(line)
 	cmd, _, err := newRoot().Find(words)

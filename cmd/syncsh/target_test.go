@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// If no address was given and no node is reachable, the error explains how to
-// give one.
+// If the user gave no address and no node is reachable, the error explains how to specify an
+// address.
 func TestUnreachable(t *testing.T) {
 	refused := &client.Error{Code: client.CodeNoLeader, Message: "no node reachable"}
 	for _, c := range []struct {

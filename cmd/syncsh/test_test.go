@@ -20,8 +20,9 @@ func oneTest(body string) string { return "test('a', function(t)\n" + body + "\n
 
 type sources = map[string]string
 
-// plantedSpecFaults lists the faults that syncsh test must catch, and the cases that it must
-// pass. The output must contain want. So must the JSON output, unless the case has a json field.
+// plantedSpecFaults lists faulty specs that syncsh test must fail, and correct ones that it must
+// pass. The text output must contain the case's want field. The JSON output must contain its json
+// field, or want if json is empty.
 var plantedSpecFaults = []struct {
 	name       string
 	body       string // body of the test in a_spec.lua

@@ -21,8 +21,8 @@ var (
 	tableKey       = regexp.MustCompile(`(\w+) =`)
 )
 
-// namesAfter is how many of a command's first arguments are names. Later ones are data, for
-// which any spelling is valid.
+// namesAfter gives, for each command, how many of its leading arguments are names, such as an
+// object, a method or a file. The remaining arguments are data, in which a typo can't be detected.
 var namesAfter = map[string]int{"call": 2, "deploy": 9, "run": 1, "test": 9, "generate": 2, "transfer": 1}
 
 // commandTypos returns copies of a command in which one name, long flag or option key is misspelt.
@@ -42,9 +42,9 @@ func commandTypos(args []string) (mutants [][]string) {
 	return mutants
 }
 
-// Each command in the examples fails with a message if one of its words is misspelt. The
-// original commands that set up the objects also run, so that the typo is the only cause
-// of failure.
+// Each command in the examples' READMEs must fail with a message if one of its words is misspelt.
+// The test also runs the correct commands that set up the objects, so that the typo is the only
+// possible cause of failure.
 func TestTyposInExampleCommands(t *testing.T) {
 	readmes, err := filepath.Glob("../../examples/*/README.md")
 	if err != nil || len(readmes) == 0 {
@@ -75,7 +75,9 @@ func TestTyposInExampleCommands(t *testing.T) {
 		}
 		for _, m := range exampleCommand.FindAllStringSubmatch(string(text), -1) {
 			args := shellWord.FindAllString(m[1], -1)
-			if i := slices.Index(args, "-c"); i >= 0 { // use this test's node
+			// Remove the example's -c flag and its address, so that the command connects to this
+			// test's node.
+			if i := slices.Index(args, "-c"); i >= 0 {
 				args = slices.Delete(args, i, i+2)
 			}
 			for i := range args {

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A connection string lists addresses that other hosts can reach, starting with
-// the one that was given.
+// The connection string that is printed for a user lists addresses that other hosts can reach,
+// starting with the address that the command itself was given.
 func TestAddrsForOthers(t *testing.T) {
 	members := func(addrs ...string) (all []client.Member) {
 		for _, a := range addrs {

@@ -17,7 +17,8 @@ func TestMisspeltVariables(t *testing.T) {
 		"SYNCSH_NODE_NAME":  "SYNCSH_NAME",
 
 		"SYNCSH_CONNECT": "", "SYNCSH_LOG_LEVEL": "", "SYNCSH_BACKUP_TO": "", "SYNCSH_CHAOS": "", "SYNCSH_BIN": "", "SYNCSH_VERSION": "", "CONECT": "",
-		// Kubernetes defines these for the services syncsh, syncsh-data and syncsh-backup.
+		// Kubernetes sets these variables for services named syncsh, syncsh-data and syncsh-backup,
+		// so they must not be reported as typos.
 		"SYNCSH_PORT": "", "SYNCSH_SERVICE_HOST": "", "SYNCSH_PORT_7400_TCP_ADDR": "", "SYNCSH_DATA_PORT": "", "SYNCSH_BACKUP_SERVICE_PORT_HTTP": "",
 	} {
 		got := strings.Join(misspeltVariables(root, []string{name + "=secret"}), "\n")
@@ -28,7 +29,8 @@ func TestMisspeltVariables(t *testing.T) {
 	}
 }
 
-// Dropping any one letter of a real variable must be noticed.
+// If any one letter is dropped from the name of a real SYNCSH_* variable, the result must be
+// reported as misspelt.
 func TestEveryVariableTypoIsReported(t *testing.T) {
 	root := newRoot()
 	for _, name := range knownVariables(root) {

@@ -25,8 +25,8 @@ function T.query:plus(n) assert(self.value < 9, 'too many'); return self.value +
 function T.query:who() return (select(2, caller())) end
 `
 
-// A watch survives an outage of any length. It reports that no node is available, and
-// resumes when one is.
+// syncsh watch survives an outage of any length. It reports that no node is available, and resumes
+// when a node is back.
 func TestWatchOutage(t *testing.T) { inTime(t, 200*time.Millisecond, watchOutage) }
 
 func watchOutage(t *testing.T, timeout string) bool {
@@ -45,7 +45,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Process.Kill() // it has already exited unless the test failed
+	defer cmd.Process.Kill() // stops the command if the test fails before it has exited
 	told, lines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
 	if !lines.Scan() || !told.Scan() {
 		t.Log("nothing is watched:", cmd.Wait())
@@ -68,7 +68,7 @@ func watchOutage(t *testing.T, timeout string) bool {
 	return true
 }
 
-// TestWatch reads what the command prints while calls are made, and ends it with
+// TestWatch checks what syncsh watch prints while calls are made, and then stops the command with
 // Ctrl-C.
 func TestWatch(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "tally.lua")
@@ -84,11 +84,13 @@ func TestWatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cl.Close() // always nil
+	defer cl.Close() // Close never returns an error
 	for _, k := range []struct {
 		args    []string
 		watches int
-		want    []string // the watches of one command may print in any order
+		// want lists the expected lines. A command with several watches may print them in any
+		// order.
+		want []string
 	}{
 		{[]string{"tally"}, 1, []string{
 			`\d+ tally = {data = {colour = "red"}, value = 0}`, `\d+ tally.value = 1`, `\d+ tally.data\["a b"\] = {x = 1}`, `\d+ tally.data\["a b"\] = nil`}},
@@ -124,7 +126,7 @@ func TestWatch(t *testing.T) {
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			defer cmd.Process.Kill() // it has already exited unless the test failed
+			defer cmd.Process.Kill() // stops the command if the test fails before it has exited
 			began := bufio.NewScanner(stderr)
 			for range k.watches {
 				if !began.Scan() || !strings.HasPrefix(began.Text(), "watching ") {

@@ -16,8 +16,8 @@ import (
 
 const tsc = "../../.ci/node_modules/.bin/tsc"
 
-// names uses identifiers that are reserved or invalid in one of the target
-// languages.
+// names is a script whose identifiers are reserved or invalid in at least one of the languages that
+// clients are generated for.
 const names = `
 ---@class class
 ---@field from integer
@@ -61,11 +61,12 @@ local B = object "aB"
 function B:init() end
 `
 
-// The clients generated for the whole library and for awkward names are valid
-// programs. The tests in internal/test/e2e run generated clients.
+// The clients generated for all built-in objects, and for objects with awkward names, must be valid
+// programs. They are only checked here; the tests in internal/test/e2e run them.
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
-	// The runtimes must work with an object named after any word in them.
+	// An object's name must not clash with an identifier in the client's runtime code, so add an
+	// object for every capitalized word in the Python and TypeScript runtimes.
 	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" waiter recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})
@@ -103,7 +104,8 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// shadows has methods that hide Python's built-in types within their class.
+// shadows is a script whose methods have the names of Python's built-in types, so they hide those
+// types inside the generated class.
 const shadows = `
 ---@class Order
 ---@field id? integer
@@ -117,7 +119,8 @@ function Shop.query:list() end
 function Shop.query:search(kind, limit) end
 `
 
-// An ignore comment is an error under --strict unless the line has that error.
+// shadowsProgram uses the client generated from shadows. Each "type: ignore" comment asserts that
+// its line has that type error, because mypy --strict reports unused ignore comments.
 const shadowsProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):
@@ -137,7 +140,8 @@ prices.live.keys()  # type: ignore[call-arg]
 prices.tea = 3  # type: ignore[attr-defined]
 `
 
-// The Python client of the whole library, and a program that uses it, pass both type checkers.
+// The Python client generated for all built-in objects, and a program that uses it, must pass both
+// Python type checkers.
 func TestPythonPassesTypeCheckers(t *testing.T) {
 	d := describe(t, command.Script{Name: "shop.lua", Source: shadows})
 	dir := t.TempDir()

@@ -33,7 +33,7 @@ local L = object "t_live"
 local N = object "new_t"
 `
 
-// goProgram checks how the generated wrappers decode results into variables.
+// goProgram is a Go program that checks how the generated Go client decodes results into variables.
 const goProgram = `package main
 
 import (
@@ -63,7 +63,9 @@ func TestGoWrappers(t *testing.T) {
 		"func (o Lock) Live() LockLive {",
 		"func (o LockLive) IsAcquired(ctx context.Context, name string) (_ LockLiveIsAcquired, err error)",
 		"func (o LockLiveIsAcquired) Value(ctx context.Context) (owner *string, seconds time.Duration, token *int64, err error)",
-		"func (o T) Live(ctx context.Context, ", // a method keeps its name
+		// An object's own method named "live" keeps the Go name Live, even though the generator
+		// also uses that name for live queries.
+		"func (o T) Live(ctx context.Context, ",
 		"Reserve(ctx context.Context, seconds *time.Duration) (job *QueueJob, err error)",
 		"pause time.Duration, type_ []string, node Node,",
 		"IdleTimeout *time.Duration `syncsh:\"idle_timeout,seconds\"`",

@@ -13,9 +13,9 @@ import (
 	"testing"
 )
 
-// A Python caller with no concurrent calls takes a fast path once its connection is open.
-// Every kind of response must have the same outcome on that path, and a retry must keep its
-// sequence number.
+// The Python client takes a fast path when its connection is open and no other call is in flight.
+// Every kind of response must have the same outcome on the fast path as on the normal one, and a
+// retried call must keep its sequence number.
 func TestPythonLoneCaller(t *testing.T) {
 	needs(t, "python3")
 	var mu sync.Mutex

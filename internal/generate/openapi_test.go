@@ -16,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// paints uses annotations that the library does not.
+// paints is a script with type annotations that none of the built-in objects use.
 const paints = `
 ---@alias Colour "red"|"blue"
 ---@class Wall
@@ -46,9 +46,9 @@ func describe(t *testing.T, given ...command.Script) command.Description {
 	return f.Description()
 }
 
-// A third-party validator accepts the document for the whole library, and JSON Schema
-// validation accepts and rejects the expected values. This needs node and the packages
-// in .ci/package.json.
+// A third-party validator must accept the OpenAPI document for all built-in objects, and the
+// document's schemas must accept and reject the expected sample values. The test needs Node.js and
+// the packages in .ci/package.json.
 func TestOpenAPIIsValid(t *testing.T) {
 	modules, err := filepath.Abs("../../.ci/node_modules")
 	if err != nil {
@@ -154,7 +154,9 @@ func TestOpenAPI(t *testing.T) {
 	if _, err := OpenAPI(many, signature.Read(&d), "/", "test"); err == nil {
 		t.Error("a document without bounds")
 	}
-	for _, other := range []string{"lock/hold", "counter", "Handle"} { // a local method; not requested; used only by hold
+	// The document must omit lock:hold, which is a local method; counter, which was not requested;
+	// and the type Handle, which only lock:hold uses.
+	for _, other := range []string{"lock/hold", "counter", "Handle"} {
 		if strings.Contains(string(text), other) {
 			t.Errorf("has %s", other)
 		}

@@ -16,12 +16,12 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A sharingNode is a mock node with a shared stream. The result of each live query names the
-// node that served it.
+// A sharingNode is a mock node that serves all of a client's live queries over one shared stream.
+// Each result contains the node's name, so a test can tell which node served it.
 type sharingNode struct {
 	name     string
 	messages chan string
-	requests atomic.Int32 // for a case to count
+	requests atomic.Int32 // a counter that a test case's intercept function may use
 }
 
 func (n *sharingNode) result(where string) string {
@@ -65,8 +65,8 @@ func refuseWith(w http.ResponseWriter, status int, code, detail string) bool {
 
 var pythonStreamCases = []struct {
 	name, program string
-	// intercept may respond in place of the node, which is a or b, and reports whether
-	// it did.
+	// intercept sees each request before the mock node (named a or b) does. It returns true if it
+	// has written the response itself.
 	intercept func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool
 	want      string
 }{
@@ -180,8 +180,8 @@ print(syncsh._Waiter(cluster, ["queue", "ready_count"], bool, "ready").until(lam
 	},
 }
 
-// The Python client's streams work behind load balancers, and handle nodes that are old or
-// refuse them.
+// The Python client's streams work behind load balancers, and cope with nodes that are too old for
+// streams or that refuse them.
 func TestPythonStreams(t *testing.T) {
 	needs(t, "python3")
 	dir := t.TempDir()
@@ -195,7 +195,9 @@ func TestPythonStreams(t *testing.T) {
 			for _, name := range []string{"a", "b"} {
 				n := &sharingNode{name: name, messages: make(chan string, 16)}
 				server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					if r.URL.Path == "/readyz" { // a probe must not move the client
+					// Report every node as not ready, so that the client's readiness probes never
+					// make it switch to another node.
+					if r.URL.Path == "/readyz" {
 						w.WriteHeader(http.StatusServiceUnavailable)
 					} else if !c.intercept(n, w, r) {
 						n.serve(w, r)

@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// nodes is three mock nodes whose responses a test case supplies. Each request gets its own
-// connection, as with some proxies.
+// nodes is a set of three mock nodes whose responses come from the test case. Each request gets its
+// own connection, as it would behind some proxies.
 type nodes struct {
 	servers  [3]*httptest.Server
 	sessions atomic.Int32  // number of sessions opened
@@ -40,7 +40,9 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 			case "/v1/session":
 				fmt.Fprintf(w, "{\"session\":%d}\n", c.sessions.Add(1))
 				return
-			case "/v1/stream": // as at an older node, each stream has its own connection
+			// Act as an older node without shared streams, so that the client opens a separate
+			// request for each watch.
+			case "/v1/stream":
 				http.NotFound(w, r)
 				return
 			case "/v1/calls":
@@ -52,7 +54,8 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 		t.Cleanup(c.servers[i].Close)
 		addrs = append(addrs, c.servers[i].Listener.Addr().String())
 	}
-	t.Cleanup(c.release) // otherwise a failed case could keep its server from closing
+	// Unblock any handler that is still waiting, or its server could not close after a failed case.
+	t.Cleanup(c.release)
 	return c, strings.Join(addrs, ",")
 }
 
@@ -67,8 +70,8 @@ func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
 	}
 }
 
-// execute responds to each line of a batch with its position among all executed lines, or refuses
-// it.
+// execute responds to a batch of calls, one per line. If accept returns true for a line, its result
+// is the number of lines executed so far. Otherwise the line is refused.
 func (c *nodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
 	body, _ := io.ReadAll(r.Body)
 	var out strings.Builder
@@ -89,8 +92,9 @@ func refusal(code string, status int, happened string) string {
 	return fmt.Sprintf("{\"code\":%q,\"status\":%d,\"detail\":\"a text\",\"happened\":%s}\n", code, status, happened)
 }
 
-// runtimes lists situations that are rare with real nodes. Each case has the nodes'
-// behaviour, the client programs, and their expected output.
+// runtimes lists test cases for the TypeScript and Python clients in situations that are rare with
+// real nodes. Each case gives the mock nodes' behaviour, a program in each language, and the
+// expected output.
 var runtimes = []struct {
 	name, ts, py string
 	serve        func(c *nodes, node int, w http.ResponseWriter, r *http.Request)
@@ -278,7 +282,9 @@ calls = [cluster.submit(f"o{i >> 9}", "m") for i in range(3000)]
 print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
 		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.Header.Get("Idempotency-Key"), "1.1") {
-				time.Sleep(300 * time.Millisecond) // longer than a batch delays unrelated calls
+				// Delay the first batch for longer than the client lets a batch hold up calls to
+				// other objects.
+				time.Sleep(300 * time.Millisecond)
 			}
 			c.execute(w, r, func(string) bool { return true })
 		},

@@ -60,7 +60,8 @@ func TestReadsAndWritesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// net/http and the client's messages depend on the form of a connection's errors.
+// A wrapped connection must return the same errors as a plain TCP connection, because net/http and
+// the client's error messages depend on their type and text.
 func TestFailsLikeTCP(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("Wrap changes nothing here")

@@ -24,13 +24,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// counter is a fake node with one atomic counter. If answer is set, it can
-// override the response to the n-th inc.
+// counter is a fake node with one atomic counter. The answer function, if set, can override the
+// response to the n-th call of inc.
 type counter struct {
 	value  atomic.Int64
 	calls  atomic.Int64
 	answer func(n int64, r wire.Request, b []byte) ([]byte, bool)
-	enough func() // see load
+	// enough is set by the load method, and ends the run once there have been enough calls.
+	enough func()
 }
 
 var described = command.AppendCatalogResult(nil, command.CatalogResult{Description: command.Description{Objects: []command.Object{{
@@ -70,15 +71,14 @@ func (k *counter) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 	return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeDenied, "", "", nil))
 }
 
-// appendNumber appends a whole reply without allocating.
+// appendNumber appends a complete reply whose result is the number n, without allocating.
 func appendNumber(b []byte, id uint64, n int64) []byte {
 	b = wire.AppendReply(b, id, nil)
 	b = command.AppendOKHead(b, uint64(n))
 	return codec.AppendInt(codec.AppendArrayLen(b, 1), n)
 }
 
-// load runs until the counter has received a thousand calls, however long that
-// takes.
+// load runs the benchmark until the counter has received a thousand calls, however long that takes.
 func (k *counter) load(t *testing.T, clients, pipeline int) (*Report, error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -109,8 +109,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// The check fails if the counter lost an acknowledged call or applied one
-// twice.
+// The benchmark's final check of the counter fails if the node lost an acknowledged call or applied
+// one twice.
 func TestCheckFails(t *testing.T) {
 	for name, by := range map[string]int64{"lost": -1, "doubled": +1} {
 		t.Run(name, func(t *testing.T) {
@@ -145,8 +145,8 @@ func TestReportOfMillions(t *testing.T) {
 	}
 }
 
-// A call without a response may or may not have been applied. The check passes
-// in both cases.
+// A call without a response may or may not have been applied. The benchmark's final check of the
+// counter must pass in both cases.
 func TestUnknownIsAllowed(t *testing.T) {
 	for name, happens := range map[string]bool{"happened": true, "did not": false} {
 		t.Run(name, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestUnknownIsAllowed(t *testing.T) {
 				if err == nil && r.Check == CheckOK && r.Unknown > 0 && r.Errors["timeout"] == r.Unknown {
 					return
 				}
-				// On a busy host, other requests may time out too, so retry with a longer
-				// timeout.
+				// On a busy host, requests that the node does answer may time out too. Run the
+				// benchmark again with a longer timeout.
 				if o.Timeout *= 2; o.Timeout > time.Minute || r != nil && r.Check == CheckFailed {
 					t.Fatalf("%+v, %v", r, err)
 				}
@@ -194,7 +194,7 @@ func TestErrorsAreCounted(t *testing.T) {
 	}
 }
 
-// A run in which no call succeeded does not count as a measurement.
+// A run in which no call succeeded must not be reported as a valid measurement.
 func TestNothingSucceeded(t *testing.T) {
 	k := &counter{answer: func(_ int64, r wire.Request, b []byte) ([]byte, bool) {
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeScript, "boom", "", nil)), true
@@ -225,8 +225,8 @@ func TestCheckSkipped(t *testing.T) {
 	}
 }
 
-// The check is skipped if the counter's increase is subject to rounding, since
-// it can't be compared with the number of calls.
+// If the counter is so large that its increase is rounded, the increase can't be compared with the
+// number of calls, so the benchmark skips its final check.
 func TestCheckSkippedWhereRounded(t *testing.T) {
 	k := &counter{}
 	k.value.Store(1<<53 + 2)
@@ -284,8 +284,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// An interrupt ends the run early, and the acknowledged calls are still
-// checked.
+// An interrupt ends the run early, but the counter is still checked against the acknowledged calls.
 func TestInterrupt(t *testing.T) {
 	k := &counter{}
 	ctx, cancel := context.WithCancel(context.Background())

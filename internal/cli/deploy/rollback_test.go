@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A rollback restores sources that have run together, or is refused. In each history, deploys
-// are separated by commas and numbered from 1. The scripts shop and bank require money, which
-// requires round. "shop2" is the second source of shop.
+// A rollback either restores a set of sources that once ran together, or is refused. In each case's
+// history, deploys are separated by commas and numbered from 1. The scripts shop and bank require
+// the module money, which requires the module round. "shop2" means the second version of shop.
 func TestRollbackIsConsistent(t *testing.T) {
 	const first = "shop1 money1 round1, "
 	for _, c := range []struct{ history, names, want string }{

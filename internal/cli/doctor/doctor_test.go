@@ -46,7 +46,7 @@ func TestDiskCheck(t *testing.T) {
 	}
 }
 
-// full is a file system without space.
+// full is a fake file system that has no free space.
 type full struct{ persist.FS }
 
 func (full) Create(string) (persist.File, error) { return nil, fs.ErrPermission }
@@ -72,8 +72,8 @@ func at(name string, offset, trip float64) client.StatusNode {
 	return client.StatusNode{Name: name, ID: name, Alive: true, ClockOffsetMs: &offset, RoundTripMs: trip, Version: "v1", Machine: 1, Arch: "linux/amd64"}
 }
 
-// A clock offset within the uncertainty of the round-trip time is never
-// reported as a problem.
+// The doctor command does not report a clock offset that is small enough to be explained by the
+// round-trip time of the measurement.
 func TestClocks(t *testing.T) {
 	for name, k := range map[string]struct {
 		nodes []client.StatusNode
@@ -174,7 +174,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// The check fails if another program is using the port, for either TCP or UDP.
+// The port check fails if another program is using the node's port, for either TCP or UDP.
 func TestPort(t *testing.T) {
 	addr := wiretest.Addrs(t, 1)[0]
 	l, err := net.Listen("tcp", addr)
@@ -187,7 +187,7 @@ func TestPort(t *testing.T) {
 			if err != nil {
 				return
 			}
-			c.Close() // the listener is not a node
+			c.Close() // hang up at once, so that the listener does not look like a node
 		}
 	}()
 	p, err := net.ListenPacket("udp", addr)
@@ -209,7 +209,8 @@ func TestPort(t *testing.T) {
 	}
 }
 
-// Alarm advice must hold in every case: one intact node does not make it safe to wipe two others.
+// The advice for an alarm must name the conditions under which it is safe to follow. For example,
+// one intact node is not enough to wipe the other two: a majority must be intact.
 func TestAdviceNamesItsConditions(t *testing.T) {
 	for alarm, want := range map[string]string{"log_missing": "a majority", "disk_full": "log_missing", "state_quota": "state_bytes"} {
 		found := alarms([]client.StatusNode{{Name: "n1", Alarms: []client.Alarm{{Name: alarm}}}})

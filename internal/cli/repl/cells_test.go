@@ -7,7 +7,8 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typist edits a line in terminal cells, as readline does.
+// typist simulates readline's editing of an input line, in which each character is stored as one
+// cell.
 type typist struct {
 	cells cells
 	line  []rune
@@ -34,8 +35,8 @@ func (p *typist) key(r rune) {
 	}
 }
 
-// Each pasted character is one step for the cursor and for Backspace, and each line
-// starts at the left margin.
+// Each pasted character, whatever its width, takes one press of an arrow key or Backspace. Each
+// pasted line starts at the left margin.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
 	p := &typist{}

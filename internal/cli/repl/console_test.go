@@ -71,7 +71,8 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// Tab completion requests only names, and does not wait for running code.
+// Tab completion fetches only names from the cluster, never values, and does not wait for running
+// Lua code to finish.
 func TestTabIsBounded(t *testing.T) {
 	c, f, out := newTestConsole(t)
 	undo := longTab()
@@ -128,8 +129,8 @@ func TestWatchArguments(t *testing.T) {
 	}
 }
 
-// Valid Lua runs even if it looks like input for another shell or language. Input that
-// is neither gets no hint.
+// Valid Lua runs even if it looks like input for another shell or language. Invalid input that
+// resembles no other language gets no hint.
 func TestValidLuaRuns(t *testing.T) {
 	c, _, out := newTestConsole(t)
 	c.pretty = &shell.Pretty{}

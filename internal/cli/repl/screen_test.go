@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Output goes through readline only while a line is edited, and only once readline redraws it.
+// Output is written directly to the terminal unless a line is being edited. While one is, the write
+// waits until readline is ready to redraw the prompt, and then goes through readline.
 func TestScreen(t *testing.T) {
 	var above, plain strings.Builder
 	polls := 0

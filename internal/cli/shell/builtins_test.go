@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Every built-in function of client code and of methods has a line of help, and the manual
-// mentions those available to methods.
+// Every built-in function, whether for client code or for methods, has a line of help. The manual
+// must also mention each function that methods can use.
 func TestBuiltinsAreDocumented(t *testing.T) {
 	f, out := shelltest.New(), shelltest.NewBuffer()
 	s := shell.New(shell.Config{Cluster: f, Out: out, Err: out})
@@ -62,7 +62,8 @@ end`
 	}
 }
 
-// The examples in the primer's Lua column run without an error.
+// The help topic "for" shows a table that compares Lua with Python. Every example in its Lua column
+// must run without an error.
 func TestPrimer(t *testing.T) {
 	f, out := shelltest.New(), shelltest.NewBuffer()
 	s := shell.New(shell.Config{Cluster: f, Out: out, Err: out})

@@ -27,7 +27,8 @@ func TestManyInstances(t *testing.T) {
 	if err := s.Refresh(context.Background()); err != nil || len(s.Description().Objects) > listedMax+10 {
 		t.Fatalf("%d objects are listed, %v", len(s.Description().Objects), err)
 	}
-	// These instances sort after the listed ones, so the catalog omits them.
+	// The catalog lists only the first listedMax instances by name, which leaves out p990 to p994.
+	// They must still be usable without fetching the whole list.
 	if got := input(`held, method = p990, p991.acquire return p992:acquire(), (p993:where()), await(p994.async:acquire())`); got != "true\n\"here\"\ntrue" || c.bytes.Load() > 2000 {
 		t.Errorf("unlisted instances: read %d bytes for %s", c.bytes.Load(), got)
 	}
@@ -45,7 +46,8 @@ func TestManyInstances(t *testing.T) {
 	}
 }
 
-// An instance that one script declares has the local methods of its prototype in another.
+// An instance has the local methods of its prototype, even if the instance and the prototype are
+// declared in different scripts.
 func TestLocalMethodOfDeclaredInstance(t *testing.T) {
 	s, c, input := inventorySession(t, false, nil)
 	if _, _, err := c.Deploy(t.Context(), []command.Script{{Name: "doors.lua", Source: `object("front", "lock")`}}); err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// The expected values are the output of lua5.1.
+// The expected dates were produced by the reference interpreter, lua5.1.
 func TestDate(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	for code, want := range map[string]string{

@@ -16,7 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// inventory has 3,000 rows of 1 kB, twelve pages.
+// inventory defines an object with 3,000 rows of 1 kB each, so reading all rows takes twelve paged
+// responses.
 const inventory = `local Inv = object "inv"
 function Inv:init()
   self.rows, self.mixed, self.small = {}, {"a", "b", [false] = 1, [-1] = 2, [7] = 3}, {list = {3, 1, 2}, name = "x"}
@@ -26,12 +27,12 @@ end
 function Inv.replicated:rename(i, who) self.rows[i].who = who return i end
 function Inv.query:last() return #self.rows end`
 
-// metering counts the bytes of responses. Like a node that the client has just
-// connected to, it can serve only the current version of the state.
+// metering is a fake cluster that counts the bytes of its responses. It keeps no older versions of
+// the state, like a node that the client has just connected to.
 type metering struct {
 	*shelltest.Cluster
 	bytes atomic.Int64
-	old   bool // rejects Page and api.Catalog queries
+	old   bool // act as an old node, which rejects Page and api.Catalog queries
 }
 
 func (c *metering) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
@@ -87,7 +88,8 @@ func TestReadsCostWhatTheyUse(t *testing.T) {
 		{"for i, v in ipairs(inv.mixed) do print(i, v) end", "1\ta\n2\tb", page},
 		{"n = 0 for k in pairs(inv.mixed) do n = n + 1 end return n", "605", all},
 		{"for k, v in pairs(inv) do print(k, table.size(v)) end", "mixed\t605\nrows\t3000\nsmall\t2", all},
-		// A table that code stores in a variable is an independent copy.
+		// Assigning a table of an object's state to a variable makes a copy, so changing the copy
+		// does not affect the object.
 		{"local t = inv.rows t[1] = 0 table.remove(t) return type(t), getmetatable(t), rawget(t, 1), #t, #inv.rows", "\"table\"\nnil\n0\n2999\n3000", all},
 		{"local t = inv.small.list table.sort(t) return t, inv.small.list", "{1, 2, 3}\n{3, 1, 2}", field},
 		{"(function(pairs) return pairs(inv.small) end)(type)", "table", field},
@@ -130,8 +132,9 @@ func TestTerminalShowsFirstPage(t *testing.T) {
 	}
 }
 
-// If the version that a loop reads is no longer available, the loop continues
-// only if the entries that it has already seen are unchanged.
+// A loop over a large table reads it page by page from one version of the state. If the node no
+// longer has that version, the loop continues only if the entries that it has already seen are
+// unchanged.
 func TestLoopAfterVersionIsLost(t *testing.T) {
 	_, _, input := inventorySession(t, false, nil)
 	const loop = `n = 0 for i, row in pairs(inv.rows) do n, last = n + 1, row.who if i == 1 then inv:rename(%d, "new") end end return n, last`
@@ -143,7 +146,8 @@ func TestLoopAfterVersionIsLost(t *testing.T) {
 	}
 }
 
-// BenchmarkFieldRead shows that the time of a read does not depend on the size of the table.
+// BenchmarkFieldRead shows that the time to read one field does not depend on the size of the table
+// that contains it.
 func BenchmarkFieldRead(b *testing.B) {
 	const source = `local Inv = object "inv"
 		function Inv:init() self.rows = {} end

@@ -18,7 +18,7 @@ func TestHTTP(t *testing.T) {
 			w.WriteHeader(http.StatusCreated)
 			io.WriteString(w, r.Header.Get("X-Mine")+string(body))
 		case "/long":
-			for range 17 { // 1 MiB more than the limit
+			for range 17 { // send 17 MiB, which is 1 MiB over the response size limit
 				w.Write(make([]byte, 1<<20))
 			}
 		case "/never":
@@ -39,7 +39,7 @@ func TestHTTP(t *testing.T) {
 		{"http.get(url .. '/never', {timeout = 0.01})", "! stdin:2: http: URL/never: no response within 10ms"},
 		{"http.get('http://127.0.0.1:1/', {timeout = -1})", "! stdin:2: bad argument #2 to get (timeout must be a positive number of seconds, at most one day)"},
 		{"local ok, err = pcall(http.get, 'nowhere')\nprint(ok, err)", "false\tstdin:2: http: Get \"nowhere\": unsupported protocol scheme \"\""},
-		// Other tasks run while a request waits.
+		// A timer must be able to run while an HTTP request waits for its response.
 		{"local done = false after(0, function() done = true end) pcall(http.get, url .. '/never', {timeout = 1, headers = {}}) print(done)", "true"},
 	} {
 		got := strings.ReplaceAll(typed(t, "url = '"+server.URL+"'\n"+c.in), server.URL, "URL")

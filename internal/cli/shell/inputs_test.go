@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// typed runs inputs and returns their output, followed by the error that
-// stopped them, if any.
+// typed runs the given text as REPL input. It returns the output, followed by the error that
+// stopped the input, if any.
 func typed(t *testing.T, in string) string {
 	t.Helper()
 	out := shelltest.NewBuffer()
@@ -118,11 +118,13 @@ func TestInputs(t *testing.T) {
 			got := typed(t, c.in)
 			want := c.want
 			switch c.name {
-			case "async": // the callback runs before the second call's response; the handle is printed immediately
+			// The callback of the asynchronous call prints its result before the response to the
+			// second call arrives.
+			case "async":
 				want = "counter =\t1\tnil\n2"
 			case "async local":
-				// The two calls of the async local method and the await may complete in either
-				// order.
+				// The asynchronous local method and the awaited call run concurrently, so their
+				// output may appear in either order.
 				if got != "here\tnil\tnil\t1\n1" && got != "1\nhere\tnil\tnil\t1" {
 					t.Fatalf("got %q", got)
 				}

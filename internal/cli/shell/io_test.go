@@ -14,7 +14,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Each call blocks until a timer has run, so it can finish only if it yields.
+// Each of these calls blocks until a Lua timer has created the file "go". The timer can run only if
+// the blocking call yields to other tasks.
 func TestBlockingCallsYield(t *testing.T) {
 	const await = "until [ -e go ]; do sleep 0.01; done"
 	for name, code := range map[string]string{
@@ -55,7 +56,7 @@ func TestFiles(t *testing.T) {
 		{`print(io.open("missing")) print((pcall(io.lines, "missing")))`, "nil\topen missing: no such file or directory\t1\nfalse"},
 		{`print(io.open("a"):write("x")) print(io.stdout:read())`, "nil\tfile is not open for writing\t1\nnil\tfile is not open for reading\t1"},
 		{`print(os.execute("true"), os.execute("exit 3"))`, "0\t1"},
-		// Two tasks share a pipe, and each gets whole lines.
+		// When two tasks read from the same pipe, each of them gets whole lines.
 		{`local p, got = io.popen("printf a; sleep 0.02; echo b; echo c"), nil
 		  after(0, function() got = p:read() end)
 		  local first = p:read() while not got do sleep(0.001) end print(first, got, p:close())`, "ab\tc\t0"},

@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// renewalSpy lists the methods that are called as renewals.
+// renewalSpy is a client that records which methods are sent as renewals, that is, outside the
+// session.
 type renewalSpy struct {
 	*client.Client
 	methods []string
@@ -28,8 +29,8 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A renewal may execute twice, so calls made by on_lost and by later timers must not be
-// sent as renewals.
+// A lease renewal bypasses the session, so it may execute twice. Ordinary calls made by the on_lost
+// callback or by later timers must therefore not be sent as renewals.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: withLibrary(t)}
 	out := shelltest.NewBuffer()

@@ -53,7 +53,8 @@ func TestValuesRoundTrip(t *testing.T) {
 		if err := l.DoString("math.huge = 1/0; return " + Format(back)); err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := plainValue(l.Get(-1)); string(got) != strings.ReplaceAll(text, "[]", "{}") { // Lua has one notation for both
+		// Lua writes both an empty array and an empty map as {}, so [] reads back as {}.
+		if got, _ := plainValue(l.Get(-1)); string(got) != strings.ReplaceAll(text, "[]", "{}") {
 			t.Fatalf("%s is printed as %s, which reads as %s", text, Format(back), got)
 		}
 		l.Pop(1)

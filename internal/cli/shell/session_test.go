@@ -30,11 +30,11 @@ func TestOthersRunWhileOneWaits(t *testing.T) {
 			after(0, function() print("timer"); counter:inc(10); print("second") end)
 			print("first", counter:inc())`, nil)
 	}()
-	answerFirst := <-f.Held  // the chunk's call
-	answerSecond := <-f.Held // the timer's call, made while the chunk waits
+	answerFirst := <-f.Held  // the call made by the main script
+	answerSecond := <-f.Held // the call made by the timer while the main script waits
 	answerSecond()
-	// The timer's function resumes and finishes while the chunk, which started
-	// earlier, is still waiting.
+	// The timer's function resumes and finishes while the main script, which started earlier, is
+	// still waiting for its response.
 	for seen := ""; !strings.Contains(seen, "second\n"); {
 		<-out.Written
 		seen += out.Take()
@@ -89,13 +89,15 @@ func TestReadAfterAsync(t *testing.T) {
 	for _, answer := range []func(){second, first} {
 		parked := make(chan struct{})
 		s.sched.post(func() { close(parked) })
-		<-parked // the chunk waits
+		<-parked // once this has run, the script is blocked on its read
 		if n := len(f.Held); n != 0 {
 			t.Fatal("the read was sent while a call had no answer")
 		}
 		answer()
 	}
-	(<-f.Held)() // the read does not wait for the pending query
+	// Respond to the read. It must have been sent although the asynchronous get is still
+	// unanswered, because a read waits only for earlier writes.
+	(<-f.Held)()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -105,8 +107,8 @@ func TestReadAfterAsync(t *testing.T) {
 	}
 }
 
-// Without a leader, an unknown object or method is not reported as missing,
-// because the node may be out of date.
+// Without a leader, the shell must not claim that an object or method does not exist, because the
+// node's list of objects may be out of date.
 func TestMissingWithoutLeader(t *testing.T) {
 	f := shelltest.New()
 	f.Alone = true
@@ -128,7 +130,7 @@ func TestMissingWithoutLeader(t *testing.T) {
 	}
 }
 
-// timed records the timeout of each call.
+// timed is a fake cluster that records the timeout of each call.
 type timed struct {
 	*shelltest.Cluster
 	calls []time.Duration
@@ -141,8 +143,8 @@ func (c *timed) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []
 	c.Cluster.Do(op, mode, timeout, payload, done)
 }
 
-// The time spent fetching the list of objects counts toward the call's timeout.
-// Otherwise, without a leader, each of the two would wait for the full timeout.
+// The time spent fetching the list of objects counts toward the call's timeout. Otherwise, without
+// a leader, the fetch and the call would each wait for the full timeout.
 func TestTimeoutIncludesObjectLookup(t *testing.T) {
 	c := &timed{Cluster: shelltest.New()}
 	s := New(Config{Cluster: c, Timeout: time.Hour, Out: io.Discard, Err: io.Discard})
@@ -185,8 +187,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// A repeating timer keeps a script running until it is stopped. Periods that
-// pass while its function is waiting are skipped.
+// A repeating timer keeps a script running until the timer is stopped. If the timer's function is
+// still waiting when the next tick is due, that tick is skipped.
 func TestEvery(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	err := s.Run(context.Background(), "main.lua", `

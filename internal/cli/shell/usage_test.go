@@ -41,8 +41,8 @@ func TestIgnoredInput(t *testing.T) {
 		`pcall(http.get, "nowhere", {headers = {"a: b"}})`:                      `must map names to strings`,
 		`require("syncsh.time").time{year = 1, month = 1, day = 1, minute = 5}`: `unknown option "minute"`,
 
-		// Lua programs deliberately discard extra results and a callback's extra
-		// arguments.
+		// These calls must not warn about extra arguments, because Lua programs routinely pass on
+		// extra results, or a callback's extra arguments, to a function that ignores them.
 		`json.encode(("a"):gsub("a", "b"))`:                           "",
 		`local function f(...) return json.encode(...) end f(1, 2)`:   "",
 		`("a=b"):gsub("(.)=(.)", json.encode)`:                        "",
@@ -56,8 +56,8 @@ func TestIgnoredInput(t *testing.T) {
 	}
 }
 
-// standard lists the functions that client code gets from standard Lua and gopher-lua. They keep
-// their own rules for arguments.
+// standard lists the functions that client code gets from standard Lua and gopher-lua. Unlike
+// syncsh's own functions, they do not warn about extra arguments.
 var standard = strings.Fields(`assert collectgarbage dofile error getfenv getmetatable ipairs load loadfile loadstring module newproxy
 	next pairs pcall print rawequal rawget rawset require select setfenv setmetatable tonumber tostring type unpack xpcall
 	bit32 channel coroutine debug io math os package string utf8
@@ -86,7 +86,8 @@ error(table.concat(names, " "), 0)`)) {
 		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
 			continue
 		}
-		if name == "acting_as" { // it forwards all extra arguments
+		// acting_as passes its extra arguments on, so it has no reason to warn about them.
+		if name == "acting_as" {
 			continue
 		}
 		if got := stderrOf(t, callee+"(nil, nil, nil, nil, nil, nil, nil, nil)"); !strings.Contains(got, "warning: a.lua:1: "+name+": argument #") {

@@ -30,7 +30,8 @@ func TestFormat(t *testing.T) {
 		{`{1, x = 2, [true] = 3, [-1] = 4, ["a b"] = 5, [1.5] = 6, ["end"] = 7}`, `{1, [true] = 3, [-1] = 4, [1.5] = 6, ["a b"] = 5, ["end"] = 7, x = 2}`, `{"1":1,"true":3,"-1":4,"1.5":6,"a b":5,"end":7,"x":2}`},
 		{`{"q\"\\\n\1"}`, `{"q\"\\\n\001"}`, `["q\"\\\n\u0001"]`},
 		{`{[1] = 1, [3] = 3}`, `{1, [3] = 3}`, `{"1":1,"3":3}`},
-		{`{1, ["1"] = 2}`, `{1, ["1"] = 2}`, ``}, // two keys with the same string form
+		// The keys 1 and "1" would collide in JSON, so this table has no JSON form.
+		{`{1, ["1"] = 2}`, `{1, ["1"] = 2}`, ``},
 	} {
 		if err := l.DoString("return " + c.expr); err != nil {
 			t.Fatal(err)
@@ -70,8 +71,8 @@ func TestFormatCycle(t *testing.T) {
 	}
 }
 
-// A large integer key, such as a customer id, does not allocate an array of
-// that size.
+// A table with a large integer key, such as a customer id, must not allocate an array with that
+// many elements.
 func TestLargeIntegerKeys(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -89,8 +90,8 @@ func TestLargeIntegerKeys(t *testing.T) {
 	}
 }
 
-// Input with a syntax error counts as complete, unless the error is that it
-// ends too early.
+// The REPL asks for more lines only if the input ends too early. Input with any other syntax error
+// counts as complete, so that the error is shown.
 func TestComplete(t *testing.T) {
 	for src, want := range map[string]bool{
 		"counter:inc()": true, "for i = 1, 2 do": false, "f(": false, "x = {": false, "if a then b() end": true,

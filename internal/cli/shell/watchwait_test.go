@@ -46,8 +46,8 @@ func (w *watched) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[cl
 	}
 }
 
-// A wait on a watch returns after an update (whether it arrives before or during
-// the wait), after stop, or at its timeout. If no watch is available, it polls.
+// A watch's wait method returns when an update arrives (before or during the wait), when the watch
+// is stopped, or at the timeout. If the cluster can't provide a watch, wait falls back to polling.
 func TestWatchWait(t *testing.T) {
 	w := &watched{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
@@ -84,7 +84,8 @@ func TestWatchWait(t *testing.T) {
 	}
 	run("n:wait(math.huge) print('still')", "still\n")
 
-	// A watch that fails.
+	// When the underlying watch fails, wait still returns, and the handle is marked blind instead
+	// of stopped.
 	run(`n = watch("kv.data")`, "")
 	<-w.asked
 	go func() { ended <- s.Input(ctx, "input", 1, "n:wait(1000) n:wait(1000) print(n.stopped, n.blind)") }()
@@ -97,7 +98,7 @@ func TestWatchWait(t *testing.T) {
 	}
 }
 
-// counted counts the requests to a cluster.
+// counted is a client that counts the requests that it sends.
 type counted struct {
 	*client.Client
 	asked atomic.Int64
@@ -108,8 +109,8 @@ func (c *counted) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload 
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A client that waits for a library job or lock sends no requests while nothing
-// changes, and resumes when its turn comes.
+// A client that waits for a job or a lock of a built-in object sends no requests while nothing
+// changes, and resumes when the job or lock becomes available.
 func TestWaitingSendsNoRequests(t *testing.T) {
 	ctx := context.Background()
 	c := &counted{Client: withLibrary(t)}
@@ -137,7 +138,8 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 		ended := make(chan error)
 		before := c.asked.Load()
 		go func() { ended <- s.Input(ctx, "input", 1, k.wait) }()
-		settled(t, func() bool { // the watch is established
+		// Wait until the script has established its watch.
+		settled(t, func() bool {
 			n := make(chan bool)
 			s.sched.post(func() {
 				told := false
@@ -183,7 +185,7 @@ func withLibrary(t *testing.T) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() }) // always nil
+	t.Cleanup(func() { c.Close() }) // Close never returns an error
 	given, err := deploy.ReadScripts([]string{"queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election"})
 	if err != nil {
 		t.Fatal(err)
@@ -194,8 +196,8 @@ func withLibrary(t *testing.T) *client.Client {
 	return c
 }
 
-// When the TTL of a dead holder expires, its lock or job goes to a waiting
-// client.
+// When a client dies while it holds a lock or a job, a waiting client takes over once the TTL has
+// expired.
 func TestWaitersTakeOverAfterTTL(t *testing.T) {
 	ctx := context.Background()
 	out := shelltest.NewBuffer()
@@ -217,7 +219,7 @@ func TestWaitersTakeOverAfterTTL(t *testing.T) {
 	}
 }
 
-// settled waits for a condition.
+// settled waits until ok returns true.
 func settled(t *testing.T, ok func() bool) {
 	t.Helper()
 	for began := time.Now(); !ok(); time.Sleep(time.Millisecond) {

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// hourglass is a World in which the only events are timers.
+// hourglass is a World with a simulated clock, in which the only events are timers.
 type hourglass struct {
 	now    time.Duration
 	timers []*grain
@@ -88,8 +88,8 @@ print(pcall(http.get, "http://127.0.0.1:1/"))
 	}
 }
 
-// Killing a process ends its tasks and timers, including waiting ones, and
-// affects nothing else.
+// Killing a simulated Process ends its tasks and timers, including those that are waiting, and
+// leaves the rest of the session running.
 func TestProcessDies(t *testing.T) {
 	var p *Process
 	conf := Config{Open: func(s *Session, l *lua.LState) {

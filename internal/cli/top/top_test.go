@@ -62,7 +62,8 @@ func TestView(t *testing.T) {
 	}
 }
 
-// Counters that were reset produce neither negative nor inflated rates.
+// When a node restarts, its call counters are reset. The rates that top computes from them must
+// then be neither negative nor inflated.
 func TestRestartedNode(t *testing.T) {
 	for _, calls := range []uint64{10, 2000} {
 		v := New(status(100, 1000), status(1, calls))
@@ -70,7 +71,8 @@ func TestRestartedNode(t *testing.T) {
 			t.Errorf("%+v", v)
 		}
 	}
-	v := New(status(100, 1000), status(101, 10)) // only the method's counter was reset
+	// Here the node's uptime has kept growing, and only the method's call counter was reset.
+	v := New(status(100, 1000), status(101, 10))
 	if v.CallsPerSecond != 10 {
 		t.Errorf("%+v", v)
 	}
@@ -153,7 +155,7 @@ func TestDisplayFits(t *testing.T) {
 	}
 }
 
-// source returns its statuses one after another.
+// source is a fake cluster that returns the prepared statuses, one per request.
 type source struct{ answers []*client.Status }
 
 func (s *source) StatusWithCalls(context.Context) (*client.Status, error) {

@@ -16,7 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// tally sets broken unless it receives the rows 1, 2, 3... in order, once each.
+// tally is an object that sets its field "broken" unless it receives the rows 1, 2, 3... in order,
+// once each.
 const tally = `local T = object "tally"
 function T:init() self.n = 0 end
 function T.replicated:add(row)
@@ -25,14 +26,15 @@ function T.replicated:add(row)
   self.n = row.n
 end`
 
-// lossy loses, refuses and delays some requests, as failovers do.
+// lossy is a fake cluster that loses, refuses and delays some requests, as happens during a
+// failover.
 type lossy struct {
 	*shelltest.Cluster
 	random  *rand.Rand
 	delayed [][]byte
 	left    int // requests until the cluster fails permanently; negative means never
 
-	onRefusal string // for the Loader
+	onRefusal string // passed to the Loader: what it does when a row is refused
 }
 
 func newLossy(t *testing.T, seed uint64, script string) *lossy {
@@ -51,7 +53,9 @@ func (c *lossy) Exec(ctx context.Context, op client.Op, mode client.Mode, payloa
 	if c.left == 0 {
 		return r, timeout
 	}
-	if c.left--; c.left >= 0 && c.left < 5 { // the last ones are applied without a response
+	// The last five requests before the permanent failure are applied, but their responses are
+	// lost.
+	if c.left--; c.left >= 0 && c.left < 5 {
 		c.Cluster.Exec(ctx, op, mode, payload)
 		return r, timeout
 	}
@@ -84,8 +88,8 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// load imports rows 1 to 400, with the given line replaced by text, and returns the
-// state.
+// load imports rows 1 to 400, with the given line replaced by text. It returns the Loader and the
+// final state of the tally object.
 func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
@@ -133,7 +137,9 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if seed%2 == 0 && from.Session != 0 { // as after kill -9, with the position printed at the start
+		// For even seeds, resume from the position that was printed at the start of the import,
+		// which is all that a user has after kill -9.
+		if seed%2 == 0 && from.Session != 0 {
 			from.Line, from.Serial = 1, 1
 		}
 		c.left = -1
@@ -155,7 +161,9 @@ func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
 		return l.Load(context.Background(), rows, from)
 	}
 	const n = 2 * command.SessionWindow
-	for range 2 { // the import, and its repetition from the start
+	// Run the import twice from the same starting position. Repeating it with the same rows must
+	// succeed.
+	for range 2 {
 		if err := load(`{"a":1}`, n, start); err != nil {
 			t.Fatal(err)
 		}
@@ -167,8 +175,8 @@ func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
 	}
 }
 
-// Refusals are found even if their responses are lost, and each row is either applied once
-// or reported.
+// The loader notices that a row was refused even if the response that said so was lost. Each row is
+// either applied once or reported.
 func TestLoadStopsAtRefusal(t *testing.T) {
 	const script = `local T = object "tally"
 function T:init() self.n, self.room = 0, 250 end
@@ -180,7 +188,8 @@ end`
 	for seed := range uint64(20) {
 		c := newLossy(t, seed, script)
 		c.onRefusal = RefusalStop
-		if seed%2 == 0 { // all rows after the 250th are refused
+		// For even seeds, every row is valid, but the object refuses all rows after the 250th.
+		if seed%2 == 0 {
 			l, state, err := c.load(t, Position{}, time.Hour, 0, "")
 			stopped, _ := errors.AsType[*Stopped](err)
 			if !errors.Is(err, ErrRefused) || stopped.Resume != (Position{Line: 251}) || l.Applied != 250 || l.Refused.Count != 0 || !strings.HasPrefix(state, "n,250\n") {
@@ -188,7 +197,8 @@ end`
 			}
 			continue
 		}
-		// The rows in flight after line 100 are accepted, up to the limit.
+		// For odd seeds, line 100 is refused. The later rows that were already in flight are still
+		// applied, as long as the object has room for them.
 		l, state, err := c.load(t, Position{}, time.Hour, 100, `{"skip":true}`)
 		stopped, _ := errors.AsType[*Stopped](err)
 		if !errors.Is(err, ErrRefused) || stopped.Line != 100 || !strings.HasPrefix(state, fmt.Sprintf("n,%d\n", l.Applied)) ||

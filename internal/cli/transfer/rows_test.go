@@ -64,7 +64,7 @@ func TestRows(t *testing.T) {
 	for _, c := range []struct {
 		file string
 		o    Options
-		want string // for an error, only its prefix
+		want string // the expected rows; an error message only has to match as a prefix
 	}{
 		{"id,n\n1,2\n", Options{Key: "id"}, `["1",{"id":"1","n":"2"}]`},
 		{"name\nann\nsmith, bob\n", Options{}, `[{"name":"ann"}] ! line 3: cell 2`},
@@ -152,7 +152,7 @@ func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 	}
 }
 
-// endless is a line that never ends.
+// endless is a reader that returns one line of infinite length.
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) {

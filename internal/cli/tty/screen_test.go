@@ -16,7 +16,7 @@ import (
 // patience is how long a test waits before it gives up.
 const patience = 30 * time.Second
 
-// glass records the output shown on a terminal.
+// glass records everything that is written to a test terminal.
 type glass struct {
 	mu   sync.Mutex
 	seen bytes.Buffer
@@ -73,7 +73,7 @@ func open(t *testing.T) (person, terminal *os.File) {
 	return person, terminal
 }
 
-// state returns the modes of a terminal.
+// state returns a terminal's current settings, such as whether it echoes input.
 func state(t *testing.T, f *os.File) *term.State {
 	t.Helper()
 	s, err := term.GetState(int(f.Fd()))
@@ -124,8 +124,8 @@ func TestScreen(t *testing.T) {
 	}
 }
 
-// After a panic the terminal echoes input again, whether the panicking code
-// deferred Close or CloseOnPanic.
+// After a panic, the terminal echoes input again, regardless of whether the panicking code deferred
+// Close or CloseOnPanic.
 func TestScreenAfterPanic(t *testing.T) {
 	for name, panics := range map[string]func(s *Screen){
 		"where it is closed": func(s *Screen) {

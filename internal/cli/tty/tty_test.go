@@ -20,7 +20,8 @@ func TestColours(t *testing.T) {
 	}
 }
 
-// Untrusted text can't move the cursor or start a new line.
+// Clean neutralizes control characters, so that untrusted text can't move the cursor or start a new
+// line.
 func TestClean(t *testing.T) {
 	for text, want := range map[string]string{
 		"plain":             "plain",
@@ -56,7 +57,7 @@ func newTestBar(width int) (*Bar, *bytes.Buffer, *clock) {
 	return &Bar{out: &out, now: func() time.Time { return c.now }, width: func() int { return width }}, &out, c
 }
 
-// last returns the content of the line after all output has been written.
+// last returns the text that the progress bar's line shows after its final redraw.
 func last(out *bytes.Buffer) string {
 	text := out.String()
 	return text[strings.LastIndex(text, "\x1b[K")+len("\x1b[K"):]
@@ -78,7 +79,9 @@ func TestBar(t *testing.T) {
 	if got, want := last(out), "copy  [############------------]   50%  5.0 MiB of 10.0 MiB  2.5 MiB/s"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	b.Bytes("copy", 11<<20, 10<<20) // more than the total: completion is drawn immediately
+	// Progress beyond the total is shown as 100%, and is drawn without waiting for the next
+	// refresh.
+	b.Bytes("copy", 11<<20, 10<<20)
 	if got := last(out); !strings.Contains(got, "100%  10.0 MiB of 10.0 MiB") {
 		t.Errorf("%q", got)
 	}
@@ -87,7 +90,8 @@ func TestBar(t *testing.T) {
 	if out.Len() != before {
 		t.Error("the end is drawn again and again")
 	}
-	b.Show("next", -1, "nobody knows how long") // a different task is drawn immediately
+	// A change of task is also drawn without waiting for the next refresh.
+	b.Show("next", -1, "nobody knows how long")
 	if got := last(out); got != "next  nobody knows how long" {
 		t.Errorf("%q", got)
 	}
