@@ -19,7 +19,8 @@ func TestCleanAndNewReaderAgree(t *testing.T) {
 		{bom, "", nil},
 		{bom + "[1]", "[1]", nil},
 		{"a" + bom, "a" + bom, nil},
-		{"\xef\xbc\xa1", "\xef\xbc\xa1", nil}, // U+FF21 shares its first byte with the byte order mark
+		// U+FF21 starts with the same byte as the byte order mark, but must not be removed.
+		{"\xef\xbc\xa1", "\xef\xbc\xa1", nil},
 		{"\xff\xfe[\x00]\x00", "", ErrUTF16},
 		{"\xfe\xff\x00[\x00]", "", ErrUTF16},
 		{"[\x00]\x00", "", ErrUTF16},

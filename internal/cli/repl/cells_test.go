@@ -7,8 +7,8 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typist simulates readline's editing of an input line, in which each character is stored as one
-// cell.
+// typist simulates readline's editing of an input line. Like readline, it calls cells.changed after
+// every key.
 type typist struct {
 	cells cells
 	line  []rune

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// formats lists, for each version in docs/FORMATS.md, its row in the table and the file and
-// constant that define it.
+// formats lists the versioned formats in docs/FORMATS.md. Each entry gives the format's row in that
+// document's table, and the Go file and constant that define its version.
 var formats = []struct{ row, file, constant string }{
 	{"batch", "internal/command/command.go", "batchVersion"},
 	{"configuration", "raft/membership.go", "configurationVersion"},
@@ -50,7 +50,8 @@ func TestFormatVersions(t *testing.T) {
 	}
 }
 
-// constantIn reads a constant from the source, because most of them are not exported.
+// constantIn returns the value of a constant by parsing a Go source file. The test can't import the
+// version constants, because most of them are not exported.
 func constantIn(t *testing.T, file, name string) int {
 	t.Helper()
 	src, err := os.ReadFile(filepath.Join("../../..", filepath.FromSlash(file)))

@@ -18,8 +18,8 @@ var (
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// TestLinks checks that every linked page and heading exists, as do the files that pages mention
-// and the pages that the code mentions.
+// TestLinks checks that every link in the Markdown files points to an existing file and heading. It
+// also checks that the files named in the docs exist, as do the docs named in the code.
 func TestLinks(t *testing.T) {
 	dir, pages := root(t), 0
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -40,7 +40,9 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s names %s, which is not there", path, name)
 			}
 		}
-		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" { // objects.md is only a fragment of docs/OBJECTS.md
+		// Skip objects.md: it is a fragment that becomes part of docs/OBJECTS.md, and is checked
+		// there.
+		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" {
 			pages++
 			for _, wrong := range brokenLinks(dir, path, string(text), os.ReadFile) {
 				t.Errorf("%s: %s", path, wrong)
@@ -111,7 +113,7 @@ func TestArchitectureNames(t *testing.T) {
 	}
 }
 
-// headings returns the link anchors of a page's headings.
+// headings returns the link anchors of the headings in a Markdown document.
 func headings(page string) map[string]bool {
 	all := map[string]bool{}
 	for line := range strings.Lines(fenced.ReplaceAllString(page, "")) {
@@ -123,7 +125,7 @@ func headings(page string) map[string]bool {
 	return all
 }
 
-// TestLinkCheckDetectsBrokenLinks verifies that the link check detects broken links.
+// TestLinkCheckDetectsBrokenLinks gives the link check broken links, to prove that it can fail.
 func TestLinkCheckDetectsBrokenLinks(t *testing.T) {
 	read := func(path string) ([]byte, error) {
 		if path == "pages/B.md" || path == "a/b.go" {

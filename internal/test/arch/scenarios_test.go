@@ -17,7 +17,8 @@ var (
 	evidence    = regexp.MustCompile("`([^`]+)`((?:,? Test[A-Za-z0-9]+)*)")
 	testName    = regexp.MustCompile(`Test[A-Za-z0-9]+`)
 
-	// A list item names a transcript and then its scenarios: "- `a.txt`: (1) one; (2) two".
+	// transcriptItem matches a list item in docs/EVIDENCE.md that names a transcript file and then
+	// the scenarios that it covers, such as "- `a.txt`: (1) one; (2) two".
 	transcriptItem = regexp.MustCompile("(?m)^- (`\\w+\\.txt`): (.*(?:\n  .*)*)")
 	listedScenario = regexp.MustCompile(`\(([0-9]+)\)`)
 )
@@ -76,7 +77,8 @@ func unshown(number, file string, tests []string, read func(string) ([]byte, err
 		return err.Error()
 	}
 	if strings.HasSuffix(file, ".txt") {
-		// As in "# scenario 61, 62: what happens".
+		// The transcript must have a heading with the scenario's number, such as "# scenario 61,
+		// 62: what happens".
 		if !regexp.MustCompile(`(?m)^# .*scenarios? ([0-9]+, )*` + number + `\b`).Match(b) {
 			return file + " has no heading with its number"
 		}
@@ -93,7 +95,8 @@ func unshown(number, file string, tests []string, read func(string) ([]byte, err
 	return ""
 }
 
-// TestScenarioCheckDetectsMissingEvidence verifies that the scenario check detects missing evidence.
+// TestScenarioCheckDetectsMissingEvidence gives the scenario check citations that are wrong, to
+// prove that it can fail.
 func TestScenarioCheckDetectsMissingEvidence(t *testing.T) {
 	files := map[string]string{"../../../raft/testdata/a.txt": "# scenario 1, 2: both\n", "../../../b/b_test.go": "\nfunc TestB(t *testing.T) {}\n"}
 	read := func(path string) ([]byte, error) {

@@ -21,8 +21,9 @@ type importerFunc func(path string) (*types.Package, error)
 
 func (f importerFunc) Import(path string) (*types.Package, error) { return f(path) }
 
-// TestTargets type-checks the binary for the platforms of "make dist". That takes seconds
-// where compiling takes minutes, because it skips the function bodies of dependencies.
+// TestTargets type-checks the syncsh binary for each platform that "make dist" builds. Type
+// checking skips the function bodies of dependencies, so it takes seconds, whereas compiling would
+// take minutes.
 func TestTargets(t *testing.T) {
 	if *targets == "" {
 		t.Skip("run by make distcheck")
@@ -45,7 +46,8 @@ func typeCheck(t *testing.T, goos, goarch string) {
 	}
 	fset := token.NewFileSet()
 	checked := map[string]*types.Package{"unsafe": types.Unsafe}
-	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); { // dependencies come first
+	// go list prints each package after its dependencies, so their types have already been checked.
+	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p struct {
 			ImportPath, Dir string
 			GoFiles         []string

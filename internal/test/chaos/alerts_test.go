@@ -27,15 +27,17 @@ var testAlerts = flag.Bool("alerts", false, "check that each fault raises one of
 const (
 	rulesFile = "../../../contrib/monitoring/alerts.yml"
 
-	// The nodes are scraped once per scrapeEvery, but the rules see one scrape per minute. An
-	// alert that waits for ten minutes thus fires once its condition has held for ten scrapes.
+	// The test speeds up time: it scrapes the nodes once per scrapeEvery, but tells the alert rules
+	// that the scrapes are a minute apart. An alert with "for: 10m" thus fires once its condition
+	// has held for ten scrapes.
 	scrapeEvery   = time.Second
 	scrapeTimeout = 2 * time.Second
 	// evaluateEvery is the number of scrapes between two runs of promtool.
 	evaluateEvery = 5
-	// scrapesMax is how long a fault may last before its alert counts as missing.
+	// scrapesMax is the number of scrapes after which the test gives up waiting for an alert.
 	scrapesMax = 120
-	// quietScrapes exceeds the longest time that an alert waits.
+	// quietScrapes is the number of scrapes for which a cluster without faults is observed. It is
+	// longer than the "for" duration of any alert.
 	quietScrapes = 25
 )
 
@@ -66,8 +68,8 @@ var alertOf = map[string]string{
 	"clock behind": `alertname="SyncshAlarm",alarm="clock_skew"`,
 }
 
-// momentary lists the faults that end immediately and are harmless unless they
-// recur.
+// momentary lists the faults that end immediately. They are harmless unless they recur, so the test
+// has to repeat them to trigger an alert.
 var momentary = []string{"transfer", "reset clients"}
 
 func faultClasses() (classes []string) {
@@ -83,8 +85,8 @@ func TestEveryFaultHasAnAlert(t *testing.T) {
 	}
 }
 
-// TestAlerts injects each fault into a cluster of its own, and evaluates the shipped rules
-// against the metrics of its nodes. Without a fault, no alert may fire.
+// TestAlerts injects each fault into a separate cluster, and evaluates the Prometheus alert rules
+// that we ship against that cluster's metrics. Without a fault, no alert may fire.
 func TestAlerts(t *testing.T) {
 	if !*testAlerts {
 		t.Skip("takes minutes: make alerts")
@@ -98,7 +100,9 @@ func TestAlerts(t *testing.T) {
 		for p.scrapes < quietScrapes {
 			p.scrape(nil)
 		}
-		p.await(`absent(ALERTS{alertstate="firing"})`, nil) // an overloaded host may slow the disk down for a while
+		// Wait for alerts to clear instead of failing at once, because an overloaded host may
+		// really slow the disk down for a while.
+		p.await(`absent(ALERTS{alertstate="firing"})`, nil)
 	})
 	for _, class := range faultClasses() {
 		t.Run(class, func(t *testing.T) {
@@ -113,8 +117,8 @@ func alertFires(t *testing.T, class string) {
 	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
 	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
 
-	// The fault hits a follower, or the link between the two followers. The cluster
-	// keeps serving, so this is the case that is easiest to miss.
+	// Inject the fault into a follower, or into the link between the two followers. The cluster
+	// then keeps serving requests, which makes this the hardest case for an alert to detect.
 	m, leader := newNemesis(p.c), -1
 	p.c.await("a leader", func() bool { leader = p.c.leader(); return leader >= 0 })
 	at := (leader + 1) % 3
@@ -139,7 +143,7 @@ type prometheus struct {
 	http *http.Client
 
 	scrapes int
-	series  map[string]map[int]string // values by scrape
+	series  map[string]map[int]string // for each time series, its values indexed by scrape number
 }
 
 // newPrometheus starts a cluster of three nodes, and clients that keep calling it.
@@ -148,7 +152,9 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	c := newClusterAt(t, site{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
 	c.deploy()
 	clients, pause := 1, 250*time.Millisecond
-	if class == "reset clients" { // most connections must have a call in flight
+	// The reset is noticed only if it interrupts calls, so use more clients and no pause to keep a
+	// call in flight on most connections.
+	if class == "reset clients" {
 		clients, pause = 3, 0
 	}
 	var calling sync.WaitGroup
@@ -233,8 +239,8 @@ func (p *prometheus) fetch(ctx context.Context, addr string) string {
 	return "up 1\n" + string(text)
 }
 
-// evaluate has promtool check that an expression has a result at the last scrape. If it has
-// none, the output shows the alerts at that time.
+// evaluate runs promtool to check that a PromQL expression has a result at the last scrape. If the
+// expression has no result, the output lists the alerts at that time.
 func (p *prometheus) evaluate(expr string) (output []byte, err error) {
 	type object = map[string]any
 	var input []object
@@ -249,7 +255,8 @@ func (p *prometheus) evaluate(expr string) (output []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	test, err := json.Marshal(object{ // JSON is also YAML
+	// promtool expects a YAML file, and JSON is valid YAML.
+	test, err := json.Marshal(object{
 		"rule_files": []string{rules}, "evaluation_interval": "1m",
 		"tests": []object{{"interval": "1m", "input_series": input, "promql_expr_test": []object{{
 			"expr":        fmt.Sprintf("group(%s) or (ALERTS unless on () %[1]s)", expr),

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// shortLength is how long faults are injected under `go test ./...`.
+	// shortLength is how long faults are injected by default, as in `go test ./...`.
 	shortLength = 12 * time.Second
-	// checkTimeout limits the time to check a history. An unfinished check proves
-	// nothing, so it fails the test.
+	// checkTimeout limits the time spent checking a history of calls for linearizability. An
+	// unfinished check proves nothing, so a timeout fails the test.
 	checkTimeout = 3 * time.Minute
 )
 
@@ -34,7 +34,7 @@ type setup struct {
 	length time.Duration
 	nodes  []int
 	leases bool
-	wan    bool // the nodes are in threeRegions
+	wan    bool // simulate the round-trip times in threeRegions
 	broken breakage
 }
 
@@ -95,7 +95,9 @@ func TestChaos(t *testing.T) {
 
 func chaos(t *testing.T, s setup, nodes int) {
 	args, leases := []string{"--snapshot-entries", "300"}, 0
-	if s.leases { // the nodes share one host's monotonic clock, even if their wall clocks are changed
+	// Lease reads stay safe under the clock faults: those change only wall clocks, and leases use
+	// the host's monotonic clock.
+	if s.leases {
 		args, leases = append(args, "--lease-reads"), 1
 	}
 	rerun := fmt.Sprintf("CHAOS_SEED=%d CHAOS_NODES=%d CHAOS_LEASES=%d CHAOS_DURATION=%v go test -count=1 -v -timeout 60m -run '^TestChaos$' ./internal/test/chaos",
@@ -117,7 +119,8 @@ func chaos(t *testing.T, s setup, nodes int) {
 	})
 	l := c.startLoad(s.seed, s.broken)
 	m.run(plan(s.seed, nodes, s.length))
-	alarmed := func(n client.StatusNode) bool { return len(n.Alarms) > 0 } // no injected fault should raise one
+	// None of the injected faults should leave a node with an alarm.
+	alarmed := func(n client.StatusNode) bool { return len(n.Alarms) > 0 }
 	c.await("the cluster to work again", func() bool {
 		s := c.status()
 		return s != nil && s.Health != client.Unhealthy && !slices.ContainsFunc(s.Nodes, alarmed)
@@ -129,8 +132,8 @@ func chaos(t *testing.T, s setup, nodes int) {
 	t.Logf("\n%s", report(s, m, l, verdict, end))
 }
 
-// check fails the test unless the run injected a fault from every lane and, if
-// the run is long, from every class.
+// check fails the test unless the run injected at least one fault from each lane (a group of
+// related faults). A long run must have injected every class of fault.
 func (m *nemesis) check(long bool) {
 	for _, lane := range lanes {
 		struck := 0
@@ -146,8 +149,8 @@ func (m *nemesis) check(long bool) {
 	}
 }
 
-// check verifies that every response that the clients received is a permitted
-// one.
+// check verifies that the responses that the clients received are consistent with the cluster's
+// guarantees.
 func (l *load) check() porcupine.CheckResult {
 	t := l.c.t
 	total, times := l.c.ledger()
@@ -196,7 +199,7 @@ func (l *load) keep(info porcupine.LinearizationInfo) {
 	t.Logf("the history: %s, history.txt and history.html", dir)
 }
 
-// ledger reads the ledger's total, and how many times each id was added.
+// ledger reads the state of the ledger object: its total, and how many times each id was added.
 func (c *cluster) ledger() (total int64, times map[string]int64) {
 	c.t.Helper()
 	cl := c.dial(0, client.Config{Timeout: patience})
@@ -271,7 +274,8 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	defer near.Close()
 	l := &load{c: c, began: time.Now()}
 	var ops []porcupine.Operation
-	do := func(cl *client.Client, in input) error { // records the call as linearizable, whatever its mode
+	// do runs an operation and records it as linearizable, even if it was really a stale read.
+	do := func(cl *client.Client, in input) error {
 		w := &worker{load: l, cl: cl}
 		call := l.now()
 		out, err := w.ask(in)

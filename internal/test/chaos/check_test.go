@@ -23,8 +23,8 @@ const (
 	swap
 )
 
-// input is a call on one register, which is a key of the kv object. The empty
-// string represents nil and is never written.
+// input describes one operation on a register. Each register is a key of the kv object. The empty
+// string represents nil, and is never written as a value.
 type input struct {
 	kind            kind
 	mode            client.Mode // read mode, for a get
@@ -50,12 +50,13 @@ type output struct {
 	unknown bool // no response arrived, so any result is possible
 }
 
-// open is the end time of a call with an unknown outcome, later than that of
-// any other call. The call may take effect at any time until then. If it never
-// did, the checker can order it last.
+// open is the end time recorded for a call with an unknown outcome. It is later than any real time,
+// so the checker may place the call at any point after its start. If the call never took effect,
+// the checker can place it last.
 const open = math.MaxInt64
 
-// registers is the sequential specification of the kv object's keys.
+// registers is the model that the linearizability checker uses: it describes how the kv object's
+// keys behave when calls run one at a time.
 var registers = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}
@@ -99,7 +100,9 @@ var registers = porcupine.Model{
 // checkStale reports stale reads that returned a value before its write had begun.
 // Even a node that is far behind can only have values that a client has sent.
 func checkStale(stales, ops []porcupine.Operation) []string {
-	began := map[[2]string]int64{} // start time of each write, by key and value; each value is written once
+	// began maps a key and a value to the time at which the write of that value started. Each value
+	// is written only once.
+	began := map[[2]string]int64{}
 	for _, op := range ops {
 		in, out := op.Input.(input), op.Output.(output)
 		if in.kind == set || in.kind == swap && (out.unknown || out.swapped) {
@@ -165,9 +168,9 @@ func checkLedger(adds []add, total int64, times map[string]int64) []string {
 	return wrong
 }
 
-// checkGrants reports fencing tokens that decrease or that two owners share. A
-// lock requested after another grant was acknowledged must have a higher token,
-// or the same token if it has the same owner.
+// checkGrants reports fencing tokens that decrease or that two owners share. If a lock is requested
+// after an earlier grant was acknowledged, the new grant must have a higher token, or the same
+// token and the same owner.
 func checkGrants(grants []grant) []string {
 	var wrong []string
 	byName, owners := map[string][]grant{}, map[int64]grant{}
@@ -182,7 +185,9 @@ func checkGrants(grants []grant) []string {
 		byRet := slices.Clone(list)
 		slices.SortFunc(list, func(a, b grant) int { return cmp.Compare(a.call, b.call) })
 		slices.SortFunc(byRet, func(a, b grant) int { return cmp.Compare(a.ret, b.ret) })
-		var highest grant // among the grants acknowledged earlier
+		// highest is the grant with the highest token among those acknowledged before g was
+		// requested.
+		var highest grant
 		for _, g := range list {
 			for len(byRet) > 0 && byRet[0].ret < g.call {
 				if byRet[0].token > highest.token {
@@ -293,7 +298,7 @@ func TestReadChecker(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		mode  client.Mode
-		at    int64 // time of the read; a is written at 100 ms, b at 200 ms
+		at    int64 // time of the read; the value "a" is written at 100 ms, and "b" at 200 ms
 		value string
 		good  bool
 	}{

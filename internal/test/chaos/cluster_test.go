@@ -29,7 +29,7 @@ var binary string
 
 func TestMain(m *testing.M) {
 	flags := []string{"-tags", "chaos"}
-	if os.Getenv("CHAOS_RACE") != "" { // requires a C compiler
+	if os.Getenv("CHAOS_RACE") != "" { // the race detector is optional because it requires a C compiler
 		flags = append([]string{"-race"}, flags...)
 	}
 	nodetest.Main(m, &binary, flags...)
@@ -41,7 +41,7 @@ type node struct {
 	nodetest.Process
 	cluster *cluster
 	seed    uint64
-	down    atomic.Bool // it must not be restarted
+	down    atomic.Bool // set while a fault keeps the node down, to prevent restarts
 }
 
 // start starts the node unless it is running, is kept down or has crashed.
@@ -54,7 +54,7 @@ func (n *node) start() {
 	}
 }
 
-// wait waits for an exit that the test has caused.
+// wait waits for the node's process to exit after the test has stopped it.
 func (n *node) wait() {
 	if n.Pid() != 0 {
 		n.Wait(n.cluster.t)
@@ -74,13 +74,14 @@ func (n *node) command(line string, fatal bool) bool {
 type site struct {
 	geography
 	key      bool
-	binaries map[int]string // for nodes that run a different build
-	// anonymous treats every connection as a client's. No link can then be cut, but the costly
-	// search for a connection's owner is avoided.
+	binaries map[int]string // paths of other syncsh binaries to run, by node index
+	// anonymous makes the proxies treat every connection as coming from a client. That avoids the
+	// costly search for the process that opened each connection, but links between nodes can then
+	// not be cut.
 	anonymous bool
 }
 
-// cluster is a set of nodes that communicate through links.
+// cluster is a set of nodes that communicate through a simulated network (see links).
 type cluster struct {
 	t       testing.TB
 	site    site
@@ -92,8 +93,8 @@ type cluster struct {
 	problems []string
 }
 
-// servicePort is the port of all nodes and fronts. Each has its own address in
-// 127/8, so no other process takes the port while a node is down.
+// servicePort is the port of every node and of the proxy in front of it. Each of them has its own
+// address in 127.0.0.0/8, so no other process takes the port while a node is down.
 const servicePort = 7400
 
 // hosts allocates the first three bytes of a loopback network that no other
@@ -161,7 +162,7 @@ func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cl
 	return c
 }
 
-// withKey adds the cluster's key, if it has one, to a command line.
+// withKey adds the cluster's key file, if the cluster has one, to a command's arguments.
 func (c *cluster) withKey(args ...string) []string {
 	if c.keyFile == "" {
 		return args
@@ -193,14 +194,14 @@ func (c *cluster) end() {
 	}
 }
 
-// problem records a violation, which fails the test when it ends.
+// problem records a violated guarantee. The test continues, and fails at its end.
 func (c *cluster) problem(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
 }
 
-// addrs returns the addresses of all nodes, starting with the node first.
+// addrs returns the addresses of all nodes, starting with the node whose index is first.
 func (c *cluster) addrs(first int) []string {
 	var list []string
 	for i := range c.links.fronts {
@@ -209,8 +210,8 @@ func (c *cluster) addrs(first int) []string {
 	return list
 }
 
-// dial returns a client that knows all nodes and connects to the node first
-// initially.
+// dial returns a client that knows the addresses of all nodes, and initially connects to the node
+// whose index is first.
 func (c *cluster) dial(first int, conf client.Config) *client.Client {
 	c.t.Helper()
 	conf.Addrs = c.addrs(first % len(c.nodes))
@@ -229,8 +230,8 @@ func (c *cluster) status() *client.Status {
 	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
-// await waits until ok returns true, restarting any nodes that exited after a
-// disk failure. The string what describes the condition in the failure message.
+// await waits until ok returns true, restarting any nodes that exited after a disk failure. The
+// parameter "what" describes the condition for the failure message.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	nodetest.Await(c.t, c.nodes, c.status, what, func() bool {
@@ -278,8 +279,8 @@ func (c *cluster) awaitEqual() *client.Status {
 	return s
 }
 
-// leader queries every node directly, bypassing the links. It returns -1 if no
-// node claims to be the leader.
+// leader returns the index of the leader, or -1 if no node claims to be the leader. It queries
+// every node directly, bypassing the simulated network.
 func (c *cluster) leader() int {
 	const wait = 500 * time.Millisecond
 	terms := make([]uint64, len(c.nodes))

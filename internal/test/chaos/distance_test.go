@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// segmentBytes is how many bytes a stream sends on a path before another stream
-	// gets a turn.
+	// segmentBytes is how many bytes one TCP connection may send over a simulated link before
+	// another connection gets a turn.
 	segmentBytes = 16 << 10
-	// queueTime is how much traffic a path buffers before it blocks its senders.
+	// queueTime limits the data queued on a simulated link. Senders block once the queue would take
+	// longer than this to transmit.
 	queueTime = 50 * time.Millisecond
-	// segmentsMax limits the segments that one stream has in flight.
+	// segmentsMax limits how many chunks of data (segments) one connection may have in transit.
 	segmentsMax = 4096
 )
 
@@ -24,11 +25,12 @@ type geography struct {
 	// roundTrips holds the round-trip times between nodes 1 and 2, 1 and 3, and 2 and 3. A
 	// single value applies to all pairs. Further nodes share the regions of the first three.
 	roundTrips []time.Duration
-	clients    time.Duration // round-trip time between a client and a front
+	clients    time.Duration // round-trip time between a client and any node's proxy
 	mbit       float64       // Mbit/s per link and direction; 0 means no limit
 }
 
-// threeRegions has two regions close to each other and one far from both.
+// threeRegions holds the round-trip times for three regions, two of which are close to each other
+// while the third is far from both.
 var threeRegions = []time.Duration{10 * time.Millisecond, 140 * time.Millisecond, 250 * time.Millisecond}
 
 func (g geography) roundTrip(k link) time.Duration {
@@ -45,17 +47,18 @@ func (g geography) roundTrip(k link) time.Duration {
 	return g.roundTrips[k.from%3+k.to%3-1]
 }
 
-// path is one direction of a link. All its streams share its bandwidth and its queue.
+// path is one direction of a simulated link. All connections over it share its bandwidth and its
+// queue.
 type path struct {
 	delay time.Duration
 	mbit  float64
 
 	mu    sync.Mutex
-	free  time.Time // when all queued bytes will have been sent
+	free  time.Time // the time at which all queued bytes will have been sent
 	bytes int
 }
 
-// path returns the path of a link.
+// path returns the state that simulates the delay and bandwidth of link k.
 func (l *links) path(k link) *path {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,14 +96,16 @@ func (p *path) enqueue(n int) time.Time {
 	return p.free
 }
 
-// segment is a piece of a stream in transit. If err is set, it is the last one.
+// segment is a chunk of a connection's data in transit. A segment with err set marks the end of the
+// connection.
 type segment struct {
 	data    []byte
 	err     error
 	arrives time.Time
 }
 
-// carry reads a stream to its end, as fast as the path's bandwidth allows.
+// carry reads from src until it ends, no faster than the path's bandwidth allows, and sends the
+// data to the segments channel.
 func (p *path) carry(src net.Conn, segments chan<- segment) {
 	defer close(segments)
 	buf := make([]byte, segmentBytes)

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// outside represents a client, as opposed to a node. Client connections can be
-// reset, but not partitioned.
+// outside takes the place of a node index when a connection comes from a client. The test can reset
+// client connections, but not partition them.
 const outside = -1
 
 // A link is the route from one node to another. The reverse direction is a
@@ -28,7 +28,7 @@ type link struct{ from, to int }
 type state struct {
 	cut     bool
 	reject  bool          // on a cut link, close connections instead of holding their bytes
-	tcpOnly bool          // on a cut link, still forward packets, so gossip keeps working
+	tcpOnly bool          // cut only TCP: UDP packets still pass, so gossip keeps working
 	lag     time.Duration // maximum delay of each stream segment and each packet
 }
 
@@ -60,7 +60,7 @@ type front struct {
 	udp        *net.UDPConn
 }
 
-// relay is one stream through a front.
+// relay is one TCP connection that a node's proxy (its front) forwards.
 type relay struct {
 	from, to  int
 	near, far net.Conn
@@ -73,7 +73,7 @@ func newLinks(g geography) *links {
 	return l
 }
 
-// add creates the next node's front, listening on addr.
+// add creates the proxy for the next node. The proxy listens on addr and forwards to real.
 func (l *links) add(addr, real netip.AddrPort) error {
 	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
 	if err != nil {
@@ -89,7 +89,7 @@ func (l *links) add(addr, real netip.AddrPort) error {
 	return nil
 }
 
-// run starts forwarding traffic. All fronts must have been added.
+// run starts forwarding traffic. Call it only after add has been called for every node.
 func (l *links) run() {
 	for _, f := range l.fronts {
 		l.running.Go(func() { l.accept(f) })
@@ -112,8 +112,8 @@ func (l *links) close() {
 	l.running.Wait()
 }
 
-// set changes the state of links. If the new state rejects connections, their
-// streams are reset.
+// set changes the state of the given links. If the new state rejects connections, it also resets
+// the existing connections over those links.
 func (l *links) set(s state, of ...link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,7 +167,8 @@ func (l *links) accept(f *front) {
 func (l *links) relay(f *front, near net.Conn) {
 	began := time.Now()
 	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)
-	time.Sleep(l.geography.roundTrip(link{from, f.node}) - time.Since(began)) // TCP's handshake
+	// Simulate the round trip that the TCP handshake would take.
+	time.Sleep(l.geography.roundTrip(link{from, f.node}) - time.Since(began))
 	far, err := net.Dial("tcp", f.real.String())
 	if err != nil {
 		near.Close()
@@ -196,7 +197,9 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	for s := range segments {
 		time.Sleep(time.Until(s.arrives))
 		if !l.pass(r, k) {
-			continue // drain until carry reaches the end of the stream
+			// The connection is closed. Keep discarding its data, so that the goroutine running
+			// carry can finish.
+			continue
 		}
 		if _, err := dst.Write(s.data); err != nil || s.err != nil {
 			l.mu.Lock()
@@ -223,8 +226,8 @@ func (l *links) pass(r *relay, k link) bool {
 	return !r.closed
 }
 
-// packets forwards gossip packets. A node responds to the address inside a
-// packet, so the front can be the packet's source address.
+// packets forwards a node's incoming gossip packets. The forwarded packets have the proxy's source
+// address, which is harmless because a node replies to the address given inside the packet.
 func (l *links) packets(f *front) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -236,7 +239,7 @@ func (l *links) packets(f *front) {
 			if closed {
 				return
 			}
-			continue // an ICMP error for an earlier packet
+			continue // the error is an ICMP report about an earlier packet, so keep reading
 		}
 		k := link{outside, f.node}
 		for _, other := range l.fronts {
@@ -251,7 +254,8 @@ func (l *links) packets(f *front) {
 			continue
 		}
 		packet := append([]byte(nil), buf[:n]...)
-		send := func() { f.udp.WriteToUDPAddrPort(packet, f.real) } // packets may get lost
+		// The write error is ignored, because gossip tolerates lost packets.
+		send := func() { f.udp.WriteToUDPAddrPort(packet, f.real) }
 		if delay := l.geography.roundTrip(k) / 2; s.lag > 0 || delay > 0 {
 			time.AfterFunc(delay+rand.N(s.lag+1), send)
 		} else {
@@ -260,9 +264,8 @@ func (l *links) packets(f *front) {
 	}
 }
 
-// socketOwner uses the kernel's socket tables to find the process that owns the
-// connection between two addresses. It returns outside if none of the processes
-// does.
+// socketOwner uses the kernel's socket tables to find which of the given processes owns the
+// connection between two addresses. It returns the constant outside if none of them does.
 func socketOwner(from, to netip.AddrPort, pids []int) int {
 	inode := socketInode(from, to)
 	if inode == "" {

@@ -29,8 +29,8 @@ const (
 	kept                // the call took effect, but its result was lost
 )
 
-// fateOf classifies a call's error. It sets wrong if no injected fault explains
-// the error.
+// fateOf classifies a call's error. The result "wrong" is true if none of the injected faults could
+// have caused the error.
 func fateOf(err error) (f fate, wrong bool) {
 	switch client.CodeOf(err) {
 	case client.CodeOK:
@@ -45,7 +45,7 @@ func fateOf(err error) (f fate, wrong bool) {
 	return outcomeUnknown, true
 }
 
-// Limits of the load.
+// These constants control the calls that the workers make.
 const (
 	// callTimeout is short so that some calls end with an unknown outcome.
 	callTimeout = 2500 * time.Millisecond
@@ -57,20 +57,20 @@ const (
 	// calls, which keeps each key's history short enough to check.
 	keysAtOnce = 4
 	keyCalls   = 600
-	// bound is the maximum staleness of bounded reads. clockStep is the resolution
-	// of the clock that a node uses to measure it.
+	// bound is the maximum staleness that bounded reads allow. clockStep is the resolution of the
+	// clock with which a node measures staleness.
 	bound     = 400 * time.Millisecond
 	clockStep = time.Millisecond
 	// lockTTL is short so that some locks expire and go to other workers.
 	lockTTL = 0.3
 )
 
-// readModes lists the modes for reading registers. Each entry is equally
-// likely.
+// readModes lists the modes in which workers read registers. A worker picks an entry at random, so
+// a mode that is listed twice is used twice as often.
 var readModes = []client.Mode{client.Linearizable, client.Lease, client.Lease, client.Bounded(bound), client.Stale}
 
-// breakage is a deliberate error in the load, to verify that the checks detect
-// it.
+// breakage is a deliberate mistake in how the workers record their calls. It is used to prove that
+// the checks can fail.
 type breakage string
 
 const (
@@ -80,14 +80,14 @@ const (
 	forgetWrites breakage = "unknown" // record writes with an unknown outcome as refused
 )
 
-// add is a call of ledger:add.
+// add records one call of ledger:add and its outcome.
 type add struct {
 	id    string
 	fate  fate
 	total int64
 }
 
-// grant is a lock that was acquired.
+// grant records one successful acquisition of a lock.
 type grant struct {
 	name      string
 	owner     string
@@ -104,8 +104,10 @@ type load struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
-	mu     sync.Mutex
-	ops    []porcupine.Operation // register operations; an unknown outcome has the end time open
+	mu sync.Mutex
+	// ops holds the register operations. Those with an unknown outcome have the constant open as
+	// their end time.
+	ops    []porcupine.Operation
 	stales []porcupine.Operation // stale reads of registers
 	reads  map[client.Mode]int   // number of successful reads
 	adds   []add
@@ -162,13 +164,15 @@ func (l *load) stop() {
 
 func (l *load) now() int64 { return int64(time.Since(l.began)) }
 
-// worker makes one call after the other.
+// worker is a simulated user that makes one call at a time.
 type worker struct {
-	load   *load
-	cl     *client.Client
-	do     func(*worker, int)
-	name   string
-	client int // porcupine client id; it changes after an unknown outcome
+	load *load
+	cl   *client.Client
+	do   func(*worker, int)
+	name string
+	// client is the worker's id in the checker's history. It changes after a call with an unknown
+	// outcome, because that call counts as still running.
+	client int
 	rng    *rand.Rand
 	seen   map[string]string // the last value that this worker saw for each key
 }
@@ -200,7 +204,7 @@ func (w *worker) key() string {
 	return fmt.Sprintf("k%d", w.load.drawn/keyCalls*keysAtOnce+w.rng.IntN(keysAtOnce))
 }
 
-// register reads, sets or swaps a key. Each value is written once.
+// register performs a random get, set or swap on a key. It never writes the same value twice.
 func (w *worker) register(i int) {
 	in := input{kind: get, key: w.key(), mode: readModes[w.rng.IntN(len(readModes))]}
 	if draw := w.rng.IntN(10); draw < 3 {
@@ -229,9 +233,9 @@ func (w *worker) register(i int) {
 	w.load.took(op)
 }
 
-// took records an operation. A bounded read may reflect an earlier state, so
-// its start time is moved back by its bound. Stale reads may be of any age and
-// are recorded separately.
+// took records a completed operation for the checker. A bounded read may return an older state, so
+// its start time is moved back by the staleness bound. Stale reads may be of any age and are
+// recorded separately.
 func (l *load) took(op porcupine.Operation) {
 	mode := op.Input.(input).mode
 	l.mu.Lock()
@@ -260,7 +264,9 @@ func (w *worker) ask(in input) (output, error) {
 		}
 		v, err := w.cl.Reading(mode).Query(ctx, "kv", "get", in.key)
 		if _, ok := mode.Within(); (ok || mode == client.Stale) && client.CodeOf(err) == client.CodeNotFound {
-			err = nil // the read saw the state before the deploy, when the key had no value
+			// This read saw the state from before kv was deployed. Treat that as a key without a
+			// value.
+			err = nil
 		}
 		return output{value: nth(v, 0)}, err
 	case set:

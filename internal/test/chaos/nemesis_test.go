@@ -103,7 +103,8 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 		return m.disk(n, "disk full", true)
 	case "clock ahead":
 		if undo, ok = m.clock(n, m.further(s.amount)); ok {
-			m.transfer(at) // a clock only matters on a node that becomes leader
+			// Only the leader's clock affects the cluster, so make this node the leader.
+			m.transfer(at)
 		}
 		return undo, ok
 	case "clock behind":
@@ -121,7 +122,7 @@ func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok boo
 	}
 	undo = func() {
 		for _, n := range nodes {
-			n.wait() // a graceful stop takes a while
+			n.wait() // a node that was stopped gracefully may still be exiting
 			n.down.Store(false)
 			n.start()
 		}
@@ -152,8 +153,8 @@ func (m *nemesis) blackout() bool {
 	return true
 }
 
-// disk makes a node's disk fail. If the node exits as a result, undo restarts
-// it.
+// disk sends a node a command that makes its disk fail. The returned undo function repairs the
+// disk, and restarts the node if the failure made it exit.
 func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bool) {
 	ok = n.command(command, ending)
 	return func() {
@@ -168,9 +169,8 @@ func (m *nemesis) clock(n *node, ahead time.Duration) (undo func(), ok bool) {
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// further returns a clock offset larger than all previous ones. The log clock
-// never goes back and has already reached those, and sessions expire only when
-// it advances.
+// further returns a clock offset larger than all previous ones. The cluster's log clock never goes
+// back, so repeating an earlier offset would not advance it, and no sessions would expire.
 func (m *nemesis) further(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -196,14 +196,17 @@ func (m *nemesis) transfer(at int) bool {
 	return to >= 0 && cl.TransferLeadership(ctx, members[to].ID) == nil
 }
 
-// network changes the links of a node.
+// network injects a network fault into the links of the node at the given index, and returns a
+// function that ends the fault.
 func (m *nemesis) network(s step, at int) (undo func()) {
 	other := s.other
 	if other == at {
 		other = (at + 1) % len(m.c.nodes)
 	}
 	half := map[int]bool{at: true}
-	if s.class == "halves" { // the minority of five nodes is two
+	// Add nodes to the partitioned side until it is the largest possible minority, for example two
+	// of five.
+	if s.class == "halves" {
 		for i := 1; len(half) < len(m.c.nodes)/2; i++ {
 			half[(at+i)%len(m.c.nodes)] = true
 		}

@@ -10,14 +10,18 @@ import (
 	"time"
 )
 
-// leading, as a step's target, means whichever node is the leader at that time.
+// leading is a special value for step.target. It means whichever node is the leader when the step
+// starts.
 const leading = -1
 
-// step is one fault. It starts after gap and lasts for hold.
+// step is one fault in a plan. The fault starts after a pause of length gap, and lasts for the
+// duration hold.
 type step struct {
-	class     string
-	target    int  // a node, or leading
-	other     int  // the fallback if there is no leader, or the other end of a link
+	class  string
+	target int // a node index, or the constant leading
+	// other is a second node: the other end of a link, or the target if the step is aimed at the
+	// leader and there is none.
+	other     int
 	reject    bool // whether a cut link closes its connections
 	gap, hold time.Duration
 	amount    time.Duration // size of a delay or clock offset
@@ -36,8 +40,8 @@ type lane struct {
 	classes []string
 }
 
-// lanes groups the faults by what they affect. Each lane has one active fault at
-// a time.
+// lanes groups the faults by what they affect. The groups run concurrently, and each has one active
+// fault at a time.
 var lanes = []lane{
 	{"process", []string{"kill", "pause", "power", "stop", "pause", "transfer", "blackout"}},
 	{"disk", []string{"disk slow", "disk fail", "disk full", "disk stall"}},
@@ -45,14 +49,16 @@ var lanes = []lane{
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
-// Durations of steps. A pause may exceed the longest election timeout (1.2 s),
-// and a partition may exceed the time that a client waits for a node.
+// These constants bound the durations of faults and of the gaps between them. A pause may exceed
+// the longest election timeout (1.2 s), and a partition may exceed the time that a client waits for
+// a node.
 const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second
 	lagMax           = 150 * time.Millisecond
 	slowMax          = 100 * time.Millisecond
-	// clockMax exceeds a session's time to live, which is one hour.
+	// clockMax is the largest clock offset. It exceeds a session's time to live (one hour), so that
+	// a clock fault can make sessions expire.
 	clockMax = 2 * time.Hour
 )
 
@@ -66,7 +72,9 @@ func plan(seed uint64, nodes int, length time.Duration) [][]step {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		var deck []string
 		for at := time.Duration(0); at < length || len(deck) > 0; {
-			if len(deck) == 0 { // use every class before repeating any
+			// Draw from a shuffled deck, so that every class of fault is used before any is
+			// repeated.
+			if len(deck) == 0 {
 				for _, j := range rng.Perm(len(lane.classes)) {
 					deck = append(deck, lane.classes[j])
 				}
@@ -94,7 +102,8 @@ func draw(rng *rand.Rand, nodes int) step {
 	return s
 }
 
-// amountMax bounds step.amount, for the faults that have one.
+// amountMax gives the largest delay or clock offset (step.amount) for each class of fault that has
+// one.
 var amountMax = map[string]time.Duration{"disk slow": slowMax, "lag": lagMax, "clock ahead": clockMax, "clock behind": clockMax}
 
 func amount(rng *rand.Rand, class string) time.Duration {

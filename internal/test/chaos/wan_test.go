@@ -22,9 +22,9 @@ import (
 // variant.
 type variant struct {
 	name    string
-	unequal bool // threeRegions instead of the measurement's round trip
+	unequal bool // use the round-trip times in threeRegions instead of one time for all links
 	key     bool
-	old     bool // one follower runs $WAN_OLD
+	old     bool // one follower runs the older binary named by $WAN_OLD
 }
 
 // BenchmarkWAN measures three nodes behind links with delay and limited bandwidth, and
@@ -98,14 +98,16 @@ func (c *cluster) farthest() int {
 	return b
 }
 
-// beside connects a client in the region of a node.
+// beside returns a client that connects directly to a node, with no simulated delay, as if it were
+// in the same region.
 func (c *cluster) beside(node int, timeout time.Duration) *client.Client {
 	cl := c.dialAt(client.Config{Addrs: []string{c.links.fronts[node].real.String()}, Timeout: timeout})
 	c.t.Cleanup(func() { cl.Close() })
 	return cl
 }
 
-// target reports a metric, and fails if it is not within its bounds.
+// target reports a benchmark metric, and fails the benchmark unless the value is between least and
+// most.
 func target(b *testing.B, unit string, value, least, most float64) {
 	b.Helper()
 	b.ReportMetric(value, unit)
@@ -214,7 +216,9 @@ func failover(b *testing.B, c *cluster) {
 			_, err := cl.Call(context.Background(), "kv", "set", "k", 1)
 			return err
 		}
-		timeEach(b, 3, set) // opens the session; the restarted node connects meanwhile
+		// These untimed calls open the client's session, and give the node that was restarted in
+		// the previous round time to reconnect.
+		timeEach(b, 3, set)
 		time.Sleep(time.Second + 8*c.links.geography.clients)
 		took = append(took, timeEach(b, 1, func() error {
 			c.nodes[leader].Kill()
@@ -224,7 +228,8 @@ func failover(b *testing.B, c *cluster) {
 		c.nodes[leader].start()
 	}
 	slices.Sort(took)
-	slack := max(1, c.links.geography.clients.Seconds()/0.3) // the targets assume a round trip of 300 ms
+	// The time limits assume a round trip of 300 ms, so scale them up for slower links.
+	slack := max(1, c.links.geography.clients.Seconds()/0.3)
 	target(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
 	target(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
@@ -235,22 +240,26 @@ func oneShot(b *testing.B, c *cluster) {
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
 	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
 	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
-	if len(c.site.binaries) > 0 { // machine version 1 needs a commit to open the session
+	// With an older binary in the cluster, it may run machine version 1, where opening a session
+	// takes a commit and thus one more round trip.
+	if len(c.site.binaries) > 0 {
 		most = 6
 	}
 	b.ReportMetric(trips, "exactly")
-	target(b, "round-trips", math.Round(trips), 2, most) // the fraction is processing time, such as an fsync
+	// Round to whole round trips, because the remainder is processing time, such as an fsync.
+	target(b, "round-trips", math.Round(trips), 2, most)
 }
 
-// A call that takes longer than the base election timeout to cross the link is sent only
-// once, and the nodes measure their round-trip times.
+// A large call that takes longer than the base election timeout to cross a slow link must be sent
+// between the nodes only once. The test also checks that the nodes measure their round-trip times.
 func TestSlowLink(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 40 * time.Millisecond
 	c := newWAN(t, variant{}, roundTrip, 20)
 	for attempt := 1; ; attempt++ {
 		ratio, elections, failed := c.store(3e6, patience)
-		if elections > 0 && attempt < 5 { // a busy host can also cause elections
+		// A busy host can cause an election too, so try a few times before failing.
+		if elections > 0 && attempt < 5 {
 			continue
 		}
 		if ratio > 1.2 || elections > 0 || failed > 0 {

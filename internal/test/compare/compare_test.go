@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// memoryBank acknowledges every write, but discards the next one of the workload lose.
+// memoryBank is an in-memory fake of a benchmarked system. It acknowledges every write, but
+// silently discards one write of the workload named in its lose field.
 type memoryBank struct {
 	mu       sync.Mutex
 	counter  int64
@@ -89,7 +90,9 @@ func TestVerifyDetectsOneLostWrite(t *testing.T) {
 }
 
 func TestWorkloadsReadTheirShare(t *testing.T) {
-	const requests = 10_000 // the tolerance is then ten standard deviations
+	// With this many requests, the tolerance below is ten standard deviations, so the test does not
+	// fail by chance.
+	const requests = 10_000
 	for w, percent := range map[workload]int64{transfer: 0, halfReads: 50, mostReads: 90, read: 100} {
 		b := &memoryBank{balances: map[string]int64{}}
 		b.open(t.Context(), 0, 10)
@@ -121,8 +124,8 @@ func TestSelectTrials(t *testing.T) {
 	}
 }
 
-// After the complete rounds, only the trial with a noisy cell runs again, for longer, until
-// that cell is steady.
+// After the regular rounds, a measurement whose results vary too much is repeated, with longer
+// runs, until it is steady. Steady measurements are not repeated.
 func TestNoisyCellsGetMoreRounds(t *testing.T) {
 	calls := 0
 	run := func(_ context.Context, l load) (sample, error) {
@@ -149,7 +152,8 @@ func TestNoisyCellsGetMoreRounds(t *testing.T) {
 	}
 }
 
-// The median of the rounds' ratios would be 2 here, although both cells show the same rate.
+// The ratio in the report must agree with the rates shown next to it. Both systems here have the
+// same rate overall, so the ratio must be 1.0, although the median of the per-round ratios is 2.
 func TestRatiosAgreeWithTheFigures(t *testing.T) {
 	rounds := func(ops ...int64) []sample {
 		return each(ops, func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} })

@@ -32,26 +32,33 @@ var (
 )
 
 const (
-	// appRequests is the number of requests per server, before a node is killed and again after.
+	// appRequests is the number of requests that each server handles before a node is killed. It
+	// handles as many again afterwards.
 	appRequests = 12
-	// appHang is how long a request or a shutdown may take: several timeouts of the application's client.
+	// appHang is how long a request or a shutdown may take before it counts as hanging. It is
+	// several times the timeout of the application's syncsh client.
 	appHang = 3 * time.Minute
 
-	// Each server has two workers, and recycles them after five requests.
+	// These are the servers' command lines. Each server has two worker processes, and replaces a
+	// worker after five requests.
 	gunicorn = "gunicorn --bind ADDR --workers 2 --max-requests 5 --timeout 600 --graceful-timeout 600 "
 	uwsgi    = "uwsgi --plugin python3 --http-socket ADDR --master --processes 2 --enable-threads --max-requests 5 " +
 		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app"
-	// Debian's packages are installed for its own interpreter, which may not be the first
-	// on PATH.
+	// Run Celery with /usr/bin/python3, because Debian installs its packages for that interpreter,
+	// which may not be the first on PATH.
 	celery = "/usr/bin/python3 -m celery --app tasks worker --include app --pool prefork --concurrency 2 --max-tasks-per-child 5 " +
 		"--without-gossip --without-mingle --without-heartbeat"
 )
 
-// appSetup is a way to run an application.
+// appSetup describes one configuration of an application server.
 type appSetup struct {
-	name       string
-	commands   []string // ADDR stands for the server's address, and PORT for that of its broker
-	interrupts bool     // its requests run in a main thread or a greenlet
+	name string
+	// commands start the server. ADDR is replaced by the server's address, and PORT by the port of
+	// Celery's message broker.
+	commands []string
+	// interrupts is true if requests run in a main thread or a greenlet, where they can be
+	// interrupted. The test then requires that some were.
+	interrupts bool
 }
 
 // appServers are the ways to run testdata/appservers/app.py.
@@ -83,7 +90,8 @@ func TestAppServers(t *testing.T) {
 		t.Fatalf("no server matches %q", pattern)
 	}
 	t.Run("http", func(t *testing.T) { runAppServers(t, setups, false) })
-	// Here gevent patches the ssl module after the client has begun to use it.
+	// Test HTTPS with the gevent_preload setup, in which gevent patches Python's ssl module after
+	// the client has begun to use it.
 	if i := slices.IndexFunc(setups, func(s appSetup) bool { return s.name == "gevent_preload" }); i >= 0 {
 		t.Run("https", func(t *testing.T) { runAppServers(t, setups[i:i+1], true) })
 	}
@@ -111,7 +119,9 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		t.Fatal(err)
 	}
 	runIn(t, dir, cmp.Or(*appServersClient, binary), "generate", "py", "books.lua", "lock", "-o", "syncsh.py")
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // it never accepts
+	// This listener never accepts connections. The application uses it as a node that does not
+	// respond.
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,8 +142,8 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		servers = append(servers, startAppServer(t, dir, setup, env))
 	}
 
-	// The leader is killed once every server has handled its first requests. Until then, the
-	// faster servers get more.
+	// Kill the leader once every server has handled its first requests. Faster servers keep getting
+	// requests while they wait for the slower ones.
 	var warm, done sync.WaitGroup
 	var killed atomic.Bool
 	for _, s := range servers {
@@ -204,7 +214,7 @@ func startAppServer(t *testing.T, dir string, setup appSetup, env []string) *app
 	return s
 }
 
-// fail reports a server's first failure, and ends its load.
+// fail reports a server's first failure, and stops sending it requests.
 func (s *appServer) fail(format string, args ...any) {
 	if !s.failed.Swap(true) {
 		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
@@ -212,7 +222,7 @@ func (s *appServer) fail(format string, args ...any) {
 	}
 }
 
-// load sends three requests at a time until there have been enough.
+// load sends three requests at a time until enough returns true for the number served.
 func (s *appServer) load(enough func(served int64) bool) {
 	by := time.Now().Add(3 * appHang)
 	var senders sync.WaitGroup
@@ -225,7 +235,9 @@ func (s *appServer) load(enough func(served int64) bool) {
 					s.fail("a request hangs")
 				case time.Now().After(by):
 					s.fail("no progress, or the lock is never free: %d requests were served; the last error is %v", s.served.Load(), err)
-				case err != nil: // the server is starting, or has dropped a connection with a recycled worker
+				// Ignore connection errors: the server may still be starting, or may have dropped
+				// the connection when it replaced a worker.
+				case err != nil:
 				case text != "ok":
 					s.fail("%s", text)
 				default:
@@ -264,7 +276,8 @@ func (s *appServer) stop() {
 	}
 }
 
-// records returns the subjects of the application's records of one kind.
+// records reads the log file that the application writes, and returns the subject of each record of
+// the given kind.
 func (s *appServer) records(kind string) (subjects []string) {
 	text, _ := os.ReadFile(filepath.Join(s.dir, s.name+".records"))
 	for line := range strings.Lines(string(text)) {
@@ -275,7 +288,8 @@ func (s *appServer) records(kind string) (subjects []string) {
 	return subjects
 }
 
-// check compares the records with how often each id was stored.
+// check compares the calls that the application logged with the number of times that each id was
+// stored in the cluster.
 func (s *appServer) check(stored map[string]int) {
 	for id, n := range stored {
 		if n != 1 {

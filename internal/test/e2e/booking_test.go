@@ -14,7 +14,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// startBookingSite runs the first block of the example's walkthrough, which starts the nodes and nginx.
+// startBookingSite runs the first code block of the booking example's README, which starts the
+// nodes and nginx.
 func startBookingSite(t *testing.T) *page {
 	needClients(t)
 	chromium.Find(t)
@@ -56,7 +57,10 @@ func visit(t *testing.T, browser *chromium.Browser, addr, name string, tabs int)
 	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
 	for i := range tabs {
 		tab := browser.NewTab(profile)
-		if i == 0 { // the profile remembers the password; fetch fails while the URL contains it
+		// Log in once with the password in the URL, which the browser profile then remembers. The
+		// page itself must be opened without it, because fetch fails on a page whose URL contains
+		// credentials.
+		if i == 0 {
 			tab.Must("Page.navigate", map[string]any{"url": fmt.Sprintf("https://%s:%[1]s-password@%s/page.js", name, addr)}, nil)
 		}
 		tab.Must("Page.navigate", map[string]any{"url": "https://" + addr}, nil)
@@ -79,7 +83,8 @@ func (v *visitor) await(tab int, js string, want any) {
 	}
 }
 
-// sees waits until a list is current and has the expected rows, in every tab.
+// sees waits until, in every tab, the given list on the page is up to date and has the expected
+// rows.
 func (v *visitor) sees(list, want string) {
 	v.t.Helper()
 	for tab := range v.tabs {
@@ -87,7 +92,7 @@ func (v *visitor) sees(list, want string) {
 	}
 }
 
-// clicks presses the button of a row, in the last tab.
+// clicks presses the button in one row of a list, in the visitor's last tab.
 func (v *visitor) clicks(list, row string) {
 	v.t.Helper()
 	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, list, row), true)
@@ -108,7 +113,8 @@ func TestBookingPage(t *testing.T) {
 	bob.sees("mine", "Tosca")
 	ann.sees("top", "Aida: 1, Tosca: 1")
 
-	// Bob's own header has no effect, and a page that tries to act for somebody gets an error.
+	// Bob can't see Ann's bookings. A forged Syncsh-As header has no effect, and a request with
+	// ?acting=true is rejected.
 	const forged = `fetch("/syncsh/v1/call/booking/mine%s", {headers: {"Syncsh-As": "visitor:ann"}}).then(r => r.json()).then(r => r.code ?? r.values[0].map(t => t.show).join())`
 	bob.await(0, fmt.Sprintf(forged, ""), "Tosca")
 	bob.await(0, fmt.Sprintf(forged, "?acting=true"), "bad_argument")
@@ -126,7 +132,8 @@ func TestBookingPage(t *testing.T) {
 	bob.sees("mine", "Tosca, Norma")
 	ann.sees("top", "Tosca: 2, Aida: 1, Norma: 1")
 
-	// The new version shows titles in capitals, and the open pages follow it.
+	// Deploy a version of the script that returns show titles in capitals. The open pages must
+	// update without a reload.
 	script := filepath.Join(t.TempDir(), "booking.lua")
 	p.shell.run(`sed 's/rows\[#rows + 1\] = ticket/rows[#rows + 1] = {id = ticket.id, show = ticket.show:upper()}/' examples/booking/booking.lua >`+script, nil)
 	c.syncsh("deploy", script, "-c", c.connect())

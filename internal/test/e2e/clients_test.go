@@ -56,17 +56,18 @@ func (p *program) tell(line any) {
 // hear returns the next line that the program prints.
 func (p *program) hear() string {
 	p.t.Helper()
-	defer time.AfterFunc(patience, func() { p.kill() }).Stop() // Scan then fails
+	// Kill the program if it prints nothing in time, which makes the Scan below return false.
+	defer time.AfterFunc(patience, func() { p.kill() }).Stop()
 	if !p.out.Scan() {
 		p.t.Fatalf("%s has ended, or said nothing for %v", p.name, patience)
 	}
 	return p.out.Text()
 }
 
-// writeClients generates a cluster's clients next to copies of testdata/clients/NAME.ts
-// and NAME.py, and compiles the former with the strictest options. It returns the
-// commands to run in dir. If scripts are given, the clients are generated from them,
-// without a cluster.
+// writeClients generates the TypeScript and Python clients for the cluster's objects, copies
+// testdata/clients/NAME.ts and NAME.py next to them, and compiles the TypeScript with the strictest
+// options. It returns the directory and the commands to run in it. If scripts are given, the
+// clients are generated from those instead of from the cluster.
 func (c *cluster) writeClients(name string, scripts ...string) (dir string, commands [][]string) {
 	c.t.Helper()
 	dir, from := c.t.TempDir(), scripts
@@ -143,7 +144,8 @@ func TestClientsCountExactly(t *testing.T) {
 	c.endTally(programs, 0)
 }
 
-// startTally starts programs that count through freshly generated clients.
+// startTally generates clients, and starts TypeScript and Python programs that use them to
+// increment the tally object.
 func (c *cluster) startTally() []*program {
 	return c.startPrograms(c.writeClients("tally"))
 }
@@ -166,8 +168,8 @@ func (c *cluster) awaitTally(n int) {
 	c.await("calls that go on", func() bool { return c.tally() > before+n })
 }
 
-// endTally stops the programs, and checks the tally and what their watches saw. sum is the
-// number of calls that other clients made.
+// endTally stops the programs, and checks the tally object's final count and what the programs'
+// watches saw. sum is the number of calls that other clients made.
 func (c *cluster) endTally(programs []*program, sum int) {
 	t := c.t
 	for _, p := range programs {
@@ -194,8 +196,8 @@ func (c *cluster) endTally(programs []*program, sum int) {
 	}
 }
 
-// TestClientsEdges covers values, errors, permissions, a terminated watch and an
-// expired session, over HTTPS and through syncsh web.
+// TestClientsEdges checks how the generated clients handle unusual values, errors, missing
+// permissions, a terminated watch and an expired session, both over HTTPS and through syncsh web.
 func TestClientsEdges(t *testing.T) {
 	needClients(t)
 	c := newCluster(t, 1)

@@ -23,24 +23,25 @@ var binary string
 
 func TestMain(m *testing.M) {
 	wiretest.Waiting()
-	os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin") // for nginx
+	// nginx is installed in /usr/sbin, which is often not on a user's PATH.
+	os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	nodetest.Main(m, &binary)
 }
 
-// process is a node of a cluster.
+// process is one node of a test cluster, running as a separate process.
 type process struct {
 	nodetest.Process
 	addr, data string
 }
 
-// cluster is a set of processes on loopback.
+// cluster is a set of node processes that listen on loopback addresses.
 type cluster struct {
 	t     *testing.T
 	dir   string
 	nodes []*process
-	extra []string // flags of every node
-	key   string   // the key file of administrators, if the cluster has a key
-	cli   string   // the binary that runs commands, if not the one built for the tests
+	extra []string // additional flags passed to every node
+	key   string   // the key file that commands use, if the cluster has a key
+	cli   string   // if set, the syncsh binary to run commands with instead of the test build
 	env   []string // added to the environment of commands
 }
 
@@ -100,7 +101,7 @@ func (c *cluster) startAll() {
 	}
 }
 
-// connect returns the value of -c that lists all nodes.
+// connect returns the addresses of all nodes, formatted as a value for the -c flag.
 func (c *cluster) connect() string {
 	var addrs []string
 	for _, p := range c.nodes {
@@ -127,8 +128,8 @@ func (c *cluster) status() *client.Status {
 	return nodetest.Status(c.command("status", "--json", "--timeout", "2s", "-c", c.connect()))
 }
 
-// await waits until ok returns true. The string what describes the condition in
-// the failure message.
+// await waits until ok returns true. The parameter "what" describes the condition for the failure
+// message.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	nodetest.Await(c.t, c.nodes, c.status, what, ok)
@@ -145,8 +146,8 @@ func (c *cluster) awaitHealthy(alive int) *client.Status {
 	return s
 }
 
-// awaitEqual waits until all nodes of the configuration are at the same index
-// with the same digest.
+// awaitEqual waits until all members of the cluster have reached the same log index and have the
+// same state digest.
 func (c *cluster) awaitEqual(nodes int) *client.Status {
 	c.t.Helper()
 	var s *client.Status

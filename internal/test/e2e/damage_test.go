@@ -9,11 +9,10 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// A call that only n1 and n3 have stored is acknowledged, both are killed, and a
-// bit flips in the last record of n3's log. n3 must not mistake that for a write
-// torn by a crash, because together with n2, which was down, it would form a
-// majority without the call. It refuses to start, and the call is there once n1 is
-// back (scenarios 54 and 81).
+// Only n1 and n3 store an acknowledged call, because n2 is down. Both are then killed, and a bit
+// flips in the last record of n3's log. n3 must not discard that record as a write torn by the
+// crash, because n2 and n3 could then form a majority that lacks the call. Instead n3 refuses to
+// start, and the call is still there once n1 is back (scenarios 54 and 81 in docs/EVIDENCE.md).
 func TestDamagedTail(t *testing.T) {
 	c := newCluster(t, 3)
 	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -40,7 +39,7 @@ func TestDamagedTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const head = 24 // header size; see docs/FORMATS.md
+	const head = 24 // size of a log record's header; see docs/FORMATS.md
 	b[last.Offset+head+5] ^= 1
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,8 @@ func TestKillLeaderAndPower(t *testing.T) {
 	l.stop()
 	value := c.counter()
 	t.Logf("acknowledged %d, unknown %d, refused %d, counter %d", l.acked.Load(), l.unknown.Load(), l.refused.Load(), value)
-	// Thanks to sessions, every call got a response and executed once.
+	// Clients retry within their sessions, so despite the kills every call must have got a response
+	// and executed exactly once.
 	if want := l.acked.Load() + int64(len(c.nodes)); value != want || l.unknown.Load() != 0 {
 		t.Fatalf("counter is %d after %d acknowledged and %d unknown calls: want %d, and none unknown", value, l.acked.Load(), l.unknown.Load(), want)
 	}
@@ -146,7 +147,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	defer cancel()
 	cl := c.dial(ctx)
 	defer cl.Close()
-	// Write more than the log tail that a leader keeps for slow followers.
+	// A leader keeps some old log entries for slow followers. Write more data than that, so that
+	// the stopped node will need a snapshot.
 	text := strings.Repeat("x", 64<<10)
 	const keys = 400
 	for i := range keys {
@@ -155,8 +157,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 	}
 	c.await("the log to be compacted", func() bool {
-		// If the leader still considered the killed node alive at its last snapshot, it
-		// keeps the log tail for that node until the next snapshot.
+		// Keep writing to trigger further snapshots. If the leader still considered the killed node
+		// alive at its last snapshot, it keeps the entries that the node needs until the next one.
 		for range 20 {
 			if _, err := cl.Call(ctx, "kv", "set", "more", text); err != nil {
 				t.Fatal(err)
@@ -168,7 +170,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 		compacted := 0
 		for _, n := range s.Nodes {
-			if n.Alive && n.LogFirst > last+1 { // the next entry that the absent node needs has been compacted
+			// This node no longer has the next log entry that the stopped node needs.
+			if n.Alive && n.LogFirst > last+1 {
 				compacted++
 			}
 		}
@@ -215,7 +218,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 	})
 }
 
-// On SIGTERM, the leader transfers leadership and exits with 0 (scenario 45).
+// On SIGTERM, the leader transfers leadership and exits with code 0 (scenario 45 in
+// docs/EVIDENCE.md).
 func TestPlannedStop(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
@@ -257,7 +261,9 @@ func TestAsyncAndMemory(t *testing.T) {
 				return
 			}
 			for _, p := range c.nodes {
-				p.Kill() // the host stays up, so no written data is lost
+				// Killing the process loses no data even without fsync, because the operating
+				// system still has the writes.
+				p.Kill()
 			}
 			c.startAll()
 			c.awaitHealthy(3)
@@ -268,9 +274,9 @@ func TestAsyncAndMemory(t *testing.T) {
 	}
 }
 
-// comesBackAsAnother kills and restarts a memory-only node. It gets a new id and replaces
-// the old one as a voter. Member commands that request the same change afterwards still
-// succeed.
+// comesBackAsAnother kills and restarts a node that has no disk. The node gets a new id, which
+// automatically replaces its old id as a voter. The member commands replace, remove and promote
+// must still succeed afterwards, although they have nothing left to do.
 func (c *cluster) comesBackAsAnother(p *process) {
 	c.t.Helper()
 	old := ""
@@ -334,14 +340,15 @@ func TestFailover(t *testing.T) {
 	t.Logf("first acknowledged call %v after kill -9 of the leader", time.Since(killed).Round(time.Millisecond))
 }
 
-// Without a leader, commands that describe the cluster still work, and status exits with
-// 1. Commands that need a leader exit with 3.
+// Without a leader, commands that describe the cluster still work, and syncsh status exits with
+// code 1. Commands that need a leader exit with code 3.
 func TestStatusWithoutLeader(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	c.awaitHealthy(3)
 	c.syncsh("deploy", "-c", c.connect(), "counter")
-	c.awaitEqual(3) // so that the remaining node has the deploy
+	// Wait for the deploy to reach every node, including the one that will be left running.
+	c.awaitEqual(3)
 	for _, p := range c.nodes[1:] {
 		p.Kill()
 	}

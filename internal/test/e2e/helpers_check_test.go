@@ -52,15 +52,18 @@ func parseRecord(driver, line string) record {
 	return record{time.UnixMicro(int64(seconds * 1e6)), driver, f[1], f[2], n, strings.Trim(f[4], `"`)}
 }
 
-// began returns the start time of a record whose number is a duration.
+// began returns the start time of a record that describes a period. Such a record is logged at the
+// period's end, and its n is the duration in milliseconds.
 func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
 
 type history struct {
-	drivers    []string
-	mirrors    []string // the drivers that have mirrors
-	live       []string // the drivers that have live queries and act for users
-	records    []record // in order for each driver
-	exactTries bool     // the queue can release a job without counting an attempt
+	drivers []string
+	mirrors []string // the drivers that have mirrors
+	live    []string // the drivers that have live queries and act for users
+	records []record // the records of all drivers; each driver's are in the order it logged them
+	// exactTries is true if the deployed queue can release a job without counting an attempt, so
+	// that attempt numbers can be checked exactly.
+	exactTries bool
 
 	violations []violation
 }
@@ -78,8 +81,8 @@ func (h *history) report(rule, driver, format string, args ...any) {
 
 const recordTime = "15:04:05.000"
 
-// of returns the records of a kind. If a driver is given, it returns only that
-// driver's.
+// of returns the records of the given kind. If driver is not empty, it returns only the records of
+// that driver.
 func (h *history) of(kind, driver string) (out []record) {
 	for _, r := range h.records {
 		if r.kind == kind && (driver == "" || r.driver == driver) {
@@ -89,13 +92,16 @@ func (h *history) of(kind, driver string) (out []record) {
 	return out
 }
 
-// A tenure is one holder's work under one token.
+// A tenure is the period during which one client held a lock, office or job with one fencing token.
 type tenure struct {
 	enter record
-	end   record // the first of lost, leave, finish and fail; zero if there is none
+	// end is the first "lost", "leave", "finish" or "fail" record of the tenure. It is zero if
+	// there is none.
+	end record
 }
 
-// tenures returns the tenures of each lease, ordered by token.
+// tenures returns, for each lock, office or job, the periods in which it was held, ordered by
+// fencing token.
 func (h *history) tenures() map[string][]*tenure {
 	type key struct {
 		driver, lease string
@@ -170,7 +176,9 @@ func (h *history) checkHolders(lease string, tenures []*tenure, during faultFind
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
-		// A fault that ended before the holder entered can't explain the loss.
+		// A client may lose a lease only because of a fault. Count only faults that lasted into the
+		// final TTL before the loss, and ignore those that ended before the client acquired the
+		// lease.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
 		if t.end.kind == "lost" && !during("", t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
@@ -209,9 +217,13 @@ func (h *history) checkEvents(driver string) {
 	}
 }
 
-// checkPair checks the reads of probe's pair. The kind of their records is mirror or live.
+// checkPair checks a driver's reads of the probe object's pair of counters: they must be
+// consistent, never go backwards, and not be too old. kind is "mirror" or "live", depending on how
+// the pair was read.
 func (h *history) checkPair(kind, driver string, during faultFinder) {
-	const age = helperTTL/2 + helperTTL/10 // the limit, and the time to record a read
+	// age is how old a value may be when it is logged: the staleness limit, plus some time for
+	// logging the read.
+	const age = helperTTL/2 + helperTTL/10
 	emits, last := h.of("emit", ""), int64(0)
 	for _, r := range h.of(kind, driver) {
 		switch since := r.at.Add(-age); {
@@ -242,7 +254,8 @@ func (h *history) checkMirrors(driver string, during faultFinder) {
 	}
 }
 
-// checkCallbacks checks that a live query's callback gets only new results, and gets the last.
+// checkCallbacks checks that a live query's callback is called only with results newer than the
+// previous one, and that it receives the final result.
 func (h *history) checkCallbacks(driver string) {
 	last := int64(0)
 	for _, r := range h.of("changed", driver) {
@@ -256,8 +269,8 @@ func (h *history) checkCallbacks(driver string) {
 	}
 }
 
-// checkVisits checks that each call for a user ran once and under that name, and that the
-// user's live query then showed it.
+// checkVisits checks that each call made on behalf of a user ran exactly once and under that user's
+// name, and that the user's live query then showed the call's effect.
 func (h *history) checkVisits(driver, user string) {
 	var visits, unknown, reads int64
 	for _, r := range h.records {
@@ -289,7 +302,7 @@ func (h *history) checkVisits(driver, user string) {
 }
 
 func (h *history) checkProgress(driver string, during faultFinder) {
-	const slack = 2 * time.Second // for a busy host
+	const slack = 2 * time.Second // extra time allowed beyond each deadline, for a busy host
 	deadlines := map[string]time.Duration{"call": client.DefaultTimeout, "migrating": client.DefaultTimeout, "wait": time.Second + client.DefaultTimeout + helperTTL}
 	usual := map[string]time.Duration{"call": 0, "migrating": client.DefaultTimeout, "wait": time.Second}
 	for _, r := range h.of("took", driver) {
@@ -340,7 +353,8 @@ func (h *history) save(t *testing.T) string {
 	return f.Name()
 }
 
-// Each rule detects a violation in a history that is otherwise correct.
+// Each rule of the history checker must detect a violation that is inserted into an otherwise
+// correct history.
 func TestHelperChecks(t *testing.T) {
 	const correct = `a 1 enter shared 1
 a 2 leave shared 1

@@ -19,9 +19,9 @@ type responseFault int32
 
 const (
 	passResponses  responseFault = iota
-	delayResponses               // until the fault ends
-	dropResponses                // silently; the connection is closed when the fault ends
-	cutResponses                 // cut some off in the middle, large ones more often
+	delayResponses               // hold responses back until the fault ends
+	dropResponses                // discard responses, and close the connection when the fault ends
+	cutResponses                 // truncate some responses, large ones more often
 )
 
 // proxy listens on the address that a node advertises, so clients can't bypass it. Peer and
@@ -30,7 +30,7 @@ const (
 type proxy struct {
 	node    string
 	fault   atomic.Int32
-	clients atomic.Int64 // open connections
+	clients atomic.Int64 // number of open client connections
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -53,7 +53,9 @@ func startProxy(t *testing.T, addr, node string, seed uint64) *proxy {
 			go p.serve(front)
 		}
 	}()
-	go func() { // gossip responds to the advertised address, so one direction is enough
+	// Forward gossip packets to the node. Replies need no forwarding, because gossip sends them to
+	// the peer's advertised address.
+	go func() {
 		to, _ := net.ResolveUDPAddr("udp", node)
 		b := make([]byte, 1<<16)
 		for n, _, err := udp.ReadFrom(b); err == nil; n, _, err = udp.ReadFrom(b) {

@@ -34,11 +34,12 @@ var (
 
 const (
 	helperTTL = 4 * time.Second
-	// driversEnd is how long the drivers get for each step of shutting down.
+	// driversEnd is how long the client programs (drivers) get for each step of shutting down.
 	driversEnd = client.DefaultTimeout + 3*helperTTL
 )
 
-// liveDrivers are the drivers that use live queries and act for users.
+// liveDrivers names the client programs (drivers) that use live queries and make calls on behalf of
+// users.
 var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 
 // TestHelpers runs the real clients against three nodes under faults, and checks the history
@@ -92,12 +93,13 @@ func TestHelpers(t *testing.T) {
 	}
 }
 
-// helperRun is a cluster behind proxies, with its drivers.
+// helperRun is one run of TestHelpers: a cluster behind proxies, and the client programs (drivers)
+// that use it.
 type helperRun struct {
 	*cluster
 	proxies []*proxy
 	fronts  []string       // the proxies' addresses
-	direct  *client.Client // bypasses the proxies
+	direct  *client.Client // a client that bypasses the proxies
 	version int            // version of the object "rows"
 	work    string         // the drivers' directory
 	inputs  []io.Closer    // the drivers' standard inputs
@@ -130,8 +132,8 @@ func startHelperRun(t *testing.T, seed uint64) *helperRun {
 	return r
 }
 
-// checkOut returns the source tree and the binary of a commit. By default it returns
-// those under test.
+// checkOut returns the source tree and the syncsh binary of a commit. If commit is empty, it
+// returns the working tree and the binary under test.
 func checkOut(t *testing.T, commit string) (tree, program string) {
 	if commit == "" {
 		return "../../..", binary
@@ -159,7 +161,8 @@ func (r *helperRun) call(object, method string, args ...any) []any {
 	return values
 }
 
-// deployRows starts a migration that halts, or lets it finish.
+// deployRows deploys the object "rows". If halt is true, it deploys a new version whose migration
+// fails partway. Otherwise it deploys code that lets the migration finish.
 func (r *helperRun) deployRows(halt bool) {
 	if halt || r.version == 0 {
 		r.version++
@@ -236,7 +239,8 @@ func (r *helperRun) recorded(driver, kind string, n int64) bool {
 	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
 }
 
-// awaitRecord waits a limited time for each driver to write such a record.
+// awaitRecord waits a limited time until each driver has written a record of the given kind whose
+// number is at least n.
 func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
 	within(driversEnd, func() bool {
 		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.recorded(driver, kind, n) })
@@ -252,8 +256,9 @@ func within(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// tick emits the events, and takes the drivers' own locks as soon as they are free. A slow
-// response shows that the cluster is not healthy, whether or not the test is the cause.
+// tick repeatedly emits the "tick" event, and takes each driver's private lock as soon as that lock
+// is free. It records a slow response as a fault, because the cluster is then not healthy, whether
+// or not the test is the cause.
 func (r *helperRun) tick(ctx context.Context) {
 	var locks []string
 	for _, name := range r.history.drivers {
@@ -270,14 +275,17 @@ func (r *helperRun) tick(ctx context.Context) {
 			r.noteFault("slow", began)
 		}
 		r.note(record{at: time.Now(), driver: "test", kind: "emit", n: n})
-		for lock, token := range tokens { // the lock was held at some point between began and now
+		// The call held each of these locks at some unknown moment between began and now. Record
+		// the entry as late and the exit as early as possible, so that only a definite overlap is
+		// reported.
+		for lock, token := range tokens {
 			r.note(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}
 	}
 }
 
-// produce puts jobs into the queue. Some outlast the ttl, some fail once, and some are too
-// large for a session to keep the response.
+// produce puts jobs into the queue. Some jobs take longer than their TTL, some fail once, and some
+// are so large that a session can't keep the response that contains them.
 func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 	for n := 1; ctx.Err() == nil; n++ {
 		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
@@ -304,9 +312,9 @@ func (r *helperRun) noteStalls(ctx context.Context) {
 	}
 }
 
-// noteStarvation records when a driver's main thread spent most of its time waiting for a CPU, if
-// Linux reports that. A timer in the driver would not do, because it would also excuse a client that
-// blocks itself.
+// noteStarvation records the periods in which a driver's main thread spent most of its time waiting
+// for a CPU, if Linux reports that. Measuring delays inside the driver would not work, because it
+// could not tell a busy host from a client that blocks its own thread.
 func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) {
 	var before time.Duration
 	for began := time.Now(); ctx.Err() == nil; began = time.Now() {
@@ -335,7 +343,8 @@ func (r *helperRun) round(random *rand.Rand) {
 		}
 		time.Sleep(d)
 	}
-	victim := func() *process { // mostly the leader
+	// victim picks the node that a fault hits. It picks the leader more often than the others.
+	victim := func() *process {
 		if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
 			return r.nodes[i]
 		}
@@ -364,8 +373,8 @@ func (r *helperRun) round(random *rand.Rand) {
 			r.awaitHealthy(3)
 		}},
 	}
-	// A halted migration does not count as a fault: it must not affect the other
-	// objects.
+	// Halt a migration for longer than a TTL. This is not recorded as a fault, because it must not
+	// affect clients of the other objects.
 	time.Sleep(ttls(0.3, 0.5))
 	r.deployRows(true)
 	time.Sleep(ttls(1.1, 1.2))
@@ -378,8 +387,8 @@ func (r *helperRun) round(random *rand.Rand) {
 	}
 }
 
-// windDown lets the drivers finish the jobs and events, stops them, and records what is left.
-// The checks report whatever does not happen in time.
+// windDown lets the drivers finish the remaining jobs and events, stops them, and records what is
+// left unfinished. It does not fail on a timeout, because the history checks report that.
 func (r *helperRun) windDown() {
 	var jobs, ticks any
 	within(driversEnd, func() bool {

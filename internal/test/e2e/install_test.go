@@ -20,7 +20,7 @@ import (
 
 var distDir = flag.String("dist", "", "test the installation methods, with the packages that 'make dist' wrote to this directory")
 
-// shared lists what every installation except "go install" has under share/.
+// shared lists the files that every installation method except "go install" must put under share/.
 var shared = []string{
 	"man/man1/syncsh.1.gz", "man/man1/syncsh-member-promote.1.gz",
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
@@ -96,8 +96,9 @@ func TestInstall(t *testing.T) {
 		}
 	})
 
-	// This catches problems that a build in the checkout can't: a replace directive, or
-	// an embedded file that is not committed or that module archives leave out.
+	// Installing with "go install" catches problems that a build in the checkout can't: a replace
+	// directive in go.mod, or an embedded file that is not committed or that module archives leave
+	// out.
 	t.Run("go install", func(t *testing.T) {
 		const module = "github.com/syncsh/syncsh"
 		commit := output(t, source, nil, "git", "rev-parse", "HEAD")
@@ -106,7 +107,8 @@ func TestInstall(t *testing.T) {
 		bin := t.TempDir()
 		output(t, t.TempDir(), []string{
 			"GOBIN=" + bin, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
-			// Nothing uses the network: syncsh comes from the checkout, the rest from the module cache.
+			// These settings keep "go install" off the network: syncsh comes from the checkout, and
+			// its dependencies from the module cache.
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + source + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		}, "go", "install", module+"/cmd/syncsh@"+commit)
@@ -131,8 +133,8 @@ func artifact(t *testing.T, pattern string) string {
 	return files[0]
 }
 
-// pageWithInstalled prepares to run a page's commands in an empty directory, with the syncsh
-// that is installed in bin.
+// pageWithInstalled prepares to run the commands of a Markdown document in an empty directory, with
+// the syncsh that is installed in bin.
 func pageWithInstalled(t *testing.T, file, bin string) *page {
 	t.Helper()
 	p := &page{t: t, file: file, dir: t.TempDir(), addrs: wiretest.Addrs(t, 4)}
@@ -143,14 +145,15 @@ func pageWithInstalled(t *testing.T, file, bin string) *page {
 	return p
 }
 
-// firstSession runs README.md up to the end of its first block that shows output, with the
-// syncsh that is installed in bin.
+// firstSession runs the commands in README.md, up to the end of the first code block that shows
+// output. It uses the syncsh that is installed in bin.
 func firstSession(t *testing.T, bin string) {
 	t.Helper()
 	p := pageWithInstalled(t, "README.md", bin)
 	checked := false
 	for _, s := range parsePage(contents(t, "../../../README.md")) {
-		if checked && s.command == "" { // the next block
+		// A step without a command starts the next code block, so the first session is over.
+		if checked && s.command == "" {
 			break
 		}
 		if s.kind == "repl" {

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	brokenImage = "syncsh:broken" // its pods never become ready
+	brokenImage = "syncsh:broken" // pods that use this image never become ready
 	podsMax     = 4
 )
 
@@ -34,7 +34,7 @@ type kubelet struct {
 	api   string
 	http  *http.Client
 	image image
-	dir   string // has one root directory for each volume claim
+	dir   string // contains one root directory for each persistent volume claim
 	port  string
 
 	unready sync.Map              // names of pods whose probe is made to fail
@@ -43,12 +43,12 @@ type kubelet struct {
 
 type container struct {
 	*nodetest.Process
-	status string // as last reported
+	status string // the status that was last reported to the API server
 }
 
 type named struct{ Name string }
 
-// pod has the fields that the shipped manifests use.
+// pod holds those fields of a Kubernetes Pod that our manifests use.
 type pod struct {
 	Metadata struct{ Name, Namespace, UID string }
 	Spec     struct {
@@ -128,7 +128,9 @@ func (k *kubelet) sync() (errs error) {
 				c.status = "terminating"
 				c.Signal(syscall.SIGTERM)
 			}
-			return nil // its successor must wait
+			// Start no new pods until this process has exited, because one of them may be its
+			// replacement.
+			return nil
 		}
 	}
 	for _, p := range pods.Items {
@@ -156,7 +158,8 @@ func (k *kubelet) start(p *pod) (*nodetest.Process, error) {
 		return strings.ReplaceAll(s, ":7400", ":"+k.port)
 	}
 	for _, from := range c.EnvFrom {
-		secret, _ := k.secret(from.SecretRef.Name) // it may be optional
+		// The error is ignored, because the Secret may be optional and absent.
+		secret, _ := k.secret(from.SecretRef.Name)
 		for name, value := range secret {
 			vars[name] = string(value)
 		}
@@ -188,7 +191,8 @@ func (k *kubelet) secret(name string) (map[string][]byte, error) {
 	return secret.Data, err
 }
 
-// mount returns the root directory that belongs to the pod's claim, with its Secrets in place.
+// mount returns the root directory for the pod's persistent volume claim, after writing the pod's
+// Secrets into it.
 func (k *kubelet) mount(p *pod) (root string, err error) {
 	files := map[string][]byte{"/etc/nsswitch.conf": []byte("hosts: files\n")}
 	for i := range podsMax {
@@ -200,7 +204,8 @@ func (k *kubelet) mount(p *pod) (root string, err error) {
 	}
 	for _, v := range p.Spec.Volumes {
 		if name := v.PersistentVolumeClaim.ClaimName; name != "" && paths[v.Name] == "/data" {
-			var claim pod // for its metadata
+			// Decode the claim into the pod type, because only its metadata is needed.
+			var claim pod
 			err = errors.Join(err, k.request("GET", "persistentvolumeclaims/"+name, "", &claim))
 			root = filepath.Join(k.dir, claim.Metadata.UID)
 			continue

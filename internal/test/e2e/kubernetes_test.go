@@ -27,7 +27,8 @@ const (
 	manifest = "contrib/kubernetes/syncsh.yaml"
 )
 
-// kube is a control plane on loopback. Its cluster runs syncsh commands against the pods.
+// kube is a Kubernetes control plane on loopback. The embedded cluster is used to run syncsh
+// commands against the pods.
 type kube struct {
 	*cluster
 	kubelet *kubelet
@@ -107,7 +108,8 @@ func (k *kube) awaitReady(want string) {
 	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
 }
 
-// stuckRollout runs rollout.sh until it prints progress and an eviction is refused.
+// stuckRollout runs rollout.sh until the script reports the given progress and a refused eviction,
+// and stuck returns true.
 func (k *kube) stuckRollout(progress string, stuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
@@ -139,7 +141,8 @@ func TestPlatformKubernetes(t *testing.T) {
 		kubectl create secret tls syncsh-tls --cert=tls.crt --key=tls.key
 		kubectl create secret generic syncsh-key --from-file=cluster.key
 		kubectl create secret generic syncsh-backup --from-literal=SYNCSH_BACKUP_TO=%s --from-literal=%s`, k.dir, backups, strings.Join(aws, " --from-literal=")))
-	// Earlier releases shipped the default strategy, which the manifest must be able to replace.
+	// Manifests of earlier releases had no updateStrategy. Apply the manifest without it first, to
+	// check that the current one can be applied on top.
 	k.sh("grep -v updateStrategy " + manifest + " | kubectl apply -f -; kubectl apply --validate=strict -f " + manifest)
 	k.awaitReady(allReady)
 	k.syncsh("deploy", "counter")

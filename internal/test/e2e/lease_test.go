@@ -11,9 +11,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A leader is paused by a signal while another one is elected and acknowledges a
-// call. It resumes with lease reads waiting in its socket, and must not serve any
-// of them from the state before that call (scenario 32).
+// A leader is paused by a signal while another node is elected and acknowledges a call. When the
+// old leader resumes, lease reads are waiting in its socket. It must not serve any of them from its
+// state, which lacks that call (scenario 32 in docs/EVIDENCE.md).
 func TestLeaseOfAPausedLeader(t *testing.T) {
 	c := newCluster(t, 3, "--lease-reads")
 	c.startAll()
@@ -36,7 +36,8 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 			return cl
 		}
 		reader := at([]string{leader.addr}, func(ctx context.Context, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", leader.addr) // never connect to another node
+			// Always dial the old leader, even if the client asks for another node.
+			return new(net.Dialer).DialContext(ctx, "tcp", leader.addr)
 		})
 		writer := at(others, nil)
 		if _, err := writer.Call(ctx, "counter", "inc"); err != nil {

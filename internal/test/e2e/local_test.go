@@ -6,18 +6,20 @@ import (
 	"testing"
 )
 
-// Programs check mirrors, futures and helpers against a LocalNode, through clients that were
-// generated without a cluster.
+// Python and TypeScript programs check mirrors, futures and helpers against a LocalNode. Their
+// clients are generated from script files, without a running cluster.
 func TestClientsLocalNode(t *testing.T) {
 	runLocalPrograms(t, "local", "testdata/clients/local.lua", "counter", "queue")
 }
 
-// The built-in containers can be read in full, and support Python's operators.
+// The generated clients can read the whole of a built-in dict, list or set, and the Python classes
+// support the usual operators.
 func TestClientsContainers(t *testing.T) {
 	runLocalPrograms(t, "containers", "../../../scripts/dict.lua", "list", "set")
 }
 
-// runLocalPrograms runs a program in each language, which starts its own node and prints "ok".
+// runLocalPrograms runs the named test program in each client language. Each program starts its own
+// node and must print "ok".
 func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	needClients(t)
 	c := newCluster(t, 0)

@@ -45,12 +45,13 @@ func TestClientsAreTheCluster(t *testing.T) {
 	}
 }
 
-// members are the programs of testdata/clients/member.py or member.ts.
+// members is a cluster formed by instances of testdata/clients/member.py or member.ts, each of
+// which runs its own node.
 type members struct {
 	*cluster
 	dir, keyFile   string
 	command, addrs []string
-	count          int // the counter's value
+	count          int // the value that the counter is expected to have
 }
 
 func (m *members) live() {
@@ -61,7 +62,8 @@ func (m *members) live() {
 		m.inc(p)
 	}
 
-	// A forked worker can use the node, but does not stop it.
+	// A worker forked from a Python program can use the parent's node, and the node keeps running
+	// when the worker exits.
 	if m.command[0] == "python3" {
 		m.fork(programs[1])
 		m.inc(programs[1])
@@ -75,8 +77,8 @@ func (m *members) live() {
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
 	m.inc(programs[0])
 
-	// A node stops when its owner exits, even if the owner's workers keep running,
-	// and when it is closed.
+	// A node stops when the program that owns it exits, even if that program's forked workers keep
+	// running. It also stops when the program closes it.
 	programs[1].kill()
 	m.await("the end of a killed owner's node", func() bool { return !listens(m.addrs[1]) })
 	for _, p := range []*program{programs[0], programs[2]} {
@@ -87,7 +89,7 @@ func (m *members) live() {
 		m.t.Error("a closed node still listens")
 	}
 
-	// The nodes have kept their data.
+	// Restart two of the programs. Their nodes must have kept their data.
 	programs = []*program{m.start(0), m.start(2)}
 	for _, p := range programs {
 		m.ready(p)
@@ -114,7 +116,7 @@ func (m *members) run(options map[string]any, scripts ...string) *program {
 	return m.startProgram(m.dir, slices.Concat(m.command, []string{string(text)}, scripts), path)
 }
 
-// ready returns the process id of a program's node.
+// ready waits until a program reports that it is ready, and returns the process id of its node.
 func (m *members) ready(p *program) int {
 	m.t.Helper()
 	line := p.hear()

@@ -36,9 +36,13 @@ var (
 
 const (
 	memoryCap = 512 << 20
-	overload  = 10 // each holder is offered this many times its limit
-	missed    = 2  // a lagging node misses this many times the log's limit
-	rowBytes  = 100_000
+	// overload is the factor by which each load exceeds the limit of the memory holder (a part of
+	// the node's memory budget) that it targets.
+	overload = 10
+	// missed is how much data is written while a lagging node is down, as a multiple of the log's
+	// memory limit.
+	missed   = 2
+	rowBytes = 100_000
 )
 
 const hogScript = `local H = object "hog"
@@ -66,31 +70,33 @@ function H.query:copy(n)
   return #t
 end`
 
-// A strain offers each node ten times as much data as a holder may keep. Refusals
-// are expected.
+// A strain is a cluster under memory pressure. Its loads send ten times as much data as a memory
+// holder (a part of a node's memory budget) may keep, so the nodes are expected to refuse requests.
 type strain struct {
 	*cluster
-	ctx    context.Context // ends when a node dies
+	ctx    context.Context // canceled when a node dies
 	cancel context.CancelCauseFunc
 	cl     *client.Client
 	limits map[string]int64
 
-	acked, unknown atomic.Int64 // calls of inc
+	acked, unknown atomic.Int64 // calls of inc that were acknowledged, or had an unknown outcome
 
 	mu    sync.Mutex
-	peaks map[string]client.HolderUsage // in the current phase, over all nodes
+	peaks map[string]client.HolderUsage // each holder's peak usage on any node during the current phase
 	open  []net.Conn                    // kept open until the phase ends
 }
 
-// loads maps each holder to the load that fills it. The log's load also passes through
-// the holder "peers".
+// loads maps the name of each memory holder to a function that tries to fill it with the given
+// number of bytes. The load for "log" also puts pressure on the holder "peers".
 var loads = map[string]func(s *strain, bytes int64){
 	"sessions": func(s *strain, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
 		s.spread(8, bytes/ringBytes/10, func(int64) {
 			c := s.native(s.leader().addr)
 			defer c.Close()
-			for range 10 { // clients that disconnect with a whole window unacknowledged
+			// Open sessions and abandon them. Each makes one call with the highest sequence number
+			// that its window allows, and acknowledges nothing.
+			for range 10 {
 				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
 					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
 					c.ask(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
@@ -120,7 +126,9 @@ var loads = map[string]func(s *strain, bytes int64){
 			readers = append(readers, s.native(p.addr))
 		}
 		s.spread(1, bytes/rows/rowBytes, func(i int64) {
-			for _, c := range readers { // abandons a cursor
+			// Start a paged read on each node and never finish it, so that the node keeps this
+			// version of the state.
+			for _, c := range readers {
 				c.ask(wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "hog", Cursor: uint64(i + 1), Entries: 1, Bytes: 1}))
 			}
 			s.cl.Call(s.ctx, "hog", "rewrite", i*rows, rows)
@@ -136,7 +144,9 @@ var loads = map[string]func(s *strain, bytes int64){
 		const size = 8 << 20
 		frame := requestFrame(wire.OpPropose, make([]byte, size))
 		body := fmt.Appendf(nil, "POST /v1/call/hog/ignore HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat(" ", size-1))
-		s.onEach(bytes/size/2, func(addr string) { // both requests lack their last byte
+		// Send a native and an HTTP request without their last byte, so that the node has to keep
+		// buffering both.
+		s.onEach(bytes/size/2, func(addr string) {
 			s.native(addr).Write(frame[:len(frame)-1])
 			s.socket(addr).Write(body)
 		})
@@ -144,13 +154,15 @@ var loads = map[string]func(s *strain, bytes int64){
 	"responses": func(s *strain, bytes int64) {
 		const reads = 200
 		row := requestFrame(wire.OpQuery, command.AppendGet(nil, "hog", command.Path{codec.AppendString(nil, "rows"), codec.AppendInt(nil, 1)}.Append(nil)))
-		s.onEach(bytes/reads/rowBytes, func(addr string) { // nothing is read
+		// Send many reads and never read the responses, so that they pile up on the node.
+		s.onEach(bytes/reads/rowBytes, func(addr string) {
 			s.native(addr).Write(slices.Repeat(row, reads))
 			io.WriteString(s.socket(addr), strings.Repeat("GET /v1/state/hog/rows/1 HTTP/1.1\r\nHost: localhost\r\n\r\n", reads))
 		})
 	},
 	"watches": func(s *strain, bytes int64) {
-		s.onEach(20, func(addr string) { // nothing is read
+		// Open watches and never read their updates, so that the updates pile up on the node.
+		s.onEach(20, func(addr string) {
 			for _, path := range []string{"rows", "news"} {
 				fmt.Fprintf(s.socket(addr), "GET /v1/watch/hog/%s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
 			}
@@ -167,11 +179,15 @@ var loads = map[string]func(s *strain, bytes int64){
 	},
 	"log": func(s *strain, bytes int64) { s.calls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
 	"queues": func(s *strain, bytes int64) {
-		const connections = 16 // their requests fit in the holder "requests", so only a queue can refuse them
+		// Use so few connections that their requests fit within the memory limit for "requests".
+		// Any refusal must then come from a full queue.
+		const connections = 16
 		call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendBytes(codec.AppendArrayLen(nil, 1), make([]byte, 1<<20)))
 		s.onEach(connections, func(addr string) {
 			c := s.native(addr)
-			for range bytes>>20/connections/int64(len(s.nodes)) + 1 { // all end up in the leader's queues
+			// Calls sent to any node end up in the leader's queues, so divide the bytes among all
+			// nodes and connections.
+			for range bytes>>20/connections/int64(len(s.nodes)) + 1 {
 				if res, _ := c.ask(wire.OpPropose, call); res.Code == command.CodeOverloaded {
 					s.refused("queues")
 				}
@@ -180,8 +196,9 @@ var loads = map[string]func(s *strain, bytes int64){
 	},
 }
 
-// TestMemory fills the quota of three nodes with 512 MiB each, and overloads every holder alone
-// and then all together. No node may die, and no acknowledged call be lost.
+// TestMemory starts three nodes with 512 MiB each and fills their state quota. It then overloads
+// each memory holder on its own, and finally all of them together. No node may die, and no
+// acknowledged call may be lost.
 func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
@@ -291,8 +308,8 @@ func newStrain(t *testing.T) *strain {
 	return s
 }
 
-// phase runs a load while a client increments a counter, and then waits for normal
-// service.
+// phase runs a load while a client increments a counter, and then waits until the cluster serves
+// requests normally again.
 func (s *strain) phase(name string, run func()) {
 	began := time.Now()
 	s.peaks = map[string]client.HolderUsage{}
@@ -347,7 +364,7 @@ func (s *strain) phase(name string, run func()) {
 	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
 }
 
-// transient reports whether a holder is empty on a node without clients.
+// transient reports whether the named memory holder should be empty once a node has no clients.
 func transient(holder string) bool {
 	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
 }
@@ -365,7 +382,8 @@ func (s *strain) counted(err error) {
 	}
 }
 
-// sample records each holder's peak usage, and the most that it has shed.
+// sample polls the nodes' status, and updates each memory holder's peak usage and its highest Shed
+// count.
 func (s *strain) sample() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
@@ -387,7 +405,8 @@ func (s *strain) sample() {
 	}
 }
 
-// refused records a refusal by a holder that does not count its own refusals.
+// refused records that a memory holder refused a request. It is for holders whose refusals do not
+// appear in the node's status.
 func (s *strain) refused(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -396,7 +415,8 @@ func (s *strain) refused(holder string) {
 	s.peaks[holder] = h
 }
 
-// awaitPressure waits for evidence that a load has reached its holder.
+// awaitPressure waits until the named memory holder has shed load or is more than a quarter full,
+// which shows that the test's load has reached it.
 func (s *strain) awaitPressure(name string) {
 	deadline := time.Now().Add(30 * time.Second)
 	s.await("pressure on "+name, func() bool {
@@ -449,7 +469,9 @@ func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
 	loads["log"](s, missed*s.limits["log"])
 	for _, other := range s.nodes {
 		if other != p {
-			s.snapshot(other) // may fail if the log's size has already triggered one
+			// The error is ignored: the request may fail if the log's size has already triggered a
+			// snapshot.
+			s.snapshot(other)
 		}
 	}
 	back()

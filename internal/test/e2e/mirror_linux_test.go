@@ -24,8 +24,8 @@ function T.replicated:fill(from, to) for i = from, to do self.rows["k" .. i] = "
 function T.replicated:set(k, v) self.rows[k] = v end
 `
 
-// startMirrored starts durable nodes with a table of the given number of rows. It returns
-// the nodes and their clients, the leader first.
+// startMirrored starts durable nodes with a table of the given number of rows. It returns the nodes
+// and one client for each, with the leader first.
 func startMirrored(b *testing.B, count, rows int) (nodes []*process, clients []*client.Client) {
 	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, count)
 	for _, addr := range addrs {
@@ -69,8 +69,8 @@ func percentile(times []time.Duration, p int) float64 {
 	return times[len(times)*p/100].Seconds()
 }
 
-// BenchmarkMirrorLatency compares the time until a call is visible in the mirror of another
-// client with the call's latency. It counts from the start of the call, which precedes the commit.
+// BenchmarkMirrorLatency compares a call's latency with the time until its effect is visible in
+// another client's mirror. Both times are measured from the start of the call.
 func BenchmarkMirrorLatency(b *testing.B) {
 	_, clients := startMirrored(b, 3, 0)
 	writer := clients[0]
@@ -104,8 +104,9 @@ func leaderAddr(b *testing.B, c *client.Client) string {
 }
 
 // BenchmarkMirrorLag writes 1,000 times a second to a table of 100,000 entries, and measures the
-// time from the start of each call until it is visible in a follower's mirror. The reader reads
-// either one key or the whole table, which the next change then has to copy.
+// time from the start of each call until its effect is visible in a mirror on a follower. The
+// reader reads either one key or the whole table. Reading the whole table forces the mirror to copy
+// it on the next change.
 func BenchmarkMirrorLag(b *testing.B) {
 	_, clients := startMirrored(b, 3, 100_000)
 	for name, path := range map[string][]any{"key": {"n"}, "table": nil} {
@@ -145,7 +146,8 @@ func BenchmarkMirrorLag(b *testing.B) {
 	}
 }
 
-// BenchmarkInitialValue measures the node's CPU time for the initial value of 1 M entries.
+// BenchmarkInitialValue measures the CPU time that a node needs to send a new mirror its initial
+// value, a table of one million entries.
 func BenchmarkInitialValue(b *testing.B) {
 	nodes, clients := startMirrored(b, 1, 1_000_000)
 	cpu := func() (ticks float64) {

@@ -17,8 +17,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// startNginx runs nginx with the given http block, and returns the address that replaces port 8080.
-// The block may use a certificate, and a password file in which every user's password is "secret".
+// startNginx runs nginx with the given contents of its http block, in which port 8080 is replaced
+// by a free one. It returns the address that nginx listens on. The block may use a certificate, and
+// a password file in which every user's password is "secret".
 func startNginx(t *testing.T, block string) string {
 	t.Helper()
 	nginx, err := exec.LookPath("nginx")
@@ -63,7 +64,8 @@ func startNginx(t *testing.T, block string) string {
 	return ""
 }
 
-// The configuration in docs/CLIENTS.md serves the requests that a browser makes for a page.
+// The nginx configuration in docs/CLIENTS.md must serve the requests that a web page makes from a
+// browser.
 func TestNginxConfiguration(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/CLIENTS.md")
 	if err != nil {
@@ -108,7 +110,8 @@ func TestNginxConfiguration(t *testing.T) {
 		response, err := request(method, path, body, header...), error(nil)
 		defer response.Body.Close()
 		got := response.Header.Get("Content-Type") + " "
-		for b := make([]byte, 1024); !strings.Contains(got, want) && err == nil; { // a stream has no end
+		// Read only until the expected text appears, because a streaming response never ends.
+		for b := make([]byte, 1024); !strings.Contains(got, want) && err == nil; {
 			var n int
 			n, err = response.Body.Read(b)
 			got += string(b[:n])
@@ -126,8 +129,8 @@ func TestNginxConfiguration(t *testing.T) {
 	const watch = "/v1/watch/kv/data/app%2Fcolour"
 	expect(200, `"value":"red"`, "GET", watch, "", "Accept", "text/event-stream")
 
-	// The streams of ten pages are spread over the nodes, and each request for a stream reaches
-	// the node that serves it.
+	// Open ten streams, as ten web pages would. nginx spreads them over the nodes, and must route
+	// each later request about a stream to the node that serves that stream.
 	expect(200, `"values"`, "POST", "/v1/call/booking/book", `["Aida"]`)
 	var id string
 	for range 10 {
@@ -151,8 +154,8 @@ func TestNginxConfiguration(t *testing.T) {
 		expect(204, "", "DELETE", "/v1/stream/"+id+"/1", "")
 	}
 
-	// A visitor can't choose the name to act for, and a name that the node would decode to another
-	// visitor's is refused.
+	// A visitor can't act as someone else by sending a Syncsh-As header. nginx also refuses a login
+	// name that the node would decode to another visitor's name.
 	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:bob")
 	user = "bob"
 	expect(401, "", "GET", "/v1/call/booking/mine", "")

@@ -26,7 +26,8 @@ var platforms = flag.Bool("platforms", false, "run the deployments in contrib/ a
 
 const sourceRoot = "../../.."
 
-// platform sets up a test that belongs to "make platforms".
+// platform skips the test unless it is run by "make platforms". It also checks for the given tools,
+// and for root permissions if a tool needs them.
 func platform(t *testing.T, tools ...string) {
 	t.Helper()
 	if !*platforms {
@@ -93,8 +94,8 @@ func (im image) unpack(root string) error {
 	return nil
 }
 
-// process runs syncsh in root with only the image's environment variables and
-// env.
+// process returns a process that runs syncsh in a chroot at the directory root. Its environment has
+// only the image's variables and those in env.
 func (im image) process(root string, env []string, args ...string) *nodetest.Process {
 	chroot, _ := exec.LookPath("chroot")
 	return &nodetest.Process{Name: filepath.Base(root), Binary: "env",
@@ -152,7 +153,9 @@ func TestPlatformSystemd(t *testing.T) {
 	verify := func(level string) string {
 		cmd := exec.Command("systemd-analyze", "verify", "--man=no", "multi-user.target", "syncsh.service")
 		cmd.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL="+level)
-		out, _ := cmd.CombinedOutput() // it may fail because of the host's own units
+		// The exit status is ignored, because problems in the host's own units also make the
+		// command fail.
+		out, _ := cmd.CombinedOutput()
 		return string(out)
 	}
 	if out := verify("warning"); strings.Contains(out, "syncsh") {
@@ -193,7 +196,8 @@ func TestPlatformArm64(t *testing.T) {
 	if s := c.awaitEqual(3); s.Nodes[2].Arch != "linux/arm64" || arm.Stop(t) != 0 {
 		t.Errorf("%+v\n%s", s.Nodes[2], arm.Log())
 	}
-	c.syncsh("verify", arm.data) // this host can read the arm64 node's data
+	// The native binary must be able to read the data that the arm64 node wrote.
+	c.syncsh("verify", arm.data)
 }
 
 func TestPlatformWindows(t *testing.T) {
@@ -205,9 +209,11 @@ func TestPlatformWindows(t *testing.T) {
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 		return cmd
 	}
-	defer command("wineserver", "-k").Run() // the server of this prefix
+	// At the end, stop the Wine server that belongs to this test's Wine prefix.
+	defer command("wineserver", "-k").Run()
 	output(t, dir, env, "sh", "-c", "wine wineboot -i >/dev/null 2>&1 && wineserver -w")
-	const dll = "wine/drive_c/windows/system32/bcryptprimitives.dll" // Go needs it, and Wine 8 lacks it
+	// Programs built by Go need this DLL, which Wine 8 does not provide.
+	const dll = "wine/drive_c/windows/system32/bcryptprimitives.dll"
 	if _, err := os.Stat(filepath.Join(dir, dll)); err != nil {
 		noError(t, os.WriteFile(dir+"/prng.def", []byte("LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng=advapi32.SystemFunction036\n"), 0o644))
 		output(t, dir, nil, "x86_64-w64-mingw32-ld", "--shared", "-e", "0", "-o", dll, "prng.def")
@@ -243,8 +249,9 @@ func TestPlatformWindows(t *testing.T) {
 		}
 		run(fmt.Sprintf(puts, 30, 60_000))
 
-		// The holder process keeps the segment open as its input. It keeps running as long as this
-		// listener does not respond.
+		// Start a process that keeps the first log segment open as its standard input, so that the
+		// node can't delete the file. The process waits for a response from this listener, which
+		// never sends one.
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
 		noError(t, err)
 		defer silent.Close()

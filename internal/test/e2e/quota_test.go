@@ -12,12 +12,13 @@ import (
 	"testing"
 )
 
-// A node under ulimit -d can fill its default quota, and still take a snapshot
-// and restart.
+// A node whose memory is limited by ulimit -d can fill its default state quota, and can then still
+// take a snapshot and restart.
 func TestFullStateSnapshotsAndRestarts(t *testing.T) {
 	const memory, quota = 320 << 20, 80 << 20
-	// The size of the object, its field, and 83 calls that each add 100 strings containing
-	// 192 digits in total.
+	// size is the expected size of the full state: the overhead of the object and its rows field,
+	// plus 83 calls of add. Each call adds 100 strings of 10,000 bytes, whose numeric suffixes take
+	// another 192 bytes in total.
 	const size = 128 + 64 + 4 + 128 + 83*(100*(64+10_000)+192)
 	c := newCluster(t, 1)
 	p := c.nodes[0]

@@ -83,8 +83,8 @@ func TestSecurity(t *testing.T) {
 	}
 }
 
-// TestExamples runs the page of each example, and checks that the output is what
-// the page shows.
+// TestExamples runs the commands in each example's README, and checks that their output is what the
+// README shows.
 func TestExamples(t *testing.T) {
 	pages, err := filepath.Glob("../../../examples/*/README.md")
 	if err != nil || len(pages) == 0 {
@@ -101,7 +101,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// The page runner detects output that is different, missing or repeated.
+// The code that checks the documentation's examples must detect output that is different, missing
+// or repeated.
 func TestPages(t *testing.T) {
 	for _, k := range []struct {
 		got  string

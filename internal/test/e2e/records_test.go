@@ -42,7 +42,7 @@ end
 function A.query:sum() local s = 0 for _, r in pairs(self.rows) do s = s + r.cents end return s end
 function A.query:size() return table.size(self.rows) end`
 
-// cpu returns the CPU time of a node, at the kernel's resolution of 10 ms.
+// cpu returns the CPU time that a node has used, at the kernel's resolution of 10 ms.
 func (p *process) cpu(t *testing.T) time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err != nil {
@@ -87,7 +87,8 @@ func TestRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %v, want %d", method, got, err, want)
 		}
 	}
-	// batches calls a method for consecutive ranges of numbers, and returns the last number.
+	// batches calls a method repeatedly, passing it consecutive ranges of numbers, for as long as
+	// more returns true. It returns the last number that it passed.
 	batches := func(more func(from int) bool, method string, args ...any) (last int) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -122,7 +123,9 @@ func TestRecords(t *testing.T) {
 	measure("read a page of 100", func() { expect(100, "page", "acct5") })
 	measure("sum", func() { expect(5000*n, "sum") })
 	must(nil, cl.Use(ctx, p.addr))
-	must(cl.Snapshot(ctx)) // waits for a snapshot that is in progress
+	// Take an untimed snapshot first, so that one already in progress does not distort the
+	// measurement below.
+	must(cl.Snapshot(ctx))
 	must(cl.Call(ctx, "accounts", "credit", 1, 1, n))
 	snapshot := measure("snapshot", func() { must(cl.Snapshot(ctx)) })
 

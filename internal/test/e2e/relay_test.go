@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// relay forwards TCP connections to a node, and fails as a node or a network would.
+// relay is a TCP proxy in front of a node that can simulate node and network failures.
 type relay struct {
 	net.Listener
-	frozen atomic.Bool  // connections stay open, and nothing passes
-	cut    atomic.Bool  // the response to the next request that contains "inc" is lost
-	delay  atomic.Int64 // added to each request, in nanoseconds
-	calls  atomic.Int64 // requests that contain "inc"
+	frozen atomic.Bool  // if set, connections stay open but no data is forwarded
+	cut    atomic.Bool  // if set, drop the response to the next request that contains "inc"
+	delay  atomic.Int64 // delay added to each request, in nanoseconds
+	calls  atomic.Int64 // number of requests seen that contain "inc"
 }
 
 func startRelay(t *testing.T, node string) *relay {
@@ -54,7 +54,7 @@ func startRelay(t *testing.T, node string) *relay {
 
 func (r *relay) addr() string { return r.Addr().String() }
 
-// forward copies until a side closes or pass reports false.
+// forward copies data from one connection to the other, until either closes or pass returns false.
 func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 	defer to.Close()
 	defer from.Close()
@@ -64,7 +64,9 @@ func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 			return
 		}
 		if !r.frozen.Load() {
-			to.Write(b[:n]) // the other direction notices any error
+			// The error is ignored, because the goroutine that reads from this connection will see
+			// it too.
+			to.Write(b[:n])
 		}
 	}
 }

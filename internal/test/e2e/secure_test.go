@@ -50,7 +50,7 @@ func newSecured(t *testing.T) *cluster {
 
 func (p *process) keyFile(c *cluster) string { return filepath.Join(c.dir, p.Name+".key") }
 
-// copyKey copies the administrator's key file.
+// copyKey copies the administrator's key file to the given path.
 func (c *cluster) copyKey(to string) {
 	c.t.Helper()
 	b, err := os.ReadFile(c.key)
@@ -161,11 +161,13 @@ func TestSecuredCluster(t *testing.T) {
 		if err := watch.Start(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil { // the initial value
+		// Wait for the watch to print its initial value, which shows that it is established.
+		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}
 		c.syncsh("user", "remove", "anna", "-c", c.connect())
-		if watch.Wait(); watch.ProcessState.ExitCode() != 5 { // the exit code is enough to check
+		// The error from Wait is ignored, because the exit code says the same.
+		if watch.Wait(); watch.ProcessState.ExitCode() != 5 {
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
 	})
@@ -193,7 +195,7 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 	}
 	defer l.Close()
 	var mu sync.Mutex
-	var heard bytes.Buffer // traffic in both directions
+	var heard bytes.Buffer // records the traffic in both directions
 	go func() {
 		for {
 			in, err := l.Accept()
@@ -215,7 +217,7 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 						return w.Write(b)
 					})
 				}
-				go io.Copy(keep(out), in) // until either side closes
+				go io.Copy(keep(out), in) // copies until either side closes the connection
 				io.Copy(keep(in), out)
 			}()
 		}
@@ -237,9 +239,9 @@ type writer func(b []byte) (int, error)
 
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
-// liarEndsNobody checks that no node crashes when a holder of the key impersonates n3 to
-// n2, claims to be the leader, and sends entries and a snapshot from another log, and
-// then an endless stream of entries.
+// liarEndsNobody checks that a malicious peer with the cluster key can't crash any node. The peer
+// connects to n2, pretends to be n3 and the leader, and sends entries and a snapshot from another
+// log, followed by an endless stream of entries.
 func (c *cluster) liarEndsNobody(t *testing.T) {
 	s := c.awaitHealthy(3)
 	ids := map[string]raft.ID{}
@@ -270,7 +272,9 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		}
 		return proven
 	}
-	real := dial(liar) // the real node's welcome reveals its identity
+	// Connect to the node that will be impersonated, to learn its identity from its welcome
+	// message.
+	real := dial(liar)
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := real.Write(wire.EndFrame(wire.AppendHello(hello, "liar"), mark)); err != nil {
 		t.Fatal(err)
@@ -300,15 +304,19 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 		}), mark)
 		b, mark = wire.BeginFrame(b)
 		b = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Raft: &m}), mark)
-		b = append(b, 0xff, 0xff, 0xff, 0x04, 0xdc, 0xff, 0xff) // the start of an 80 MiB frame that is never completed
+		// Append the start of an 80 MiB frame that is never completed.
+		b = append(b, 0xff, 0xff, 0xff, 0x04, 0xdc, 0xff, 0xff)
 		if _, err := proven.Write(b); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := wire.NewReader(proven, wire.HelloFrameBytesMax).Next(); err != nil { // the welcome shows that it was accepted
+		// Wait for the node's welcome message, which shows that it has accepted the connection.
+		if _, err := wire.NewReader(proven, wire.HelloFrameBytesMax).Next(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.await("an alarm", func() bool { // also fails if a process has exited
+	// Wait for a node to raise an alarm. await also fails the test if any node's process has
+	// exited.
+	c.await("an alarm", func() bool {
 		s := c.status()
 		return s != nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool {
 			return n.Name == victim.Name && slices.ContainsFunc(n.Alarms, func(a client.Alarm) bool { return a.Name == "bad_message" || a.Name == "second_leader" })
@@ -318,8 +326,8 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 	c.syncsh("call", "counter", "inc", "-c", c.connect())
 }
 
-// strangersCostLittle checks that 1,000 connections that send nothing cost a
-// node little.
+// strangersCostLittle checks that 1,000 unauthenticated connections that send nothing use few of a
+// node's resources.
 func (c *cluster) strangersCostLittle(t *testing.T) {
 	p := c.nodes[0]
 	before := p.memory(t)
@@ -421,7 +429,7 @@ func (c *cluster) secretsAreNowhere(t *testing.T) {
 		look("the list of processes", b)
 		err = filepath.WalkDir(p.data, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
-				return nil // a segment that was removed meanwhile
+				return nil // skip directories, and files that the node has removed in the meantime
 			}
 			if b, err := os.ReadFile(path); err == nil {
 				look(path, b)

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// smallDisk mounts a file system of a few MiB. It skips the test without
-// permission to mount.
+// smallDisk mounts a file system of the given size, and returns its path. It skips the test if the
+// user lacks permission to mount.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	if runtime.GOOS != "linux" || os.Getuid() != 0 {

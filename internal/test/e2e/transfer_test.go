@@ -19,8 +19,8 @@ function J:init() self.rows = {} end
 function J.replicated:add(row) self.rows[#self.rows + 1] = row.text end
 function J.replicated:edit(i) self.rows[i] = "edited" end`
 
-// TestImportAndExportAcrossFailures interrupts an import, kills the leader during its resumption,
-// and changes the table and kills a node during exports.
+// TestImportAndExportAcrossFailures interrupts an import, resumes it, and kills the leader while
+// the resumed import runs. It then runs exports while the table changes and while a node is killed.
 func TestImportAndExportAcrossFailures(t *testing.T) {
 	const rows = 12000
 	c := newCluster(t, 3)
@@ -37,8 +37,8 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		fmt.Fprintf(&want, `{"$key":%d,"$value":"x%0100d"}`+"\n", i, i)
 	}
 
-	// A pipe buffers little, so the import is in progress once half of the file has been
-	// written.
+	// importWith pipes the rows into syncsh import, and calls midway after writing half of them. A
+	// pipe buffers little data, so the import is in progress at that point.
 	importWith := func(midway func(*os.Process), args ...string) (string, error) {
 		cmd := c.command(append([]string{"import", "-c", c.connect(), "--timeout", patience.String(), "journal", "add", "-"}, args...)...)
 		var out strings.Builder

@@ -25,8 +25,8 @@ func (c *cluster) writeTypeScript(name string) (dir string, command []string) {
 	return dir, c.compileClients(dir, name)[0]
 }
 
-// A TypeScript program checks live queries, views, the shared connection and the helpers, mostly
-// with logins that may only use methods.
+// A TypeScript program checks the client's live queries, views, shared connection and helpers. Most
+// of the checks log in as a user who may only call methods.
 func TestTypeScriptLive(t *testing.T) {
 	needClients(t)
 	c := newCluster(t, 1)
@@ -49,7 +49,8 @@ func TestTypeScriptLive(t *testing.T) {
 	}
 }
 
-// manyStreams opens twenty streams of each kind, and reports what they show after a write.
+// manyStreams is a web page that opens twenty streams of each kind, and reports what they show
+// after a write.
 const manyStreams = `<script type="module">
 import { Cluster, Kv } from "./syncsh.js";
 
@@ -65,8 +66,9 @@ async function run() {
 fetch("/result", { method: "POST", body: await run().catch(String) });
 </script>`
 
-// Over HTTP/1.1 a browser has six connections per host. That is enough for any number of mirrors,
-// live queries and watches, and for calls.
+// Over HTTP/1.1, a browser opens at most six connections per host. The TypeScript client shares one
+// connection among all mirrors, live queries and watches, so any number of them still leaves
+// connections free for calls.
 func TestBrowserSharesOneConnection(t *testing.T) {
 	needClients(t)
 	if _, err := exec.LookPath("chromium"); err != nil {

@@ -26,8 +26,8 @@ function F.replicated:clear() self.rows = {} end
 function F.replicated:time() return now() end
 `
 
-// TestUnattended takes a cluster under load through routine events, with no operator command
-// after its setup, and then through the loss of all nodes. No acknowledged call may be lost.
+// TestUnattended checks that a cluster under load survives routine failures without any operator
+// command, and can then be restored after the loss of all nodes. No acknowledged call may be lost.
 func TestUnattended(t *testing.T) {
 	if !*unattended {
 		t.Skip("make unattended runs it")
@@ -86,8 +86,9 @@ func TestUnattended(t *testing.T) {
 	}
 }
 
-// replaceAllTwice gives each node an empty disk, first after SIGTERM and then after SIGKILL.
-// It waits only for /readyz, as an orchestrator does.
+// replaceAllTwice restarts each node with an empty disk, in two rounds: the first stops nodes with
+// SIGTERM, and the second with SIGKILL. Like an orchestrator, it waits only for /readyz before
+// moving on to the next node.
 func (c *cluster) replaceAllTwice(*client.Client) {
 	for round := range 2 {
 		for _, p := range c.nodes {
@@ -118,7 +119,7 @@ func (c *cluster) fillAndFree(cl *client.Client) {
 	}
 }
 
-// skewAClock makes a node whose clock is a year ahead the leader.
+// skewAClock sets one node's clock a year ahead, and makes that node the leader.
 func (c *cluster) skewAClock(cl *client.Client) {
 	leader := c.node(c.awaitHealthy(3).Leader)
 	p := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]

@@ -33,7 +33,8 @@ func content(t *testing.T, path string) []byte {
 	return b
 }
 
-// half creates a file with two synced sectors of 'a', and overwrites them with 'b' without syncing.
+// half creates a file with two synced sectors of 'a', and then overwrites both with 'b' without
+// syncing.
 func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
@@ -85,7 +86,8 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-// A file that grew and was renamed may have its old size after a power cut.
+// If a file is extended without a sync and then renamed, it may have its old size again after a
+// power cut.
 func TestPowerCutGrown(t *testing.T) {
 	sizes := map[int]int{}
 	for seed := range uint64(seeds) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The report passes a run only if something ran, and lists what did not. The events come
-// from a real test binary.
+// The report counts a run as passed only if at least one test ran, and it lists the tests that did
+// not run. The input is the test2json output of a real test binary.
 func TestReport(t *testing.T) {
 	sample := filepath.Join(t.TempDir(), "sample.test")
 	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", sample, "./testdata/sample").CombinedOutput(); err != nil {
@@ -38,7 +38,7 @@ func TestReport(t *testing.T) {
 		"a misspelt benchmark":       {bench: "Rows/typo", wantErr: "no test ran"},
 	} {
 		events, _ := exec.Command(string(bytes.TrimSpace(test2json)), "-p", "sample", sample, "-test.v=test2json",
-			"-test.run", cmp.Or(c.run, "^$"), "-test.bench", c.bench, "-test.benchtime", "1x").Output() // some of the tests fail
+			"-test.run", cmp.Or(c.run, "^$"), "-test.bench", c.bench, "-test.benchtime", "1x").Output() // the error is ignored: some sample tests fail on purpose
 		var out strings.Builder
 		r := newReport(&out, false)
 		if err := r.read(bytes.NewReader(events)); err != nil {

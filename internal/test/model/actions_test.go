@@ -9,15 +9,17 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Migrating bonus pays into accounts. Migrations run in name order, so there are instances that
-// sort before their prototypes and instances that sort after them.
+// These are the objects that the model test uses. The migration of bonus pays into accounts.
+// Migrations run in name order, so the instances are named to sort both before and after their
+// prototypes.
 var (
 	prototypes = []string{"accounts", "bonus"}
 	instances  = []string{"a1", "a2", "z1", "z2"}
 	objects    = append(prototypes[:2:2], instances...)
 )
 
-// action generates the next command of a run. It may read the state as it was before the command's entry.
+// An action generates the next command of a run. It may read the state as it was before the log
+// entry that will contain the command.
 type action struct {
 	name    string
 	weight  int
@@ -74,12 +76,12 @@ var actions = []action{
 	}},
 }
 
-// generator is the random source and state that actions use.
+// generator holds the random source and the state that actions use to generate commands.
 type generator struct {
 	*rand.Rand
 	*recorder
 	serial uint64
-	sent   [][]byte // commands sent in the session
+	sent   [][]byte // the commands sent so far in the generator's session
 }
 
 const session = 42
@@ -103,7 +105,8 @@ func (g *generator) call(method string, args ...any) []byte {
 	return g.maybeInSession(call(pick(g, objects...), method, args...))
 }
 
-// maybeInSession puts half of all commands in the session.
+// maybeInSession wraps cmd in the generator's client session half of the time, and otherwise
+// returns it unchanged.
 func (g *generator) maybeInSession(cmd []byte) []byte {
 	if g.IntN(2) == 0 {
 		g.serial++
@@ -133,7 +136,7 @@ type config struct {
 	stepwise bool
 	strict   bool
 	lean     bool // omits the method named "optional"
-	idle     bool // migrate changes nothing
+	idle     bool // the migrate method changes nothing
 	payAt    int  // the migration step in which bonus pays into accounts; 0 means none
 }
 
@@ -145,13 +148,15 @@ func (c config) script() command.Script {
 		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
 }
 
-// money is the module that migrations use. The conversion doesn't commute with a payment.
+// money returns the module that migrations use to convert balances. Converting and then paying
+// gives a different balance than paying and then converting, so a wrong order shows in the state.
+// If bug is true, the conversion fails for some values.
 func money(bug bool) command.Script {
 	return command.Script{Name: "money.lua", Source: fmt.Sprintf(
 		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}
 }
 
-// clock is an object that, while spinning, always has a timer due.
+// clock is an object that, after a call of spin(true), always has a timer that is due.
 var clock = command.Script{Name: "clock.lua", Source: `local C = object "clock"
 function C.replicated:spin(on) self.on = on self:turn() end
 function C.replicated:turn() if self.on then after(0, "turn") end end`}

@@ -14,7 +14,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// checkHistory stores the run in a data directory and examines it as the CLI would.
+// checkHistory stores the run in a data directory, and checks the history queries that the CLI
+// makes on such a directory.
 func checkHistory(r *run) error {
 	p := store(r)
 	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
@@ -24,7 +25,7 @@ func checkHistory(r *run) error {
 	return err
 }
 
-// store writes the log with snapshots at random entries.
+// store writes the run's log to an in-memory data directory, with snapshots at random entries.
 func store(r *run) *past.Past {
 	fs, m, random := persist.NewMemFS(), newMachine(), r.random()
 	dir := must(persist.Open("n1", persist.Options{FS: fs, SegmentBytes: 64 << 10, History: persist.History{Bytes: 1 << 40}}))
@@ -55,7 +56,8 @@ func checkAt(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkBlame expects exactly the indexes at which a reader would have seen a new value.
+// checkBlame checks that blame reports exactly the log indexes at which a reader would have seen a
+// new value at a random path.
 func checkBlame(r *run, p *past.Past) error {
 	random := r.random()
 	where := place{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
@@ -78,9 +80,9 @@ func checkBlame(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkRehearse rehearses two periods that contain no deploy. The longest is rehearsed with the
-// scripts in effect at the time. The first, which starts from the empty state, is rehearsed with a
-// stepwise migration that changes nothing.
+// checkRehearse rehearses a deploy over two ranges of the log that contain no real deploy. For the
+// longest such range, it deploys the scripts that were already in effect. For the first range,
+// which starts from the empty state, it deploys a stepwise migration that changes nothing.
 func checkRehearse(r *run, p *past.Past) error {
 	var from, to, firstEnd, start raft.Index
 	for _, e := range r.entries[3:] {
@@ -110,7 +112,9 @@ func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Inde
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	if err != nil {
 		if end := r.steps[to]; end.running+end.halted > 0 || strings.Contains(err.Error(), "quota") {
-			return nil // a real deploy might fail too
+			// The rehearsal may fail during a migration or at a full quota, because a real deploy
+			// might fail there too.
+			return nil
 		}
 		return fmt.Errorf("rehearse from %d to %d: %w", from, to, err)
 	}

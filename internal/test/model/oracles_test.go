@@ -15,7 +15,7 @@ import (
 )
 
 // checkRestore replays the log on a state machine that is often snapshotted and restored, and that
-// does dry runs and explains calls in between.
+// also executes dry runs and explains calls between entries. None of that may change the results.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -34,9 +34,9 @@ func checkRestore(r *run) error {
 	return nil
 }
 
-// checkBatching applies each command in its own entry. While no migration is running, that must
-// change nothing. During a migration it adds steps, since each entry runs only one, and the
-// guarantees must still hold.
+// checkBatching replays the run with each command in a log entry of its own. While no migration is
+// running, the results must be the same. During a migration they may differ, because each extra
+// entry runs another migration step, but the guarantees must still hold.
 func checkBatching(r *run) error {
 	m, split := newMachine(), newRecorder(r.seed)
 	for _, e := range r.entries {
@@ -75,12 +75,14 @@ func checkBatching(r *run) error {
 	return nil
 }
 
-// settle removes everything that blocks progress, and ticks as a leader would until no work is
-// left. Migrations must finish even though a timer is always due.
+// settle lifts the state quota, fixes the migration bug, and then ticks as a leader would until no
+// work is left. Migrations must finish even though a timer is always due.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
-	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 { // a running migration may still hit the bug
+	// Deploy the bug-free money module if a migration has halted, or is still running and could yet
+	// hit the bug.
+	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 {
 		r.commit(deploy(money(false)))
 	}
 	r.commit(call("clock", "spin", true))
@@ -136,7 +138,8 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 				rang[token] = true
 				delete(waiting, token)
 				if due, ordered := at(values, 3.0).(float64); ordered && current {
-					if due+1 < lastDue[e.Object] { // after() rounds up
+					// Allow a difference of 1, because after() rounds a timer's due time up.
+					if due+1 < lastDue[e.Object] {
 						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
 					}
 					lastDue[e.Object] = due
@@ -170,9 +173,9 @@ func checkDraws(r *run) error {
 	return nil
 }
 
-// checkStepwise migrates some states of the run in two ways: stepwise in a single deploy, and the
-// ordinary way, accounts before bonus. The stepwise deploy may be rejected only if bonus pays
-// during the deploy itself.
+// checkStepwise migrates some states of the run in two ways and compares the results: stepwise in a
+// single deploy, and with ordinary migrations, first of accounts and then of bonus. The stepwise
+// deploy may be rejected only if bonus pays into accounts during the deploy itself.
 func checkStepwise(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries[:len(r.entries)-1] {
@@ -231,16 +234,20 @@ func (p place) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// in returns the value at the path after a step. available is false while the object is being migrated.
+// in returns the value at path p in the state after step s. The result "available" is false while
+// the object is being migrated.
 func (p place) in(s step) (value any, available bool) {
 	read := s.objects[p.object]
 	return at(at(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
 }
 
-// checkWatch starts watches at random times and applies their changes to a copy of the value.
+// checkWatch starts watches at random times, and applies each watch's changes to a local copy of
+// the value. The copy must match the real state.
 func checkWatch(r *run) error {
 	m, random := newMachine(), r.random()
-	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{} // each copy is stored under the key nil
+	// Each watch's copy of the value is wrapped in a table under the key nil, so that replacing the
+	// whole value works like replacing any field.
+	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{}
 	for _, e := range r.entries {
 		if random.IntN(10) == 0 {
 			p := place{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}

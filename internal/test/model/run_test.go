@@ -17,8 +17,8 @@ type run struct {
 	seed    uint64
 	entries []entry
 	steps   []step // by log index; steps[0] is the empty state
-	// since is the index of the upgrade to the version under test. Known bugs of earlier versions are
-	// not checked for before it.
+	// since is the log index of the upgrade to the machine version under test. The checks ignore
+	// known bugs of earlier versions before this index.
 	since raft.Index
 }
 
@@ -40,20 +40,20 @@ type step struct {
 	objects map[string]command.Result // the result of reading each object
 
 	running, halted, failedTimers int
-	nextTimer                     int64 // 0 means none
+	nextTimer                     int64 // when the next timer is due, or 0 if there is none
 }
 
 // summary holds what identical state machines must agree on after an entry.
 type summary struct {
 	digest    luafsm.Digest
 	usage     luafsm.Usage
-	charged   luafsm.Charges // the entry's charges
+	charged   luafsm.Charges // the steps and bytes charged for applying the entry
 	nextTimer int64
 	results   string
 }
 
-// generate records the run of a seed. A third of the runs begin at the previous machine version
-// and are upgraded, if possible during a migration.
+// generate creates and records the random run for a seed. A third of the runs begin at the previous
+// machine version and are upgraded partway, if possible while a migration is running.
 func generate(seed uint64, version int) *run {
 	const entries = 120
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), recorder: newRecorder(seed), sent: [][]byte{command.AppendTick(nil)}}
@@ -92,7 +92,7 @@ type recorder struct {
 	clock int64
 }
 
-// memo is shared by all runs, so that each script is compiled only once.
+// memo caches compiled scripts. All runs share it, so that each script is compiled only once.
 var memo = new(luafsm.Memo)
 
 func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: memo}) }
@@ -141,7 +141,7 @@ func (r *run) String() string {
 	return b.String()
 }
 
-// random returns a source for an oracle's own choices.
+// random returns a random source, derived from the run's seed, for the choices that a check makes.
 func (r *run) random() *rand.Rand { return rand.New(rand.NewPCG(r.seed, 1)) }
 
 func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) raft.Entry {
@@ -149,7 +149,8 @@ func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) ra
 		Data: command.AppendBatch(nil, head, commands...)}
 }
 
-// apply applies an entry. If each is not nil, it is called after every command.
+// apply applies a log entry to m. If the callback "each" is not nil, it is called with the result
+// of every command in the entry.
 func apply(m *luafsm.Machine, e raft.Entry, each func(i int, result []byte)) summary {
 	var results []byte
 	before := m.Charged()
@@ -186,7 +187,7 @@ func query(m *luafsm.Machine, q []byte) command.Result {
 	return decodeResult(querier.Query(v, q, nil))
 }
 
-// queryOne decodes the only value of a query's result.
+// queryOne runs a query whose result is a single value, and decodes that value.
 func queryOne[T any](m *luafsm.Machine, q []byte, decode func(*codec.Decoder) (T, error)) T {
 	result := query(m, q)
 	check(result.Err())
@@ -269,7 +270,7 @@ func readValue(r *codec.Reader) any {
 	return t
 }
 
-// at returns the value at a path below v, nil if there is none.
+// at returns the value at the given path of keys within v, or nil if there is none.
 func at(v any, path ...any) any {
 	for _, k := range path {
 		t, _ := v.(table)

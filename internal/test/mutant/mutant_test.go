@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Every line that a mutant replaces must still exist. If you change such a line, update the mutant
-// too.
+// Each mutant injects a bug by replacing a line of source code, so that line must still exist. If
+// you change such a line, update the mutant too.
 func TestMutantsMatchTheSource(t *testing.T) {
 	sources, err := Sources(func(file string) ([]byte, error) { return os.ReadFile(filepath.Join("../../..", file)) })
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// This file also compiles in the released trees, where make.sh runs it to write the trace.
+// make.sh copies this file into the source tree of each release, and runs it with this flag to
+// record the expected trace. The file must therefore compile in those trees too.
 var traceTo = flag.String("write-trace", "", "write the trace to this file instead of comparing it")
 
 func must[T any](v T, err error) T {

@@ -78,9 +78,8 @@ func (b *browser) until(js string) {
 	b.await("Boolean(" + js + ")")
 }
 
-// notice makes the page watch for a transient state that polling with until could
-// miss. It returns a JavaScript expression that is true once the state has
-// occurred.
+// notice makes the web page itself watch for a condition that may be true too briefly for the until
+// method to see. It returns a JavaScript expression that is true once the condition has occurred.
 func (b *browser) notice(js string) (noticed string) {
 	b.t.Helper()
 	noticed = fmt.Sprintf("window[%q]", js)
@@ -109,7 +108,7 @@ func (b *browser) click(element string) {
 	}
 }
 
-// text types a string at the cursor. For a key such as Enter, use key.
+// text types a string at the cursor. To press a key such as Enter, use the key method.
 func (b *browser) text(text string) {
 	b.t.Helper()
 	b.must("Input.insertText", map[string]any{"text": text}, nil)
@@ -147,8 +146,8 @@ func (b *browser) clean() {
 	}
 }
 
-// An evaluation that is in flight while the browser navigates returns an error.
-// await must not treat that as a failure.
+// Evaluating JavaScript fails if the browser navigates at the same moment. The await method must
+// then retry instead of failing the test.
 func TestAwaitSurvivesNavigation(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.NotFoundHandler())

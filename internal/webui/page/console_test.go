@@ -60,8 +60,8 @@ func deployScript(t *testing.T, c *client.Client, name, source string) {
 	}
 }
 
-// startShop starts a node with the object shop. It returns an administrator's client, and a
-// function that adds a user and logs in.
+// startShop starts a node with an object named shop. It returns an administrator's client, and a
+// function that adds a user with the given permissions and returns a client logged in as that user.
 func startShop(t *testing.T) (admin *client.Client, login func(permissions ...string) *client.Client) {
 	t.Helper()
 	key := filepath.Join(t.TempDir(), "key")
@@ -84,7 +84,7 @@ func startShop(t *testing.T) (admin *client.Client, login func(permissions ...st
 	}
 }
 
-// newConsole returns a Console that tolerates a busy host.
+// newConsole returns a Console whose time limits are long enough for a busy host.
 func newConsole(t *testing.T, c *client.Client) *Console {
 	console := NewConsole(c)
 	console.lookTimeout = patience
@@ -92,14 +92,16 @@ func newConsole(t *testing.T, c *client.Client) *Console {
 	return console
 }
 
-// openConsole returns a Console with one page, for requests without a browser.
+// openConsole returns a Console that acts as if one web page had been opened, so that tests can
+// send it requests without a browser.
 func openConsole(t *testing.T, c *client.Client) *Console {
 	console := newConsole(t, c)
 	console.Ask(t.Context(), []byte(`{"op": "new"}`))
 	return console
 }
 
-// viewOf sends a request as the page does, and returns the result or the problem.
+// viewOf sends the console a request as its web page would, and returns the decoded result or the
+// error message.
 func viewOf[T any](t *testing.T, c *Console, r consoleRequest) (view T, problem string) {
 	t.Helper()
 	r.World = 1
@@ -110,7 +112,7 @@ func viewOf[T any](t *testing.T, c *Console, r consoleRequest) (view T, problem 
 	return view, a.Problem
 }
 
-// shopRecords reads a page of the table at a path in shop.
+// shopRecords reads one page of rows from the table at the given path in the shop object.
 func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) records {
 	t.Helper()
 	q.Object = "shop"
@@ -124,7 +126,8 @@ func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) recor
 	return r
 }
 
-// span summarises a page as its first and last key, with < and > if there are more.
+// span summarises a page of rows as "first..last", using their keys. It adds "<" if there are
+// earlier rows, and ">" if there are later ones.
 func (r records) span() string {
 	if len(r.Rows) == 0 {
 		return "empty"
@@ -139,8 +142,8 @@ func (r records) span() string {
 	return text
 }
 
-// Any page of a large table can be read directly. The view of its parent shows only
-// its size.
+// The console can jump directly to any page of rows in a large table. The view of the enclosing
+// table shows only the large table's size, not its contents.
 func TestRecordsOfALargeTable(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -173,8 +176,9 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 }
 
-// Keys of every type are distinguishable and lead to their values. A large value does not
-// end a page early, and is not sent to the browser in full.
+// In the console's table view, keys of different types look different, and each key can be followed
+// to its value. A large value is not sent to the browser in full, and does not reduce the number of
+// rows on a page.
 func TestRecordsOfUnusualTables(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -248,7 +252,8 @@ func TestDeployMatchesReview(t *testing.T) {
 	}
 }
 
-// A permission for one method reveals the object's name, but neither its state nor its timers.
+// A user who may call only one method sees the object's name in the console, but neither its state
+// nor its timers.
 func TestConsoleWithOneMethod(t *testing.T) {
 	t.Parallel()
 	_, login := startShop(t)
@@ -263,8 +268,8 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	}
 }
 
-// Completion works before the first input, and the code of a page that stops sending
-// requests stops writing.
+// The console's completion works before any input has been run. When a web page stops sending
+// requests, the Lua code that it started must stop making writes.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
 	e, err := repl.StartEmbedded(t.Context(), "", "test")

@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 )
 
-// browseConsole opens the console of a client in a browser.
+// browseConsole serves the given console and opens it in a browser.
 func browseConsole(t *testing.T, c *Console, width, height int, dark bool) *browser {
 	t.Helper()
 	s := httptest.NewServer(Handler(Running, c, "SECRET"))
@@ -27,8 +27,8 @@ func (b *browser) press(id, text string) {
 	b.click(button)
 }
 
-// shows waits until the element with the given id is visible and contains a text. Cells and
-// lines are separated by tabs.
+// shows waits until the element with the given id is visible and contains text. In text, use tabs
+// to separate table cells and lines.
 func (b *browser) shows(id, text string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`$(%[1]q).checkVisibility() && $(%[1]q).innerText.replace(/[\t\n]+/g, "\t").includes(%[2]q)`, id, text))
@@ -55,7 +55,7 @@ func (b *browser) fits(picture string) {
 	b.save(picture + ".png")
 }
 
-// addTenants deploys 300 instances.
+// addTenants deploys 300 object instances, to give the console a long list of objects.
 func addTenants(t *testing.T, c *client.Client) {
 	t.Helper()
 	source := `local Tenant = object "tenant" function Tenant:init() self.plan = "free" end`
@@ -65,8 +65,8 @@ func addTenants(t *testing.T, c *client.Client) {
 	deployScript(t, c, "tenant.lua", source)
 }
 
-// A user finds an object among 300, pages through its records and sees them change, reads
-// errors and timers, and deploys: on a desktop and on a phone.
+// A user finds an object among 300, pages through its records and sees them change, reads errors
+// and timers, and deploys a script. The test runs at both desktop and phone screen sizes.
 func TestConsole(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()
@@ -199,8 +199,8 @@ func TestConsoleTextIsText(t *testing.T) {
 	b.clean()
 }
 
-// A user who may read one object sees its records and timers, and an explanation for everything that
-// is not shown.
+// A user who may read only one object sees its records and timers. For everything else, the console
+// explains why it is not shown.
 func TestConsoleWithFewPermissions(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()
@@ -229,8 +229,8 @@ func TestConsoleWithFewPermissions(t *testing.T) {
 	b.clean()
 }
 
-// The page explains why a migrating object shows no records, and its source can be fixed
-// during the migration. The records reappear when the migration has finished.
+// While an object is migrating, the console explains why it shows no records, and still lets the
+// user fix the object's source. The records reappear when the migration has finished.
 func TestConsoleDuringAMigration(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()
@@ -260,7 +260,7 @@ end`, 1))
 	b.clean()
 }
 
-// The page stays live when the leader fails, and stays open when no node responds.
+// The console keeps updating when the leader fails, and stays open when no node responds.
 func TestConsoleLosesNodes(t *testing.T) {
 	findBrowser(t)
 	t.Parallel()

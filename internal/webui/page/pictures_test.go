@@ -25,7 +25,7 @@ func (b *browser) goOn() {
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "auto")`)
 }
 
-// anew starts an experiment with a new cluster.
+// anew replaces the playground's cluster with a new one, and waits until it has started.
 func (b *browser) anew() {
 	b.t.Helper()
 	b.goOn()
@@ -33,7 +33,7 @@ func (b *browser) anew() {
 	b.until(`!beginning && log.length === 4`)
 }
 
-// run types an input.
+// run types a line of input at the playground's prompt.
 func (b *browser) run(text string) {
 	b.t.Helper()
 	b.click(`document.getElementById("input")`)
@@ -47,8 +47,8 @@ const (
 	answers = `running === 0`
 )
 
-// squares is a JavaScript expression for the per-node markers in the last row
-// of the log.
+// squares is a JavaScript expression for the markers in the last row of the playground's log, which
+// show that entry's state on each node.
 const squares = `(log.at(-1)?.on || "")`
 
 // TestPictures takes the documentation's screenshots from the experiments in
@@ -61,7 +61,7 @@ func TestPictures(t *testing.T) {
 	b := openBrowser(t, start(t), 1280, 720, false)
 	b.step(1)
 
-	// A call in flight, after a leader change.
+	// Set up the screenshot of a call in flight after a leader change.
 	b.run(`counter:inc()`)
 	b.until(answers)
 	b.click(leads)
@@ -74,7 +74,8 @@ func TestPictures(t *testing.T) {
 	b.whole()
 	b.save("play.png")
 
-	// A split vote.
+	// Set up the screenshot of a split vote. Elections are random, so start new clusters until one
+	// occurs.
 	for split := false; !split; {
 		b.anew()
 		b.run(`counter:inc()`)
@@ -88,7 +89,7 @@ func TestPictures(t *testing.T) {
 		}
 	}
 
-	// An entry that only the old leader has.
+	// Set up the screenshot of a log entry that only the old leader has.
 	b.anew()
 	b.run(`counter:inc()`)
 	b.freeze(squares + `.replaceAll(".", "") === "w"`)

@@ -19,7 +19,7 @@ func (g *page) others(name string) (out []string) {
 	return out
 }
 
-// row waits until a row of the log matches the pattern.
+// row waits until a row of the playground's Raft log view matches the pattern.
 func (g *page) row(pattern string) {
 	g.t.Helper()
 	re := regexp.MustCompile("(?m)^" + pattern + "$")
@@ -44,7 +44,8 @@ func (g *page) settled(value string) {
 	})
 }
 
-// Two candidates run in the same term, and neither wins a majority.
+// The split vote experiment must be able to produce an election in which two candidates run in the
+// same term and neither wins a majority.
 func TestSplitVote(t *testing.T) {
 	const tries = 40
 	for range tries {
@@ -74,7 +75,8 @@ func TestSplitVote(t *testing.T) {
 	t.Errorf("no split vote in %d elections", tries)
 }
 
-// An entry that only a minority has is never committed, and is overwritten.
+// A log entry that only a minority of the nodes has is never committed, and the next leader
+// overwrites it.
 func TestMinorityEntry(t *testing.T) {
 	g := open(t, 3)
 	leader := g.leader()
@@ -84,7 +86,9 @@ func TestMinorityEntry(t *testing.T) {
 		g.ask(Request{Op: "cut", Name: leader, Other: n})
 	}
 	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
-	g.row(`6 counter:inc\(\) \.*w\.*`) // still shown, next to the other nodes' entry
+	// The old leader's entry at index 6 is still shown, next to the new leader's entry at that
+	// index.
+	g.row(`6 counter:inc\(\) \.*w\.*`)
 	g.row(`6 new leader .*c.*`)
 	g.row(`7 counter:inc\(\) .*c.*`)
 	for _, n := range g.others(leader) {
@@ -103,7 +107,8 @@ func TestOnce(t *testing.T) {
 	g := open(t, 3)
 	leader := g.leader()
 	g.ask(Request{Op: "input", Text: "counter:inc()"})
-	g.row(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`) // a majority has the entry, but no node knows that yet
+	// Wait until a majority has written the entry (w), but no node knows yet that it is committed.
+	g.row(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`)
 	g.ask(Request{Op: "kill", Name: leader})
 	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
 	g.ask(Request{Op: "restart", Name: leader})

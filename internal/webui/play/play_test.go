@@ -10,17 +10,19 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// page sends the same requests as the web page, without a browser.
+// page drives the playground by sending the same requests as its web page, without a browser.
 type page struct {
 	t     *testing.T
 	play  *Play
 	world int
-	last  Answer // includes fields that only earlier responses had
+	// last is the latest response. If it omits the log or the objects, they are carried over from
+	// the previous response.
+	last  Answer
 	text  strings.Builder
 	kinds map[string]int // number of messages of each kind
 }
 
-// seeds gives each cluster in the tests a different seed.
+// seeds is advanced for each new playground, so that every test cluster gets a different seed.
 var seeds uint64
 
 func open(t *testing.T, nodes int) *page {
@@ -76,7 +78,7 @@ func (g *page) until(what string, so func() bool) {
 	}
 }
 
-// run types an input and returns what is shown below it.
+// run types a line at the playground's prompt, and returns the output shown below it.
 func (g *page) run(input string) string {
 	g.t.Helper()
 	g.text.Reset()
@@ -94,7 +96,7 @@ func (g *page) leader() string {
 	return ""
 }
 
-// rows returns the log as text.
+// rows returns the playground's Raft log view as text.
 func (g *page) rows() string {
 	var rows []Row
 	json.Unmarshal(g.last.Log, &rows)
@@ -105,8 +107,8 @@ func (g *page) rows() string {
 	return b.String()
 }
 
-// There is only one cluster. When a new page opens, the previous page's
-// requests fail with "elsewhere".
+// A playground has only one cluster. When a second web page opens it, the first page's requests
+// fail with the error "elsewhere".
 func TestNewPageReplacesOld(t *testing.T) {
 	g := open(t, 3)
 	old := g.world
