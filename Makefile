@@ -25,7 +25,7 @@ RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|V
 positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
 
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
+.PHONY: help quick memory unattended million upgrade build run test thorough loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -47,9 +47,9 @@ run: build ## build, then open the REPL (or run what is piped in)
 
 # Without cgo, as the binary that tests build, so that all is compiled once. The compiler and
 # most tests have a small heap and much garbage, which is collected less often.
-quick test check warm: export CGO_ENABLED := 0
-quick test check warm: export GOGC := 400
-quick test check warm: export GOMEMLIMIT := 2GiB
+quick test thorough check warm: export CGO_ENABLED := 0
+quick test thorough check warm: export GOGC := 400
+quick test thorough check warm: export GOMEMLIMIT := 2GiB
 
 # Packages whose tests start processes, or wait for real nodes and their timeouts.
 SLOW := /cmd/syncsh$$ /internal/test/(e2e|chaos)$$ /internal/server/(node|web)$$ /internal/generate$$ /internal/webui/page$$ /gossip$$ /syncsh/syncsh$$
@@ -57,10 +57,20 @@ SLOW := /cmd/syncsh$$ /internal/test/(e2e|chaos)$$ /internal/server/(node|web)$$
 quick: ## run the tests that need no processes, with fewer seeds
 	$(TEST) -vet=off -short -timeout 5m $$($(GO) list ./... | grep -Ev $(foreach pattern,$(SLOW),-e '$(pattern)'))
 
-# Twice as many packages at a time as there are cores, the longest first: tests of clusters
-# mostly wait.
-test: ## run all tests
-	$(TEST) -vet=off -timeout 20m -p $$((2 * $(CORES))) ./internal/test/e2e ./internal/server/node ./luafsm ./...
+# The packages that take longest or mostly wait. They start first, and the short ones keep the
+# cores busy to the end.
+FIRST := ./internal/test/e2e ./internal/server/node ./cmd/syncsh ./luafsm ./internal/webui/page ./internal/test/chaos \
+	./internal/server/web ./internal/sim/spec ./gossip ./internal/generate ./internal/test/simulator \
+	./internal/server/backup/s3 ./internal/test/release ./luafsm/state ./persist
+
+# Twice as many packages at a time as there are cores: tests of clusters mostly wait.
+test: ## run all tests, some with a sample of their seeds and cases
+	$(TEST) -vet=off -timeout 20m -p $$((2 * $(CORES))) $(FIRST) ./...
+
+thorough arch: export TEST_THOROUGH := 1
+thorough: ## run the packages of which make test takes samples, with all their seeds and cases
+	$(TEST) -vet=off -timeout 20m $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
+		awk '/ .*\/internal\/test\/effort/ {print $$1}')
 
 loaded: ## make test beside four busy loops, RUNS=10 times in a row
 	@$(call positive,RUNS)
@@ -176,7 +186,7 @@ storage: ## storage exhaustively: each byte cut, each bit flipped, each prefix o
 	status=$$?; grep -v '^ *--- PASS: .*/' bin/storage.txt; exit $$status
 
 # The machine must give the same on every architecture: the generated programs that
-# make test runs, or the first ARCH_PROGRAMS, and the tables of cases of its library,
+# make thorough runs, or the first ARCH_PROGRAMS, and the tables of cases of its library,
 # run under qemu's user mode (Debian: apt-get install qemu-user-static) and are
 # compared with this machine's.
 ARCH_PROGRAMS ?=

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 type spender struct {
@@ -186,10 +187,7 @@ const (
 // Every spender terminates and changes nothing but the index. Its allocations are bounded by its
 // charges.
 func TestSpendBudget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("seconds of work")
-	}
-	for _, s := range spenders {
+	for _, s := range effort.Sample(spenders, 24, 4) {
 		r, twin := newRig(t), newRig(t)
 		r.mustDeploy("t.lua", wrap(s.body))
 		twin.mustDeploy("t.lua", wrap(s.body))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -77,7 +78,7 @@ func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string,
 // Every method of the library gives the same results, events, timers and state when another object
 // calls it, at each machine version.
 func TestLibraryFromAnotherObject(t *testing.T) {
-	for _, s := range scripts.All() {
+	for _, s := range effort.Sample(scripts.All(), 8, 2) {
 		name := strings.TrimSuffix(s.Name, ".lua")
 		t.Run(name, func(t *testing.T) {
 			b, err := os.ReadFile("testdata/library/" + name + ".txt")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -136,7 +137,7 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 // Every method has its documented complexity, judged by its charges at two sizes.
 func TestLibraryCosts(t *testing.T) {
 	const small, large = 1200, 4800 // more entries than a list shifts or a sweep visits
-	for _, s := range scripts.All() {
+	for _, s := range effort.Sample(scripts.All(), 6, 1) {
 		name := strings.TrimSuffix(s.Name, ".lua")
 		t.Run(name, func(t *testing.T) {
 			c := libraryCosts[name]

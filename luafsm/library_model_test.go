@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // try is a call or query with the result that the model expects.
@@ -26,7 +27,7 @@ type try struct {
 // periodically snapshotted and restored. At the end, no timer may remain once the object's
 // deadlines have passed.
 func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() try) {
-	for seed := range int64(6) {
+	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
 		if seed%2 == 1 { // make a short list behave like a long one

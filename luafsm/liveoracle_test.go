@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -114,7 +115,7 @@ func subscribe(l *Live, caller, object, method string, args []byte) *liveClient 
 // unless the query is waiting to run or its object is being migrated.
 func TestLiveQueriesAgainstReruns(t *testing.T) {
 	checks, runs, migrating := 0, 0, 0
-	for seed := range *liveSeeds {
+	for seed := range effort.Pick(1, *liveSeeds, *liveSeeds) {
 		h := newLiveHistory(t, uint64(seed))
 		for step := range 200 {
 			h.step(step)

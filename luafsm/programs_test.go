@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 	"github.com/zeebo/xxh3"
 )
@@ -27,10 +28,7 @@ const (
 )
 
 func programs(t testing.TB) (first, n int) {
-	n = 300
-	if testing.Short() {
-		n = 60
-	}
+	n = effort.Pick(30, 100, 300)
 	for env, v := range map[string]*int{envPrograms: &n, envSeed: &first} {
 		if s := os.Getenv(env); s != "" {
 			i, err := strconv.Atoi(s)

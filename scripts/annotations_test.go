@@ -63,6 +63,9 @@ const moreOfQueue = `queue:configure({tries = 1}) queue:put({1}) queue:peek() lo
 
 // The arguments and results of all method calls in the specs match the methods' annotations.
 func TestAnnotationsAreTrue(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: make test")
+	}
 	d := described(t)
 	signatures := signature.Read(&d)
 	dir, called := t.TempDir(), map[string]bool{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	library "github.com/syncsh/syncsh/scripts"
 )
@@ -70,7 +71,9 @@ func TestTypos(t *testing.T) {
 				enforced := strings.Contains(source, "strict = true") && strings.HasPrefix(line, "---@") && !strings.HasPrefix(line, "---@return") &&
 					!ofLocalMethod.MatchString(source[at[0]:])
 				for _, wrong := range typo.misspell(source[at[2]:at[3]]) {
-					mutants++
+					if mutants++; mutants%effort.Pick(10, 2, 1) != 0 {
+						continue
+					}
 					mutant := as(source[:at[2]] + wrong + source[at[3]:])
 					if enforced && loadError(t, mutant) == "" || !enforced && len(Warnings(mutant)) == 0 && len(Check(mutant, known)) == 0 {
 						t.Errorf("%s: %q with %q in place of %q is accepted", file, line, wrong, source[at[2]:at[3]])

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/big"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // ulpMax is the maximum error that math.go documents. The contract allows 1 ulp.
@@ -80,10 +82,7 @@ var hardCases = []float64{
 }
 
 func TestMathError(t *testing.T) {
-	n := 4000
-	if testing.Short() {
-		n = 300
-	}
+	n := effort.Pick(300, 1000, 4000)
 	for _, c := range unary {
 		r := NewRand(1)
 		worst, at := 0.0, 0.0

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
@@ -266,6 +268,7 @@ func compareKept(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()
 	wrong := 0
+	lines = lines[:effort.Pick(40, 150, keptPrograms)]
 	for seed, want := range lines {
 		p := Write(uint64(seed))
 		if head := fmt.Sprintf("%d %s ", seed, sum(p.Script(Plain))); !strings.HasPrefix(want, head) {
@@ -281,6 +284,6 @@ func compareKept(t *testing.T) {
 		}
 	}
 	if wrong > 0 {
-		t.Errorf("%d of %d results are wrong", wrong, 3*keptPrograms)
+		t.Errorf("%d of %d results are wrong", wrong, 3*len(lines))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -47,10 +48,7 @@ func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 
 // TestLibrary runs the spec of each object; make specs runs them with 200 seeds.
 func TestLibrary(t *testing.T) {
-	seeds := uint64(5)
-	if testing.Short() {
-		seeds = 1
-	}
+	seeds := effort.Pick[uint64](1, 2, 5)
 	if text := os.Getenv("SYNCSH_SPEC_SEEDS"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -65,7 +63,7 @@ func TestLibrary(t *testing.T) {
 		}
 	}
 	c := config(seeds)
-	r, text := c.run(t, files)
+	r, text := c.run(t, effort.Sample(files, 5, 1))
 	if !r.Passed {
 		t.Error(text)
 	}
@@ -97,7 +95,7 @@ var bugs = []struct{ name, script, right, wrong string }{
 const grants = "lock.owner, lock.token, lock.expires"
 
 func TestSpecsFindBugs(t *testing.T) {
-	for _, b := range bugs {
+	for _, b := range effort.Sample(bugs, 8, 1) {
 		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+endings[0]))
 		plant(t, files[0], b.script, b.right, b.wrong)
 		if r, _ := config(1).run(t, files); r.Passed {
@@ -135,7 +133,7 @@ end)
 	files := load(t, path)
 	const stand = "local office = settle(self, name)\n  if office and office.leader ~= candidate then\n    return nil"
 	plant(t, files[0], "election.lua", stand, `if now() % 600 < 300 then error("refused", 0) end `+stand)
-	if r, text := config(3).run(t, files); !r.Passed {
+	if r, text := config(effort.Pick[uint64](1, 3, 3)).run(t, files); !r.Passed {
 		t.Error(text)
 	}
 }
@@ -175,9 +173,9 @@ func TestSameSeedSameRun(t *testing.T) {
 		}
 		return fmt.Sprintf("%s\n%v %v %v", strings.Join(story, "\n"), p.out.took, p.out.stats, p.out.failure)
 	}
-	stories := map[string]bool{}
+	stories, seeds := map[string]bool{}, effort.Pick(1, 2, 5)
 	for _, name := range []string{"a lock is freed when its holder dies", "of many that work under the lock one does at a time"} {
-		for seed := uint64(1); seed <= 5; seed++ {
+		for seed := uint64(1); seed <= uint64(seeds); seed++ {
 			first := tell(name, seed)
 			stories[first] = true
 			for range 3 {
@@ -187,8 +185,8 @@ func TestSameSeedSameRun(t *testing.T) {
 			}
 		}
 	}
-	if len(stories) != 10 {
-		t.Errorf("10 worlds have only %d stories", len(stories))
+	if len(stories) != 2*seeds {
+		t.Errorf("%d worlds have only %d stories", 2*seeds, len(stories))
 	}
 }
 
@@ -210,7 +208,7 @@ func TestDocs(t *testing.T) {
 			t.Fatal(err)
 		}
 		all += block[1]
-		if r, text := config(4).run(t, load(t, path)); !r.Passed {
+		if r, text := config(effort.Pick[uint64](1, 2, 4)).run(t, load(t, path)); !r.Passed {
 			t.Errorf("%s\n%s", text, block[1])
 		}
 	}

@@ -2,11 +2,15 @@ package spec
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // typoSites match the names in client code: methods, functions, option keys, and the strings
@@ -105,9 +109,10 @@ func TestTyposInExamples(t *testing.T) {
 		if reported {
 			t.Fatalf("%s: %s", path, original)
 		}
-		for typo, mutant := range typos(source) {
-			count++
-			if got, reported := behaviour(mutant); !reported && got != original {
+		mutants := typos(source)
+		count += len(mutants)
+		for _, typo := range effort.Sample(slices.Sorted(maps.Keys(mutants)), 40, 5) {
+			if got, reported := behaviour(mutants[typo]); !reported && got != original {
 				t.Errorf("%s: %s is not reported:\n%s", path, typo, got)
 			}
 		}

@@ -40,6 +40,7 @@ var allowed = map[string][]string{
 	"internal/access":         {"internal/codec", "internal/command"},
 	"internal/test/arch":      {},
 	"internal/server/memory":  {},
+	"internal/test/effort":    {},
 	"internal/test/gotest":    {},
 	"internal/test/model":     {},
 	"internal/test/mutant":    {},
@@ -126,7 +127,7 @@ var inCoreExcept = map[string][]string{
 }
 
 // osAndNet lists the packages that may use os and net. The others are given their files and connections.
-var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
+var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // ofFS matches the files in persist that implement file systems. The rest of the package accesses
 // files only through them, so that a simulator sees every operation.
@@ -229,7 +230,7 @@ func listed(pkg string) string {
 
 // forTests reports whether only tests use a package, such as wiretest.
 func forTests(pkg string) bool {
-	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium"
+	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium" || pkg == "internal/test/effort"
 }
 
 // checkImport returns the reason why pkg must not import path, or "" if it may.

@@ -31,7 +31,7 @@ func TestEmbeddedFromAnotherModule(t *testing.T) {
 	}
 	const module = "github.com/syncsh/syncsh"
 	run("mod", "edit", "-module", "example.com/service", "-require", module+"@v0.0.0", "-replace", module+"="+checkout)
-	run("build", "-buildvcs=false", "-o", "service", ".")
+	run("build", "-buildvcs=false", "-ldflags=-w", "-o", "service", ".")
 	for pkg := range strings.Lines(run("list", "-deps", ".")) {
 		for _, unwanted := range []string{"cobra", "readline", "minio", "aws", "/s3", "/repl\n", "/shell\n"} {
 			if strings.Contains(pkg, unwanted) {

@@ -316,7 +316,7 @@ func checkout(t *testing.T) string {
 		// These stubs handle "npm install PACKAGE...", which .ci/run has already done,
 		// and "go build -o FILE PACKAGE" for a package in the checkout.
 		"tools/npm": fmt.Sprintf("#!/bin/sh\nexec ln -sfn '%s' node_modules\n", filepath.Join(root, ".ci/node_modules")),
-		"tools/go":  fmt.Sprintf("#!/bin/sh\nout=$PWD/$3\ncd '%s' && exec '%s' build -buildvcs=false -o \"$out\" \"$4\"\n", root, goTool),
+		"tools/go":  fmt.Sprintf("#!/bin/sh\nout=$PWD/$3\ncd '%s' && exec '%s' build -buildvcs=false -ldflags=-w -o \"$out\" \"$4\"\n", root, goTool),
 	} {
 		file := filepath.Join(dir, name)
 		if err = os.MkdirAll(filepath.Dir(file), 0o755); err == nil {

@@ -190,7 +190,7 @@ func goDriver(c *cluster) (string, [][]string) {
 	if err := os.WriteFile(driver+".json", overlay, 0o600); err != nil {
 		c.t.Fatal(err)
 	}
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-overlay", driver+".json", "-o", driver, here).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-overlay", driver+".json", "-o", driver, here).CombinedOutput(); err != nil {
 		c.t.Fatalf("go build: %v\n%s", err, out)
 	}
 	return dir, [][]string{{driver}}

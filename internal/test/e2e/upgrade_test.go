@@ -22,7 +22,7 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	dir := t.TempDir()
 	next := filepath.Join(dir, "next")
-	if err := nodetest.Build(next, "-ldflags", "-X github.com/syncsh/syncsh/internal/wire.ahead=x"); err != nil {
+	if err := nodetest.Build(next, "-ldflags", "-w -X github.com/syncsh/syncsh/internal/wire.ahead=x"); err != nil {
 		t.Fatal(err)
 	}
 	c := newCluster(t, 3)

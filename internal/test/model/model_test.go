@@ -51,6 +51,8 @@ func TestModel(t *testing.T) {
 	first, last := uint64(1), *seeds
 	if *seed > 0 {
 		first, last = *seed, *seed
+	} else if testing.Short() {
+		last = min(last, 2)
 	}
 	reached := map[string]bool{}
 	for seed := first; seed <= last; seed++ {
@@ -70,8 +72,8 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
-	if first == last {
-		return
+	if first == last || testing.Short() {
+		return // too few seeds to reach everything
 	}
 	for _, a := range actions {
 		if !reached[a.name] {

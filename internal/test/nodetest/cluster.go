@@ -17,9 +17,9 @@ import (
 const poll = 20 * time.Millisecond
 
 // Build compiles the syncsh command and writes the binary to the given file. It enables cgo
-// only if the first flag is -race.
+// only if the first flag is -race. It omits debugging information, which is slow to link.
 func Build(file string, flags ...string) error {
-	args := append([]string{"build", "-buildvcs=false", "-o", file}, flags...)
+	args := append([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o", file}, flags...)
 	build := exec.Command("go", append(args, "github.com/syncsh/syncsh/cmd/syncsh")...)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if len(flags) > 0 && flags[0] == "-race" {

@@ -62,6 +62,9 @@ func (c *continued) pass(seconds int64) {
 // state. It keeps working with the data that before.lua left, both before and after the machine
 // version is upgraded.
 func TestLibraryOverReleasedState(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: make test")
+	}
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		for _, upgraded := range []bool{false, true} {
 			t.Run(fmt.Sprint("upgraded ", upgraded), func(t *testing.T) {

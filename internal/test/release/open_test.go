@@ -21,6 +21,9 @@ import (
 // A node starts from the release's data directory and key file, raises the machine version, deploys
 // the current library over the old state, and accepts the release's login.
 func TestNodeStarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: make test")
+	}
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
 		n := must(node.Start(node.Config{Name: "n1", Addr: addr, Data: unpack(t, fixtures), KeyFile: key}))
@@ -72,6 +75,9 @@ func TestNodeStarts(t *testing.T) {
 // A call within the release's limits still succeeds on a small node, which warns about those
 // limits. From machine version 3 on, the limits already follow the node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: make test")
+	}
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		if continueFrom(t, fixtures).m.Version() >= 3 {
 			return

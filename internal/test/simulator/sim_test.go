@@ -7,16 +7,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 const (
-	// seedsDefault is the number of seeds that a plain go test runs. Every counter in stats.go must be
+	// seedsThorough is the number of seeds that make thorough runs. Every counter in stats.go must be
 	// non-zero after that many.
-	seedsDefault = 300
-	// seedsShort is the number of seeds with go test -short.
-	seedsShort = 30
-	// dullSeeds is the number of seeds for each way of making a world trivial.
-	dullSeeds = 10
+	seedsThorough = 300
 	// A run of at least classSeeds seeds must inject each class of fault at least classMin times.
 	classMin   = 1000
 	classSeeds = 10_000
@@ -29,22 +27,20 @@ func TestMain(m *testing.M) {
 
 // TestSeeds runs consecutive seeds from 1. SYNCSH_SIM_SEEDS overrides their number.
 func TestSeeds(t *testing.T) {
-	seeds := uint64(seedsDefault)
+	seeds := effort.Pick[uint64](12, 80, seedsThorough)
 	if s := os.Getenv("SYNCSH_SIM_SEEDS"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 32)
 		if err != nil {
 			t.Fatalf("SYNCSH_SIM_SEEDS: %v", err)
 		}
 		seeds = n
-	} else if testing.Short() {
-		seeds = seedsShort
 	}
 	total := playAll(1, seeds, func(seed uint64, err error) bool {
 		t.Error(report(seed, err))
 		return true
 	})
 	t.Logf("\n%v", &total)
-	if missing := total.missing(); seeds >= seedsDefault && len(missing) > 0 {
+	if missing := total.missing(); seeds >= seedsThorough && len(missing) > 0 {
 		t.Errorf("never happened in %d seeds: %s", seeds, strings.Join(missing, ", "))
 	}
 	if rare := total.rare(classMin); seeds >= classSeeds && len(rare) > 0 {
@@ -65,7 +61,7 @@ func TestLateCommitOfAPausedLeader(t *testing.T) {
 // Failures must be reproducible: two runs of a seed produce the same trace, whether or not it is
 // printed.
 func TestSameSeedGivesSameTrace(t *testing.T) {
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= effort.Pick[uint64](1, 3, 6); seed++ {
 		a, err := tell(seed, nil)
 		if err != nil {
 			t.Fatal(report(seed, err))
@@ -91,7 +87,7 @@ func TestTrivialWorldsFail(t *testing.T) {
 		spoil func(*profile)
 		says  string
 	}{{quiet, "faults were injected"}, {mute, "calls took effect"}} {
-		for seed, played := uint64(1), 0; played < dullSeeds; seed++ {
+		for seed, played := uint64(1), 0; played < effort.Pick(1, 2, 10); seed++ {
 			w := newWorld(seed, false, nil)
 			if w.profile.Voters == 1 { // a single voter needs no messages
 				continue

@@ -15,6 +15,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/webui/play"
 )
 
@@ -119,7 +120,7 @@ func TestSite(t *testing.T) {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
 	files := http.FileServer(http.Dir(dir))
-	for _, theme := range themes {
+	for _, theme := range effort.Pick(nil, themes[:1], themes) { // TestVisit has the other theme
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -160,7 +161,7 @@ var themes = []struct {
 
 func TestVisit(t *testing.T) {
 	t.Parallel()
-	for _, theme := range themes {
+	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) { // TestSite has the other theme
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			b := openBrowser(t, start(t), theme.width, theme.height, theme.dark)
@@ -206,8 +207,9 @@ func TestWrite(t *testing.T) {
 	b.key("Enter", 13)
 	b.until(`document.querySelector("#out pre:last-child").textContent === "1"`)
 	b.until(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
-	b.run("for i = 1, 3000 do counter:inc() end return counter.value") // would take over an hour if every call were as slow as the first
-	b.until(`document.querySelector("#out pre:last-child").textContent === "3000"`)
+	calls := effort.Pick(500, 500, 3000) // would time out if every call were as slow as the first
+	b.run(fmt.Sprintf("for i = 1, %d do counter:inc() end return counter.value", calls))
+	b.until(fmt.Sprintf(`document.querySelector("#out pre:last-child").textContent === "%d"`, calls))
 	b.clean()
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // reach walks every value that Lua code can reach from v, and records the names of
@@ -129,11 +130,15 @@ func TestHelp(t *testing.T) {
 // Infinite loops are stopped, and code that would exhaust memory fails.
 func TestBudget(t *testing.T) {
 	g := open(t, 1)
-	for _, input := range []string{
-		`while true do end`, `while true do pcall(error) end`, `local s = "x" while true do s = s .. s end`, `("x"):rep(1e10)`, `return ("x"):rep(1e9):rep(10)`,
-		`local t = {} for i = 1, 1e12 do t[i] = i end`, `table.concat({("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8)})`,
+	inputs := []string{
+		`while true do end`, `local s = "x" while true do s = s .. s end`, `("x"):rep(1e10)`, `return ("x"):rep(1e9):rep(10)`,
+		`table.concat({("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8)})`,
 		`coroutine.wrap(function() while true do end end)()`, `string.find(("a"):rep(1e5), (".-"):rep(50) .. "b")`,
-	} {
+	}
+	if effort.Pick(false, false, true) { // each takes seconds to spend its budget
+		inputs = append(inputs, `while true do pcall(error) end`, `local t = {} for i = 1, 1e12 do t[i] = i end`)
+	}
+	for _, input := range effort.Sample(inputs, 3, 1) {
 		if got := g.run(input); !strings.HasPrefix(got, "error ") {
 			t.Errorf("%s: %.200s", input, got)
 		}
