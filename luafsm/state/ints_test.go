@@ -68,7 +68,11 @@ func TestIndexesMatchModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	s, x, _ := filled(0)
 	model := map[int]int{}
-	for call := range 48 {
+	calls := 48
+	if testing.Short() {
+		calls = 10
+	}
+	for call := range calls {
 		version, before := s.Publish(), maps.Clone(model)
 		s.Begin()
 		from, n, step := 1+r.IntN(most), r.IntN(most), []int{1, 1, -1, -1, 2, 7919}[r.IntN(6)]

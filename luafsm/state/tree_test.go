@@ -355,8 +355,11 @@ func isTree(t *Table, seen map[*Table]bool, depth int) bool {
 // TestTreeRandom nests tables at random (old and new, inside and outside the state), and compares
 // the tree check with a walk of the whole state.
 func TestTreeRandom(t *testing.T) {
-	accepted, refused := 0, 0
-	for seed := range uint64(3000) {
+	accepted, refused, seeds := 0, 0, 3000
+	if testing.Short() {
+		seeds = 600
+	}
+	for seed := range uint64(seeds) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		g := newGrove()
 		for range 4 {
@@ -410,7 +413,7 @@ func TestTreeRandom(t *testing.T) {
 			}
 		}
 	}
-	if accepted < 1000 || refused < 1000 {
+	if accepted < seeds/3 || refused < seeds/3 {
 		t.Errorf("%d accepted, %d refused: the test sees too little", accepted, refused)
 	}
 }
