@@ -86,47 +86,53 @@ var allowed = map[string][]string{
 	"examples":                {".", "client"},
 }
 
-// core lists the packages that perform no I/O, and the one that runs them in virtual time.
+// core lists the packages that must perform no I/O, plus internal/sim/virtual, which runs them in
+// simulated time.
 var core = []string{"raft", "luafsm", "internal/server/replica", "internal/sim/virtual", "internal/access", "internal/codec", "internal/command", "internal/lua"}
 
-// ofTime lists the names from package time that the core may use: types, as in context.Context's
-// methods, and the UTC calendar, but no clock or time zone.
+// ofTime lists the names from package time that the core packages may use. Types and UTC calendar
+// functions are allowed, but nothing that reads a clock or a time zone.
 var ofTime = []string{"Time", "Duration", "Date", "Month", "UTC"}
 
 // ofFmt lists the functions of package fmt that the core must not use, because they perform I/O.
 var ofFmt = []string{"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"}
 
-// inCore lists the outside packages that the core may import. They have no side effects and behave
-// the same on all replicas. A deny list would never be complete: hash/maphash is a random source,
-// context has clocks, and iter starts goroutines.
+// inCore lists the standard packages that the core packages may import. They have no side effects
+// and behave the same on all replicas. This is an allow list because a deny list would never be
+// complete: for example, hash/maphash is a random source, context reads clocks, and iter starts
+// goroutines.
 var inCore = []string{
 	"bytes", "cmp", "encoding/binary", "encoding/hex", "errors", "fmt", "io", "maps", "math", "math/bits", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 }
 
-// inCoreExcept lists the justified exceptions for each package.
+// inCoreExcept lists, for each core package, the additional imports that it is allowed, with the
+// reasons.
 var inCoreExcept = map[string][]string{
 	"luafsm": {
-		// Queries and snapshots read versions of the state on other goroutines while its owner keeps
-		// writing.
+		// luafsm needs synchronization because queries and snapshots read the state on other
+		// goroutines while the state machine keeps writing.
 		"sync", "sync/atomic",
-		// A shape stores its keys as a pointer and a one-byte length.
+		// luafsm needs unsafe to store table keys compactly, as a pointer and a one-byte length.
 		"unsafe",
-		// The interpreter. None of its libraries with side effects is opened.
+		// gopher-lua is the Lua interpreter. luafsm opens none of its libraries that have side
+		// effects.
 		"github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse",
 		"github.com/zeebo/xxh3",
 	},
-	// A received snapshot is passed from the replica's goroutine to the applier's.
+	// The replica needs sync to hand a received snapshot to the goroutine that applies entries.
 	"internal/server/replica": {"sync"},
 	"internal/sim/virtual":    {"container/heap"},
 	"internal/command":        {"crypto/sha256"}, // for hashing scripts
 	"internal/codec":          {"github.com/vmihailenco/msgpack/v5/msgpcode"},
-	// gopher-lua does not export the names of globals or the variables of closures, and its scanner
-	// provides columns. Hints for rejected scripts use regular expressions. The built-in modules wrap
-	// hashes and encodings.
+	// internal/lua needs reflect and unsafe because gopher-lua does not export the names of globals
+	// or the variables of closures. It uses gopher-lua's scanner for column numbers, regexp for
+	// hints about rejected scripts, and the hash and encoding packages for the built-in Lua
+	// modules.
 	"internal/lua": {"crypto/hmac", "crypto/sha1", "crypto/sha256", "encoding/base64", "regexp", "reflect", "unsafe", "github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse"},
 }
 
-// osAndNet lists the packages that may use os and net. The others are given their files and connections.
+// osAndNet lists the packages that may import os and net. All other packages must receive their
+// files and connections from the caller.
 var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // ofFS matches the files in persist that implement file systems. The rest of the package accesses
@@ -152,8 +158,8 @@ func root(t *testing.T) string {
 
 // source is a Go file other than a test.
 type source struct {
-	pkg  string // directory below the root, with slashes
-	name string // path below the root
+	pkg  string // the file's directory relative to the module root, with slashes
+	name string // the file's path relative to the module root
 	fset *token.FileSet
 	ast  *ast.File
 }
@@ -213,7 +219,7 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s[:i], s[i+len(sep):], true
 }
 
-// within reports whether pkg is in the list, or below a package in it.
+// within reports whether pkg is in the list, or is a subdirectory of a package in the list.
 func within(list []string, pkg string) bool {
 	return slices.ContainsFunc(list, func(p string) bool {
 		return p == pkg || strings.HasPrefix(pkg, p+"/")
@@ -260,8 +266,9 @@ func checkImport(pkg, path string) string {
 	return ""
 }
 
-// TestPersistHasOneFS checks that persist accesses files only through its FS interface. Tests could
-// not inject torn writes, data loss or a full disk into any other access.
+// TestPersistHasOneFS checks that persist accesses files only through its FS interface. Tests
+// inject torn writes, data loss and full disks through that interface, so any direct access would
+// go untested.
 func TestPersistHasOneFS(t *testing.T) {
 	found := 0
 	for _, s := range sources(t) {
@@ -277,7 +284,8 @@ func TestPersistHasOneFS(t *testing.T) {
 	}
 }
 
-// pastGuard matches output that bypasses the escaping of terminal control characters.
+// pastGuard matches Go code that writes directly to standard output or standard error, which
+// bypasses the escaping of terminal control characters.
 var pastGuard = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
 
 // TestTextIsGuarded checks that commands escape their output, because it includes other users' names, values
@@ -307,12 +315,13 @@ func TestImportsPointInward(t *testing.T) {
 	}
 }
 
-// layers orders the groups of packages, innermost first. The unlisted ones, which are the public
-// packages and what they share, come before all of these.
+// layers orders the groups of packages from innermost to outermost; a group must not import a later
+// one. Packages that are not listed (the public ones and the internal ones that they share) form
+// the innermost layer.
 var layers = []string{"internal/server", ".", "contrib", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
 
-// TestGroupsPointInward checks the allowed table itself: a node never depends on the shell, and the
-// product never depends on a test rig.
+// TestGroupsPointInward checks that the import table "allowed" respects the order of layers. For
+// example, a node never depends on the shell, and the product never depends on test code.
 func TestGroupsPointInward(t *testing.T) {
 	layer := func(pkg string) int {
 		return slices.IndexFunc(layers, func(group string) bool { return within([]string{group}, pkg) })
@@ -372,7 +381,8 @@ func TestCoreNeverActs(t *testing.T) {
 	}
 }
 
-// acts lists a file's go statements, clock reads and print calls.
+// acts lists what a core package must not do in a file: its go statements, clock reads and print
+// calls.
 func acts(fset *token.FileSet, file *ast.File) []string {
 	var list []string
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -406,7 +416,8 @@ func imports(file *ast.File, name string) bool {
 	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(name) })
 }
 
-// TestChecksDetectViolations verifies that the checks above detect violations.
+// TestChecksDetectViolations gives the architecture checks in this file code that breaks the rules,
+// to prove that they can fail.
 func TestChecksDetectViolations(t *testing.T) {
 	for _, c := range []struct {
 		pkg, path string
@@ -443,7 +454,8 @@ func TestChecksDetectViolations(t *testing.T) {
 	}
 	fset := token.NewFileSet()
 	for src, want := range map[string]int{
-		"import \"time\"\nfunc f(t time.Time) { go f(time.Now()) }":        2, // the goroutine, and the clock
+		// This has two violations: it starts a goroutine and reads the clock.
+		"import \"time\"\nfunc f(t time.Time) { go f(time.Now()) }":        2,
 		"import . \"time\"\nfunc f() { Now() }":                            1,
 		"import \"fmt\"\nfunc f() { fmt.Println(fmt.Sprint(1)) }":          1,
 		"import out \"fmt\"\nfunc f() { out.Println() }":                   1,

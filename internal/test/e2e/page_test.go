@@ -45,7 +45,7 @@ type step struct {
 	want       []string
 }
 
-// comments maps each file language to the prefix of its line comments.
+// comments maps the language of a fenced code block to the prefix of that language's line comments.
 var comments = map[string]string{"lua": "-- ", "python": "# ", "ts": "// "}
 
 func parsePage(text string) []step {
@@ -72,7 +72,8 @@ func parsePage(text string) []step {
 			s.want = append(s.want, line)
 		case isCommand:
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, command: command})
-		case isInput && name != "" && len(s.input)+len(s.want) > 0: // at a named terminal, each input is a separate step
+		// In a block for a named terminal, each input line starts a separate step.
+		case isInput && name != "" && len(s.input)+len(s.want) > 0:
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, input: []string{typed}})
 		case isInput:
 			s.input = append(s.input, typed)
@@ -86,7 +87,7 @@ func parsePage(text string) []step {
 // quotedLine matches a single string as a terminal shows it, in quotes.
 var quotedLine = regexp.MustCompile(`^"([^"]*)"$`)
 
-// matches reports whether the output matches the lines that a page shows.
+// matches reports whether a command's output matches the lines that the documentation shows for it.
 func matches(got string, want []string) bool {
 	var b strings.Builder
 	for _, line := range want {
@@ -98,13 +99,14 @@ func matches(got string, want []string) bool {
 
 // terminal is a process that the test types lines into.
 type terminal struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	in      io.WriteCloser
-	ended   chan struct{}
-	mu      sync.Mutex
-	out     string        // output that has not been consumed yet
-	printed chan struct{} // capacity 1; signals that out has grown
+	t     *testing.T
+	cmd   *exec.Cmd
+	in    io.WriteCloser
+	ended chan struct{}
+	mu    sync.Mutex
+	out   string // output that has not been consumed yet
+	// printed signals that more output has been appended to out. Its capacity is 1.
+	printed chan struct{}
 }
 
 // openTerminal starts bash with a script in a directory. Every process that it
@@ -122,11 +124,12 @@ func openTerminal(t *testing.T, dir string, env []string, args ...string) *termi
 		t.Fatal(err)
 	}
 	go func() {
-		x.cmd.Wait() // only its output matters
+		x.cmd.Wait() // the exit status is ignored; only the output is checked
 		close(x.ended)
 	}()
 	t.Cleanup(func() {
-		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL) // it may have exited already
+		// The error is ignored, because the processes may have exited already.
+		syscall.Kill(-x.cmd.Process.Pid, syscall.SIGKILL)
 		<-x.ended
 	})
 	return x
@@ -151,8 +154,8 @@ func (x *terminal) typeLine(line string) {
 	}
 }
 
-// take waits until the given function accepts a part of the output, and
-// consumes that part. On timeout it returns the output so far.
+// take waits until the given function finds what it is looking for in the unread output, and
+// removes that part from the output. On timeout it returns the output so far and false.
 func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (string, bool) {
 	deadline := time.After(patience)
 	for {
@@ -186,7 +189,8 @@ func (x *terminal) takeLines(n int) string {
 	return got
 }
 
-// commandEnd is printed after each command of a page's shell.
+// commandEnd is a marker that the shell prints after each command, so that the test knows where the
+// command's output ends.
 const commandEnd = "\x01end of command\n"
 
 // killedNote matches the message that a non-interactive shell prints about a
@@ -213,10 +217,10 @@ type page struct {
 	t         *testing.T
 	file      string
 	dir       string
-	addrs     []string // for ports 7400, 7401, ...
+	addrs     []string // the free addresses that replace the document's ports 7400, 7401, ...
 	shell     *terminal
 	terminals map[string]*terminal
-	starting  bool // nodes have been started since the last wait
+	starting  bool // true if nodes have been started since the last call of awaitNodes
 	nodes     int  // number of nodes started
 }
 
@@ -225,23 +229,24 @@ var (
 	startNode = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
 	looks     = regexp.MustCompile(`^(cat|grep) `)
 	fileName  = regexp.MustCompile(`^\w+\.\w+$`)
-	// tools matches the commands that .ci/run installs for the pages about clients
-	// in other languages.
+	// tools matches a documented command that runs an external program, such as curl or python3.
+	// .ci/run installs these programs; without them the document's test is skipped.
 	tools = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
 )
 
 // modules is the directory of the installed npm packages.
 const modules = "../../../.ci/node_modules"
 
-// carryOut executes a page, given by its path in the checkout. It returns the
-// number of steps and of nodes.
+// carryOut runs the commands in a Markdown document, given by its path in the checkout, and checks
+// their output. It returns the number of steps executed and of nodes started.
 func carryOut(t *testing.T, file string) (steps, nodes int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../../..", file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A page's setup script runs some of its commands.
+	// Find the external programs that the document needs. Include the script "setup" next to the
+	// document, if there is one, because it runs such programs too.
 	commands := string(text)
 	if setup, err := os.ReadFile(filepath.Join("../../..", filepath.Dir(file), "setup")); err == nil {
 		commands += strings.ReplaceAll(string(setup), "\n", "\n$ ")
@@ -262,10 +267,12 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 			return steps, p.nodes
 		}
 	}
-	if strings.Contains(string(text), "$ examples/nodes stop") { // the page ends with this command, so nothing may still be running
+	// A document that stops its nodes with this command must leave no background job running.
+	if strings.Contains(string(text), "$ examples/nodes stop") {
 		running := ""
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-			// A shell may not notice that a job has exited until it waits for another one.
+			// Run a foreground command first, because the shell may not notice that a job has
+			// exited until it waits for another process.
 			if running = p.shell.run("env true; jobs -r", nil); running == "" {
 				break
 			}
@@ -289,8 +296,8 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 	return steps, p.nodes
 }
 
-// checkout returns a directory that looks like the checkout to a page's
-// commands.
+// checkout returns a temporary directory that looks like the repository's root to the commands in
+// the documentation.
 func checkout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -311,10 +318,11 @@ func checkout(t *testing.T) string {
 		}
 	}
 	for name, text := range map[string]string{
-		// The real Makefile would build into the checkout.
+		// Use a stub Makefile, because the real one would write its build output into the
+		// repository.
 		"Makefile": "build:\n\t@:\nrun:\n\t@bin/syncsh\n",
-		// These stubs handle "npm install PACKAGE...", which .ci/run has already done,
-		// and "go build -o FILE PACKAGE" for a package in the checkout.
+		// The npm stub links to the packages that .ci/run has already installed. The go stub runs
+		// "go build -o FILE PACKAGE" in the real repository.
 		"tools/npm": fmt.Sprintf("#!/bin/sh\nexec ln -sfn '%s' node_modules\n", filepath.Join(root, ".ci/node_modules")),
 		"tools/go":  fmt.Sprintf("#!/bin/sh\nout=$PWD/$3\ncd '%s' && exec '%s' build -buildvcs=false -ldflags=-w -o \"$out\" \"$4\"\n", root, goTool),
 	} {
@@ -334,9 +342,8 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// env returns the environment of the page's commands. Clients connect to the first
-// node, except on pages where they must find the node by the page's own means,
-// such as a login.
+// env returns the environment for a document's commands. It points clients at the first node,
+// unless the document itself shows how they find the node, for example with syncsh login.
 func (p *page) env() []string {
 	connect := "SYNCSH_CONNECT=" + p.addrs[0]
 	if p.file == "docs/SECURITY.md" || p.file == "docs/HISTORY.md" {
@@ -345,12 +352,12 @@ func (p *page) env() []string {
 	return append(os.Environ(), connect, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 }
 
-// bind replaces the page's ports with the test's.
+// bind replaces the addresses written in the document with the ones that the test uses.
 func (p *page) bind(text string) string {
 	return pagePort.ReplaceAllStringFunc(text, func(a string) string { return p.addrs[a[len(a)-1]-'0'] })
 }
 
-// unbind replaces the test's ports in the output with the page's.
+// unbind replaces the test's addresses in a command's output with the ones written in the document.
 func (p *page) unbind(text string) string {
 	for i, a := range p.addrs {
 		text = strings.ReplaceAll(text, a, fmt.Sprintf("127.0.0.1:740%d", i))
@@ -380,7 +387,7 @@ func (p *page) step(s step) bool {
 	case s.name != "":
 		return p.atTerminal(s)
 	case s.command == "":
-		return false // the start of the block
+		return false // this step only marks the start of a code block
 	}
 	if startNode.MatchString(s.command) {
 		p.starting = true
@@ -439,14 +446,16 @@ func (p *page) awaitNodes() {
 		c.nodes = append(c.nodes, &process{addr: addr})
 	}
 	c.await("a leader of all nodes that run", func() bool {
-		// A shell may not notice that a job has exited until it waits for another one.
+		// Run a foreground command first, because the shell may not notice that a job has exited
+		// until it waits for another process.
 		running := strings.Count(p.shell.run("env true; jobs -r", nil), "syncsh node ")
 		s := c.status()
 		return s != nil && s.Health != "unhealthy" && countAlive(s) == running
 	})
 }
 
-// logs prints the logs of a failed page's nodes.
+// logs prints the logs of the nodes that the document's commands started, to help diagnose a
+// failure.
 func (p *page) logs() {
 	files, _ := filepath.Glob(filepath.Join(p.dir, "*", "n?.log"))
 	more, _ := filepath.Glob(filepath.Join(p.dir, "n?.log"))

@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// scenario is one run of one client, driven through testdata/clients/driver.*.
+// scenario is one test of one client library. The test controls the client by sending commands to
+// the program testdata/clients/driver.*.
 type scenario struct {
 	*program
 	name   string // a unique name for objects, keys and locks
@@ -24,10 +25,10 @@ type scenario struct {
 	http   bool
 }
 
-// long is a timeout, in seconds, that no scenario reaches.
+// long is a timeout, in seconds, that is long enough never to expire in a test.
 const long = 120
 
-// scenarios are the behaviours that every client must have.
+// scenarios holds a test for each behaviour that every client library must have.
 var scenarios = map[string]func(s *scenario){
 	"round trip": func(s *scenario) {
 		s.expect(`null`, "connect", s.node+"/", long)
@@ -55,8 +56,8 @@ var scenarios = map[string]func(s *scenario){
 		}
 	},
 	"the deadline with a frozen node": func(s *scenario) {
-		// A client that overruns its deadline does so every time, whereas a busy host causes
-		// it only sometimes.
+		// Try several times and pass if any attempt times out promptly. A faulty client overruns
+		// the deadline every time, whereas a busy host delays it only sometimes.
 		for range 8 {
 			r := startRelay(s.t, s.node)
 			s.expect(`null`, "connect", r.addr(), 0.5)
@@ -96,7 +97,9 @@ var scenarios = map[string]func(s *scenario){
 		s.within(20*time.Second, func() { s.expect(`"new"`, "next") })
 	},
 	"behind default nginx": func(s *scenario) {
-		target := s.node // the native protocol does not go through nginx
+		// Only HTTP clients go through nginx. Clients of the native protocol connect directly to
+		// the node.
+		target := s.node
 		if s.http {
 			target = "http://" + startNginx(s.t, fmt.Sprintf("server { listen 8080; location /syncsh/ { proxy_pass http://%s/; } }", s.node)) + "/syncsh/"
 		}
@@ -160,8 +163,8 @@ func TestClientScenarios(t *testing.T) {
 			dir, drivers := prepare(&own)
 			var running sync.WaitGroup
 			for name, run := range scenarios {
-				// These subtests mostly wait, so avoid t.Parallel, which runs only one per
-				// core.
+				// Run the subtests on goroutines instead of with t.Parallel. They mostly wait, and
+				// t.Parallel would run only one per CPU.
 				for _, driver := range drivers {
 					running.Go(func() {
 						t.Run(fmt.Sprint(name, "/", filepath.Base(driver[0]), driver[min(2, len(driver)):]), func(t *testing.T) {
@@ -171,7 +174,8 @@ func TestClientScenarios(t *testing.T) {
 							run(&scenario{own.startProgram(dir, driver), unique, c.connect(), member, language != "go"})
 						})
 					})
-					time.Sleep(100 * time.Millisecond) // interpreters take a while to start
+					// Stagger the subtests, so that their interpreters do not all start at once.
+					time.Sleep(100 * time.Millisecond)
 				}
 			}
 			running.Wait()
@@ -184,7 +188,8 @@ func goDriver(c *cluster) (string, [][]string) {
 	driver, wrappers := filepath.Join(dir, "driver"), filepath.Join(dir, "syncsh.go")
 	c.syncsh("generate", "go", "--package", "main", "-o", wrappers, "-c", c.connect())
 	copyFile(c.t, "testdata/clients/driver.go", driver+".go")
-	// The overlay puts both files into this module, whose internal packages the driver uses.
+	// The driver imports this module's internal packages, so use a build overlay to make it and the
+	// generated client appear to be inside the module.
 	here, _ := filepath.Abs("testdata/driver")
 	overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(here, "a.go"): driver + ".go", filepath.Join(here, "b.go"): wrappers}})
 	if err := os.WriteFile(driver+".json", overlay, 0o600); err != nil {
@@ -237,7 +242,7 @@ func (s *scenario) call(object, method string, args ...any) {
 	}
 }
 
-// await waits for a value in the state of the lock object.
+// await waits until the lock object's state has the wanted value at the given path.
 func (s *scenario) await(want any, path ...any) {
 	s.t.Helper()
 	var got any
@@ -249,7 +254,8 @@ func (s *scenario) await(want any, path ...any) {
 	s.t.Fatalf("lock%v is %v, want %v", path, got, want)
 }
 
-// A forked child and a signal handler use the client of the main thread.
+// A Python client that the main thread created must also work in a forked child and in a signal
+// handler.
 func TestPythonForkAndSignals(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -68,8 +68,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// eachRelease runs a test with the binary of each release. `make upgrade` builds them into the
-// directory RELEASES, named by their commits.
+// eachRelease runs a test once with the binary of each past release. `make upgrade` builds the
+// binaries into the directory $RELEASES, and names each after its commit.
 func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
 	dir := os.Getenv("RELEASES")
 	if dir == "" {
@@ -85,7 +85,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
 	}
 }
 
-// machineVersion returns the highest machine version that a binary runs.
+// machineVersion returns the highest state machine version that a syncsh binary supports.
 func machineVersion(t *testing.T, binary string) int {
 	var version struct{ Machine int }
 	out, err := exec.Command(binary, "version", "--json").Output()
@@ -98,8 +98,9 @@ func machineVersion(t *testing.T, binary string) int {
 	return version.Machine
 }
 
-// startReleasedTally is startTally with the clients that a release generated for its built-in
-// objects. Their class Counter has the one method that the programs call.
+// startReleasedTally is like startTally, but uses the clients that a past release generated. Those
+// clients have no class Tally, so the programs use the class Counter, which has the one method that
+// they call.
 func (c *cluster) startReleasedTally(commit string) []*program {
 	dir := c.t.TempDir()
 	for _, ext := range []string{".py", ".ts"} {
@@ -116,8 +117,8 @@ func (c *cluster) startReleasedTally(commit string) []*program {
 	return c.startPrograms(dir, c.compileClients(dir, "tally"))
 }
 
-// TestUpgradeFromRelease upgrades a cluster of each release node by node, under load from old
-// and new clients of each kind.
+// TestUpgradeFromRelease starts a cluster with each past release, and upgrades it node by node
+// while old and new clients make calls.
 func TestUpgradeFromRelease(t *testing.T) { eachRelease(t, upgradeUnderLoad) }
 
 func upgradeUnderLoad(t *testing.T, released string) {
@@ -157,7 +158,9 @@ func upgradeUnderLoad(t *testing.T, released string) {
 		if old := len(c.nodes) - i; s.Machine != before || i > 0 && len(s.UpgradeHeldBy) != old {
 			t.Errorf("with %d old nodes: machine version %d, held back by %v", old, s.Machine, s.UpgradeHeldBy)
 		}
-		if i > 0 { // a new leader with old followers, then the reverse
+		// While the cluster has mixed versions, make calls first with an upgraded node as the
+		// leader, and then with an old one.
+		if i > 0 {
 			for _, leader := range []*process{c.nodes[0], p} {
 				if c.awaitHealthy(3).Leader != leader.Name {
 					c.syncsh("transfer", leader.Name, "-c", c.connect())
@@ -177,8 +180,8 @@ func upgradeUnderLoad(t *testing.T, released string) {
 	c.awaitEqual(3)
 }
 
-// Before the upgrade, commands that need the new machine version must say so, instead of
-// reporting the old state machine's error.
+// Until a cluster from a past release has been upgraded, commands that need the new state machine
+// version must say so, instead of showing the old state machine's error.
 func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
 	eachRelease(t, refusesNewFeatures)
 }
@@ -213,8 +216,9 @@ func refusesNewFeatures(t *testing.T, released string) {
 	}
 }
 
-// A rolling upgrade waits for each node to be ready, so readiness must not depend on the
-// upgrade, even though the startup files have to wait for it at machine version 1.
+// An upgraded node must become ready while other nodes still run the old release, because a rolling
+// upgrade waits for that before it continues. This holds even at machine version 1, where the node
+// can't deploy its startup files until the upgrade is complete.
 func TestReadyBeforeUpgradeFromRelease(t *testing.T) {
 	eachRelease(t, func(t *testing.T, released string) {
 		c := newCluster(t, 2, "counter")

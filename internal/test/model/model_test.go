@@ -31,7 +31,8 @@ var oracles = []oracle{
 	{"history", checkHistory},
 }
 
-// expected lists the states that some run must reach, or the oracles would prove little.
+// expected lists situations that at least one run must reach. If the random runs never reached
+// them, passing the checks would prove little.
 var expected = map[string]func(s step) bool{
 	"several running migrations": func(s step) bool { return s.running > 2 },
 	"a halted migration":         func(s step) bool { return s.halted > 0 },
@@ -87,7 +88,8 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// run checks a run, and turns a panic into an error so that its seed is reported.
+// run applies the oracle's check to r. It turns a panic into an error, so that the failing seed is
+// reported.
 func (o oracle) run(r *run) (err error) {
 	defer func() {
 		if p := recover(); p != nil && *seed == 0 {
@@ -99,7 +101,7 @@ func (o oracle) run(r *run) (err error) {
 	return o.check(r)
 }
 
-// The oracles must detect the known bugs of machine version 2.
+// The model test's checks (oracles) must detect the known bugs of state machine version 2.
 func TestModelFindsFaultsOfVersion2(t *testing.T) {
 	const seedsMax = 100
 	missing := []struct {

@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// continued is a release's state, on which this build applies further commands.
+// continued holds the state that a past release stored. The tests apply further commands to it with
+// the current code.
 type continued struct {
 	t     *testing.T
 	m     *luafsm.Machine
@@ -40,8 +41,8 @@ func (c *continued) apply(cmd []byte) {
 	}
 }
 
-// run calls a replicated method with this body the given number of times. In the body, n counts the calls
-// from 0.
+// run calls a replicated method with the given Lua body, the given number of times. In the body,
+// the variable n is the number of the call, starting from 0.
 func (c *continued) run(times int, body string) {
 	c.t.Helper()
 	c.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "run.lua", Source: `local R = object "run" function R.replicated:run(n) ` + body + "\nend"}}))
@@ -58,9 +59,9 @@ func (c *continued) pass(seconds int64) {
 	}
 }
 
-// The current library deploys over the released one within a small budget, whatever the size of the
-// state. It keeps working with the data that before.lua left, both before and after the machine
-// version is upgraded.
+// The current built-in objects can be deployed over those of a past release within a small budget,
+// whatever the size of the state. They must keep working with the data that before.lua stored in
+// that release, both before and after the machine version is upgraded.
 func TestLibraryOverReleasedState(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

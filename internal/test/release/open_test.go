@@ -18,8 +18,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A node starts from the release's data directory and key file, raises the machine version, deploys
-// the current library over the old state, and accepts the release's login.
+// A current node starts from a past release's data directory and key file. It must raise the
+// machine version, deploy the current built-in objects over the old state, and accept a login
+// created by that release.
 func TestNodeStarts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")
@@ -72,8 +73,9 @@ func TestNodeStarts(t *testing.T) {
 	})
 }
 
-// A call within the release's limits still succeeds on a small node, which warns about those
-// limits. From machine version 3 on, the limits already follow the node's memory.
+// After an upgrade, a large call that a past release's limits allowed must still succeed on a node
+// with little memory, and the node must warn that those limits are too high. Releases with machine
+// version 3 or later are skipped, because their limits already depend on the node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")
@@ -88,7 +90,9 @@ func TestLargeCallAfterUpgrade(t *testing.T) {
 		n := must(node.Start(node.Config{Name: "n1", Addr: addr, Data: unpack(t, fixtures), KeyFile: key, Memory: 512 << 20, Logger: slog.New(slog.NewTextHandler(log, nil))}))
 		defer n.Stop(context.Background())
 		for deadline := time.Now().Add(wiretest.Patience); !strings.Contains(string(must(os.ReadFile(log.Name()))), "lower call_bytes"); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) { // the warning follows the upgrade and the quota
+			// The warning takes a moment, because the node logs it only after it has upgraded the
+			// machine version and set the quota.
+			if time.Now().After(deadline) {
 				t.Fatal("no warning about the limits")
 			}
 		}
@@ -109,7 +113,8 @@ function B.query:query(a, b, c) return #a + #b + #c end`}}); err != nil {
 	})
 }
 
-// A release's backup has the same state as its log at the backup's index.
+// A backup made by a past release must contain the same state as replaying that release's log up to
+// the backup's index.
 func TestBackupOpens(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		r := must(persist.OpenSnapshotFile(filepath.Join(fixtures, "backup.snap"), nil))

@@ -25,7 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSeeds runs consecutive seeds from 1. SYNCSH_SIM_SEEDS overrides their number.
+// TestSeeds runs the simulator with the seeds 1, 2, 3 and so on. SYNCSH_SIM_SEEDS overrides how
+// many seeds it runs.
 func TestSeeds(t *testing.T) {
 	seeds := effort.Pick[uint64](12, 80, seedsThorough)
 	if s := os.Getenv("SYNCSH_SIM_SEEDS"); s != "" {
@@ -48,9 +49,9 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// A paused leader commits the first entry of its term after the next leader has committed its own,
-// and then changes the membership. The checks must not mistake this for a change made before such a
-// commit.
+// With this seed, a paused leader commits the first entry of its term only after the next leader
+// has committed its own, and then changes the membership. That is legal, so the simulator must not
+// report it as a membership change made before the leader's first commit.
 func TestLateCommitOfAPausedLeader(t *testing.T) {
 	const seed = 7295
 	if _, err := play(seed); err != nil {
@@ -75,8 +76,8 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	}
 }
 
-// A world without faults, or one that commits almost nothing, tests nothing. It must fail, whatever
-// its clients and operators do.
+// A simulation that injects no faults, or that commits almost nothing, tests nothing. The simulator
+// must report it as a failure, whatever the simulated clients and operators do.
 func TestTrivialWorldsFail(t *testing.T) {
 	quiet := func(p *profile) {
 		p.CrashEvery, p.CutEvery, p.PauseEvery, p.JumpEvery, p.DiskEvery, p.FullEvery, p.DamageEvery, p.RivalEvery, p.TrapEvery = 0, 0, 0, 0, 0, 0, 0, 0, 0
@@ -89,7 +90,9 @@ func TestTrivialWorldsFail(t *testing.T) {
 	}{{quiet, "faults were injected"}, {mute, "calls took effect"}} {
 		for seed, played := uint64(1), 0; played < effort.Pick(1, 2, 10); seed++ {
 			w := newWorld(seed, false, nil)
-			if w.profile.Voters == 1 { // a single voter needs no messages
+			// Skip clusters with a single voter, which make progress even if all messages are
+			// dropped.
+			if w.profile.Voters == 1 {
 				continue
 			}
 			played++

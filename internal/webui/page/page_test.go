@@ -39,19 +39,19 @@ func start(t *testing.T) string {
 	return s.URL + "/#" + secret
 }
 
-// button returns JavaScript that finds a button in the step's instructions by
-// its text.
+// button returns JavaScript that finds the button with the given text in the instructions of the
+// playground's current guided step.
 func button(text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#say p button")].find(b => b.textContent === %q)`, text)
 }
 
-// step waits until the page shows step n, counting from 1.
+// step waits until the playground shows step n of its guided tour, counting from 1.
 func (b *browser) step(n int) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`document.querySelectorAll("#steps button")[%d]?.getAttribute("aria-current") === "step"`, n-1))
 }
 
-// visit follows the guided steps as a visitor would, with real clicks.
+// visit follows the playground's guided tour as a visitor would, with real mouse clicks.
 func visit(b *browser, name string) {
 	b.step(1)
 	b.save(name + "-1.png")
@@ -104,7 +104,7 @@ func visit(b *browser, name string) {
 	b.clean()
 }
 
-// The page also works as static files on any web server.
+// The playground also works when it is served as static files by an ordinary web server.
 func TestSite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiling to WebAssembly takes long")
@@ -124,7 +124,9 @@ func TestSite(t *testing.T) {
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if theme.dark && r.URL.Path == "/play.bin" { // some servers declare the file as gzip-encoded
+				// Some web servers declare this file as gzip-encoded and others do not. Cover the
+				// first kind in the run with the dark theme.
+				if theme.dark && r.URL.Path == "/play.bin" {
 					w.Header().Set("Content-Encoding", "gzip")
 				}
 				files.ServeHTTP(w, r)
@@ -151,7 +153,7 @@ func (b *browser) whole() {
 	}
 }
 
-// themes lists the two themes in which the page is tested, each at a common
+// themes lists the light and dark themes in which the playground is tested, each with a common
 // screen size.
 var themes = []struct {
 	name          string
@@ -177,7 +179,7 @@ func (b *browser) replace(old, text string) {
 	b.text(text)
 }
 
-// A user writes an object on the page, fixes an error in it, and calls it using
+// A user writes an object in the playground's editor, fixes an error in it, and calls it using
 // completion and hints.
 func TestWrite(t *testing.T) {
 	t.Parallel()
@@ -213,13 +215,15 @@ func TestWrite(t *testing.T) {
 	b.clean()
 }
 
-// Changing the cluster's size keeps the drafts, and a deploy that the old cluster never
-// answered does not block new deploys.
+// Changing the cluster's size starts a new cluster, but keeps the undeployed drafts in the editor.
+// A deploy that the old cluster never answered must not block new deploys.
 func TestDrafts(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, start(t), 1280, 720, false)
 	b.step(1)
-	open := func(tab string) { // no mouse click: the tabs are redrawn when an object appears
+	// open selects an editor tab from JavaScript. A real mouse click could miss, because the tabs
+	// are redrawn whenever an object appears.
+	open := func(tab string) {
 		button := fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, tab)
 		b.until(button)
 		b.eval(button + ".click()")
@@ -249,8 +253,8 @@ func TestDrafts(t *testing.T) {
 	b.clean()
 }
 
-// The page works with a user's own object, for which it knows no call without
-// arguments to suggest.
+// The playground works with a user's own object, even if the object has no method without arguments
+// that the guided tour could suggest calling.
 func TestUserObject(t *testing.T) {
 	t.Parallel()
 	p, err := play.New([]command.Script{{Name: "tanks.lua", Source: "local Tanks = object 'tanks' function Tanks:init() self.left = 9 end function Tanks.replicated:destroy(n) self.left = self.left - n end"}}, 0)
@@ -268,7 +272,8 @@ func TestUserObject(t *testing.T) {
 	b.text("3)")
 	b.key("Enter", 13)
 	b.step(2)
-	for _, role := range []string{"leader", "off"} { // without the mouse
+	// Using only the keyboard, turn the leader off and then on again.
+	for _, role := range []string{"leader", "off"} {
 		b.until(`document.querySelector(".node.` + role + `[tabindex='0']")`)
 		b.eval(`document.querySelector(".node.` + role + `").focus()`)
 		b.key("Enter", 13)
@@ -277,8 +282,8 @@ func TestUserObject(t *testing.T) {
 	b.clean()
 }
 
-// Requests that a page of another origin makes through the browser are refused,
-// even if it knows the secret.
+// Requests that a web page of another origin makes through the browser are refused, even if that
+// page knows the server's secret.
 func TestCrossOriginRequests(t *testing.T) {
 	const secret = "SECRET"
 	h := Handler(Play, asked{}, secret)
@@ -319,8 +324,8 @@ type asked struct{}
 
 func (asked) Ask(context.Context, []byte) []byte { return []byte("answer") }
 
-// In a real browser, a page of another origin gets no access, even if it knows
-// the secret.
+// In a real browser, a web page of another origin gets no access to the server, even if that page
+// knows the secret.
 func TestCrossOriginPage(t *testing.T) {
 	t.Parallel()
 	var reached atomic.Int32
@@ -338,8 +343,8 @@ func TestCrossOriginPage(t *testing.T) {
 	defer stranger.Close()
 	b := openBrowser(t, stranger.URL, 1280, 720, false)
 	b.until(`document.body?.textContent.includes("404")`)
-	// Don't wait for the script to finish, because submitting the form replaces the
-	// page.
+	// The "void" keeps eval from waiting for the script to finish, because the script submits a
+	// form, which replaces the page.
 	b.eval(fmt.Sprintf(`void (async at => {
 		const login = {Authorization: "Basic " + btoa(":SECRET")};
 		for (const how of [{}, {headers: login}, {mode: "no-cors", headers: login}, {mode: "no-cors", credentials: "include"}])

@@ -36,14 +36,15 @@ func reach(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, f
 			reach(l, path+"(env)", v.Env, seen, found)
 		}
 	}
-	// All strings share one metatable, so visit it only once.
+	// Visit the value's metatable too. All strings share one metatable, so visit that one only for
+	// the empty string.
 	if mt := l.GetMetatable(v); mt != lua.LNil && (v.Type() != lua.LTString || path == `""`) {
 		reach(l, path+"(meta)", mt, seen, found)
 	}
 }
 
-// A page's Lua can reach only the listed functions. Any addition to client-side Lua
-// must be reviewed before it is added to the list.
+// Lua code typed into a web page can reach only the functions in an approved list. Review any new
+// client-side Lua function for access to the host before adding it to that list.
 func TestReachable(t *testing.T) {
 	p := NewPrompt(shelltest.New(), shell.Config{}, nil)
 	defer p.Close()
@@ -69,7 +70,8 @@ func TestReachable(t *testing.T) {
 	}
 }
 
-// Every way in which client-side Lua can access the host fails in a page.
+// Lua code typed into a web page must not be able to access the host in any of the ways that
+// ordinary client-side Lua can.
 func TestNoHostAccess(t *testing.T) {
 	g := open(t, 1)
 	dir := t.TempDir()
@@ -93,8 +95,8 @@ func TestNoHostAccess(t *testing.T) {
 			t.Errorf("%s: %s", try, got)
 		}
 	}
-	// An object's local methods also run on the client, so the same restrictions
-	// apply.
+	// An object's local methods run on the client, so they must not be able to access the host
+	// either.
 	g.ask(Request{Op: "deploy", Name: "evil.lua", Text: fmt.Sprintf("local Evil = object 'evil'\nfunction Evil:go() return os.execute('touch %s') end\nfunction Evil.replicated:x() end", made)})
 	g.until("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
 	if got := g.run("evil:go()"); !strings.HasPrefix(got, "error ") {
@@ -108,8 +110,8 @@ func TestNoHostAccess(t *testing.T) {
 	}
 }
 
-// Help covers only what is available in a page or in methods. Help for os, for
-// example, would be misleading.
+// The playground's help covers only the functions that are available at its prompt or in methods.
+// Help for the os library, for example, would be misleading.
 func TestHelp(t *testing.T) {
 	g := open(t, 1)
 	for _, name := range []string{"os", "os.execute", "io", "http.get", "exit", "require", "debug"} {
@@ -127,7 +129,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// Infinite loops are stopped, and code that would exhaust memory fails.
+// At the playground's prompt, infinite loops are stopped, and code that would exhaust memory fails.
 func TestBudget(t *testing.T) {
 	g := open(t, 1)
 	inputs := []string{
