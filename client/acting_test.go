@@ -59,8 +59,8 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 				t.Errorf("as %q: %v", tc.name, err)
 			}
 		}
-		// These calls wait for the session, and there are more of them than its window
-		// holds.
+		// Start more calls than the session's window can hold. They all wait for the session to
+		// open, and each of them must get the error.
 		var calls sync.WaitGroup
 		for range 2 * command.SessionWindow {
 			calls.Add(1)

@@ -51,7 +51,8 @@ func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string
 		}
 		return h(c, r, b)
 	}
-	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0]) // no other process takes this address after n.Stop
+	// Use a reserved address, so that no other process can take it after the node stops.
+	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,8 +96,8 @@ func dial(t *testing.T, cfg Config) *Client {
 	return c
 }
 
-// dialFirst returns a client that is connected to the first address. On a busy host, the
-// second one might otherwise respond sooner.
+// dialFirst returns a client that is connected to the first address in cfg. With a plain Dial on a
+// busy host, the node at the second address might respond sooner.
 func dialFirst(t *testing.T, cfg Config) *Client {
 	t.Helper()
 	for range 10 {
@@ -192,7 +193,9 @@ func TestPipelining(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echo)}})
 	const total, inFlight = 5000, 64
 	payload := command.AppendCall(nil, 0, 0, "o", "m", nil)
-	issued, answered := 0, 0 // after the start, only the reader goroutine uses them
+	// Once the first calls have been issued, only the client's reader goroutine uses these
+	// counters.
+	issued, answered := 0, 0
 	end := make(chan struct{})
 	var next func(command.Result, error)
 	issue := func() {
@@ -310,11 +313,13 @@ func TestTimeout(t *testing.T) {
 	inTime(t, func(timeout time.Duration) bool {
 		c = dial(t, Config{Addrs: []string{addr}, Timeout: timeout})
 		_, err := c.Call(context.Background(), "o", "m")
-		if CodeOf(err) == CodeNoLeader { // no session yet
+		// The timeout expired before a session was open, so retry with a longer timeout.
+		if CodeOf(err) == CodeNoLeader {
 			return false
 		}
 		wantCode(t, err, CodeTimeout, fmt.Sprintf("within %v; outcome unknown", timeout))
-		if _, err = c.Query(context.Background(), "o", "m"); CodeOf(err) == CodeNoLeader { // not sent yet
+		// The timeout expired before the query was sent, so retry with a longer timeout.
+		if _, err = c.Query(context.Background(), "o", "m"); CodeOf(err) == CodeNoLeader {
 			return false
 		}
 		wantCode(t, err, CodeTimeout, "no response from")
@@ -443,7 +448,7 @@ func TestFirstAddressHangs(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
 		}
 		mine, theirs := net.Pipe()
-		go io.Copy(io.Discard, theirs) // until it is closed
+		go io.Copy(io.Discard, theirs) // discards the client's requests until the pipe is closed
 		return hanging{mine, sync.OnceFunc(func() { note("given up") })}, nil
 	}})
 	if _, addr := c.connected(); addr != good {
@@ -459,7 +464,8 @@ func TestFirstAddressHangs(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	free := wiretest.Addrs(t, 2)
 	_, err := Dial(context.Background(), Config{Addrs: free})
-	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) { // they are listed in the order in which they failed
+	// The error lists the addresses in the order in which they failed, which varies.
+	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) {
 		free[0], free[1] = free[1], free[0]
 	}
 	wantCode(t, err, CodeNoLeader, fmt.Sprintf("no node reachable: %s: connection refused; %s: connection refused", free[0], free[1]))
@@ -494,7 +500,8 @@ func TestNodeGone(t *testing.T) {
 	n.Stop()
 	for {
 		_, err := c.Call(context.Background(), "o", "m")
-		if CodeOf(err) == CodeTimeout { // it was sent before the client noticed the lost connection
+		// This call was sent before the client noticed the lost connection, so make another.
+		if CodeOf(err) == CodeTimeout {
 			continue
 		}
 		wantCode(t, err, CodeNoLeader, "no node reachable: "+addr+": connection refused")
@@ -631,7 +638,8 @@ func TestCommands(t *testing.T) {
 			return answerOK(b, r, "counter: new", "kv: unchanged")
 		case r.Op == wire.OpSnapshot:
 			return answerOK(b, r, 120)
-		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Catalog): // respond as an old node would
+		// Reject the catalog query, as a node of an earlier release would.
+		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Catalog):
 			return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, CodeBadArgument, "query kind 11 with 5 fields", "", nil))
 		case r.Op == wire.OpQuery && r.Payload[1] == byte(command.Describe):
 			v := command.AppendDescription(codec.AppendArrayLen(nil, 1), command.Description{Objects: []command.Object{{Name: "counter"}}})
@@ -706,7 +714,9 @@ func TestStatus(t *testing.T) {
 	}
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Alive != (n.RoundTripMs > 0) || n.ClockOffsetMs != nil {
-			t.Errorf("%+v", n) // a live node has a round-trip time, and none reported its clock
+			// Only live nodes should have a round-trip time. No node should have a clock offset,
+			// because none reported its clock.
+			t.Errorf("%+v", n)
 		}
 		s.Nodes[i].RoundTripMs = 0
 	}
@@ -724,7 +734,7 @@ func TestStatus(t *testing.T) {
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	n2.Stop() // the leader is gone, even though the others still name it
+	n2.Stop() // the leader stops, but the other nodes still report it as their leader
 	if s, err = c.Status(context.Background()); err != nil || s.Healthy || s.Leader != "" || s.Voters != 3 {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -737,7 +747,7 @@ func TestStatus(t *testing.T) {
 	if want := "n1 id-a, n1 id-n1, n2 id-n2, n3 id-n3, o id-o"; err != nil || strings.Join(order, ", ") != want {
 		t.Errorf("members in the order %q, want %q; %v", order, want, err)
 	}
-	s1.Members = nil // no cluster yet
+	s1.Members = nil // a node that has not joined a cluster knows no members
 	if m, err = c.Members(context.Background()); err != nil || m == nil || len(m) != 0 {
 		t.Errorf("members without a cluster: %#v, %v", m, err)
 	}
@@ -780,10 +790,12 @@ func TestSilentConnection(t *testing.T) {
 		}
 		return answerOK(b, r)
 	})}})
-	if _, err := c.NodeStatus(context.Background()); err != nil { // wait for the client's own status request to complete
+	// The client requests the node's status when it connects. A second status request completes
+	// only after that one.
+	if _, err := c.NodeStatus(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Call(context.Background(), "o", "m"); err != nil { // opens the session
+	if _, err := c.Call(context.Background(), "o", "m"); err != nil { // the first call opens the session
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
@@ -795,7 +807,8 @@ func TestSilentConnection(t *testing.T) {
 	if _, err := c.Call(context.Background(), "o", "m"); err != nil {
 		t.Fatal(err)
 	}
-	if n.Accepted() < 2 { // a busy host may need more than one attempt
+	// The client has connected at least twice, and more often if the host is busy.
+	if n.Accepted() < 2 {
 		t.Error("the connection was not replaced")
 	}
 }
@@ -804,13 +817,15 @@ func TestSilentConnection(t *testing.T) {
 // response.
 func TestTimeoutReportsLastResponse(t *testing.T) {
 	var err error
-	for range 10 { // on a busy host, the first response may arrive too late
+	// Repeat the test if necessary, because on a busy host even the first response may arrive after
+	// the timeout.
+	for range 10 {
 		asked := 0
 		addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			if asked++; asked == 1 {
 				return answerCode(b, r, CodeNoLeader, "the first answer")
 			}
-			return nil // no further responses
+			return nil // later attempts get no response
 		})
 		c := dial(t, Config{Addrs: []string{addr}, Timeout: 300 * time.Millisecond})
 		if _, err = c.Query(context.Background(), "o", "m"); strings.Contains(fmt.Sprint(err), "the first answer") {

@@ -16,8 +16,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A trap intercepts the first bytes that a client receives after sending a request that
-// contains a marker. It runs a function, and forwards the bytes only if that returns nil.
+// A trap intercepts the first bytes that a client receives after it has sent a request containing
+// the marker. The trap then calls a function, and forwards the bytes only if the function returns
+// nil.
 type trap struct {
 	marker string
 	spring func() error
@@ -48,7 +49,7 @@ func (c trappedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// trapped returns a second client of c's node.
+// trapped returns a second client of c's node, whose connections have a trap that calls spring.
 func trapped(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
 	status, err := c.NodeStatus(t.Context())
 	check(err)
@@ -71,7 +72,7 @@ func call(t *testing.T, c *client.Client, object, method string, args ...any) []
 	return values
 }
 
-// eachQueue runs a test twice: with the built-in queue, and with one that has only the
+// eachQueue runs a test twice: with the built-in queue object, and with a queue that has only the
 // methods of earlier releases.
 func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
 	for _, old := range []bool{false, true} {
@@ -93,7 +94,9 @@ func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
 		marker, ttl, tries := "reserve_once", time.Hour, 1
-		if old { // the job becomes available again when its reservation expires
+		// The old queue has no reserve_once, so the job is delivered again only when its lost
+		// reservation expires.
+		if old {
 			marker, ttl, tries = "\xa7reserve", time.Second, 2
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -29,11 +29,15 @@ func delayed(delay func(addr string) time.Duration) func(context.Context, string
 
 func TestNearNodeIsPreferred(t *testing.T) {
 	var addrs []string
-	for range 12 { // if they were tried one by one, the last would be reached too late
+	// Start so many nodes that a client that tried them one by one would reach the last one too
+	// late.
+	for range 12 {
 		addrs = append(addrs, start(t, &wiretest.Node{}, nil, echo))
 	}
 	near := addrs[len(addrs)-1]
-	for range 10 { // a busy host may add more delay than the distant nodes have
+	// Make several attempts, because a busy host may delay the near node more than the test delays
+	// the distant ones.
+	for range 10 {
 		c := dial(t, Config{Addrs: addrs, Dial: delayed(func(addr string) time.Duration {
 			if addr == near {
 				return 0
@@ -70,7 +74,8 @@ func TestReturnToNearNode(t *testing.T) {
 				return addr
 			}
 			c.mu.Lock()
-			c.nearerAt = min(c.nearerAt, 1) // run the next search now, if one is scheduled
+			// If a search for a nearer node is scheduled, make it due now.
+			c.nearerAt = min(c.nearerAt, 1)
 			c.kick()
 			c.mu.Unlock()
 		}
@@ -86,8 +91,8 @@ func TestReturnToNearNode(t *testing.T) {
 	}
 }
 
-// A one-shot client sends its call without waiting for the session. Each attempt also
-// opens the session, until that has succeeded.
+// A one-shot client sends its call without waiting for its session to open. It sends a request to
+// open the session along with each attempt, until the session is open.
 func TestOneShot(t *testing.T) {
 	for machine, want := range map[int]string{
 		1: "describe open(0) call",
@@ -113,7 +118,7 @@ func TestOneShot(t *testing.T) {
 					return answerOK(b, r, 1)
 				}
 				ids[h.Session] = true
-				return b // not committed yet
+				return b // sends no response, as if the request were not committed yet
 			}
 			ids[h.Session] = true
 			if seen = append(seen, "call"); machine == 2 && len(seen) == 3 {
@@ -140,8 +145,8 @@ func TestOneShot(t *testing.T) {
 	}
 }
 
-// An attempt's timeout allows for the round-trip time and the request's size. It is
-// extended while the request is queued behind others that are getting responses.
+// The timeout of an attempt allows for the round-trip time and the size of the request. The timeout
+// is extended while the request is queued behind other requests that are getting responses.
 func TestAttemptsAllowForTheNetwork(t *testing.T) {
 	c := &Client{core: &core{started: time.Now(), kicked: make(chan struct{}, 1)}}
 	call := func(bytes int) *request {

@@ -82,7 +82,7 @@ func ExampleClient_Hold() {
 	defer stop()
 
 	err := c.Hold(context.Background(), "lock", "backup", client.HoldOptions{Owner: "ann"}, func(ctx context.Context, token int64) error {
-		// ctx is cancelled if the lock is lost. Until then nobody else gets it:
+		// ctx is cancelled if the lock is lost. Until then, another attempt to take the lock fails.
 		fmt.Println(c.Hold(ctx, "lock", "backup", client.HoldOptions{Wait: client.NoWait}, nil))
 		return nil
 	})
@@ -103,7 +103,7 @@ func ExampleClient_Consume() {
 	check(err)
 
 	err = c.Consume(ctx, "queue", client.ConsumeOptions{}, func(ctx context.Context, job client.Job) error {
-		defer cancel() // a service would keep running
+		defer cancel() // stop after one job; a real service would keep consuming
 		var mail Mail
 		if err := job.Scan(&mail); err != nil {
 			return err

@@ -27,7 +27,7 @@ func TestLostLockIsReportedOnce(t *testing.T) {
 	err := c.Hold(t.Context(), "lock", "a", client.HoldOptions{Owner: "ann"}, func(ctx context.Context, _ int64) error {
 		_, err := c.Call(ctx, "lock", "release", "a", "ann")
 		check(err)
-		return client.ErrLost // what context.Cause(ctx) becomes
+		return client.ErrLost // the value that context.Cause(ctx) has once the lock is lost
 	})
 	if !errors.Is(err, client.ErrLost) || strings.Count(err.Error(), client.ErrLost.Error()) != 1 {
 		t.Errorf("got %q", err)

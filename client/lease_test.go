@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A renewal succeeds even if the session's window is full of calls that get no response, and
-// its own first attempt gets none either.
+// A lease renewal succeeds even if the session's window is full of calls that get no response, and
+// even if the renewal's own first attempt gets no response.
 func TestRenewalWaitsForNothing(t *testing.T) {
 	var m machine
 	var attempts atomic.Int32

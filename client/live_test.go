@@ -20,7 +20,7 @@ type liveNode struct {
 	mu      sync.Mutex
 	index   uint64
 	value   any
-	raises  string // if set, the error of every query
+	raises  string // if not empty, every query fails with this message
 	watches map[liveWatch]wire.Watch
 	counts  liveCounts
 }
@@ -107,7 +107,7 @@ func (n *liveNode) set(value any, raises string) {
 	}
 }
 
-// end ends the watches of an object.
+// end terminates all watches of an object, with the given reason.
 func (n *liveNode) end(object string, reason uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -208,7 +208,8 @@ func TestLiveNeverGoesBack(t *testing.T) {
 	wantValue(t, l.Mirror, "blue")
 }
 
-// Opening, closing and restarting a watch disturbs no other, and all use one connection.
+// Opening, closing or restarting one watch does not disturb the other watches, and all of them use
+// one connection.
 func TestWatchesShareAConnection(t *testing.T) {
 	n := startLiveNode(t, 0)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
@@ -238,8 +239,8 @@ func TestWatchesShareAConnection(t *testing.T) {
 	}
 }
 
-// A watch that its node ends moves to the next node. The other watches stay
-// where they are.
+// If a node ends one watch, that watch moves to the next node. The other watches stay where they
+// are.
 func TestWatchMovesAlone(t *testing.T) {
 	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
 	c := dialFirst(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience})
@@ -258,8 +259,9 @@ func TestWatchMovesAlone(t *testing.T) {
 	first.await(t, liveCounts{starts: 2})
 }
 
-// After a write, a few watches share a single sync request. With many watches, reading one does
-// not sync them all, and reading all of them does not cost one request each.
+// After a write, reading a watch requires a sync request, and a few watches share a single request.
+// With many watches, reading one of them syncs only that one, and reading all of them still takes
+// few requests.
 func TestSyncsAreShared(t *testing.T) {
 	n := startLiveNode(t, 0)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})

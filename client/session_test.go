@@ -22,7 +22,7 @@ import (
 // sessions and executes each sequence number once.
 type machine struct {
 	mu       sync.Mutex
-	sessions map[uint64]map[uint64]int64 // results by sequence number
+	sessions map[uint64]map[uint64]int64 // each session's results, by sequence number
 	opened   uint64
 	value    int64
 	tries    []string // "session/serial/acked" of every command
@@ -76,8 +76,8 @@ func (m *machine) log() string {
 	return fmt.Sprint(m.tries)
 }
 
-// node starts a fake node in front of the machine. spoil may withhold or
-// replace a response. It is not called for requests that open a session.
+// node starts a fake node that executes requests on the shared state machine. The spoil function
+// may withhold or replace a response. It is not called for requests that open a session.
 func (m *machine) node(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
@@ -115,7 +115,9 @@ func TestLostResponseIsRetried(t *testing.T) {
 				switch calls.Add(1) {
 				case 2:
 					return spoil(c)
-				case 3: // no_leader on the second attempt says nothing about the first
+				// The second attempt gets no_leader, which does not tell the client whether the
+				// first attempt was executed.
+				case 3:
 					return failing(CodeNoLeader)
 				}
 				return result
@@ -198,11 +200,13 @@ func TestSessionExpired(t *testing.T) {
 	if _, err := c.Call(ctx, "o", "m"); err != nil {
 		t.Fatal(err)
 	}
-	m.expire() // a call that has not been attempted yet moves to a new session
+	// The session expires between calls, so the next call can safely use a new session.
+	m.expire()
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(2) {
 		t.Fatalf("%v, %v", v, err)
 	}
-	lose.Store(true) // a call that has been attempted has an unknown outcome
+	// Now the session expires after the call was sent, so the call's outcome is unknown.
+	lose.Store(true)
 	_, err := c.Call(ctx, "o", "m")
 	wantCode(t, err, CodeTimeout, "the session expired before the call's result arrived; outcome unknown")
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(4) {
@@ -222,7 +226,7 @@ func TestSessionNeverAccepted(t *testing.T) {
 	wantCode(t, err, CodeSession, "not now")
 }
 
-// Opening a session is retried like a call that had no effect.
+// A request to open a session is retried, just like a call that had no effect.
 func TestSessionOpening(t *testing.T) {
 	m := new(machine)
 	var asked atomic.Int32
@@ -258,7 +262,7 @@ func TestSessionWindow(t *testing.T) {
 	const total = 3000
 	var mu sync.Mutex
 	var held []wire.Request
-	var open []uint64 // their sequence numbers
+	var open []uint64 // the sequence numbers of the held requests
 	full := make(chan struct{}, 1)
 	h := func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		d := codec.NewDecoder(r.Payload)
@@ -319,8 +323,8 @@ func TestSessionWindow(t *testing.T) {
 	}
 }
 
-// The floor is always one below the lowest sequence number that is still in
-// flight.
+// A session's floor, up to which all calls have finished, is always one below the lowest sequence
+// number that is still in flight.
 func TestSessionFloor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	var s session
@@ -393,9 +397,10 @@ func TestLongRead(t *testing.T) {
 				hangs.Store(what != "works")
 				frame, mark := wire.BeginFrame(nil)
 				frame = wire.EndFrame(answerOK(frame, r, "here"), mark)
-				asked <- func(n int) { // sends the next n bytes
+				// Give the test a function that sends the next n bytes of the response.
+				asked <- func(n int) {
 					n = min(n, len(frame))
-					c.Write(frame[:n]) // an error would fail the test later
+					c.Write(frame[:n]) // if this write fails, the query gets no result and the test fails
 					frame = frame[n:]
 				}
 				return b
@@ -407,7 +412,8 @@ func TestLongRead(t *testing.T) {
 			defer first.Stop()
 			other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
 			c := dialFirst(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
-			if _, err := c.NodeStatus(context.Background()); err != nil { // wait for Dial's own request, which is handled first
+			// Dial sends a status request of its own. This second one completes only after it.
+			if _, err := c.NodeStatus(context.Background()); err != nil {
 				t.Fatal(err)
 			}
 			end := make(chan string, 1)
@@ -427,14 +433,16 @@ func TestLongRead(t *testing.T) {
 				}
 				c.expireOn(k, at)
 			}
-			look(now) // makes the client request the node's status
+			// The query is now overdue, so the client checks on the node with a status request.
+			look(now)
 			c.mu.Unlock()
 			want := "[here] <nil>"
 			switch what {
 			case "silent":
 				want = "[elsewhere] <nil>"
 			case "works":
-				if _, err := c.NodeStatus(context.Background()); err != nil { // completes after the client's own status request
+				// The node responds to the client's status request before it responds to this one.
+				if _, err := c.NodeStatus(context.Background()); err != nil {
 					t.Fatal(err)
 				}
 			case "sends":

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A voter counts only if it can help to commit. One that is partitioned from
-// the others does not, although it still responds to status requests.
+// Status counts a voter only if it can help to commit. A voter that is partitioned from the others
+// is not counted, although it still responds to status requests.
 func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 	node := func(name, role string, term uint64, leader string) *NodeStatus {
 		return &NodeStatus{Name: name, Role: role, Term: term, Leader: leader}
@@ -105,7 +105,8 @@ func TestStatusThroughANonMember(t *testing.T) {
 	}
 }
 
-// The leader refuses writes as if the others' disks were full, but freeing space would not help.
+// When too many voters have lost their data directories, the leader refuses writes as if their
+// disks were full. The status must not suggest freeing space, which would not help.
 func TestStatusOfAQuorumWithoutData(t *testing.T) {
 	first := &NodeStatus{Cluster: "c1", Name: "n1", Role: "leader", Leader: "n1", DiskFull: "the disks of n2, n3 have no space"}
 	answers := []*timed{{NodeStatus: first}}

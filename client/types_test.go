@@ -20,7 +20,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the definitions in the comments of types.go")
 
-// alias matches an alias of an internal type, with the definition that ends its comment.
+// alias matches the declaration of an alias for an internal type, together with the copy of that
+// type's definition at the end of its doc comment.
 var alias = regexp.MustCompile(`(?m)(?:^//(?:\t.*)?\n)*^type (\w+) = (command|wire)\.(\w+)$`)
 
 func TestAliasesShowTheirDefinitions(t *testing.T) {
@@ -60,7 +61,7 @@ func TestAliasesShowTheirDefinitions(t *testing.T) {
 type definitions struct {
 	fset   *token.FileSet
 	types  map[string]*doc.Type
-	public map[string]string // internal name -> name in package client
+	public map[string]string // maps a type's internal name to its name in package client
 }
 
 func readDefinitions(t *testing.T, pkg string) *definitions {

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A node of release 0.3 allows no watches for a user who only has method permissions. A
-// waiter then polls, however long its usual interval is.
+// A node of release 0.3 refuses watches from a user who only has method permissions. A client that
+// waits for a lock or a job then polls frequently, however long its configured interval is.
 func TestWaiterPollsAtOlderNode(t *testing.T) {
 	old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.LiveSince - 1}}
 	c := dial(t, Config{Addrs: []string{start(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -30,8 +30,8 @@ func TestWaiterPollsAtOlderNode(t *testing.T) {
 	}
 }
 
-// A waiter without permission to watch the lock subscribes to signals. Each signal costs it
-// one query, and it makes a call only once the lock is its own.
+// A client that waits for a lock, and has no permission to watch it, subscribes to signals instead.
+// It makes one query per signal, and makes a call only once it has been granted the lock.
 func TestHoldWakesOnSignals(t *testing.T) {
 	type subscriber struct {
 		conn *wiretest.Conn
@@ -39,7 +39,7 @@ func TestHoldWakesOnSignals(t *testing.T) {
 	}
 	var watcher atomic.Pointer[subscriber]
 	var checks, acquires atomic.Uint64
-	const others = 3 // how often the lock goes to someone else
+	const others = 3 // how often the lock goes to another owner before this client gets it
 	c := dial(t, Config{Timeout: wiretest.Patience, Addrs: []string{start(t, &wiretest.Node{}, nil, func(conn *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case r.Op == wire.OpWatch:
@@ -47,7 +47,9 @@ func TestHoldWakesOnSignals(t *testing.T) {
 			if spec.Topic != "acquired" || !spec.Signals {
 				return answerCode(b, r, CodeDenied, "only methods")
 			}
-			if spec.Start == wire.WatchAfterNumber { // not the request that only finds the position
+			// Remember the actual subscription. The client's other watch request only asks for the
+			// current position in the topic.
+			if spec.Start == wire.WatchAfterNumber {
 				defer watcher.Store(&subscriber{conn, r.ID})
 			}
 			conn.Send(wire.AppendReply(nil, r.ID, command.AppendOK(nil, 7, wire.AppendReplay(nil, wire.Replay{Live: true}))))

@@ -51,13 +51,16 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
-// The node's clock starts when the request arrives, so a slow request makes all progress reports
-// look old. The watch repeats the request, with increasing pauses, but never because of a backlog.
+// A node times its progress reports from the arrival of the watch request, so a slow request makes
+// all of the reports look old. The client then repeats the request, with increasing pauses. It does
+// not repeat the request if the reports are old because of a backlog.
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
-		name           string
-		took, lag, run time.Duration // the request's duration; its progress's delay; time on the node's clock
-		repeats        int           // number of earlier repeats
+		name string
+		// took is the duration of the watch request, lag is the delay of the progress report, and
+		// run is the elapsed time that the node reports.
+		took, lag, run time.Duration
+		repeats        int // how often the request has been repeated before
 		want           bool
 	}{
 		{"a slow request", time.Hour, time.Hour, 0, 0, true},
@@ -83,8 +86,8 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 	}
 }
 
-// A watch that no node accepts backs off between attempts. A slow host only makes
-// fewer attempts.
+// A watch that no node accepts backs off between attempts. The test checks only an upper bound on
+// the attempts, so it also passes on a slow host.
 func TestWatchBacksOff(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -94,13 +97,15 @@ func TestWatchBacksOff(t *testing.T) {
 	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
 		wantCode(t, err, CodeNoLeader, "no node could serve the watch")
 	}
-	if n := asked.Load(); n > 8 { // two immediate attempts; the six shortest pauses add up to the timeout
+	// The client makes two attempts at once. At most six more fit within the timeout, even with the
+	// shortest pauses.
+	if n := asked.Load(); n > 8 {
 		t.Errorf("asked %d times", n)
 	}
 }
 
-// beforeSuspension returns a reading of time.Now that was followed by a suspension of the host:
-// the wall clock has advanced by d since, and the monotonic clock has not.
+// beforeSuspension returns a time that looks as if it was read just before the host was suspended
+// for d. Since that time, the wall clock has advanced by d and the monotonic clock has not.
 func beforeSuspension(t *testing.T, d time.Duration) time.Time {
 	now := time.Now()
 	then := now.Add(-d)

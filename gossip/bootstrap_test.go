@@ -15,7 +15,8 @@ func fresh(id raft.ID, expect int) Member {
 	return Member{Name: name, Alive: true, Meta: Meta{ID: id, Addr: name + ":7400", Expect: expect}}
 }
 
-// step runs one decision for m and applies the metadata that it publishes.
+// step makes one bootstrap decision for member m, and updates m with the metadata that the decision
+// publishes.
 func step(b *Bootstrap, m *Member, seen []Member) Decision {
 	d := b.Decide(m.Name, m.Meta, seen)
 	if d.Kind == Publish {
@@ -67,8 +68,8 @@ func TestBootstrapOfThree(t *testing.T) {
 	if d := step(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
-	// A node that has promised bootstraps once another founder reports having done so, even after a
-	// restart and with the third node gone.
+	// A node that has promised to join a set of founders bootstraps once another founder reports
+	// having done so. That holds even after a restart, and with the third node gone.
 	again := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := step(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
@@ -128,17 +129,17 @@ type world struct {
 	nodes  []*simNode
 	// forgetful enables a mutant: promises don't survive a restart.
 	forgetful bool
-	broken    string // the first violation
-	revoked   int    // how often a generation was abandoned
+	broken    string // the first violation of an invariant, if any
+	revoked   int    // how often a node abandoned a bootstrap attempt (a generation)
 }
 
 type simNode struct {
 	Member
 	boot    *Bootstrap
 	disk    BootstrapState
-	history []Meta       // everything it ever published
+	history []Meta       // all metadata that this node has ever published
 	heard   map[int]int  // per node, how many of its updates have arrived; 0 if never seen
-	lost    map[int]bool // nodes that it considers gone
+	lost    map[int]bool // the other nodes that this node believes are gone
 	founded *Decision
 	joined  string
 	started bool
@@ -181,8 +182,8 @@ func (w *world) sees(i int) []Member {
 	return list
 }
 
-// decide makes node i decide and execute the decision. If crash is set, the node stops between
-// storing and publishing.
+// decide lets node i make a bootstrap decision and executes it. If crash is set, the node stops
+// after storing its new state and before publishing it.
 func (w *world) decide(i int, crash bool) {
 	n := w.nodes[i]
 	if n.founded != nil || n.joined != "" {
@@ -216,7 +217,8 @@ func (w *world) decide(i int, crash bool) {
 	}
 }
 
-// check compares a new cluster member with every set that has bootstrapped.
+// check compares the cluster that node n has just entered with the clusters that other nodes have
+// bootstrapped.
 func (w *world) check(n *simNode) {
 	for _, o := range w.nodes {
 		if o.founded == nil {
@@ -244,7 +246,7 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// chaos runs random events.
+// chaos simulates the given number of random events, such as updates, lost contacts and restarts.
 func (w *world) chaos(steps int) {
 	// Each seed has its own mix of updates, losses and restarts.
 	news := 3 + w.rng.IntN(10)
@@ -258,7 +260,7 @@ func (w *world) chaos(steps int) {
 			if k < 5 {
 				w.boot(n)
 			}
-		case k < news: // an update from j arrives, not always the newest
+		case k < news: // node n receives an update from node j, not always the newest one
 			if have := len(w.nodes[j].history); n.heard[j] < have {
 				n.heard[j] += 1 + w.rng.IntN(have-n.heard[j])
 			}
@@ -308,7 +310,8 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 			clusters[n.Meta.Cluster] = true
 		}
 	}
-	// Disjoint sets may each bootstrap a cluster. A latecomer then waits to be told which one to join.
+	// Disjoint sets of nodes may each bootstrap a cluster. Only then may a node still be waiting,
+	// because it can't choose between the clusters.
 	if waiting > 0 && len(clusters) < 2 {
 		w.fail("%d of %d nodes still wait, %d clusters", waiting, nodes, len(clusters))
 	}
@@ -318,8 +321,9 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 	return w.broken, w.revoked
 }
 
-// Seeds per cluster size. Conflicting sets are most common with three nodes of which two bootstrap,
-// so that size gets more seeds: about one in 1,250 of them detects the mutant.
+// These are the numbers of seeds to simulate for each cluster size. Conflicts are most common with
+// three nodes of which two bootstrap, so that size gets more seeds. About one in 1,250 of them
+// detects the mutant.
 const (
 	simSeeds     = 200
 	simSeedsMost = 5000
@@ -347,7 +351,8 @@ func TestBootstrapSimulation(t *testing.T) {
 	}
 }
 
-// The simulation must detect a mutant.
+// The simulation must detect a deliberate bug, in which nodes forget their promises when they
+// restart.
 func TestBootstrapSimulationDetectsMutant(t *testing.T) {
 	for seed := range uint64(4 * simSeedsMost) {
 		if broken, _ := run(t, seed, 3, 2, true); strings.Contains(broken, " founded ") {

@@ -48,7 +48,8 @@ type peer struct {
 	changes chan struct{} // capacity 1; signals a change since the last check
 }
 
-// bound is a Config whose port is not yet bound.
+// bound is a gossip Config, plus the addresses and keys that startPeer needs to bind the node's
+// port.
 type bound struct {
 	Config
 	Bind, Advertise string
@@ -266,7 +267,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	}
 	n1 := startPeer(t, "n1", in(cluster('a')))
 	n2 := startPeer(t, "n2", in(cluster('b'), n1.addr))
-	n3 := startPeer(t, "n3", in("", n1.addr, n2.addr)) // meets both
+	n3 := startPeer(t, "n3", in("", n1.addr, n2.addr)) // n3 has no cluster, and contacts both n1 and n2
 	for _, p := range []*peer{n1, n2} {
 		until(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node from another cluster") })
 		if !p.log.has(cluster('a')) || !p.log.has(cluster('b')) {
@@ -332,10 +333,10 @@ func TestKeysMustMatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer packet.Close()
-	// This must happen before n2 starts: unencrypted packets are not logged for an address that also sends
-	// encrypted ones.
+	// Send the unencrypted packet before n2 starts. n1 does not log such packets from an address
+	// that also sends encrypted ones.
 	until(t, n1, "a packet without a key is logged", func() bool {
-		packet.Write([]byte("let me in")) // n1's log shows whether it arrived
+		packet.Write([]byte("let me in")) // the error is ignored, because the next line checks for arrival
 		return n1.log.has("not encrypted with a known cluster key")
 	})
 	n2 := startPeer(t, "n2", key(right, n1.addr))

@@ -90,7 +90,8 @@ func TestMetaWithInvalidInput(t *testing.T) {
 	}
 }
 
-// A later build of the same version may add values.
+// A later build with the same protocol version may append values to the metadata, and this build
+// must still decode it.
 func TestMetaOfLaterBuild(t *testing.T) {
 	m := Meta{ID: 7, Addr: "x:1", Leader: "n1"}
 	b, err := m.encode()

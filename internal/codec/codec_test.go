@@ -51,7 +51,7 @@ func appendAny(b []byte, v any) []byte {
 	panic(fmt.Sprintf("%T", v))
 }
 
-// library encodes v with the MessagePack library, in its compact forms.
+// library encodes v with the third-party MessagePack library, using the shortest formats.
 func library(t *testing.T, v any) []byte {
 	t.Helper()
 	var buf bytes.Buffer
@@ -184,7 +184,7 @@ func TestRandomValuesMatchLibrary(t *testing.T) {
 	}
 }
 
-// readAny reads one value with the typed methods, as their callers do.
+// readAny reads one value of any kind, using the Decoder's method for that kind.
 func readAny(d *Decoder) (any, error) {
 	switch k := d.Peek(); k {
 	case KindNil:
@@ -372,7 +372,7 @@ func TestEveryTruncationIsRejected(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		whole := appendAny(nil, randomValue(r, 2))
 		for n := range whole {
-			// The capacity is clipped, so a read past the end would panic.
+			// Clip the capacity of the truncated input, so that a read past its end would panic.
 			cut := slices.Clip(slices.Clone(whole[:n]))
 			d := NewDecoder(cut)
 			if err := d.Skip(); !errors.Is(err, ErrTruncated) {
@@ -402,11 +402,12 @@ func TestLengthExceedsInput(t *testing.T) {
 		if !errors.Is(err, ErrTruncated) {
 			t.Errorf("%x: %v", head, err)
 		}
-		if n > 8 { // allows for the error's own allocations
+		// A few allocations are needed for the error itself.
+		if n > 8 {
 			t.Errorf("%x: %v allocations", head, n)
 		}
 	}
-	// Each pair of a map takes two bytes at least.
+	// Each key-value pair takes at least two bytes, so a map of two pairs can't fit in three.
 	d := NewDecoder([]byte{0x82, 1, 1, 1})
 	if _, err := d.MapLen(); !errors.Is(err, ErrTruncated) {
 		t.Errorf("map of 2 pairs in 3 bytes: %v", err)
@@ -487,7 +488,7 @@ func FuzzDecoder(f *testing.F) {
 		}
 		v, err := readAny(&typed)
 		if err != nil {
-			return // a map key that is not a string
+			return // Skip accepts map keys that are not strings, but readAny does not
 		}
 		if skip.Offset() != typed.Offset() {
 			t.Fatalf("Skip ends at %d, the typed readers at %d", skip.Offset(), typed.Offset())

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A Reader keeps its first error and stops reading a list there. However many values the input
-// declares, only those before the bad one cost anything.
+// A Reader keeps its first error, and stops reading a list at that point. However many values the
+// list declares, the Reader does no work for those after the invalid one.
 func TestReaderStopsAtFirstError(t *testing.T) {
 	b := AppendArrayLen(nil, 1000)
 	b = AppendString(AppendUints(b, 1, 2), "no number")

@@ -48,7 +48,7 @@ var commands = []struct {
 		if got, err := DecodeScripts(d); err == nil || got != nil {
 			t.Errorf("%d scripts, %v", len(got), err)
 		}
-		if err := d.Skip(); err != nil { // none of the fields has been read yet
+		if err := d.Skip(); err != nil {
 			t.Error(err)
 		}
 	}},
@@ -222,7 +222,8 @@ func TestQueriesRoundTrip(t *testing.T) {
 	}
 }
 
-// The clock is bounded, because a snapshot can hold only values that are exact in a float64.
+// The clock in a batch header is bounded, because a snapshot can hold only values that are exact in
+// a float64.
 func TestClockIsBounded(t *testing.T) {
 	d := codec.NewDecoder(AppendBatchHead(nil, BatchHead{Clock: clockMax + 1}))
 	if h, err := DecodeBatchHead(&d); err == nil {
@@ -385,7 +386,7 @@ func TestResultAsError(t *testing.T) {
 	}
 }
 
-// Scripts compare these names, so they must not change.
+// Users' scripts compare error codes by name, so the names must never change.
 func TestCodeNames(t *testing.T) {
 	want := "ok script budget not_found bad_argument overloaded no_leader timeout denied diverged closed session happened forgotten mismatch code_15"
 	var got []string
@@ -421,7 +422,9 @@ func TestCodeOutcomes(t *testing.T) {
 	said := map[string]Outcome{"false": Nothing, "null": Unknown, "true": Happened}
 	for c := CodeScript; c <= CodeMismatch; c++ {
 		outcome := c.Outcome()
-		if c == CodeSession { // the table describes the call, and an earlier attempt may have run
+		// The table in the docs gives the outcome of the whole call, and an earlier attempt may
+		// have run before the session expired.
+		if c == CodeSession {
 			outcome = Unknown
 		}
 		row := regexp.MustCompile("(?m)^\\| <a [^>]*></a>`" + c.String() + "` \\| .* \\| (.*) \\|$").FindSubmatch(page)

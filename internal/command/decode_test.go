@@ -36,7 +36,9 @@ func TestDecode(t *testing.T) {
 		if got, err := Decode(tc.encoded); err != nil || !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("Decode(%x) = %+v, %v; want %+v", tc.encoded, got, err, tc.want)
 		}
-		if tc.want.Kind == Call { // the state machine validates arguments
+		// Decode leaves a call's arguments for the state machine to validate, so it does not detect
+		// the corruption below.
+		if tc.want.Kind == Call {
 			continue
 		}
 		for _, bad := range [][]byte{tc.encoded[:len(tc.encoded)-1], append(slices.Clone(tc.encoded), 0)} {
@@ -80,7 +82,8 @@ func TestBatchCommands(t *testing.T) {
 	}
 }
 
-// A rehearsal decodes millions of calls, so decoding one must not build errors along the way.
+// A rehearsal of a deploy decodes millions of logged calls, so decoding a valid call must not
+// construct error values along the way.
 func TestDecodeCallIsCheap(t *testing.T) {
 	cmd := AppendCall(nil, 1, 2, "counter", "inc", nil)
 	if n := testing.AllocsPerRun(100, func() { Decode(cmd) }); n > 3 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Whatever the fast path accepts, the general parser reads the same way. A leading space
-// selects the general parser.
+// If the fast path for flat arrays accepts an input, the general parser gives the same result. The
+// test adds a leading space to force the use of the general parser.
 func TestParseFlatAgrees(t *testing.T) {
 	pieces := []string{`"a"`, `""`, `"`, `"é"`, `"a,]"`, `"\n"`, "\"\n\"", `"\"`, "0", "7", "00", "-", ".5", "e1", "999999999999999", "9007199254740993", " ", "]", "[", ",", ""}
 	r, accepted := rand.New(rand.NewPCG(1, 2)), 0

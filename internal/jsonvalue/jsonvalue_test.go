@@ -16,7 +16,7 @@ func encoded(t *testing.T, v any) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b[1:] // without the list header
+	return b[1:] // drops the header of the list that wraps the value
 }
 
 func TestValues(t *testing.T) {
@@ -46,7 +46,8 @@ func TestValues(t *testing.T) {
 		if !json.Valid(b) {
 			t.Errorf("%s is no JSON", b)
 		}
-		// A value survives the round trip, except for map keys that were converted to strings.
+		// Skip the round trip for maps whose keys may have been converted to strings. Every other
+		// value must parse back unchanged.
 		if m, ok := c.value.(map[any]any); ok && !strings.Contains(c.json, "$map") && len(m) > 0 {
 			continue
 		}

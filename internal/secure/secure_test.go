@@ -19,7 +19,7 @@ func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Veri
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
 	for _, c := range []net.Conn{ours, theirs} {
-		c.SetDeadline(time.Now().Add(time.Minute)) // the next read reports any error
+		c.SetDeadline(time.Now().Add(time.Minute)) // if this fails, the next read fails too
 	}
 	done := make(chan struct{})
 	go func() {
@@ -53,14 +53,15 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%s: dial %v, accept %v, want %v", c.what, derr, aerr, c.err)
 		}
 		if c.err == nil {
-			go d.Write([]byte("hello")) // the read reports any error
+			go d.Write([]byte("hello")) // if this write fails, the read below fails too
 			b := make([]byte, 5)
 			if _, err := io.ReadFull(a, b); err != nil || string(b) != "hello" || a.User != "" {
 				t.Errorf("%s: %q, %v from %q", c.what, b, err, a.User)
 			}
 		}
 	}
-	// When a key is removed, connections that authenticated with only that key must end.
+	// Holds reports whether a connection authenticated with any of the given keys. Nodes use it to
+	// close the connections that depend on a removed key.
 	d, a, _, _ := meet(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
 	if !a.Holds(Keys{two}) || a.Holds(Keys{three}) || d.Holds(Keys{two}) || !d.Holds(Keys{one, two}) {
 		t.Error("which keys a connection has proven")
@@ -85,7 +86,8 @@ func TestUsers(t *testing.T) {
 			t.Error(derr, aerr)
 		}
 	}
-	// The client rejects a node that accepts everyone without knowing the secret.
+	// The client rejects a node that accepts the login but can't prove that it knows the user's
+	// secret.
 	_, _, derr, _ = meet(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
 	if !errors.Is(derr, ErrNotProven) {
 		t.Error(derr)
@@ -112,7 +114,7 @@ func TestRelay(t *testing.T) {
 		go func() {
 			in := tls.Server(left, serverConfig())
 			out := tls.Client(right, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
-			go io.Copy(out, in) // until either side closes
+			go io.Copy(out, in) // relays data until either side closes its connection
 			io.Copy(in, out)
 			in.Close()
 		}()

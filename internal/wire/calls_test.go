@@ -29,7 +29,8 @@ func TestStatusAsk(t *testing.T) {
 	}
 }
 
-// Buckets are contiguous, and a bucket's midpoint is within one sixteenth of every value in it.
+// The latency buckets are contiguous, and a bucket's midpoint is within one sixteenth of every
+// value in the bucket.
 func TestLatencyBuckets(t *testing.T) {
 	last := 0
 	for v := int64(0); v < 1<<20; v++ {

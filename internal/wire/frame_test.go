@@ -90,7 +90,7 @@ func TestReader(t *testing.T) {
 					t.Fatalf("seed %d %s: frame %d: %v", seed, name, len(got), err)
 				}
 				got = append(got, f)
-				_ = append(f, "scribble"...) // must not overwrite the next frame
+				_ = append(f, "scribble"...) // appending to a frame must not overwrite the next one
 			}
 			if len(got) != len(want) {
 				t.Fatalf("seed %d %s: %d frames, want %d", seed, name, len(got), len(want))
@@ -154,10 +154,11 @@ func TestReaderSetMax(t *testing.T) {
 	}
 }
 
-// A declared length alone causes no allocation, and small frames share one chunk.
+// A Reader does not allocate memory just because a frame declares a large length, and small frames
+// share one buffer.
 func TestReaderMemory(t *testing.T) {
 	in := binary.LittleEndian.AppendUint32(nil, FrameBytesMax)
-	in = append(in, make([]byte, 10_000)...) // more than the first chunk holds
+	in = append(in, make([]byte, 10_000)...) // more data than the Reader's first buffer holds
 	got := allocated(func() {
 		if _, err := NewReader(bytes.NewReader(in), FrameBytesMax).Next(); err != io.ErrUnexpectedEOF {
 			t.Error(err)

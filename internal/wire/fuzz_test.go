@@ -39,7 +39,9 @@ func fuzzForms(f *testing.F, names ...string) {
 				continue
 			}
 			switch decoded := v.(type) {
-			case helloValue: // AppendHello always writes this build's versions
+			// AppendHello always writes this build's protocol versions, so expect those after the
+			// round trip.
+			case helloValue:
 				v = helloValue{Spoken(), decoded.Name}
 			case WatchEnd:
 				if decoded.Error() == "" {

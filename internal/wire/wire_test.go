@@ -82,8 +82,8 @@ func formOf(sample string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
 }
 
-// A frame is rejected by the decoders of all other forms. Transfer and member-change are payloads,
-// which have no type.
+// Each kind of frame is rejected by the decoders of all other kinds. Transfer and member-change are
+// exempt, because they are payloads without a type field.
 func TestFrameTypes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
 	for _, f := range forms() {
@@ -241,9 +241,10 @@ func allocated(f func()) uint64 {
 // A frame that declares a huge length but holds little data causes only a small allocation.
 func TestHostileLengths(t *testing.T) {
 	head := AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend}})
-	head = head[:len(head)-2] // without the entries and the snapshot
+	head = head[:len(head)-2] // cuts off the fields for the entries and the snapshot
 	claim := append(append([]byte(nil), head...), 0xdd, 0x04, 0, 0, 0)
-	claim = append(claim, make([]byte, 0x4000000)...) // one byte per declared entry, but no valid entry
+	// Add one byte per declared entry, so that the length is plausible although no entry is valid.
+	claim = append(claim, make([]byte, 0x4000000)...)
 	got := allocated(func() {
 		if _, err := DecodePeer(claim); err == nil {
 			t.Error("accepted")

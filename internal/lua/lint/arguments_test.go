@@ -35,7 +35,7 @@ func TestIgnoredArguments(t *testing.T) {
 		`local cron = require("syncsh.cron") cron.date(0, nil, "UTC")`:         `cron.date: argument #3 is ignored`,
 		inMethod(`self:m(1, 2)`):                                               `a:m: argument #2 is ignored; the usage is a:m(x)`,
 
-		// These are fine.
+		// The linter must not warn about any of the following calls.
 		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                   `[]`,
 		`local A = object "a" function A.query:m(...) self:m(1, 2) end`: `[]`,
 		inMethod(`return json.encode(x:gsub("a", "b"))`):                `[]`,
@@ -67,7 +67,8 @@ func TestCronUsagesMatchTheModule(t *testing.T) {
 	}
 }
 
-// standard lists the names that replicated code gets from standard Lua. They keep Lua's rules for arguments.
+// standard lists the globals that replicated code inherits from standard Lua. As in Lua, these
+// functions ignore extra arguments.
 var standard = strings.Fields(`assert error getmetatable ipairs next pairs pcall print rawequal rawget rawset require select
 	setmetatable tonumber tostring type unpack xpcall math string utf8 bit32
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)

@@ -64,9 +64,9 @@ local T = object "t"
 		build + `function T.replicated:n() local f = function() build() end f() end`:       1,
 		`local n = 0 local function f() n = n + 1 f() end local T = object "t"`:            0,
 		`local n = 0 local T = object "t" function T:init() n = n + 1 end`:                 1,
-		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // rejected when the script loads
-		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // a global
-		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // rejected when the script loads
+		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // no finding; the loader rejects it
+		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // assigns to a global
+		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // no finding; the loader rejects it
 	} {
 		if got := Check([]command.Script{{Name: "t.lua", Source: src}}, nil); len(got) != want {
 			t.Errorf("%s\n%d findings, want %d: %v", src, len(got), want, got)
@@ -93,7 +93,8 @@ object("y", "x")
 `
 	for _, src := range []string{
 		head + `function X.query:m(o) local s = self s = o s:inc() s.n = 1 end`,
-		// Idioms with which libraries detect the Lua version, and functions that are never called.
+		// Libraries use these idioms to detect the Lua version, or define functions that are never
+		// called. The linter must accept both.
 		`local unpack, pack = table.unpack or unpack, table.pack local clock, load = os.clock, load or loadstring ` + head,
 		`local _ENV, old = nil, _VERSION == "Lua 5.1" and not rawlen if setfenv then setfenv(1, {}) end ` + head,
 		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + head + `function X.replicated:m() return lib end`,
@@ -144,8 +145,8 @@ object("y", "x")
 	}
 }
 
-// TestManyCalls has 1000 queries share a function with 3000 calls that queries must not make.
-// Scanning all methods for each call would take minutes.
+// TestManyCalls lints 1000 queries that all use one function, which contains 3000 calls that are
+// forbidden in a query. A linter that scanned all methods for each call would take minutes.
 func TestManyCalls(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local A = object 'a'\nfunction A.replicated:m() end\nlocal function h()\n" + strings.Repeat("a:m() ", 3000) + "\nend\n")

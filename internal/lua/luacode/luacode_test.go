@@ -8,7 +8,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// plain is a dialect with gopher-lua's own tables.
+// plain returns a Dialect that uses gopher-lua's own tables.
 func plain() *Dialect {
 	fill := func(t *lua.LTable, l *lua.LState, items, layoutAt int) {
 		at := layoutAt + 1

@@ -12,7 +12,8 @@ func TestIncompatibleGopherLua(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { lacking = nil }()
-	fieldOffset[lua.LState, string]("uvcache") // as if its type had changed
+	// Look up a private field with the wrong type, as if a new gopher-lua had changed it.
+	fieldOffset[lua.LState, string]("uvcache")
 	if _, err := Compile(nil, nil, "t", &Dialect{}); err == nil || !strings.Contains(err.Error(), "incompatible: it has no uvcache") {
 		t.Error(err)
 	}

@@ -132,7 +132,8 @@ var bigPiLong = func() *big.Float {
 
 var bigPiLongHalf = new(big.Float).SetPrec(piLongBits).SetMantExp(bigPiLong, -1)
 
-// bigAtan halves the argument until the series is short.
+// bigAtan returns the arctangent of x. It first halves the angle until the series converges
+// quickly.
 func bigAtan(x *big.Float) *big.Float {
 	halvings := 0
 	for x.MantExp(nil) > -8 && x.Sign() != 0 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// texts are string arguments for Format.
+// texts supplies Format with string arguments.
 type texts []string
 
 func (a texts) String(i int) (string, error) {

@@ -11,8 +11,8 @@ import (
 // fuzzMeter returns a meter with a small budget for fuzz inputs.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
-// overrun fails the test if the charges exceed the budget by more than a batch or one pass over the
-// pattern.
+// overrun fails the test if the meter has counted more steps than its budget allows. It tolerates
+// two batches of charges, plus the given slack.
 func overrun(t *testing.T, m *testMeter, slack int) {
 	t.Helper()
 	if m.steps > m.maxSteps+2*meterBatch+slack {
@@ -101,7 +101,8 @@ func FuzzFormat(f *testing.F) {
 		m := fuzzMeter()
 		out, err := Format(m, format, both{x, s})
 		knownError(t, err)
-		// A result that is a suffix of the format string is neither allocated nor charged.
+		// Format must charge for every byte of its result, unless the result is a suffix of the
+		// format string and so needs no allocation.
 		if err == nil && len(out) != m.bytes && !strings.HasSuffix(format, out) {
 			t.Errorf("%d bytes charged for %d", m.bytes, len(out))
 		}
@@ -135,7 +136,7 @@ func FuzzParseNumber(f *testing.F) {
 // writer turns parser events into canonical JSON.
 type writer struct {
 	b     []byte
-	after bool // a value or key was written at this level
+	after bool // whether the next value or key needs a comma before it
 }
 
 func (w *writer) put(b []byte, err error) error { w.b, w.after = b, true; return err }

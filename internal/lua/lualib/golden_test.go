@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// goldenRounds is the number of evaluations per hash.
+// goldenRounds is how many results of each function go into its hash.
 const goldenRounds = 100000
 
 type goldenHash struct{ hash.Hash }
@@ -47,7 +47,8 @@ func TestGolden(t *testing.T) {
 	run("pow", func(r *Rand, h goldenHash) { h.float(Pow(moderate(r)+100, moderate(r))) })
 	run("pow whole", func(r *Rand, h goldenHash) { h.float(Pow(math.Floor(moderate(r)), math.Floor(moderate(r)))) })
 	run("pow of any bits", func(r *Rand, h goldenHash) { h.float(Pow(bits(r), bits(r))) })
-	// Rounding hides most differences in the low halves; a fused operation shows here.
+	// Hash both halves of the unrounded double-double results. Rounding would hide most of the
+	// differences that a fused multiply-add causes in the low half.
 	pair := func(h goldenHash, x dd) { h.float(x.hi); h.float(x.lo) }
 	run("exp unrounded", func(r *Rand, h goldenHash) {
 		y, k := expDD(twoProd(moderate(r), 1.1))

@@ -39,7 +39,8 @@ func bracket(array bool, ofArray, ofObject string) string {
 	return ofObject
 }
 
-// parse returns the trace or the error. It calls Builder.String, which the handler's String method shadows.
+// parse returns the trace of parsing s, or the error message. It has to call Builder.String
+// explicitly, because trace has a String method of its own.
 func parse(m Meter, s string) string {
 	h := &trace{}
 	err := ParseJSON(m, s, h)
@@ -88,7 +89,8 @@ func TestAppendJSON(t *testing.T) {
 		if string(b) != c.want {
 			t.Errorf("%q: %s, want %s", c.s, b, c.want)
 		}
-		if err == nil && len(b) > 6*len(c.s)+2 { // quotes, and \u00xx for each byte
+		// The longest encoding has two quotes and a six-byte \u00xx escape for each input byte.
+		if err == nil && len(b) > 6*len(c.s)+2 {
 			t.Errorf("%q took %d bytes", c.s, len(b))
 		}
 	}
@@ -107,7 +109,7 @@ func TestAppendJSON(t *testing.T) {
 			t.Errorf("%v: %s, want %s", c.f, b, c.want)
 		}
 	}
-	// encoding/json writes numbers as ECMAScript does, too.
+	// Compare random numbers with encoding/json, which also formats them as ECMAScript does.
 	r := NewRand(12)
 	for range 5000 {
 		f := sample(&r, -math.MaxFloat64, math.MaxFloat64)

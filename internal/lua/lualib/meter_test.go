@@ -31,7 +31,7 @@ func (m *testMeter) Bytes(n int) error {
 	return nil
 }
 
-// numbers are numeric arguments for Format.
+// numbers supplies Format with numeric arguments.
 type numbers []float64
 
 func (a numbers) Number(i int) (float64, error) {
@@ -46,8 +46,8 @@ func (a numbers) String(i int) (string, error) {
 	return FormatNumber(f), err
 }
 
-// Parsing a number is charged in advance: for its length, plus extra for digits that miss strconv's
-// fast path.
+// The cost of parsing a number is charged in advance. It depends on the length of the text, and is
+// higher for numbers that strconv can't parse on its fast path.
 func TestReadNumberCharges(t *testing.T) {
 	for _, c := range []struct {
 		text string

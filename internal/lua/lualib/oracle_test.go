@@ -48,8 +48,8 @@ func TestPatternOracle(t *testing.T) {
 	for range 30000 {
 		s, p := randomPattern(&r)
 		m, ok, err := Find(&testMeter{}, s, p, 1, false)
-		// A back reference to a position capture never matches in Lua 5.1, but gopher-lua treats it as an
-		// empty string.
+		// Skip patterns that may have a back reference to a position capture. Such a reference
+		// never matches in Lua 5.1, but gopher-lua treats it as an empty string.
 		if err != nil || strings.Contains(p, "()") && strings.Contains(p, "%1") {
 			continue
 		}

@@ -174,8 +174,8 @@ func TestRand(t *testing.T) {
 		t.Error("a range of one")
 	}
 	a.Int(math.MinInt64, math.MaxInt64)
-	// The first outputs of xoshiro256** from the state 1, 2, 3, 4, as its
-	// authors' program gives them.
+	// The expected values are the first outputs of the reference implementation of xoshiro256**,
+	// starting from the state 1, 2, 3, 4.
 	x := Rand{s: [4]uint64{1, 2, 3, 4}}
 	got := fmt.Sprint(x.Uint64(), x.Uint64(), x.Uint64(), x.Uint64())
 	if want := "11520 0 1509978240 1215971899390074240"; got != want {

@@ -31,7 +31,8 @@ func TestTables(t *testing.T) {
 	fmt.Fprintf(&b, "ddPi = dd%s\n", pair(bigPi))
 	fmt.Fprintf(&b, "ddHalfPi = dd%s\n", pair(shift(bigPi, -1)))
 	fmt.Fprintf(&b, "ddInvLn10 = dd%s\n", pair(quo(bf(1), bigLog(bf(10)))))
-	// ln2Hi and ln2Step have so few bits that products with an exponent are exact.
+	// Keep only the leading bits of ln 2 and of its step, so that multiplying them by an exponent
+	// is exact.
 	ln2Hi, _ := newBig().SetMode(big.ToZero).SetPrec(40).Set(bigLn2).Float64()
 	fmt.Fprintf(&b, "ddLn2Low = dd%s\n", pair(sub(bigLn2, bf(ln2Hi))))
 	step := shift(bigLn2, -5)
@@ -65,7 +66,7 @@ func TestTables(t *testing.T) {
 		return pair(bigAtan(quo(bf(float64(i)), bf(64))))
 	})
 
-	// The bits of 2/pi, preceded by 64 zeros.
+	// Generate the table of the bits of 2/pi, which starts with 64 zero bits.
 	q := new(big.Float).SetPrec(piLongBits).Quo(big.NewFloat(2), bigPiLong)
 	i, _ := q.SetMantExp(q, 22*64).Int(nil)
 	b.WriteString("// twoOverPi holds the bits of 2/pi, after one word of zeros.\nvar twoOverPi = [...]uint64{0,\n")

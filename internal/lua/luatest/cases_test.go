@@ -12,7 +12,7 @@ var cases = []struct {
 	lua  string
 	want string
 }{
-	// A logical expression is assigned to a variable that already has a value.
+	// These cases assign a logical expression to a variable that already has a value.
 	{"and keeps no old value", `
 		local user, action, allowed = "eve", "drop", true
 		allowed = user == self.owner and action
@@ -29,7 +29,7 @@ var cases = []struct {
 		local t = {10, 20}
 		return select("#", t[3] and 1), {t[1] == 10 and t[2]}, t[t[1] == 10 and 2 or 1]`, "1 {20} 20"},
 
-	// Metamethods.
+	// These cases call metamethods.
 	{"a tail call through __call", `
 		local down = setmetatable({}, {__call = function(again, n, ...)
 			if n == 0 then return "bottom", ... end
@@ -65,7 +65,7 @@ var cases = []struct {
 		for i in ipairs(lines) do lines[i] = lines[i] - first end
 		return table.concat(lines, " ")`, "1 2 3 4 5 6 7 8 9 10"},
 
-	// Variables that closures share, and jumps.
+	// These cases combine jumps with variables that closures share.
 	{"a closure that changes a variable, in a loop with continue", `
 		local sum = 0
 		local function add(n) sum = sum + n end
@@ -137,7 +137,7 @@ var cases = []struct {
 		local c, d, e = 3, 4, 5
 		return f(), f()`, "3 5"},
 
-	// Multiple assignment.
+	// These cases assign several values at once.
 	{"a call in an assignment changes another variable", `
 		local a, b = 1
 		local function get() b = a return 0 end
@@ -175,7 +175,7 @@ var cases = []struct {
 		return f(s, k) == second, f(s, k) == second`, "true true"},
 	{"next in a loop", `local n = 0  for k, v in next, {5, 6} do n = n + k * v end  return n`, "17"},
 
-	// The last parameter of a method.
+	// These cases use the last parameter of a method as an operand.
 	{"last parameter ..", `
 		function X.kind:m(s) s = s .. "!" return s end
 		function X.kind:run() return self:m("x") end`, "x!"},
@@ -249,7 +249,7 @@ var clientCases = []struct{ name, lua, want string }{
 		return sum(5000)`, "12502500"},
 }
 
-// caseProgram is the program of a case.
+// caseProgram builds a complete program from the Lua code of a test case.
 func caseProgram(lua string) Program {
 	if !strings.Contains(lua, "function X.kind:run") {
 		lua = "function X.kind:run(...)\n" + lua + "\nend"

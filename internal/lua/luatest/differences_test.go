@@ -11,7 +11,7 @@ import (
 // difference is a deliberate or known deviation from Lua 5.1. Its what and why fields form a row of
 // a table in docs/LIBRARY.md.
 type difference struct {
-	what, why string // what is empty if the entry concerns Lua's test suite, not the language
+	what, why string // what is empty for an entry that only concerns Lua's test suite
 	where     where
 	gives     map[string]string // our results for expressions in testdata/library.txt
 	lines     map[string]string // the lines to skip in each file of Lua's test suite
@@ -21,7 +21,7 @@ type where int
 
 const (
 	everywhere where = iota
-	inMethods        // replicated calls and queries
+	inMethods        // only in replicated calls and queries
 	inClients
 )
 
@@ -202,7 +202,8 @@ var differences = []difference{
 		gives: map[string]string{`(function() count = 1 return count end)()`: `error`},
 	},
 	{
-		// The skipped lines include those that depend on these functions' results.
+		// In Lua's test suite, this entry also skips the lines that depend on the results of the
+		// missing functions.
 		what: "There is no `os`, `io`, `debug`, `package`, `module`, `load`, `loadstring`, `loadfile`, `dofile`, `coroutine`, " +
 			"`collectgarbage`, `getfenv`, `setfenv`, `newproxy`, `_G`, `_VERSION`, `arg`, `string.dump`, `math.randomseed`, and no bytecode",
 		why:   "they reach outside the state or are unbounded",

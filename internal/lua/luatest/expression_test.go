@@ -28,7 +28,7 @@ func (w *writer) number(depth int) string {
 	case 0, 1, 2:
 		return fmt.Sprintf("(%s %s %s)", n(), pick(w, "+", "-"), n())
 	case 3:
-		return fmt.Sprintf("(%s * %s + 0)", n(), n()) // 0 * -1 is -0
+		return fmt.Sprintf("(%s * %s + 0)", n(), n()) // adding 0 turns a product of -0 into 0
 	case 4:
 		return fmt.Sprintf("(%s %s %s)", n(), pick(w, "*", "/", "%"), pick(w, "2", "3", "8", "10"))
 	case 5:
@@ -64,8 +64,8 @@ func (w *writer) number(depth int) string {
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
 
-// negative returns a negated expression. It may be -0, so the caller must add something to it. If
-// Lua 5.1 folds one at compile time, every constant 0 in the function becomes -0.
+// negative returns a negated expression. Its value may be -0, so the caller must add something to
+// it. If Lua 5.1 folded a -0 at compile time, every constant 0 in the function would become -0.
 func (w *writer) negative() string {
 	if v := w.some(number); v != "" {
 		return "-" + v
@@ -157,7 +157,7 @@ func (w *writer) whatever(depth int) string {
 	return w.paren(depth-1) + ":sub(1, 4)"
 }
 
-// bare is like whatever, without the enclosing parentheses.
+// bare returns an expression like those of w.whatever, but without the enclosing parentheses.
 func (w *writer) bare(depth int) string {
 	e := w.whatever(depth)
 	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && closes(e) {
@@ -176,7 +176,7 @@ func closes(e string) bool {
 		case ')':
 			open--
 		case '"', '\'':
-			return false // it may contain parentheses
+			return false // a string literal could contain unbalanced parentheses
 		}
 		if open == 0 && i > 0 {
 			return false

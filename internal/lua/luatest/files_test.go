@@ -42,7 +42,8 @@ func TestLuaFiles(t *testing.T) {
 		if strings.Contains(name, "coroutine") {
 			continue
 		}
-		// The file's globals become local variables of a function here.
+		// The test runs the file inside a function, with the file's globals declared as locals,
+		// because methods can't assign globals.
 		source = []byte(without(t, string(source), name, inMethods))
 		for place, method := range map[Place]string{Replicated: "replicated", Query: "query"} {
 			script := fmt.Sprintf("local X = object 'p' function X.%s:run(...) local function all(...) local %s do %s\nend end all(...) return 'passed' end",
@@ -86,7 +87,8 @@ func globalsOf(source string) []string {
 		}
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { // drop false matches, such as fields with these names
+	// Remove names that the pattern matches by mistake, for example as table fields.
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		return slices.Contains([]string{"math", "string", "table", "end"}, name)
 	})
 }

@@ -14,29 +14,29 @@ func withModules(e string) Program {
 	return expressionProgram("(function() " + requireAll + " return " + e + " end)()")
 }
 
-// The built-in modules give the published results, in methods and in client code.
+// The built-in modules reproduce published test vectors, both in methods and in client code.
 func TestModules(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()
 	for e, want := range map[string]string{
-		// FIPS 180-2, appendix B.
+		// These test vectors come from FIPS 180-2, appendix B.
 		`hash.sha256("abc")`:          `"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"`,
 		`hash.sha256(("a"):rep(1e6))`: `"cdc76e5c9914fb9281a1c7e284d73e67f1809a48a497200e046d39ccc7112cd0"`,
-		// RFC 4231, cases 2 and 6.
+		// These test vectors come from RFC 4231, cases 2 and 6.
 		`hash.hmac_sha256("Jefe", "what do ya want for nothing?")`:                                      `"5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843"`,
 		`hash.hmac_sha256(("\170"):rep(131), "Test Using Larger Than Block-Size Key - Hash Key First")`: `"60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54"`,
 		`hash.sha256({})`: `error`,
-		// RFC 4648, section 10.
+		// These test vectors come from RFC 4648, section 10.
 		`base64.encode(""), base64.encode("f"), base64.encode("fo"), base64.encode("foobar")`: `"", "Zg==", "Zm8=", "Zm9vYmFy"`,
 		`base64.decode("Zm9vYg=="), base64.decode("Zm9vYg"), base64.decode("Zm9v\r\nYmE=")`:   `"foob", "foob", "fooba"`,
 		`base64.encode("\251\255"), base64.encode("\251\255", "url")`:                         `"+/8=", "-_8"`,
 		`base64.decode("-_8", "url") == "\251\255"`:                                           `true`,
 		`base64.decode("Zm9v!")`: `error`,
-		// RFC 9562, appendix A.4.
+		// The first UUID is the test vector in RFC 9562, appendix A.4.
 		`uuid.v5("6ba7b810-9dad-11d1-80b4-00c04fd430c8", "www.example.com")`: `"2ed6657d-e927-568b-95e1-2665a8aea6a2"`,
 		`uuid.v5("dns", "a")`: `error`,
 		`#uuid.v4(), uuid.v4():match("^%x+%-%x+%-(.)%x+%-[89ab]"), uuid.v7():sub(15, 15), uuid.v4() == uuid.v4()`: `36, "4", "7", false`,
-		// RFC 3339, section 5.8.
+		// These timestamps are the examples in RFC 3339, section 5.8.
 		`time.format(time.parse("1985-04-12T23:20:50.52Z"))`:                                       `"1985-04-12T23:20:50.520Z"`,
 		`time.format(time.parse("1996-12-19T16:39:57-08:00"))`:                                     `"1996-12-20T00:39:57Z"`,
 		`time.format(time.parse("1990-12-31T23:59:60Z"))`:                                          `"1991-01-01T00:00:00Z"`,
@@ -49,7 +49,7 @@ func TestModules(t *testing.T) {
 		`table.equal(time.date(951827696.5), {year = 2000, month = 2, day = 29, hour = 12, min = 34, sec = 56, wday = 3, yday = 60})`: `true`,
 		`time.time(time.date(951827696)), time.format(time.time({year = 2024, month = 15, day = 0}))`:                                 `951827696, "2025-02-28T00:00:00Z"`,
 		`time.time({year = 2024, month = 1})`: `error`,
-		// Examples from the Lua manuals; TestModulesAgainstLua covers the rest.
+		// These are a few basic cases for utf8 and bit32. TestModulesAgainstLua covers the rest.
 		`utf8.char(72, 228, 8364, 128512) == "Hä€😀", utf8.len("Hä€😀"), utf8.len("a\255")`: `true, 4, nil, 2`,
 		`utf8.codepoint("Hä€", 1, -1)`:                              `72, 228, 8364`,
 		`utf8.offset("Hä€", -1), #("€x"):match(utf8.charpattern)`:   `4, 3`,

@@ -20,7 +20,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Prefixes that mark a result as a failure.
+// A program's result starts with one of these prefixes if the program failed.
 const (
 	failed  = "error: "
 	refused = "refused: "
@@ -29,7 +29,8 @@ const (
 // Every environment calls the method run of the script's object with the same arguments, and
 // returns the outcome as a string: the return value, or "error: " and the error.
 
-// The arguments of run, in Lua notation and encoded.
+// These are the arguments that every program's run method receives, as Lua source and in encoded
+// form.
 const arguments = `"arg", 3, nil, "b", 2.5`
 
 func encodedArguments() []byte {
@@ -46,7 +47,8 @@ type machine struct {
 
 func newMachine() *machine {
 	m := &machine{luafsm.NewCurrent(luafsm.Options{}), luafsm.NewQuerier()}
-	m.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e8)) // some of Lua's own tests take long
+	// Raise the instruction limit, because some files of Lua's own test suite run for a long time.
+	m.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e8))
 	return m
 }
 
@@ -112,7 +114,9 @@ func (c *clientCode) chunk(source string) string {
 	}
 	c.out.Reset()
 	if err := c.s.Run(context.Background(), "p.lua", source, nil); err != nil {
-		c.runs = 0 // its instruction budget may be exhausted
+		// Use a new shell for the next chunk, because this one may have exhausted its instruction
+		// budget.
+		c.runs = 0
 		return failed + err.Error()
 	}
 	return strings.TrimSuffix(c.out.String(), "\n")
@@ -124,12 +128,14 @@ func (c *clientCode) close() {
 	}
 }
 
-// called returns a script for Plain that calls run and passes its result to the function named to.
+// called extends a script for the Plain environment, so that it calls the run method and passes the
+// results to the Lua function whose name is in to.
 func called(script, to string) string {
 	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
 }
 
-// noObjects is a cluster without objects. A chunk looks up undefined names in it.
+// noObjects is a cluster without any objects. The shell needs a cluster, because it looks up a
+// chunk's undefined names there.
 type noObjects struct{}
 
 func (noObjects) Do(_ wire.Op, _ wire.Mode, _ time.Duration, _ []byte, done func(command.Result, error)) {

@@ -11,7 +11,7 @@ import (
 // gaps, runtime error messages, NaN and -0.
 type Program struct {
 	Lines []string
-	Goto  bool // uses goto, which requires Lua 5.2
+	Goto  bool // whether the program uses goto, which requires Lua 5.2
 }
 
 // Place is an environment in which a program runs.
@@ -20,7 +20,7 @@ type Place int
 const (
 	Replicated Place = iota
 	Query
-	Plain // any other Lua: the chunk returns the object
+	Plain // any other Lua interpreter, where the script returns its object
 )
 
 // Script returns the program's source for an environment. Line numbers are the same in all of them.
@@ -29,7 +29,8 @@ func (p Program) Script(place Place) string {
 	switch place {
 	case Replicated:
 		return strings.ReplaceAll(src, "X.kind:", "X.replicated:")
-	case Query: // a query must not change the state
+	// A query can't modify self, so this variant of the program works on a copy of it.
+	case Query:
 		return strings.ReplaceAll(strings.ReplaceAll(src, "X.kind:", "X.query:"), "local state = self", "local state = copy(self)")
 	}
 	return strings.Replace(strings.ReplaceAll(src, "X.kind:", "X:"), `object "p"`, "{}", 1) + "return X\n"
@@ -39,31 +40,31 @@ func (p Program) Script(place Place) string {
 type kind int
 
 const (
-	number    kind = iota // finite, and not -0
+	number    kind = iota // a finite number other than -0
 	text                  // a string
 	whatever              // nil, a boolean, a number or a string
 	list                  // a table of numbers without gaps
 	record                // a table with some of the fields a, b and c, numbers or strings
-	function              // f(number, whatever, ...) returns a number and a whatever
-	method                // v:m(number, text) returns a string and a number
+	function              // a function f(number, whatever, ...) that returns a number and a whatever
+	method                // a method v:m(number, text) that returns a string and a number
 	functions             // a table of functions without gaps
 )
 
 type variable struct {
-	name string // for a method, includes the object: "v:m"
+	name string // for a method, the name includes its object, as in "v:m"
 	kind kind
-	cost int // cost of one call
+	cost int // for a function or method, the cost of calling it once
 }
 
 // frame is a function that is being generated.
 type frame struct {
-	gives   kind // its kind of results: function, method or whatever
+	gives   kind // determines what the function returns: function, method or whatever
 	varargs bool
-	logs    bool // it can write to the output
-	leaf    bool // it calls no function of the program
-	times   int  // the most times that the next statement can run in one call
-	cost    int  // cost of one call
-	inLoop  bool // break is possible
+	logs    bool // whether the function may write to the output
+	leaf    bool // whether the function must not call the program's other functions
+	times   int  // how often the next statement can run, at most, in one call
+	cost    int  // the cost of calling the function once
+	inLoop  bool // whether the next statement is in a loop, and so may be a break
 	labels  []string
 }
 
@@ -114,7 +115,7 @@ func Write(seed uint64) Program {
 	return Program{Lines: w.lines, Goto: strings.Contains(strings.Join(w.lines, "\n"), "::")}
 }
 
-// pick chooses one of a list.
+// pick returns a random element of list.
 func pick[T any](w *writer, list ...T) T { return list[w.IntN(len(list))] }
 
 func (w *writer) chance(n int) bool { return w.IntN(n) == 0 }

@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	depthMax  = 4  // nesting depth of blocks, including functions
-	timesMax  = 50 // repetitions of a statement in one call
-	showTimes = 10 // repetitions of a statement that writes output
+	depthMax  = 4  // the deepest nesting of blocks, including functions
+	timesMax  = 50 // the most times that a statement may run in one call
+	showTimes = 10 // the same limit for a statement that writes output
 )
 
-// block generates up to n statements and then prints their variables, to detect any that was
-// changed by mistake. last generates what follows.
+// block generates up to n statements, and then prints their variables to detect any that was
+// changed by mistake. The functions in last generate the end of the block.
 func (w *writer) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
@@ -36,7 +36,7 @@ func (w *writer) scoped(body func()) {
 	w.vars = w.vars[:outer]
 }
 
-// show prints the variables from index first onward.
+// show generates code that prints the variables in scope, from index first onward.
 func (w *writer) show(first int) {
 	if !w.logs || w.times > showTimes {
 		return
@@ -127,7 +127,8 @@ func (w *writer) local() {
 	}
 }
 
-// bound keeps a variable's value small, however often it grows.
+// bound generates code that keeps the value of variable v small, however often the program
+// increases it.
 func (w *writer) bound(k kind, v, e string) {
 	switch {
 	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.times > 1:
@@ -171,7 +172,7 @@ func (w *writer) assign() {
 	w.bound(k, v, e)
 }
 
-// together assigns several variables, fields and items at once.
+// together generates one statement that assigns several variables, fields and list items.
 func (w *writer) together() {
 	k := pick(w, number, text, whatever)
 	a, b := w.target(k), w.target(k)
@@ -276,7 +277,9 @@ func (w *writer) leave() {
 			w.assign()
 		}
 		way := pick(w, ways...)
-		if way == "return" { // return variables that are in scope after the assignment
+		// Choose the results only now, so that they use the variables that are in scope after the
+		// assignment.
+		if way == "return" {
 			way += " " + w.results()
 		}
 		w.line("%s", way)
@@ -290,7 +293,7 @@ func (w *writer) results() string {
 		return w.text(1) + ", " + w.number(1)
 	}
 	if w.chance(3) {
-		return w.call(function, 1) // a tail call
+		return w.call(function, 1) // returning this call makes it a tail call
 	}
 	out := w.number(1)
 	if w.chance(2) {
@@ -429,11 +432,14 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	vars := []variable{{p, number, 0}, {q, whatever, 0}}
 	if gives == method {
 		vars[1].kind = text
-		if !strings.HasPrefix(before, definition) { // a query must not change its state
+		// The replicated object's own methods also run as queries, which can't modify self. Only
+		// other methods get self as a variable.
+		if !strings.HasPrefix(before, definition) {
 			vars = append(vars, variable{"self", record, 0})
 		}
 	}
-	if w.varargs && gives != method { // for a method, the last parameter is the case under test
+	// Methods get no varargs, because the tests cover the handling of their last named parameter.
+	if w.varargs && gives != method {
 		params += ", ..."
 	} else {
 		w.varargs = false
@@ -442,7 +448,9 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	w.scoped(func() {
 		w.vars = append(w.vars, vars...)
 		w.logs = w.logs && w.chance(3)
-		if strings.HasPrefix(before, definition) { // use a local state: in a query, run's changes do not reach self
+		// Give the method its own state table. When the program runs as a query, run works on a
+		// copy of self, so self would differ between the environments.
+		if strings.HasPrefix(before, definition) {
 			w.line("local state = {n = 2, map = {a = 1}}")
 		}
 		for range w.IntN(4) {
@@ -494,7 +502,7 @@ func (w *writer) closures() {
 	w.line("end")
 }
 
-// closureCost is the maximum cost of a function in a table.
+// closureCost is the maximum cost of calling a function that is stored in a table.
 const closureCost = 30
 
 // protected generates a protected call, which usually catches an error.
@@ -508,7 +516,9 @@ func (w *writer) protected() {
 	w.block(1+w.IntN(3), func() {
 		switch w.IntN(6) {
 		case 0, 1:
-			shown = "type(" + e + ")" // our runtime error messages differ from Lua's
+			// Print only the type of the error, because our runtime error messages differ from
+			// Lua's.
+			shown = "type(" + e + ")"
 			w.line("%s", pick(w, "local z z.a = 1", "local z = nil + 1", "local z = nil z()", `local z = #nil`, `local z = 1 < "x"`, `local z = {} .. "x"`, "state.none.a = 1", `local z = ("x").y.z`, "return nil .. 1"))
 		case 2, 3:
 			w.line("error(%s)", pick(w, `"bad"`, w.text(1), w.text(1)+", 1", w.text(1)+", 0", "{a = "+w.number(1)+"}", "12, 0", "true"))
@@ -531,7 +541,7 @@ func (w *writer) protected() {
 	}
 }
 
-// object makes a table with a method.
+// object generates a table with a method.
 func (w *writer) object() {
 	o, m := w.fresher("o"), w.fresher("m")
 	w.line("local %s = {a = %s}", o, w.number(1))
@@ -540,7 +550,7 @@ func (w *writer) object() {
 	w.declare(method, o+":"+m, cost)
 }
 
-// operators makes a table with a metatable.
+// operators generates a table whose metatable defines operators.
 func (w *writer) operators() {
 	t, varargs := w.fresher("t"), w.varargs
 	w.varargs = false

@@ -24,7 +24,8 @@ func TestManyClasses(t *testing.T) {
 	}
 }
 
-// Comparing scopes is bounded, even if a class is declared thousands of times in each.
+// The work of comparing two scripts' types is bounded, even if each script declares a class
+// thousands of times.
 func TestManyDeclarations(t *testing.T) {
 	source := strings.Repeat("---@class C\n---@field next C\n", 5000)
 	r := newResolver(readProject([]command.Script{{Name: "a.lua", Source: source}, {Name: "b.lua", Source: source}}))

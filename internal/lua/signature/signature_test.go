@@ -140,7 +140,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("@param x {\n- a: fun(): b, -- c\n d,\n-}\n-| 'e'\n[[@private]]")
 	f.Fuzz(func(t *testing.T, line string) {
 		s := Of(command.Method{Params: []string{"x"}, Doc: line})
-		// A formatted type can be parsed again.
+		// Formatting a type and parsing it again must give the same type.
 		again := Of(command.Method{Params: []string{"x"}, Doc: "@param x " + s.Params[0].Type.String()})
 		if a, b := s.Params[0].Type.String(), again.Params[0].Type.String(); a != b {
 			t.Errorf("%q: %s, read again %s", line, a, b)
@@ -177,7 +177,8 @@ func TestSignatures(t *testing.T) {
 	}
 }
 
-// Replicas enforce these types, so they must not depend on the order of a map.
+// Replicas enforce annotated types, so classes that inherit from each other must resolve the same
+// way regardless of Go's map order.
 func TestCyclicClassesAreDeterministic(t *testing.T) {
 	scripts := []command.Script{{Source: "---@class X\n---@field x number\n\n---@class A: B, X\n---@field a number\n\n---@class B: A\n---@field b number\n"}}
 	first := ReadTypes(scripts)
@@ -188,8 +189,8 @@ func TestCyclicClassesAreDeterministic(t *testing.T) {
 	}
 }
 
-// A type name is resolved in the method's script and its modules. Other scripts count only if those
-// don't declare it and all the others agree.
+// A type name is resolved in the method's script and its modules. If they don't declare the name, a
+// declaration in other scripts is used, provided that all of those scripts agree.
 func TestScopes(t *testing.T) {
 	const entry = "---@class Entry\n---@field zip Zip\n\n"
 	d := &command.Description{Scripts: []command.Script{

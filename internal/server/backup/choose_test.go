@@ -13,14 +13,14 @@ import (
 // sample describes a file in a directory of backups.
 type sample struct {
 	file    string
-	hour    int // of the modification time
+	hour    int // the hour of the file's modification time
 	index   uint64
-	member  raft.ID // 0 makes the file empty
+	member  raft.ID // the member in the backup's configuration; 0 makes the file empty
 	removed []raft.ID
 }
 
-// generated returns a backup with a generated name. The member of our cluster is 1, and that
-// of the other cluster is 2.
+// generated returns a backup file with an automatically generated name. Its member id is 1 for our
+// cluster and 2 for the other cluster.
 func generated(cluster string, hour int, index uint64) sample {
 	return sample{file: named(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
 }
@@ -42,7 +42,7 @@ func (s sample) write(t *testing.T, dir Dir) {
 
 func TestChoose(t *testing.T) {
 	for name, c := range map[string]struct {
-		files     []sample // the first is the expected choice
+		files     []sample // the first file is the one that should be chosen
 		clusters  int
 		ambiguous bool
 		ignored   int

@@ -29,7 +29,7 @@ func TestExpired(t *testing.T) {
 	wrongClock, second, third, verified := named(ours, 9000, 9), named(ours, 1, 10), named(ours, 2, 11), named(ours, 3, 100)
 	files := filesOf(
 		third.String(), wrongClock.String(), verified.String(), second.String(),
-		// None of these may ever be deleted.
+		// The remaining files must never be deleted, whatever the retention setting is.
 		manual.String(), named(theirs, -9, 1).String(), named(theirs, -9, 1).String()+partialSuffix, "backup.snap", "copy of "+second.String(),
 		second.String()+".gpg", named(ours, 4, 101).String(), named(ours, 4, 102).String()+partialSuffix, "syncsh-20261399T000000Z-"+ours+"-1.snap",
 	)

@@ -23,7 +23,7 @@ import (
 type faultyStore struct {
 	Dir
 	corrupt, undeletable bool
-	filesMax             int // 0 means no limit
+	filesMax             int // the most files that the store can hold; 0 means no limit
 }
 
 func (f *faultyStore) Put(ctx context.Context, name string, content *io.SectionReader) error {
@@ -144,7 +144,8 @@ func TestOneBackupPerInterval(t *testing.T) {
 	for r.settled().Leader == leader {
 		time.Sleep(10 * time.Millisecond)
 	}
-	r.after(time.Hour, "", 0, 60) // an election does not count as a change
+	// An election does not change the state, so no new backup is taken.
+	r.after(time.Hour, "", 0, 60)
 	for _, n := range r.settled().Nodes {
 		if b := n.Backup; b.TakenMs != noon.Add(time.Hour).UnixMilli() || b.CheckedMs != r.now.UnixMilli() {
 			t.Errorf("%s reports %+v", n.Name, b)
@@ -153,7 +154,9 @@ func TestOneBackupPerInterval(t *testing.T) {
 	r.write()
 	r.after(time.Hour, "", 60, 180)
 
-	for i, s := range r.schedules { // as after a restart: only the store remembers
+	// Replace the schedules, as a restart would. They can learn of earlier backups only from the
+	// store.
+	for i, s := range r.schedules {
 		r.schedules[i] = r.newSchedule(s.node)
 	}
 	r.write()
@@ -189,7 +192,8 @@ func TestFailedBackupDeletesNothing(t *testing.T) {
 	r.after(time.Hour, "", 121, 201)
 
 	r.check(r.store.Delete(t.Context(), strings.TrimPrefix(r.settled().Backup.Location, string(r.store.Dir))))
-	r.after(time.Hour, "backup_corrupt: ", 121, 261) // nothing has changed, but the backup is gone
+	// The state has not changed, but the deleted backup must be reported and replaced.
+	r.after(time.Hour, "backup_corrupt: ", 121, 261)
 }
 
 // If the newest backup disappears, the node raises an alarm and replaces it at once, but only
@@ -222,8 +226,8 @@ func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 	r.after(time.Minute, "", 0)
 }
 
-// The volume has room for the backups to keep and the next one. A node that is killed during
-// a backup leaves a file there, which must not block later backups.
+// A node that is killed during a backup leaves a file behind. That file must not block later
+// backups, even if the volume only has room for the retained backups and one more.
 func TestBackupsResumeAfterKill(t *testing.T) {
 	for name, suffix := range map[string]string{"while writing": partialSuffix, "before pruning": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -281,7 +285,8 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 	}
 }
 
-// An intact backup of an older state, under the newest one's name, does not count as current.
+// If the newest backup is overwritten with an intact backup of an older state, it no longer counts
+// as current.
 func TestOverwrittenBackupIsRenewed(t *testing.T) {
 	r := newRig(t, 1)
 	r.after(0, "", 0)

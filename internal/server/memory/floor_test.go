@@ -49,7 +49,8 @@ func TestMemoryLimitHoldsDuringAPause(t *testing.T) {
 	pausedFloor(t, limit)
 	for range 4 * limit >> 16 {
 		allocated = append(allocated[:0], make([]byte, 1<<16))
-		runtime.Gosched() // the limit is soft: the collector needs its share of the CPU
+		// The memory limit is soft, so give the garbage collector a chance to run.
+		runtime.Gosched()
 		if n := metric(heapBytes); n > 2*limit {
 			t.Fatalf("a heap of %d bytes under a limit of %d", n, limit)
 		}

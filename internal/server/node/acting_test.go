@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// The name of the user being acted for reaches the script through every node,
-// and appears in the audit log.
+// When a client acts for a user, the script sees that user's name whichever node receives the call.
+// The name also appears in the audit log.
 func TestActingAtEveryNode(t *testing.T) {
 	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
 	var log lines
@@ -49,7 +49,8 @@ function W.query:query() return (select(2, caller())) end`)
 	if err := admin.As("otto").SetPermissions(ctx, "app", "call:who"); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(patience); err == nil && time.Now().Before(deadline); { // until its node has applied the change
+	// Repeat the request until the client's node has applied the change and denies it.
+	for deadline := time.Now().Add(patience); err == nil && time.Now().Before(deadline); {
 		_, err = app.As("shop:ben").NodeStatus(ctx)
 	}
 	if client.CodeOf(err) != client.CodeDenied {

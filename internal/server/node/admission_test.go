@@ -81,12 +81,15 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 		v, err := cl.Reading(client.Stale).Query(ctx, "counter", "get")
 		return one(t, v, err)
 	}
-	for i := range int64(100) { // with an idle applier, a stale read sees every call that this node acknowledged
+	// While the applier is idle, a stale read sees every call that this node has acknowledged.
+	for i := range int64(100) {
 		if _, err := cl.Call(ctx, "counter", "inc"); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		if got := get(); got != i+1 && time.Since(began) < staleWait { // otherwise the applier was descheduled
+		// A read that took longer than staleWait may return an older value, because the applier was
+		// not scheduled in time.
+		if got := get(); got != i+1 && time.Since(began) < staleWait {
 			t.Fatalf("read %v after %d calls", got, i+1)
 		}
 	}

@@ -91,7 +91,7 @@ func TestAlarms(t *testing.T) {
 	takeAlarms(victim)
 }
 
-// While the loop is busy, the node reads only a limited amount from a peer.
+// While a node's main loop is busy, the node reads only a limited amount of data from a peer.
 func TestPeersAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{})
 	busy, release := context.WithCancel(context.Background())

@@ -57,7 +57,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 	defer f.Close()
 	info, err := cl.Backup(context.Background(), &slowFile{File: f, meanwhile: func() {
-		for range 3 { // more snapshots than are kept
+		// Take more snapshots than the node keeps, so that it deletes the one being backed up.
+		for range 3 {
 			if _, err := cl.Snapshot(context.Background()); err != nil {
 				t.Error(err)
 			}
@@ -140,14 +141,15 @@ func TestBackupsAreBounded(t *testing.T) {
 	}
 }
 
-// Without a data directory, the next snapshot evicts an abandoned backup unless both fit in
-// memory.
+// A node without a data directory holds its snapshots in memory. It drops an abandoned backup when
+// it takes the next snapshot, unless both fit in memory.
 func TestBackupsInMemoryAreBounded(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 16 << 20})
 	random := make([]byte, n.budget.Snapshots*2/3)
 	rand.Read(random)
 	deployNamed(t, cl, "box.lua", `local B = object "box" function B.replicated:put(v) self.v = v end`)
-	for _, value := range [][]byte{random[:10], random} { // only the small one stays open
+	// The abandoned backup of the small value stays open, and that of the large value is dropped.
+	for _, value := range [][]byte{random[:10], random} {
 		_, err := cl.Call(t.Context(), "box", "put", value)
 		if _, failed := cl.Backup(t.Context(), failingFile{os.ErrClosed}, nil); err != nil || !errors.Is(failed, os.ErrClosed) {
 			t.Fatal(err, failed)

@@ -54,7 +54,9 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
 				for _, h := range l.memory(0) {
-					if h.Name == "versions" { // exclude what it borrows from the quota
+					// The reported limit for versions includes memory borrowed from the state
+					// quota. Don't count that memory twice.
+					if h.Name == "versions" {
 						h.Limit = l.budget.Versions
 					}
 					if sum += h.Limit; h.Limit <= 0 {
@@ -115,8 +117,8 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}
 }
 
-// Each long query has its own copy of the scripts' constants, so fewer can run at once if
-// the constants are large.
+// Each long-running query has its own copy of the scripts' constants, so fewer such queries can run
+// at once if the constants are large.
 func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
@@ -187,12 +189,15 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 	}
 
 	cut.Store(uint64(follower.ID()))
-	for range 12 { // more entries than the log retains
+	// Write more data than the log retains, so that the follower will need a snapshot.
+	for range 12 {
 		if _, err := cl.Call(t.Context(), "rows", "fill", 21, strings.Repeat("y", 500_000)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	fillRows(t, cl, 22) // the first of those calls may still have reached the follower
+	// Change the number of rows again, because the first call above may have reached the follower
+	// before it was partitioned.
+	fillRows(t, cl, 22)
 	for _, n := range nodes {
 		c := dial(t, n)
 		if _, err := c.Snapshot(context.Background()); err != nil {
@@ -210,7 +215,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 	}
 }
 
-// discardCounter is a log that counts discarded states.
+// discardCounter is a log destination that counts the messages about discarded states.
 type discardCounter struct{ atomic.Int64 }
 
 func (d *discardCounter) Write(line []byte) (int, error) {

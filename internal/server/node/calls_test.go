@@ -104,7 +104,7 @@ func request1(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// happens records the start and the end of a call.
+// happens records the start and the end of one call in the call statistics c.
 func happens(c *calls, object, method string, began, took time.Duration, result []byte) {
 	open := &openCalls{}
 	c.begin(open, c.arrive(nil, request1(7, object, method), began))
@@ -135,7 +135,9 @@ func TestCallCountersAreBounded(t *testing.T) {
 	if others, _, _ := counted(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
 		t.Fatalf("%d counters, %d others", len(r.Counts), others)
 	}
-	for minute := range time.Duration(3) { // the first sweep only starts to track which methods are idle
+	// Let three sweeps run. The first only starts tracking which methods are idle, and the second
+	// frees their counters.
+	for minute := range time.Duration(3) {
 		now := (minute + 2) * callSweep
 		happens(c, "o", "m0", now, time.Millisecond, fine)
 		happens(c, "o", "late", now, time.Millisecond, fine)
@@ -189,7 +191,8 @@ func TestSlowestCalls(t *testing.T) {
 // truncated at a character boundary.
 func TestFailedCalls(t *testing.T) {
 	c := newCalls()
-	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1}) // as with .time on
+	// Wrap the error in timings, as for a call made with ".time on" in the REPL.
+	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +231,7 @@ func TestOpenCalls(t *testing.T) {
 		t.Fatalf("%d calls are timed at once", len(*open))
 	}
 	for i := range uint64(n) {
-		id := i * 577 % n // 577 and n are coprime
+		id := i * 577 % n // visits every id once, out of order, because 577 and n are coprime
 		if call, ok := open.take(id); ok {
 			if call.id != id {
 				t.Fatalf("call %d is taken for %d", call.id, id)
@@ -279,8 +282,8 @@ func BenchmarkCountCall(b *testing.B) {
 	}
 }
 
-// The record of a call in flight has its own copy of the names, and their
-// length is limited.
+// The record of a call in flight holds truncated copies of the object and method names, so it does
+// not keep a large request in memory.
 func TestOpenCallsRetainLittleMemory(t *testing.T) {
 	c := newCalls()
 	arrive := func(object string) (openCall, []byte) {

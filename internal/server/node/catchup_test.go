@@ -87,7 +87,8 @@ func TestCatchUp(t *testing.T) {
 	}
 	nodes[2].Kill()
 	text := strings.Repeat("x", 128<<10)
-	for i := range 200 { // more than the log tail that is kept for slow followers
+	// Write more data than the leader keeps in its log for slow followers.
+	for i := range 200 {
 		if _, err := cl.Call(ctx, "store", "set", i%20, text); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +110,7 @@ func TestCatchUp(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
-		time.Sleep(TickInterval) // on a busy host the leader may discover the learner late
+		time.Sleep(TickInterval) // before retrying, give the leader time to discover the learner
 	}
 	awaitStatus(t, cl, "four voters", func(s *client.Status) bool { return s.Voters == 4 && converged(4)(s) })
 	direct, err := client.Dial(ctx, client.Config{Addrs: []string{nodes[3].Addr()}, Timeout: patience,

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A node accepts connections from other hosts only if it has a key or was
-// explicitly told to.
+// A node accepts connections from other hosts only if it has a cluster key or is explicitly
+// configured to run without one.
 func TestOpenListener(t *testing.T) {
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")

@@ -42,7 +42,8 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 	if !c.Gone() || n.unfetched.Load() != writing {
 		t.Errorf("gone %v, %d bytes are left", c.Gone(), n.unfetched.Load())
 	}
-	<-c.out.wake // the writer is still busy with the bytes that it took
+	// Consume the writer's wake-up signal, as if the writer were still busy with earlier bytes.
+	<-c.out.wake
 	done := make(chan struct{})
 	close(done)
 	c.write(done)
@@ -56,7 +57,7 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 // writers send them.
 func TestUnreadResponsesOfAllClients(t *testing.T) {
 	n := budgeted(0)
-	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // held for other clients
+	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // simulates other clients' unread responses
 	c := unfetching(t, n)
 	answer := func(size int) int {
 		before := len(c.out.buf)

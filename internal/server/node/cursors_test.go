@@ -63,8 +63,8 @@ func TestCursors(t *testing.T) {
 		t.Errorf("%d cursors after Close", open())
 	}
 
-	// The cursors of inner loops that exit early evict each other, not the outer
-	// loop's cursor.
+	// Inner loops that exit early leave their cursors open. Those cursors must evict each other,
+	// and not the cursor of the outer loop.
 	abandoned, _ := start()
 	outer, page := start()
 	it := outer.Iterate(first, page)

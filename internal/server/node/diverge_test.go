@@ -32,7 +32,7 @@ func newSpoiler() *spoiler {
 func (s *spoiler) onWork(w *replica.Work) {
 	switch {
 	case w.Kind == replica.WorkInstall:
-		s.once.Do(func() { close(s.arrived) }) // more snapshots may follow
+		s.once.Do(func() { close(s.arrived) }) // only once, although more snapshots may arrive
 		<-s.release
 	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && s.armed.CompareAndSwap(true, false):
 		d := codec.NewDecoder(w.Entry.Data)
@@ -57,7 +57,8 @@ func startSpoiled(t *testing.T, durability string) (nodes []*Node, spoilers []*s
 		spoilers = append(spoilers, s)
 		cfg.Durability, cfg.onWork = durability, s.onWork
 	})
-	t.Cleanup(func() { // runs before the nodes are killed
+	// Unblock the spoilers at cleanup. This runs before the nodes are killed.
+	t.Cleanup(func() {
 		for _, s := range spoilers {
 			select {
 			case <-s.release:
@@ -100,7 +101,7 @@ func testDivergence(t *testing.T, role string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, n := range s.Nodes { // sorted by name, like nodes
+	for i, n := range s.Nodes { // the status lists the nodes by name, which is their order in nodes
 		if n.Role == role {
 			bad = i
 		}
@@ -157,9 +158,8 @@ func testDivergence(t *testing.T, role string) {
 	}
 }
 
-// keepCalling increments the counter through the given nodes until stop is called,
-// which returns the number of calls. While the leader has diverged, their outcome
-// may be unknown.
+// keepCalling increments the counter through the given nodes until stop is called. stop returns the
+// number of calls. If the leader is the node that diverges, some calls may have an unknown outcome.
 func keepCalling(t *testing.T, addrs []string, diverges string) (stop func() int) {
 	ctx := context.Background()
 	enough, calls := make(chan struct{}), 0

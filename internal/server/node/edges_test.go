@@ -69,7 +69,7 @@ func (c *rawClient) answer() command.Result {
 	return res
 }
 
-// onLoop runs f on the loop's goroutine and waits for it to return.
+// onLoop runs f on the goroutine of the node's main loop, and waits for it to return.
 func onLoop(n *Node, f func(*loop)) {
 	done := make(chan struct{})
 	n.inbox.do(func(l *loop) { f(l); close(done) })
@@ -90,13 +90,13 @@ type kept struct{ results [][]byte }
 
 func (k *kept) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
 
-// The status requests in one drain of the inbox share one response, and so do the
-// requests for call statistics that arrive while a report is being built. Many
-// requests therefore cost no more than one.
+// Status requests that the main loop receives in one batch share one response. So do requests for
+// call statistics that arrive while a report is being built. Many requests therefore cost no more
+// than one.
 func TestStatusIsBuiltOnce(t *testing.T) {
 	n, _ := solo(t, Config{})
 	var plain, counted, later kept
-	n.calls.mu.Lock() // keeps any report from finishing
+	n.calls.mu.Lock() // holding this lock keeps the report on calls from being built
 	const asks = 100
 	onLoop(n, func(l *loop) {
 		for range asks {
@@ -105,7 +105,8 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 		}
 	})
 	n.calls.mu.Unlock()
-	reported := make(answered) // completes after all the others
+	// Send one more request and wait for its response, which arrives after all the earlier ones.
+	reported := make(answered)
 	onLoop(n, func(l *loop) {
 		l.answerStatus(reported, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
 	})
@@ -128,7 +129,9 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 		t.Error("a later drain is told what an earlier one was")
 	}
 	large, ask := &kept{}, codec.AppendArrayLen(nil, statusAskBytesMax)
-	for range statusAskBytesMax { // extra fields, as from a later version, are ignored
+	// Pad the request with extra fields. The node ignores them, as it would those of a later
+	// version.
+	for range statusAskBytesMax {
 		ask = codec.AppendUint(ask, 0)
 	}
 	onLoop(n, func(l *loop) {
@@ -160,19 +163,21 @@ func TestInboxBytes(t *testing.T) {
 	}
 }
 
-// A client that floods the node has to wait for the loop. Other clients are not
-// refused because of it.
+// A client that floods a node with requests is slowed down to the pace of the main loop. Other
+// clients are not refused because of it.
 func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	n, _ := solo(t, Config{})
 	flood, other := rawDial(t, n), rawDial(t, n)
-	go func() { // the responses are never read
+	// Send requests as fast as possible, and never read the responses.
+	go func() {
 		for r := (wire.Request{Op: wire.OpStatus, Mode: wire.Stale}); ; r.ID++ {
 			if _, err := flood.conn.Write(requestFrame(r)); err != nil {
 				return
 			}
 		}
 	}()
-	onLoop(n, func(l *loop) { // keeps the loop busy
+	// Run the checks on the main loop, so that it can't drain the inbox in the meantime.
+	onLoop(n, func(l *loop) {
 		awaitThat(t, "the flood", func() bool {
 			n.inbox.mu.Lock()
 			defer n.inbox.mu.Unlock()
@@ -214,13 +219,13 @@ func TestQueryBytesAreBounded(t *testing.T) {
 			}
 		}
 	}()
-	n.readers.mu.Lock() // keeps the readers from taking any query
+	n.readers.mu.Lock() // holding this lock keeps the readers from taking any query
 	for i := range uint64(queries) {
 		waited, answered := n.readers.bytes.Load(), refused.Load()
 		flood.send(wire.Request{ID: i, Op: wire.OpQuery, Mode: wire.Stale, TimeoutMs: replica.TimeoutMaxMs,
 			Payload: command.AppendQuery(nil, "tally", "none", args)})
-		// Send them one at a time, because a single drain may bring in more than the
-		// limit.
+		// Wait for each query before sending the next, because one batch from the inbox may exceed
+		// the limit.
 		awaitThat(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
 		if b := n.readers.bytes.Load(); b > readBytesMax {
 			t.Errorf("%d bytes of queries wait", b)
@@ -289,7 +294,7 @@ func TestBackupRequestsAreBounded(t *testing.T) {
 		l.backup(&first, wire.Request{Op: wire.OpBackup, Mode: wire.Stale, Payload: wire.AppendBackupRead(nil, wire.BackupRead{})})
 	})
 	awaitThat(t, "the backup", func() bool { return n.backups.asks.Load() == 0 })
-	n.backups.mu.Lock() // keeps any request from finishing
+	n.backups.mu.Lock() // holding this lock keeps backup requests from finishing
 	if len(n.backups.open) != 1 {
 		t.Fatalf("%d are open", len(n.backups.open))
 	}
@@ -325,8 +330,8 @@ func TestBackupRequestsAreBounded(t *testing.T) {
 	}
 }
 
-// The total memory of partly received requests is limited. A request that does not fit
-// is refused without closing its connection, and the others release their memory.
+// The total memory for partly received requests is limited. A request that does not fit is refused,
+// but its connection stays open. The requests that did fit release their memory afterwards.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	n, _ := solo(t, Config{Memory: 512 << 20})
 	awaitQuota(t, n)

@@ -16,8 +16,8 @@ function Spin:init() end
 function Spin.query:loop() while true do end end
 `
 
-// A client that keeps sending thousands of queries does not keep others from
-// being served, and its state is removed when it disconnects.
+// A client that keeps sending thousands of queries does not keep other clients from being served.
+// The node forgets its queued queries when it disconnects.
 func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	ctx := context.Background()
 	n := startNode(t, Config{Name: "solo", Single: true})
@@ -30,7 +30,7 @@ func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	flood := dial(t, n)
-	const queries = 5000 // minutes of work
+	const queries = 5000 // running all of them would take minutes
 	var ended atomic.Int64
 	for range queries {
 		flood.Do(wire.OpQuery, client.Stale, patience, command.AppendQuery(nil, "spin", "loop", nil),

@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// lively uses every feature whose result depends on more than the state and the
+// lively is a script that uses every feature whose result depends on more than the state and the
 // arguments.
 const lively = `local Lively = object "lively"
 function Lively:init() self.sum, self.rung, self.at = 0, 0, {} end
@@ -61,7 +61,9 @@ func TestReplayMatchesDigests(t *testing.T) {
 	for c := range 8 {
 		calls.Go(func() {
 			for i := range 400 {
-				if c == 0 && i%8 == 0 { // by count, not by time, or a slow host would have more to replay
+				// Collect the digests every few calls instead of at time intervals, so that a slow
+				// host does not collect more digests to verify.
+				if c == 0 && i%8 == 0 {
 					look()
 				}
 				_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(c, i%20))
@@ -109,7 +111,9 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	cl := dial(t, n)
 	defer cl.Close()
 	deployNamed(t, cl, "pad.lua", pad)
-	text := strings.Repeat("x", 50<<10) // more than the log tail that is kept for slow followers
+	// With this argument, the calls add up to more than the node keeps in its log for slow
+	// followers.
+	text := strings.Repeat("x", 50<<10)
 	const rounds = 600
 	for i := range int64(2 * rounds) {
 		if i == rounds {

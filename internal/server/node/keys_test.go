@@ -212,7 +212,8 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 		}
 		defer conn.Close()
 		conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
-		conn, _, err = peek(conn)                  // by now the node has read its keys
+		// Wait for the node's first byte. By then it has chosen the keys for this connection.
+		conn, _, err = peek(conn)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -233,7 +234,8 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 		if k == next {
 			return
 		}
-		for m := (wire.PeerMessage{}); !m.Again; { // a ping may come first
+		// Wait for the node's request to reconnect, skipping any pings before it.
+		for m := (wire.PeerMessage{}); !m.Again; {
 			frame, err := r.Next()
 			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
 				t.Fatalf("%+v %v", m, err)
@@ -250,7 +252,8 @@ func TestUnreadableKeyFile(t *testing.T) {
 	if err := n.loadKeys(); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"", key.Line()[:20]} { // as if it were still being copied
+	// Make the key file empty and then incomplete, as if it were still being copied.
+	for _, text := range []string{"", key.Line()[:20]} {
 		if err := os.WriteFile(n.cfg.KeyFile, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -323,9 +326,12 @@ func TestCopyDoesNotStart(t *testing.T) {
 		}
 		t.Errorf("%v, want %q", err, want)
 	}
-	// If the copy does not know the original's address, the other nodes detect it.
+	// If the copied node does not know the original's address, the other nodes detect the duplicate
+	// when it connects to them.
 	hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: nodes[0].Cluster(), From: nodes[1].id, To: nodes[0].id, Name: "n2", Addr: copied.Addr, Run: 1}
-	for again := range 2 { // no alarm the first time: the hello may be from a process that has since exited
+	// Only the second refusal raises an alarm, because the first hello may come from a process that
+	// has since exited.
+	for again := range 2 {
 		if _, why := nodes[0].checkHello(hello); why.Reason != wire.RefusedDuplicate || !strings.Contains(why.Text, want) {
 			t.Errorf("%+v", why)
 		}
@@ -354,7 +360,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 	if hello.Run = nodes[1].run; nodes[0].duplicateOf(hello) != "" {
 		t.Error("the original is taken for a copy")
 	}
-	// Once the original has stopped, its directory may be moved.
+	// Once the original node has stopped, a node with its data directory may start at another
+	// address.
 	nodes[1].Kill()
 	moved := configs[1]
 	moved.Addr = copied.Addr
@@ -363,8 +370,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 	await(t, n)
 }
 
-// A node stops only if members keep refusing it as a copy, not after a single
-// refusal.
+// A single refusal as a duplicate does not stop a node. It stops only if the other members keep
+// refusing it.
 func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
 	why := wire.Refusal{Reason: wire.RefusedDuplicate}
@@ -384,7 +391,9 @@ type renewing struct {
 }
 
 func (c renewing) Write(b []byte) (int, error) {
-	if len(b) < 100 { // the response; the preceding handshake is longer because of its certificate
+	// A short write is the response to the login. The earlier handshake messages are longer,
+	// because they include a certificate.
+	if len(b) < 100 {
 		c.renew()
 	}
 	return c.Conn.Write(b)
@@ -404,7 +413,7 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 		n.setUsers(users(old))
 		ours, theirs := net.Pipe()
 		go func() {
-			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the result is checked on the node's side
+			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the test checks the node's side of the handshake instead
 			ours.Close()
 		}()
 		_, _, leave, err := n.prove(renewing{theirs, func() {
@@ -450,12 +459,15 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 		}
 		n, removed = nodes[leader], nodes[(leader+1)%3]
 		onLoop(n, func(l *loop) {
-			if l.replica.IsLeader() { // a follower would forward the removal
+			// Check again that the node is the leader, because a follower would forward the
+			// removal.
+			if l.replica.IsLeader() {
 				lost.Store(uint64(nodes[(leader+2)%3].id))
 				l.replica.Submit(&kept{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
 			}
 		})
-		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) }) // runs after the removal was processed
+		// This second function runs only after the main loop has processed the removal.
+		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) })
 		if in {
 			lost.Store(0)
 		}
@@ -467,8 +479,8 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 	}
 }
 
-// A removed node reports the role "removed" whatever its role was. It may be
-// notified in the middle of an election, which then never ends.
+// A removed node reports the role "removed", whatever its Raft role is. It may learn of its removal
+// in the middle of an election, and would otherwise appear as a candidate forever.
 func TestRemovedOverridesRole(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Single: true})
 	defer n.Kill()
@@ -495,7 +507,7 @@ func TestSilentConnections(t *testing.T) {
 		}
 		defer conn.Close()
 		if i%2 == 0 {
-			conn.Write([]byte{secure.FirstByte, 3, 1}) // it may be closed by now
+			conn.Write([]byte{secure.FirstByte, 3, 1}) // may fail, because the node may have closed the connection
 		}
 	}
 	cl, err := dialWith(client.Config{Addrs: addrs[:1], KeyFile: key})
@@ -526,7 +538,7 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			defer conn.Close()
 			conns = append(conns, conn)
 		}
-		first := conns[0] // the one that would have been evicted
+		first := conns[0] // if the node evicted any connection, it would be this oldest one
 		if keys != nil {
 			proven, err := secure.Dial(first, &secure.Credentials{Keys: keys})
 			if err != nil {

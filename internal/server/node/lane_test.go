@@ -54,8 +54,8 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 	return l.Addr().String(), received
 }
 
-// A peer of protocol 4 closes its connection if it gets a second connection or
-// a ping, so it must get neither.
+// A peer that speaks protocol version 4 disconnects if it receives a second connection or a ping,
+// so the node must send it neither.
 func TestLanesFollowTheProtocolVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1})

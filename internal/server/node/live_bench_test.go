@@ -22,13 +22,14 @@ import (
 
 const (
 	boxUsers = 10_000
-	// boxAddrVariable makes the benchmark act as the client of the node at that address.
+	// If the environment variable named by boxAddrVariable holds a node's address, the benchmark
+	// process acts as that node's client.
 	boxAddrVariable = "LIVE_BENCHMARK_NODE"
 )
 
-// BenchmarkLiveQueries measures a durable node with 10,000 subscriptions of five rows each.
-// The client is another process, so this one's CPU time and memory are the node's. Run it with
-// -benchtime 1x.
+// BenchmarkLiveQueries measures a durable node with 10,000 subscriptions of five rows each. The
+// client runs in a separate process, so the CPU time and memory of this process are those of the
+// node alone. Run it with -benchtime 1x.
 func BenchmarkLiveQueries(b *testing.B) {
 	if addr := os.Getenv(boxAddrVariable); addr != "" {
 		serveBoxCommands(b, addr)
@@ -122,7 +123,7 @@ func startBoxClient(b *testing.B, addr string) (do func(command string) float64)
 		b.Fatal(err)
 	}
 	b.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have failed already
+		_ = cmd.Process.Kill() // fails if the process has already exited
 		_ = cmd.Wait()
 		results.Close()
 	})
@@ -214,9 +215,9 @@ func (c *boxClient) do(command string) (result float64) {
 
 const relatedWrites = 5000
 
-// relatedLatency makes 500 writes a second, each for another subscriber. It returns the 99th
+// relatedLatency makes 500 writes a second, each for a different subscriber. It returns the 99th
 // percentile of the time from when a write was due until its subscriber was notified, in
-// milliseconds. That includes the commit.
+// milliseconds. That time includes the commit.
 func (c *boxClient) relatedLatency() float64 {
 	took := make([]time.Duration, relatedWrites)
 	var group sync.WaitGroup

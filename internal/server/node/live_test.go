@@ -70,7 +70,9 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	deployNamed(t, cl, "gauge.lua", strings.Replace(fmt.Sprintf(gauge, 1, true), ":get(", ":renamed(", 1))
 	shows(t, l, "no method")
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 2, true))
-	shows(t, l, "202") // never the 102 of the first migration step
+	// The query shows the fully migrated value, and never the 102 that the first migration step
+	// leaves.
+	shows(t, l, "202")
 
 	if err := cl.Drop(t.Context(), "gauge"); err != nil {
 		t.Fatal(err)
@@ -137,7 +139,7 @@ func TestLiveQueriesStayWithinTheBudget(t *testing.T) {
 	}
 }
 
-// openLive starts a live query of the gauge, and returns the response.
+// openLive starts a live query of the gauge object, and returns the response.
 func (c *rawClient) openLive(id uint64, method string) command.Result {
 	c.send(wire.Request{ID: id, Op: wire.OpWatch, Payload: wire.AppendWatch(nil, wire.Watch{Object: "gauge", Method: method})})
 	for {

@@ -77,7 +77,9 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	defer cl.Close()
 	deployBank(t, cl)
 	delay.Store(int64(1500 * time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // the allowance for drift would need 50 s
+	// Without a new request, the 1% allowance for clock drift would take 50 s to make the mirror
+	// current. This timeout is shorter than that.
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	m, err := cl.Mirror(ctx, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second})
 	if err != nil {
@@ -205,8 +207,8 @@ func TestMirrorGoesStale(t *testing.T) {
 	awaitThat(t, "recovery", is(client.CodeOK))
 }
 
-// A value is sent in pages that all come from one version. A consumer that needs a long time
-// to read a large value is allowed a larger backlog.
+// A watch sends a large value in pages, all from the same version of the state. A client that needs
+// a long time to read the value is allowed a larger backlog of updates.
 func TestWatchLargeValue(t *testing.T) {
 	_, cl := solo(t, Config{})
 	deployBank(t, cl)
@@ -260,8 +262,8 @@ func TestWatchBudget(t *testing.T) {
 	}
 }
 
-// A subscription knows its position when Watch returns. The position of an idle one
-// advances with the events of other topics.
+// A topic subscription knows its position in the event sequence when Watch returns. If its topic is
+// quiet, that position advances with the events of other topics.
 func TestWatchQuietTopic(t *testing.T) {
 	n, cl := solo(t, Config{})
 	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
@@ -274,7 +276,9 @@ func TestWatchQuietTopic(t *testing.T) {
 	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: watch.HeartbeatMin, OnProgress: func(p client.Progress) {
 		if p.Seq > noise && !moved {
 			moved = true
-			n.watches.Replaced(raft.Index(p.Index)) // forces the watch to resume
+			// Pretend that a snapshot has replaced the state, which forces the watch to resume from
+			// its position.
+			n.watches.Replaced(raft.Index(p.Index))
 			mustCall(t, cl, "tally", "shout", 2)
 		}
 	}})
@@ -315,7 +319,8 @@ func TestMirrorReconnectsInMigration(t *testing.T) {
 	m := mirrorOf(t, cl, client.MirrorOptions{Object: "rates", Path: []any{"eur"}, MaxStaleness: -1})
 	expect := func(want int64) {
 		t.Helper()
-		mustCall(t, cl, "tally", "inc") // the read waits until the mirror has passed this call
+		// Make an unrelated call, so that Get has to wait until the mirror has caught up with it.
+		mustCall(t, cl, "tally", "inc")
 		if got, err := m.Get(t.Context()); got != want || err != nil {
 			t.Fatalf("read %v, %v; want %d", got, err, want)
 		}

@@ -42,12 +42,13 @@ func TestWriteNow(t *testing.T) {
 	defer conn.Close()
 	other := <-accepted
 	defer other.Close()
-	conn.SetDeadline(time.Now().Add(patience))  // the read reports any error
-	other.SetDeadline(time.Now().Add(patience)) // as above
+	conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+	other.SetDeadline(time.Now().Add(patience))
 	write := directWrite(conn)
 	part := make([]byte, directBytesMax)
 	var sent []byte
-	for i := 0; ; i++ { // until the kernel's buffer is full
+	// Write until the kernel's buffer is full.
+	for i := 0; ; i++ {
 		for j := range part {
 			part[j] = byte(i + j)
 		}

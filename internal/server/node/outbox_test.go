@@ -38,7 +38,8 @@ func TestOutboxOrder(t *testing.T) {
 		o.mu.Lock()
 		f := o.direct
 		if f != nil {
-			o.direct = func(b []byte) int { // simulate a nearly full kernel buffer
+			// Accept at most 1000 bytes per write, like a nearly full kernel buffer.
+			o.direct = func(b []byte) int {
 				n := f(b[:min(len(b), 1000)])
 				direct.Add(int64(n))
 				return n

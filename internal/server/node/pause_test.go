@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/replica"
 )
 
-// The collector is paused only to load a snapshot, and runs again before the log is replayed.
+// At startup, the garbage collector is paused only while a snapshot loads, and runs again before
+// the log is replayed.
 func TestCollectorIsPausedOnlyForTheRestore(t *testing.T) {
 	t.Parallel()
 	var pauses, resumes atomic.Int32

@@ -41,7 +41,8 @@ func TestClusterUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret}) // this node may be behind
+		// Use dialWith, because this node may not have applied the new user yet.
+		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,7 +76,8 @@ func TestClusterUsers(t *testing.T) {
 	if names := d.ObjectNames(); err != nil || fmt.Sprint(names) != "[other]" || len(d.Scripts) != 1 {
 		t.Errorf("shy sees %v and %d scripts, %v", names, len(d.Scripts), err)
 	}
-	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} { // other encodings of the same query
+	// Send the describe query in other valid encodings, which must hide the same objects.
+	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} {
 		res, err := shy.Exec(ctx, wire.OpQuery, client.Stale, []byte(describe))
 		if err != nil || strings.Contains(string(res.Values), "counter") {
 			t.Errorf("described as %x shy sees %q, %v", describe, res.Values, err)
@@ -101,7 +103,8 @@ func TestClusterUsers(t *testing.T) {
 	if err := root.RemoveUser(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
-	denied("the watch of a removed user", <-ended, "") // whether its node already knew of the removal or learns of it just then
+	// Accept any message, because it depends on when the watch's node learns of the removal.
+	denied("the watch of a removed user", <-ended, "")
 	if _, err := anna.Query(ctx, "counter", "get"); err == nil {
 		t.Error("a removed user still reads")
 	}
@@ -142,7 +145,8 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 	stays, goes := nodes[0].id, nodes[1].id
 	var members []raft.Member
-	awaitThat(t, "what root asks is done", func() (done bool) { // the leader may change, or not be ready yet
+	// Retry until the request succeeds, because the leader may change or may not be ready yet.
+	awaitThat(t, "what root asks is done", func() (done bool) {
 		for i, n := range nodes {
 			onLoop(n, func(l *loop) {
 				if !l.replica.IsLeader() {
@@ -212,7 +216,8 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 		t.Errorf("one more user: %v", err)
 	}
 	oldest, other := net.Pipe()
-	for range n.clientsLimit() - n.usersLimit() { // the reserve is full too
+	// Fill the slots that are reserved for administrators with unauthenticated connections.
+	for range n.clientsLimit() - n.usersLimit() {
 		n.unproven.enter(oldest, reserved, n.clientsLimit())
 	}
 	second, err := dialWith(client.Config{Addrs: []string{addr}, KeyFile: key})

@@ -52,7 +52,7 @@ func TestPipeWakesBlockedCallers(t *testing.T) {
 		read, write := make(chan error), make(chan error)
 		go func() { _, err := own.Read(make([]byte, 1)); read <- err }()
 		go func() { _, err := own.Write(make([]byte, 3*pipeBytesMax)); write <- err }()
-		other.Read(make([]byte, 1)) // the Write has begun
+		other.Read(make([]byte, 1)) // returns once the Write above has begun
 		c.act(own, other)
 		if r, w := <-read, <-write; r != c.read || w != c.write {
 			t.Errorf("%s: Read: %v, Write: %v", name, r, w)

@@ -114,7 +114,8 @@ func TestChosenPort(t *testing.T) {
 		}
 		defer p.Close()
 	}
-	for range 500 { // about one in fifty hits such a port
+	// About one in fifty attempts gets a port that is taken for UDP.
+	for range 500 {
 		n := &Node{cfg: Config{Addr: "127.0.0.1:0"}}
 		if err := n.listen(); err != nil {
 			t.Fatal(err)
@@ -124,9 +125,9 @@ func TestChosenPort(t *testing.T) {
 	}
 }
 
-// A node whose data belongs to a different cluster than the one it is told to
-// join exits before it changes or serves anything. If it also finds its own
-// cluster, it continues.
+// If a node's data belongs to a different cluster than the one it is told to join, the node exits
+// before it changes or serves anything. If one of the join addresses belongs to its own cluster,
+// the node starts.
 func TestAnotherClusterRefused(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
@@ -152,11 +153,13 @@ func TestAnotherClusterRefused(t *testing.T) {
 		t.Error("the refused start changed the directory")
 	}
 
-	cfg.Join = addrs[:2] // one address is stale
+	// Join with one address of the node's own cluster and one of the other cluster.
+	cfg.Join = addrs[:2]
 	n2 = startNode(t, cfg)
 	defer n2.Kill()
 	await(t, n2)
-	own.Kill() // later responses from the other cluster must not stop n2
+	// Now only the other cluster responds, which must not stop n2.
+	own.Kill()
 	awaitStatus(t, reach(t, addrs[2]), "the leader gone", func(s *client.Status) bool { return s.Leader == "" })
 	select {
 	case <-n2.Done():
@@ -216,8 +219,8 @@ func TestDuplicateMemberName(t *testing.T) {
 		}
 	}
 
-	// The new node can't check its name at startup, because it has no address to
-	// join. When the cluster discovers it, the leader refuses it.
+	// The new node has no address to join, so it can't check at startup whether its name is taken.
+	// The leader refuses it once the cluster discovers it.
 	late := startNode(t, Config{Name: "n2", Addr: addrs[3], Data: t.TempDir(), Logger: quiet})
 	select {
 	case <-late.Done():
@@ -235,7 +238,7 @@ func TestDuplicateMemberName(t *testing.T) {
 		t.Fatalf("members %+v, %v", m, err)
 	}
 
-	n2.Kill() // and its data is lost
+	n2.Kill() // n2 then restarts with an empty data directory
 	again := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})
 	defer again.Kill()
 	await(t, again)
@@ -278,7 +281,7 @@ func TestNameOfALostVoter(t *testing.T) {
 		own, err := joined.NodeStatus(ctx)
 		return err == nil && strings.Contains(own.NotReady, "has not been promoted yet")
 	})
-	// It may have to catch up first.
+	// Retry the replacement until the new node has caught up.
 	for err := cl.ReplaceMember(ctx, old, again.ID().String()); err != nil; err = cl.ReplaceMember(ctx, old, again.ID().String()) {
 		if !strings.Contains(err.Error(), "has not caught up") {
 			t.Fatal(err)

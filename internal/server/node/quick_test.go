@@ -31,8 +31,8 @@ func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	return &replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: data}}
 }
 
-// The applier runs short queries only within a budget that calls replenish, and never ahead
-// of the same client's queries in the pool.
+// The applier runs short queries itself, within a budget that each call replenishes. It never runs
+// one ahead of the same client's queries that are waiting in the reader pool.
 func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	n, m := steppedNode()
 	n.setBudget(replica.NewBudget(0, replica.Fsync))
@@ -102,7 +102,8 @@ func TestQueryPrintsOnce(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for range 2 { // the second stale read finds an idle applier
+			// Read twice, so that the second stale read finds the applier idle.
+			for range 2 {
 				if v, err := cl.Reading(mode).Query(t.Context(), "t", "say", steps); one(t, v, err) != steps || printed.Swap(0) != 1 {
 					t.Errorf("%v read of %d steps: got %v, or it did not print exactly once", mode, steps, v)
 				}

@@ -14,7 +14,7 @@ import (
 // pacedFS is a real file system with slow syncs.
 type pacedFS struct {
 	persist.FS
-	wait *atomic.Int64 // nanoseconds
+	wait *atomic.Int64 // the delay of each sync, in nanoseconds
 }
 
 type pacedFile struct {
@@ -55,8 +55,8 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	c := &tightCluster{clients: clients}
 	slow := -1
 	awaitThat(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
-	// This is far more than paceFactor times the duration of an fsync on a busy
-	// host.
+	// Give the leader's disk a delay that is far more than paceFactor times a normal fsync, even on
+	// a busy host.
 	disks[slow].Store(int64(400 * time.Millisecond))
 	calls := int64(0)
 	awaitThat(t, "another leader", func() bool {
@@ -83,12 +83,12 @@ func TestTooSlow(t *testing.T) {
 		want   bool
 	}{
 		{own: 128, others: []int{1, 16}, want: true},
-		{own: 128, others: []int{1, 32}},                      // a majority without this node needs both others
-		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // needs three of four
+		{own: 128, others: []int{1, 32}},                      // both others must be fast to form a majority
+		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // three fast nodes of the other four suffice
 		{own: 128, others: []int{1, 1, 32, 1000}},
-		{own: 8, others: []int{0, 0}}, // below the floor
+		{own: 8, others: []int{0, 0}}, // the node's own latency is below paceFloor
 		{own: 16, others: []int{0, 0}, want: true},
-		{own: 1000, others: []int{0}}, // two members: each call needs both
+		{own: 1000, others: []int{0}}, // with two members, a transfer would not help
 		{own: 1000},
 	} {
 		others := ms(c.others...)
@@ -101,7 +101,9 @@ func TestTooSlow(t *testing.T) {
 
 func TestPaceLook(t *testing.T) {
 	var p pace
-	for range 40 { // a minority of outliers is ignored
+	// Add 40 normal samples and 20 outliers. The outliers are a minority, so they don't affect the
+	// median.
+	for range 40 {
 		p.add(3 * time.Millisecond)
 	}
 	for range 20 {

@@ -84,7 +84,7 @@ func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration
 	return a.calls, a.err
 }
 
-// heldTimeout is for calls that may wait for space.
+// heldTimeout is the timeout for calls that may have to wait for disk space.
 const heldTimeout = 3 * time.Second
 
 // tally counts the calls that were acknowledged, and those whose outcome is unknown.
@@ -139,7 +139,9 @@ func TestFullDiskAlone(t *testing.T) {
 	for _, durability := range []string{"fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
 			disk := newTightFS()
-			if durability == "async" { // calls enter the log before the node notices
+			// Delay the out-of-space error, so that some calls enter the log before the node
+			// notices.
+			if durability == "async" {
 				disk.late = time.Second
 			}
 			cfg := Config{Name: "solo", Single: true, Data: t.TempDir(), Durability: durability, FS: disk, Logger: slog.New(slog.DiscardHandler)}
@@ -167,7 +169,7 @@ func TestFullDiskAlone(t *testing.T) {
 			cl.Close()
 			n.Kill()
 
-			n = startNode(t, cfg) // the disk is still full
+			n = startNode(t, cfg) // restarts while the disk is still full
 			await(t, n)
 			cl = dial(t, n)
 			defer cl.Close()
@@ -274,7 +276,8 @@ func TestFullDiskOfLeader(t *testing.T) {
 	if text := diskFull(t, c.clients[full]); text == "" {
 		t.Fatal("the status of the full node says nothing")
 	}
-	for range 20 { // more than fits in its current segment
+	// Write more data than fits in the full node's current log segment.
+	for range 20 {
 		for via := range c.nodes {
 			calls++
 			if got := c.add(t, via, text); got != calls {

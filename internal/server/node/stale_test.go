@@ -26,10 +26,12 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 	call := command.AppendCall(nil, 0, 0, "counter", "inc", nil)
 	deploy := command.AppendDeploy(nil, 0, 0, nil)
 	for _, c := range []struct {
-		name          string
-		cmd           []byte
-		count         int
-		alone, beside bool // whether a version is held without a stale reader, and with one
+		name  string
+		cmd   []byte
+		count int
+		// alone and beside say whether the entry publishes a version when there is no stale reader
+		// and when there is one, respectively.
+		alone, beside bool
 	}{
 		{"a call", call, 1, false, true},
 		{"pipelined calls", call, batchedCalls, false, false},
@@ -87,8 +89,8 @@ func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	}
 }
 
-// If no version is published, an overdue stale read waits for the current call, but not for
-// the rest of the applier's work.
+// If no version of the state is published, a stale read that has waited too long is served after
+// the current call. It does not wait for the rest of the applier's work.
 func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 	n, cl, resume := stalledNode(t, 1e6)
 	got := make(chan []any, 1)
@@ -101,7 +103,9 @@ func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 			t.Fatal("the read did not become overdue")
 		}
 	}
-	n.inbox.mu.Lock() // blocks the applier's report, which precedes serveStale
+	// Block the applier at the end of its work, before it would normally serve stale reads. The
+	// read can then only be served right after the call.
+	n.inbox.mu.Lock()
 	defer n.inbox.mu.Unlock()
 	resume()
 	select {

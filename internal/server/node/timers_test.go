@@ -60,7 +60,8 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fired := func(at, upTo int) { // waits for the last one
+	// fired waits until timers 1 through upTo have fired, and checks their order.
+	fired := func(at, upTo int) {
 		t.Helper()
 		cl := dial(t, nodes[at])
 		defer cl.Close()
@@ -86,10 +87,13 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 		t.Fatal("nobody leads")
 	}
 	other := (leader + 1) % 3
-	set(other, 1, 5, 0.4) // due after the leader is killed, before the next one is elected
+	// These timers become due after the leader is killed and before the next one is elected.
+	set(other, 1, 5, 0.4)
 	nodes[leader].Kill()
 	fired(other, 5)
-	set(other, 6, 6, 0) // any duplicate would have fired before this one
+	// Set one more timer. If an earlier timer fired twice, the duplicate would appear before this
+	// one.
+	set(other, 6, 6, 0)
 	fired(other, 6)
 
 	start(leader)

@@ -27,9 +27,8 @@ func mark(data string) string {
 	return string(b)
 }
 
-// The marker that says the log may be incomplete survives a failed start and a
-// kill, and a clean stop removes it. A sole voter becomes leader despite the
-// marker (scenario 56).
+// The marker file that says the log may be incomplete survives a failed start and a kill, and a
+// clean stop removes it. A sole voter becomes leader despite the marker (scenario 56).
 func TestAsyncMark(t *testing.T) {
 	data := t.TempDir()
 	cfg := Config{Name: "solo", Single: true, Data: data, Durability: "async"}
@@ -64,8 +63,8 @@ func TestAsyncMark(t *testing.T) {
 	}
 }
 
-// In a cluster of several voters, a node keeps the old marker for its next
-// start until it has caught up.
+// In a cluster of several voters, a node whose log may be incomplete keeps the marker file that
+// says so, across restarts, until it has caught up.
 func TestDistrustKeepsMark(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)

@@ -18,7 +18,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		what     string
 		role     wire.Role
-		preamble byte // added to our version
+		preamble byte // added to this build's protocol version in the preamble
 		hello    int
 	}{
 		{"preamble of a client", wire.RoleClient, 1, 0},
@@ -38,7 +38,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		} else {
 			b = wire.AppendPeerHello(b, wire.PeerHello{Versions: wire.Versions{Lowest: wire.Version + c.hello, Highest: wire.Version + c.hello}, Cluster: n.Cluster(), From: 99, To: n.id, Name: "n2"})
 		}
-		go conn.Write(wire.EndFrame(b, mark)) // the node may not read it all
+		go conn.Write(wire.EndFrame(b, mark)) // in the background, because the node may not read it all
 		frame, err := wire.NewReader(conn, wire.FrameBytesMax).Next()
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)

@@ -36,12 +36,14 @@ func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *
 	return n, admin, login(client.Config{User: "worker", Secret: secret})
 }
 
-// A waiter that only has method permissions is notified when it gets the lock. Polling would
-// take hours here.
+// A client that waits for a lock with only method permissions is notified when it gets the lock.
+// The polling interval in this test is so long that polling would take hours.
 func TestHoldWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
 		n, admin, worker := workerOf(t, "lock", permission)
-		for range 2 { // the second time, the client knows that it may not watch the state
+		// Wait for the lock twice. The second time, the client already knows that it may not watch
+		// the lock's state.
+		for range 2 {
 			awaitThat(t, "no watches", func() bool { return n.watches.Len() == 0 })
 			mustCall(t, admin, "lock", "try_acquire", "door", "other", 86400)
 			held := make(chan error)

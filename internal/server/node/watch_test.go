@@ -207,7 +207,9 @@ func TestWatchCluster(t *testing.T) {
 				if i == each/2 {
 					half <- struct{}{}
 				}
-				if i == each-1 { // the watches must have something left to see
+				// Hold back the last call until the leader is killed, so that the watches see a
+				// change after the failover.
+				if i == each-1 {
 					<-killed
 				}
 				if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -318,7 +320,8 @@ func TestWatchLagged(t *testing.T) {
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	topic := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
 	place.picture()
-	// A subscription that starts late would replay the events instead of falling behind.
+	// Wait for a first event to be sure that the subscription is active. If it started late, it
+	// would replay the events instead of falling behind.
 	if _, err := cl.Call(ctx, "tally", "shout", -1, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -379,7 +382,8 @@ func TestWatchLagged(t *testing.T) {
 	}
 }
 
-// When the distributor itself falls behind, all watchers are notified.
+// When the goroutine that distributes changes to watches falls behind, every watcher is notified
+// that it lagged.
 func TestWatchDistributorLags(t *testing.T) {
 	hold := make(chan struct{})
 	n, cl := solo(t, Config{onWatchTasks: func() { <-hold }})
@@ -411,12 +415,12 @@ func TestWatchDistributorLags(t *testing.T) {
 	place.picture()
 }
 
-// An event watch can start now or after an index, and is refused if the ring no
-// longer has the events from that index.
+// An event watch can start at the present or after a given index. It is refused if the node no
+// longer retains all events after that index.
 func TestWatchEvents(t *testing.T) {
 	_, cl := solo(t, Config{})
 	ctx := context.Background()
-	const kept = 2500 // more than fit in one response
+	const kept = 2500 // more events than fit in one response
 	if err := cl.SetSetting(ctx, "events", kept); err != nil {
 		t.Fatal(err)
 	}
@@ -446,8 +450,8 @@ func TestWatchEvents(t *testing.T) {
 	now := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
 	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: lost})
 	w.counts(first.Event.Values[0].(int64), (kept+500)/8*8)
-	// The watch called now has no initial value to wait for, so make calls until it
-	// delivers an event.
+	// An event watch has no initial value that would show when it has started. Make calls until the
+	// watch named "now" delivers an event.
 	var e client.WatchEvent
 	for told := false; !told; {
 		if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -512,7 +516,9 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 	}
 	close(stop)
 	calls.Wait()
-	if d := dials.Load(); d != 1+opened { // a protocol violation by the node would cause a redial
+	// Any extra connection means that the client redialed, as it does when a node violates the
+	// protocol.
+	if d := dials.Load(); d != 1+opened {
 		t.Errorf("%d connections for %d watches", d, opened)
 	}
 }

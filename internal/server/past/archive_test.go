@@ -92,10 +92,10 @@ func writeArchive(t *testing.T, dir string) {
 		name := fmt.Sprint("n", w.rng.IntN(30))
 		add := command.AppendIn(nil, call("mixed", "add", name, i), session, i+1, i)
 		cmds := [][]byte{
-			add, add, // the second gets the result of the first
+			add, add, // the second is a retry, which gets the result of the first
 			command.AppendBy(nil, login, command.AppendIn(nil, call("counter", "add", float64(i)/7), own, i+1, i/2)),
 			call("lock", "try_acquire", name, fmt.Sprint(i%4), 3),
-			call("counter", "add", name), // fails
+			call("counter", "add", name), // fails, because the argument is not a number
 		}
 		if due, ok := w.m.NextTimer(); ok && due <= w.clock {
 			cmds = append(cmds, command.AppendTick(nil))

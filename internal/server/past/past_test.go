@@ -27,7 +27,7 @@ type member struct {
 	m       *luafsm.Machine
 	rng     *rand.Rand
 	clock   int64
-	digests map[uint64]luafsm.Digest   // by index
+	digests map[uint64]luafsm.Digest   // the digest of the state at each index
 	result  func(i int, result []byte) // receives the result of each command in commit
 }
 
@@ -142,7 +142,8 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 	var want []uint64
 	for i, v := range []string{"red", "red", "blue", "red", "red", "green", "red"} {
 		index := set(v)
-		if i != 1 && i != 4 { // they change nothing
+		// Writes 1 and 4 repeat the previous value, so Blame must not report them.
+		if i != 1 && i != 4 {
 			want = append([]uint64{index}, want...)
 		}
 		for j := range 50 {
@@ -167,7 +168,8 @@ func TestMoments(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	w.deploy(library(t, "counter"))
-	for i := range 300 { // three calls at a time
+	// Commit entries of three calls each, so that some indexes fall inside an entry.
+	for i := range 300 {
 		w.commit(call("counter", "inc"), call("counter", "inc"), call("counter", "inc"))
 		if i%40 == 39 {
 			w.snapshot()
@@ -264,7 +266,8 @@ func TestGapInHistory(t *testing.T) {
 		if gone := index > from && index < first; gone && !errors.As(err, &missing) || !gone && (err != nil || m.Digest() != w.digests[index]) {
 			t.Fatalf("at %d, missing are %d to %d: %v", index, from+1, first-1, err)
 		}
-		// The gap lies between the last states before it and their next snapshot.
+		// The last states before the gap can't be verified, because the gap separates them from the
+		// next snapshot.
 		p.Doubts = nil
 		verified, err := p.Check(ctx, index)
 		if unverifiable := index >= from-1 && index < first; err != nil || p.Inexact || verified == unverifiable || verified == (len(p.Doubts) > 0) {
@@ -286,7 +289,8 @@ func TestGapInHistory(t *testing.T) {
 	}
 }
 
-// ledger is a simplified version of the library's, whose calls take several times as long.
+// ledger is a simplified version of the built-in ledger object. The built-in one would make this
+// test several times slower.
 const ledger = `local Ledger = object "ledger"
 function Ledger:init() self.accounts, self.last = {}, {} end
 function Ledger.replicated:deposit(to, amount)
@@ -306,8 +310,8 @@ function Ledger.replicated:transfer(from, to, amount)
 end
 `
 
-// TestRehearsalFindsMutant checks that a rehearsal over 100,000 calls finds the mutation
-// in one method of a ledger, and nothing else.
+// TestRehearsalFindsMutant rehearses a ledger script that has a deliberate bug in one method, over
+// 100,000 recorded calls. The rehearsal must report that bug and nothing else.
 func TestRehearsalFindsMutant(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -318,7 +322,7 @@ func TestRehearsalFindsMutant(t *testing.T) {
 		calls = 5000
 	}
 	var batch [][]byte
-	var with77 []int // positions in batch of the transfers of 77
+	var with77 []int // the positions in batch of the transfers whose amount is 77
 	want := uint64(0)
 	w.result = func(i int, result []byte) {
 		if slices.Contains(with77, i) && decode(result).Code == command.CodeOK {
@@ -329,7 +333,8 @@ func TestRehearsalFindsMutant(t *testing.T) {
 		batch = append(batch, call("ledger", "deposit", fmt.Sprint("a", i), 1000))
 	}
 	for i := len(batch); i < calls; i++ {
-		a, b, amount := fmt.Sprint("a", w.rng.IntN(50)), fmt.Sprint("a", w.rng.IntN(51)), w.rng.IntN(200)+1 // there is no a50
+		// Only the accounts a0 to a49 exist, so b sometimes names a missing account.
+		a, b, amount := fmt.Sprint("a", w.rng.IntN(50)), fmt.Sprint("a", w.rng.IntN(51)), w.rng.IntN(200)+1
 		switch w.rng.IntN(4) {
 		case 0:
 			batch = append(batch, call("ledger", "deposit", a, amount))
@@ -406,7 +411,8 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The entry ends at index 3. The value 2 became 20, and the two calls return 1 and 2 instead of 3 and 4.
+	// The rehearsal starts after the entry with the first two calls, and migrates the value 2 to
+	// 20. The last two calls therefore return 1 and 2 instead of the recorded 3 and 4.
 	if !r.Migrates || len(r.Methods) != 1 || r.Methods[0].Calls != 2 || r.Methods[0].Differences[0].Calls != 2 {
 		t.Errorf("%+v %+v", r, r.Methods)
 	}
@@ -415,7 +421,8 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	}
 }
 
-// TestDoubts covers a log that another build applied with different results.
+// TestDoubts checks the warnings for a history that was written by another build, whose results
+// differ from this build's.
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -481,7 +488,8 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	}
 }
 
-// A node that joined during a migration doesn't know the values from before it.
+// If a node's history begins in the middle of a migration, Blame can't know the values from before
+// that migration.
 func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
 	old, w := newMember(t, "n0", fs), newMember(t, "n1", fs)
@@ -505,7 +513,8 @@ func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	}
 }
 
-// The history has a stepwise migration of its own, which postponed a call.
+// A rehearsal works on a history that itself contains a stepwise migration, during which a call was
+// postponed.
 func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)

@@ -17,12 +17,12 @@ import (
 // its duration in microseconds.
 type loadedLeader struct {
 	*one
-	machine  *luafsm.Machine // never runs anything
+	machine  *luafsm.Machine // only needed as an argument; no call runs on it
 	elapsed  time.Duration
 	commitIn time.Duration // how long the follower takes to acknowledge
 	inFlight []delayed
 	serial   uint64
-	executed []uint64 // sequence numbers, in order
+	executed []uint64 // the sequence numbers of the executed calls, in order
 }
 
 // delayed is a message on its way to the follower.
@@ -37,7 +37,7 @@ type caller struct {
 	session  uint64
 	left     bool
 	sent     map[uint64]time.Duration
-	applied  []uint64 // ids, in order
+	applied  []uint64 // the ids of the applied calls, in order
 	refused  int
 	timedOut []uint64
 	slowest  time.Duration
@@ -132,7 +132,8 @@ func (l *loadedLeader) step() {
 	for _, t := range w.Tickets {
 		cmd, _ := d.Bytes()
 		head, fields, _ := command.Split(cmd)
-		if !slices.Contains(l.executed, head.Serial) { // unless it is a retry of a call that is already in the log
+		// Record each call once, although its retry may also be in the log.
+		if !slices.Contains(l.executed, head.Serial) {
 			l.executed = append(l.executed, head.Serial)
 		}
 		r := codec.NewReader(fields)
@@ -170,8 +171,8 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		clients, calls int
-		method         string // the method that the flood calls
-		warm           int    // cheap calls of that method that each flooder makes first
+		method         string // the method that the flooding clients call
+		warm           int    // how many cheap calls of that method each flooding client makes first
 	}{
 		{"a few deep pipelines", 4, 1000, "heavy", 0},
 		{"many clients", 1000, 4, "heavy", 0},
@@ -194,7 +195,7 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 				flood = append(flood, f)
 			}
 			for i := range 20 {
-				light.call(1+i*i/10, "light", cheap, time.Minute) // in growing bursts
+				light.call(1+i*i/10, "light", cheap, time.Minute) // each burst has more calls than the last, or as many
 				l.await(light)
 			}
 			if light.refused > 0 || light.slowest > 800*time.Millisecond {
@@ -235,7 +236,8 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	}
 }
 
-// Over a slow link, the budget grows by the commit latency. Otherwise the applier would mostly be idle.
+// Over a slow link, the leader admits more work at once, to cover the commit latency. Otherwise the
+// applier would mostly be idle.
 func TestBudgetCoversCommitLatency(t *testing.T) {
 	l := newLoadedLeader(t)
 	l.commitIn = 300 * time.Millisecond
@@ -276,8 +278,9 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l.wantIdle()
 }
 
-// A pipeline that outlasts one attempt is executed in order, although its retries arrive in any
-// order. Without retries it is dropped.
+// If a pipeline of calls takes longer than their timeout, the calls are still executed in order,
+// even though their retries arrive out of order. If the client does not retry, the remaining calls
+// are dropped.
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		l := newLoadedLeader(t)
@@ -310,7 +313,9 @@ func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 		t.Errorf("%d calls were queued, %d refused", queued, c.refused)
 	}
 	l.lead()
-	for _, w := range admitted { // charged in the earlier term
+	// Finish the calls that were admitted in the earlier term. They must not upset the accounting
+	// of the new term.
+	for _, w := range admitted {
 		l.r.Done(Done{Applied: Applied{Index: w.Entry.Index}, Runs: w.Runs})
 	}
 	l.wantIdle()

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// handed counts the results that it receives, and records how much the applier holds at that time.
+// handed counts the results that it receives, and records how many bytes of results the applier is
+// holding at that time.
 type handed struct {
 	a              *Applier
 	answers, bytes int

@@ -29,8 +29,8 @@ func TestNextChange(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		voters  int
-		members []standing // ids are 1, 2, ...
-		want    string     // promote, demote, remove
+		members []standing // the members get the ids 1, 2, ... in this order
+		want    string     // the ids to promote, to demote and to remove
 	}{
 		{"a spare stays a learner", 3, []standing{a, b, c, spare}, "[] [] []"},
 		{"a namesake replaces a voter", 3, []standing{a, b, down("c", raft.Voter, 600), with(up("c", raft.Learner), fresh)}, "[4] [] [3]"},
@@ -64,8 +64,8 @@ func TestNextChange(t *testing.T) {
 	}
 }
 
-// From any roster, the policy converges. No step lowers fault tolerance or affects an observer,
-// except to expire a dead one.
+// From any set of members, the autopilot's changes eventually stop. No change lowers fault
+// tolerance or affects an observer, except to remove a dead one.
 func TestNextChangeNeverHarms(t *testing.T) {
 	tolerance := func(r roster) int {
 		voters, up := 0, 0
@@ -177,10 +177,12 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 	c.join("d", 3)
 	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
 	c.change(nil, []raft.ID{3})
-	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2) // d's expect value no longer counts
+	// The removal lowers the target to two voters, and the expect value of d does not raise it
+	// again.
+	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2)
 	c.change([]raft.ID{4}, nil)
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
-	c.change([]raft.ID{4}, []raft.ID{3}) // already in effect
+	c.change([]raft.ID{4}, []raft.ID{3}) // repeats a change that is already in effect
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
 }
 
@@ -256,7 +258,9 @@ func TestFullCluster(t *testing.T) {
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.member(2).r.SetWatched(true)
-	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} { // even after it has been the leader
+	// Make member 2 the leader and then a follower again. It must still be notified of commits
+	// afterwards.
+	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} {
 		c.do(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
 		c.ticks(secondTicks)
 	}
@@ -275,7 +279,7 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.wantMembers(9, "voters=1,2,3 learners=4", 3)
 	c.wantMembers(3, "voters=1,2,4 learners=3", 3)
 
-	// It returns with its data and becomes the spare.
+	// The demoted member returns with its data, and stays a learner that can serve as a spare.
 	c.member(3).start(raft.Configuration{})
 	if c.wantMembers(3, "voters=1,2,4 learners=3", 3); c.leader().r.Applied().Autopilot.Demoted != "" {
 		t.Error("the demotion is still recorded")
@@ -283,7 +287,8 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.member(2).down = true
 	c.wantMembers(12, "voters=1,3,4 learners=2", 3)
 
-	// The three-day countdown survives snapshots, restarts and leader changes.
+	// A demoted member is removed after three days. That countdown survives snapshots, restarts and
+	// leader changes.
 	for _, step := range []struct {
 		ms   int64
 		want string

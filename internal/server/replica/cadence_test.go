@@ -55,7 +55,9 @@ func TestReplayOfAHugeStateIsBounded(t *testing.T) {
 	d := newDumper(t, Config{SnapshotEntries: 100_000})
 	d.r.cfg.SnapshotByCost = true
 	var replay time.Duration
-	for round := range 4 { // the first follows a restart, so the cost of a snapshot is unknown
+	// The first round follows a restart, so the replica does not yet know how long a snapshot
+	// takes.
+	for round := range 4 {
 		replay += time.Duration(d.callsUntilDump(call)) * call
 		meta := d.works[len(d.works)-1].Meta
 		for range dump / call {

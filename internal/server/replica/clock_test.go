@@ -76,8 +76,8 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 	}
 }
 
-// Calls wait until the log clock has jumped forward. The jump would shorten the TTL of a call that was
-// stamped before it.
+// Calls wait until the log clock has jumped forward. Otherwise the jump would shorten the TTL of a
+// call that got its timestamp just before.
 func TestCallsWaitForTheJump(t *testing.T) {
 	for name, hears := range map[string]func(*one){
 		"a report": func(o *one) { o.reports(2, o.now) },

@@ -99,7 +99,8 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 	c.ticks(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	// The others' digests arrive, but leadership can't be transferred.
+	// The leader receives the others' digests and learns that its state is wrong. They are down by
+	// then, so it can't transfer leadership.
 	x := m.r.Applied()
 	right := c.member(2).r.Applied().Digest
 	m.r.Submit(m, wire.Request{ID: 1000, Op: wire.OpPropose, Payload: inc()})
@@ -178,7 +179,7 @@ func TestUndecided(t *testing.T) {
 		if voters == 2 {
 			continue
 		}
-		c.member(3).down = false // now there is a majority
+		c.member(3).down = false // the third voter's digest creates a majority
 		c.until("the end of it", func() bool { return c.member(2).r.Consistency().Last.Healed != 0 })
 		c.ticks(3 * digestTicks)
 		c.wantEqual()
@@ -219,14 +220,14 @@ func TestRestartDiverged(t *testing.T) {
 	if !m.r.Consistency().Diverged || m.r.Snapshot().Index == 0 {
 		t.Fatalf("%+v, snapshot %+v", m.r.Consistency(), m.r.Snapshot())
 	}
-	m.start(raft.Configuration{}) // from the wrong snapshot
+	m.start(raft.Configuration{}) // restarts from the snapshot of the wrong state
 	c.until("divergence again", func() bool { return m.r.Consistency().Diverged })
 	m.hold = false
 	c.until("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 })
 	c.wantEqual()
 
-	// Repeat with a snapshot that finishes after the comparison. No entry follows, so the wrong and
-	// the correct snapshot have the same index.
+	// Repeat the test with a snapshot that is finished only after the digests are compared. No
+	// entry follows, so the wrong snapshot and the correct one have the same index.
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
 	c.ask(3, wire.Request{Op: wire.OpSnapshot})
@@ -330,7 +331,7 @@ func TestDivergenceRejectsPendingReads(t *testing.T) {
 	m.run() // the read index is requested from the leader
 	m.r.readable = []readyRead{{index: right.Index + 100, queries: []Query{{Ticket: Ticket{To: m, ID: 1001}}}}}
 	m.r.Submit(m, wire.Request{ID: 1002, Op: wire.OpQuery, Mode: wire.Stale, Payload: getRequest(wire.Stale).Payload})
-	m.run() // in time
+	m.run() // serves the stale read before the divergence is detected
 	submit(1003)
 	for _, id := range []raft.ID{1, 2} {
 		if err := m.r.Step(wire.PeerMessage{From: id, Digest: &wire.Digest{Index: right.Index, Sum: right.Digest}}, nil); err != nil {
@@ -413,7 +414,8 @@ func (c *trio) randomEvent(rng *rand.Rand) {
 	}
 }
 
-// right reports whether no member's state is wrong or about to become wrong.
+// right reports whether all members have the correct state, and none is set to apply an entry
+// wrongly.
 func (c *trio) right() bool {
 	for _, m := range c.members {
 		if m.down || m.spoil != 0 || m.a.State() != c.members[0].a.State() {

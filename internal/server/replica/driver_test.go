@@ -19,8 +19,8 @@ type voter struct {
 	disk  *persist.MemFS
 	store *Store
 	d     *Driver
-	votes []raft.Term // terms of the votes sent
-	beats int         // heartbeat responses sent
+	votes []raft.Term // the term of each vote that was sent
+	beats int         // the number of heartbeat responses that were sent
 }
 
 func newVoter(t *testing.T) *voter {
@@ -56,7 +56,7 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// next consumes outputs up to the first one with a save.
+// next reads the driver's outputs until one has data to save, and returns that save.
 func (v *voter) next() raft.Save {
 	v.t.Helper()
 	for {

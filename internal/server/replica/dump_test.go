@@ -131,14 +131,16 @@ func TestCatchUpWhileDumping(t *testing.T) {
 	}
 	m := c.member(3)
 	m.down = true
-	c.ticks(31) // the leader stops retaining the log for it
+	// Wait until the leader stops retaining log entries for the member that is down.
+	c.ticks(31)
 	calls(20)
 	m.down, m.hold = false, true
 	c.until("a snapshot", func() bool { return len(m.works) > 0 && m.works[0].Kind == WorkInstall })
-	calls(40) // longer than an election timeout
+	calls(40) // these calls take longer than an election timeout
 	m.hold = false
 	c.settle()
-	m.hold = true // a second installation would block
+	// Block installations again, so that the test fails if the follower needs a second snapshot.
+	m.hold = true
 	c.ticks(2)
 	c.wantEqual()
 }

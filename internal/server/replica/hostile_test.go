@@ -24,8 +24,8 @@ var (
 // TestHostileMember in raft does the same for the core alone, with more seeds.
 func TestHostileMember(t *testing.T) {
 	seeds := []uint64{
-		3379, // a snapshot that ended inside an entry of its term prevented a restart
-		4502, // so did a clock value that no snapshot could hold
+		3379, // regression: a snapshot that ended inside an entry prevented a restart
+		4502, // regression: a clock value too large for a snapshot prevented a restart
 	}
 	for seed := range uint64(*hostileSeeds) {
 		seeds = append(seeds, seed+1)
@@ -53,7 +53,7 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	}()
 	c := newTrio(t, 3, 0)
 	rng := rand.New(rand.NewPCG(seed, 5))
-	c.every = 8 // takes effect at each start
+	c.every = 8 // members take a snapshot every 8 entries once they have restarted
 	liar := c.member(3)
 	config := liar.r.Configuration()
 	liar.down, c.lied = true, true
@@ -109,8 +109,8 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	return alarms
 }
 
-// forge returns a complete snapshot of a state that the cluster never had, the given number of
-// indexes ahead.
+// forge returns a complete snapshot of a state that the cluster never had. The snapshot's index is
+// greater than the member's by ahead.
 func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	for range ahead {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})

@@ -23,7 +23,7 @@ func (c *trio) ticksUntilLeads(id raft.ID) int {
 
 func TestLeadershipMovesToTheHighestPriority(t *testing.T) {
 	c := newTrio(t, 3, 1)
-	for id, priority := range []int{0, 5, 9, 99} { // the last is an observer
+	for id, priority := range []int{0, 5, 9, 99} { // the last member is an observer, which can't lead
 		c.members[id].r.cfg.Priority = priority
 	}
 	term := c.leader().r.Term()

@@ -57,8 +57,8 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 	}
 }
 
-// A renewal that is stamped but not committed may still extend a lease, so no query may see
-// a later time without it.
+// A lease renewal that has a timestamp but is not yet committed may still take effect. Until it is
+// applied, no query may see a time later than that timestamp.
 func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
 	c.ticks(secondTicks)
@@ -79,7 +79,9 @@ func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	c.ticks(10 * secondTicks)
 	m := c.member(3)
 	m.start(raft.Configuration{})
-	for m.r.Leader() == 0 { // without a tick, it sends no report
+	// Tick only the leader, so that the restarted member learns who leads but sends no clock
+	// report.
+	for m.r.Leader() == 0 {
 		c.now += TickMs
 		c.member(1).tick()
 		c.settle()
@@ -89,8 +91,8 @@ func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	}
 }
 
-// After all members have restarted, the new leader's log clock is that of the last entry until
-// the others have reported. No read is served with that time.
+// After all members have restarted, the new leader's log clock stays at the time of the last entry
+// until the others have reported their clocks. No read is served with that outdated time.
 func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 	for _, through := range []raft.ID{1, 2} {
 		c := newClockTrio(t, 3, 0)
@@ -112,7 +114,8 @@ func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 	}
 }
 
-// The time that comes with a read index stops at the first entry after that index.
+// The leader sends a time along with each read index. That time is no later than the timestamp of
+// the first entry after the index.
 func TestReadClockStopsAtUncommittedEntries(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

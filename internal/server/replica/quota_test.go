@@ -15,7 +15,7 @@ func TestDefaultQuotaFollowsTheSmallestVoter(t *testing.T) {
 		}
 	}
 	expect("no memory is known", 0)
-	for i, memory := range []int64{8 * gib, 4 * gib, 2 * gib, gib} { // the last is an observer
+	for i, memory := range []int64{8 * gib, 4 * gib, 2 * gib, gib} { // the last member is an observer
 		c.members[i].r.cfg.Memory = memory
 	}
 	expect("all have reported", gib/2)

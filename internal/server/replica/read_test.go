@@ -129,7 +129,9 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 		t.Fatal("answered by a lease that was over")
 	}
 	o.ticks(1)
-	o.word(2) // the request goes to the new leader, which has no lease
+	// The replica asks the new leader for a read index, and serves the read once it has the
+	// response.
+	o.word(2)
 	if !o.served() {
 		t.Error("no answer by the new leader's word")
 	}
@@ -175,7 +177,9 @@ func TestBoundedReads(t *testing.T) {
 	if o.ask(bounded) {
 		t.Fatal("answered without any word of a leader")
 	}
-	o.at(1300) // the response is late, and the bound counts from the request
+	// The response arrives 300 ms late. The staleness bound counts from the request at 1000, not
+	// from the response.
+	o.at(1300)
 	o.word(1)
 	if !o.served() {
 		t.Fatal("no answer after the round")
@@ -242,8 +246,8 @@ func TestBoundedReadsIgnoreLeases(t *testing.T) {
 	}
 }
 
-// A core with too many reads in flight drops the next one immediately. The read is retried, but not
-// in the same turn, which would loop forever.
+// If the Raft core has too many reads in flight, it drops the next one immediately. The replica
+// retries that read, but only later, because an immediate retry would loop forever.
 func TestReadLostAtOnce(t *testing.T) {
 	for name, c := range map[string]struct{ begin, answer func(*reader) }{
 		"leader":   {func(o *reader) { o.lead() }, (*reader).heartbeats},
@@ -264,7 +268,7 @@ func TestReadLostAtOnce(t *testing.T) {
 					break
 				}
 			}
-			c.answer(o) // there is room again
+			c.answer(o) // completes the older reads, which makes room for the retry
 			if o.served() {
 				t.Fatalf("%s, %v: an answer to older reads serves this one", name, mode)
 			}
@@ -305,7 +309,8 @@ func TestLaggingApplier(t *testing.T) {
 	o.call(1)
 	o.want("1 overloaded")
 	o.r.unapplied = 0
-	o.r.emitted = o.r.applied.Index + UnappliedCallsMax + 1 // small entries reach the limit on their number
+	// The number of unapplied calls is limited too, however small they are.
+	o.r.emitted = o.r.applied.Index + UnappliedCallsMax + 1
 	o.call(2)
 	o.want("2 overloaded")
 }

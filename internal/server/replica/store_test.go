@@ -29,13 +29,14 @@ func loaded(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 	return d, rec
 }
 
-// A save to a full disk is not reported as durable until reserve has found space and synced it. A
-// power failure right after that loses none of it, in either mode, because reserve syncs the held
-// data (scenario 55).
+// A save to a full disk is not reported as durable until Store.reserve has found space for it and
+// synced it. A power failure right after that loses nothing, in either durability mode (scenario
+// 55).
 func TestStoreWithoutSpace(t *testing.T) {
 	for name, mode := range map[string]Durability{"fsync": Fsync, "async": Async} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range int64(20) { // each seed keeps a different part of the unsynced data
+			// With each seed, a different part of the unsynced data survives the power failure.
+			for seed := range int64(20) {
 				storeWithoutSpace(t, mode, seed)
 			}
 		})
@@ -95,7 +96,9 @@ func TestVoteWithoutSpace(t *testing.T) {
 		}
 		for save(nil) == nil {
 		}
-		for i := range 8 { // more than half of the one segment that will fit
+		// These saves are held back, and together they fill more than half of a segment. The space
+		// freed below fits only one segment.
+		for i := range 8 {
 			if err := save(&vote); !errors.Is(err, persist.ErrNoSpace) {
 				t.Fatalf("there is space for save %d: %v", i, err)
 			}
@@ -128,7 +131,8 @@ func TestSavedDataSurvivesPowerFailure(t *testing.T) {
 		"async, a vote":          {Async, raft.Save{LSN: 1, HardState: &raft.HardState{Term: 3, Vote: 2}}},
 		"async, a configuration": {Async, raft.Save{LSN: 1, Entries: config}},
 	} {
-		for seed := range int64(20) { // each seed keeps a different part of the unsynced data
+		// With each seed, a different part of the unsynced data survives the power failure.
+		for seed := range int64(20) {
 			m := persist.NewMemFS()
 			d, _ := loaded(t, m)
 			if err := NewStore(d, c.mode, luafsm.Options{}).Save(c.save); err != nil {

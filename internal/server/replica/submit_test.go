@@ -24,7 +24,7 @@ type one struct {
 	store    *Store
 	now      int64
 	mono     uint64
-	pace     uint64 // ms by which each tick advances the monotonic clock
+	pace     uint64 // how many milliseconds each tick adds to the monotonic clock
 	messages []raft.Message
 	peer     []peerSend
 	works    []Work
@@ -176,7 +176,7 @@ func (o *one) ackAll(from raft.ID) {
 	}
 }
 
-// follow makes 2 the leader of a later term.
+// follow makes member 2 the leader in a later term.
 func (o *one) follow() {
 	o.t.Helper()
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term() + 1})
@@ -191,7 +191,7 @@ func (o *one) submit(id uint64, timeoutMs uint32, payload []byte) {
 
 func (o *one) call(id uint64) { o.submit(id, 1000, command.AppendCall(nil, 0, id, "o", "m", nil)) }
 
-// want checks the responses since its last call.
+// want checks the responses that the replica has sent since want was last called.
 func (o *one) want(answers ...string) {
 	o.t.Helper()
 	o.take()
@@ -264,7 +264,9 @@ func TestNonCallsAreRejected(t *testing.T) {
 func TestUncommittedBytesAreBounded(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
-	o.r.admission.window = 1 << 30 // as after much traffic on a fast link
+	// Open the admission window wide, as much traffic on a fast link would, so that it does not
+	// limit the calls.
+	o.r.admission.window = 1 << 30
 	big := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", 3<<20))
 	for id := range uint64(3) {
 		o.submit(id, 1000, command.AppendCall(nil, 0, 0, "o", "m", big))
@@ -273,7 +275,8 @@ func TestUncommittedBytesAreBounded(t *testing.T) {
 	o.want("1 overloaded", "2 overloaded")
 }
 
-// Scenario 25.
+// A follower forwards a call to the leader once, and accepts one response from that leader only
+// (scenario 25).
 func TestForwardedOnce(t *testing.T) {
 	o := newOne(t, 3)
 	o.call(1)
@@ -291,7 +294,7 @@ func TestForwardedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	answer(3) // from a member that was not asked
+	answer(3) // a response from a member that never received the call is ignored
 	o.want()
 	answer(2)
 	answer(2)
@@ -325,8 +328,9 @@ func TestForwardsAreLostInOrder(t *testing.T) {
 	o.want(want...)
 }
 
-// A leadership transfer forwarded by a follower ends the term of the leader that responds to it.
-// The new term must not make its outcome unknown.
+// A follower forwards a request to transfer leadership, and the transfer starts a new term before
+// the old leader responds. The follower must wait for that response instead of reporting an unknown
+// outcome.
 func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -409,7 +413,7 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	o := newOne(t, 1)
 	for _, c := range []struct {
 		name           string
-		jump           int64 // the wall clock's jump
+		jump           int64 // how far the wall clock jumps, in ms
 		ticks          int
 		passes, within int64 // the log clock's expected advance, and the tolerance
 	}{
@@ -438,13 +442,15 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 func TestNewLeadersClock(t *testing.T) {
 	const hour = 3_600_000
 	for _, c := range []struct {
-		name        string
-		wall, began int64 // the wall clock and the new leader's first timestamp, relative to the last one
+		name string
+		// wall is the wall clock at the election, and began is the new leader's first timestamp.
+		// Both are relative to the last timestamp in the log.
+		wall, began int64
 	}{{"ahead", 8 * hour, 8 * hour}, {"behind", -hour, 20_000}} {
 		o := newOne(t, 3)
 		o.lead()
 		last := o.stamp()
-		o.now += 24 * hour // a follower's wall clock is ignored
+		o.now += 24 * hour // this jump has no effect while the replica is a follower
 		o.follow()
 		for range 1000 {
 			o.ticks(1)
@@ -452,7 +458,8 @@ func TestNewLeadersClock(t *testing.T) {
 		}
 		o.now = last + c.wall
 		o.lead()
-		if got := o.stamp() - last; got < c.began || got > c.began+5000 { // allows for the election
+		// Allow up to 5 s for the election.
+		if got := o.stamp() - last; got < c.began || got > c.began+5000 {
 			t.Errorf("%s: the clock goes on %d ms behind the last stamp, want %d", c.name, got, c.began)
 		}
 	}
@@ -535,8 +542,8 @@ func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
 	return meta
 }
 
-// Calls that an installed snapshot covers have an unknown outcome (scenario 26; seed 102 of
-// internal/test/simulator).
+// If a pending call's index is covered by an installed snapshot, the call has an unknown outcome
+// (scenario 26). Seed 102 of internal/test/simulator found this case.
 func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -550,8 +557,9 @@ func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o.want("1 timeout")
 }
 
-// No snapshot may be queued after an installation, which moves the state machine to another index
-// (seed 29 of internal/test/simulator).
+// A replica must not queue the writing of a snapshot behind the installation of one, because the
+// installation moves the state machine to another index. Seed 29 of internal/test/simulator found
+// this case.
 func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	dumps := func(o *one) (n int) {
 		for _, w := range o.works {
@@ -626,12 +634,13 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	if join(8, "x"); !member(8) {
 		t.Fatal("8 was not let in")
 	}
-	// 8 has only just joined, so it counts as responsive.
+	// Member 8 has only just joined, so it counts as responsive, and node 9 can't take its name.
 	got := join(9, "x")
 	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || member(9) {
 		t.Fatalf("9 with the name of 8: told %+v, config %v", got, o.r.Configuration())
 	}
-	for range 60 { // two election timeouts in which 2 responds and 8 does not
+	// Let two election timeouts pass, in which member 2 responds and member 8 does not.
+	for range 60 {
 		o.messages = nil
 		o.ticks(1)
 		for _, m := range o.messages {
@@ -648,7 +657,7 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 func TestSnapshotRequestsExpire(t *testing.T) {
 	o := newOne(t, 3)
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpSnapshot, TimeoutMs: 100})
-	o.want() // nothing was applied yet
+	o.want() // no response yet, because there is no applied entry to snapshot
 	o.ticks(10)
 	o.want("1 timeout")
 }
@@ -687,7 +696,8 @@ func TestReadsWaitForARound(t *testing.T) {
 	if len(o.works) != 1 || len(o.works[0].Queries) != 3 {
 		t.Fatalf("works %+v", o.works)
 	}
-	// A deposed leader serves none of them; the reads wait for the next round.
+	// A leader that is deposed before the round completes does not serve the read, which then times
+	// out.
 	o.works, o.messages = nil, nil
 	o.r.Submit(o, wire.Request{ID: 4, Op: wire.OpQuery, TimeoutMs: 200})
 	o.take()
@@ -713,7 +723,8 @@ func TestTransferToAny(t *testing.T) {
 			told = append(told, m.To)
 		}
 	}
-	if !slices.Equal(told, []raft.ID{2}) { // 3 has acknowledged nothing
+	// Member 2 is the most up to date, because member 3 has acknowledged nothing.
+	if !slices.Equal(told, []raft.ID{2}) {
 		t.Errorf("told to campaign: %v", told)
 	}
 	o.call(2)
@@ -761,8 +772,9 @@ func TestDryRunsAreBounded(t *testing.T) {
 	}
 }
 
-// A command that can never fit is rejected as too large, by a follower too. Forwarded under a
-// longer id, a command at the frame limit would exceed it and break the connection to the leader.
+// A command that is too large for the log is rejected by a follower too. If the follower forwarded
+// a command at the frame limit, the longer request id would exceed the limit and break its
+// connection to the leader.
 func TestTooLargeToForward(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -801,7 +813,8 @@ func TestSnapshotRequestsAreBounded(t *testing.T) {
 	o.lead()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
 	o.answers = nil
-	for i := range uint64(DumpAsksMax + 3) { // the first request starts a snapshot
+	// The first request starts a snapshot, the next DumpAsksMax wait, and the last two are refused.
+	for i := range uint64(DumpAsksMax + 3) {
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}
 	o.take()

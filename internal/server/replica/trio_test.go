@@ -23,9 +23,9 @@ type trio struct {
 	net     []sent
 	now     int64
 	calls   uint64
-	every   uint64 // Config.SnapshotEntries
-	keeps   uint64 // raft.Config.CompactHoldBytes; 0 means 1
-	lied    bool   // alarms and data that can't be stored are expected
+	every   uint64 // the members' Config.SnapshotEntries
+	keeps   uint64 // the members' raft.Config.CompactHoldBytes; 0 is treated as 1
+	lied    bool   // a member sends false messages, so alarms and unstorable data are expected
 }
 
 type sent struct {
@@ -45,15 +45,15 @@ type member struct {
 	spoil   raft.Index // the first entry at or after this index is applied wrongly
 	hold    bool       // blocks snapshot installations
 	down    bool
-	skew    int64 // offset of its wall clock, in ms
-	started int64 // trio.now when it started
+	skew    int64 // the offset of the member's wall clock, in ms
+	started int64 // the value of trio.now when the member started
 	notes   []string
 	alarms  int
 	answers map[uint64]command.Result
 
-	changes  []luafsm.Change // what the applier reported
+	changes  []luafsm.Change // the state changes that the applier has reported
 	replaced []raft.Index
-	users    []access.Users // every set of users reported to it
+	users    []access.Users // every set of users that the replica has reported
 }
 
 const counterScript = `local Counter = object "counter"
@@ -78,9 +78,9 @@ func newTrio(t *testing.T, voters, observers int) *trio {
 		m.start(config)
 	}
 	c.members[0].campaign()
-	c.ticks(1) // all report their machine version, which is then raised
+	c.ticks(1) // the members report their machine versions, and the leader upgrades
 	c.do(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}}))
-	c.ticks(1) // all learn that the upgrade is committed
+	c.ticks(1) // the followers learn that the upgrade is committed
 	return c
 }
 
@@ -270,7 +270,8 @@ func (m *member) run() (moved bool) {
 	return moved
 }
 
-// spoilt returns a different batch for the same indexes, in which each call adds 1000 more.
+// spoilt returns a corrupted copy of the entry's batch, in which each call adds 1000 more to the
+// counter.
 func spoilt(e raft.Entry) []byte {
 	d := codec.NewDecoder(e.Data)
 	h, err := command.DecodeBatchHead(&d)
@@ -390,7 +391,7 @@ func (c *trio) wantEqual() {
 	}
 }
 
-// until ticks until ok returns true.
+// until advances time, one tick at a time, until ok returns true.
 func (c *trio) until(what string, ok func() bool) {
 	c.t.Helper()
 	for range 500 {

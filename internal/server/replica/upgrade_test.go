@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// upgradesProposed returns the machine versions proposed since its last call.
+// upgradesProposed returns the machine versions that the replica has proposed since this method was
+// last called.
 func (o *one) upgradesProposed() (out []int) {
 	o.t.Helper()
 	o.ackAll(2)
@@ -85,7 +86,7 @@ func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o.wantUpgrades("nobody has said anything", 2*runsTicks)
 	o.runs(2, 3)
 	o.wantUpgrades("one is silent", runsTicks)
-	o.runs(9, 3) // not a member
+	o.runs(9, 3) // a report from a node that is not a member does not count
 	o.wantUpgrades("a stranger", runsTicks)
 	o.runs(2, 3)
 	o.runs(3, 1)

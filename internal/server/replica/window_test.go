@@ -35,7 +35,8 @@ func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
 	o.sized(2, 100, 10)
 	logged(2)
 
-	// The commit makes room, and the small call of the other client is not last in line.
+	// The commit makes room for more calls. The second client's small call is admitted ahead of
+	// most of the first client's large ones.
 	o.ackAll(2)
 	if got := o.waiting(); slices.Index(got, 100) != 3 {
 		t.Errorf("committed in the order %v", got)
@@ -75,8 +76,8 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	for id := range uint64(4) {
 		o.sized(1, 1+id, windowBytesMin)
 	}
-	o.sized(1, 5, 10) // keeps its place among its client's calls
-	o.sized(2, 6, 10) // overtakes them
+	o.sized(1, 5, 10) // this small call waits behind its own client's large calls
+	o.sized(2, 6, 10) // another client's small call overtakes them
 	o.sized(3, 7, windowBytesMin)
 	forwarded("[1 6]")
 
@@ -88,7 +89,7 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 	reply(ids[0])
 	forwarded("[2]")
-	reply(ids[2]) // the window has doubled
+	reply(ids[2]) // the window has doubled, so two calls are forwarded
 	forwarded("[7 3]")
 	o.want("1 ok", "2 ok")
 
@@ -99,7 +100,8 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 }
 
-// The host is told to stop reading while there is still room for a leader's window of entries.
+// A follower tells its host to stop reading from the network early, while it still has room for all
+// the entries that the leader may have in flight.
 func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	const size = 16 << 20
 	o := newOne(t, 3)
@@ -123,7 +125,8 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	}
 }
 
-// forwards returns the calls and probes forwarded since its last call.
+// forwards returns the calls and probes that the replica has forwarded since this method was last
+// called.
 func (o *one) forwards() (calls, probes []*wire.Request) {
 	for _, p := range o.peer {
 		switch f := p.msg.Forward; {
@@ -161,7 +164,7 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	if len(probes) == 0 {
 		t.Fatal("a busy link is not probed")
 	}
-	o.respond(probes[0]) // after 400 ms
+	o.respond(probes[0]) // the first probe took 400 ms, which becomes the link's estimated delay
 	o.submit(2, 400, small)
 	o.submit(3, 2000, small)
 	o.want("2 overloaded")
@@ -170,7 +173,7 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 		t.Fatalf("forwarded %+v, want one call with 1600 ms", calls)
 	}
 
-	// Once the link is idle, short calls pass and the probes stop.
+	// Once the link is idle, calls with a short timeout are forwarded again, and the probes stop.
 	o.respond(slices.Concat(probes[1:], large, calls)...)
 	o.want("1 ok", "3 ok")
 	o.ticks(1)
@@ -182,8 +185,8 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	}
 }
 
-// A call with little time left does not wait for the window, where its deadline could pass
-// before it is next checked.
+// A call that is close to its deadline does not wait for room in the forwarding window, because the
+// deadline could pass before the waiting calls are next checked.
 func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -192,8 +195,8 @@ func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o.want("2 overloaded")
 }
 
-// Calls that wait for the leader's applier must not cause others to be rejected, because the link itself is
-// fast.
+// Forwarded calls that are slow because they wait for the leader's applier must not cause other
+// calls to be rejected, because the link itself is fast.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

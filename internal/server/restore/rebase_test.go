@@ -9,9 +9,11 @@ func TestIndexesToSkip(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	now := time.Date(2030, 6, 1, 0, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
-		name      string
-		taken     time.Time
-		perSecond uint64 // indexes per second that the first restored cluster may use before a second restore
+		name  string
+		taken time.Time
+		// perSecond is how many more indexes a restore must skip if it happens one second later, so
+		// that it stays ahead of a cluster that was restored earlier.
+		perSecond uint64
 	}{
 		{"fresh", now, 5e6},
 		{"a day old", now.Add(-24 * time.Hour), 5e6},

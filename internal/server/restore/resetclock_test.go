@@ -67,7 +67,8 @@ func (m *clockedMachine) state(object string) string {
 }
 
 func TestResetClock(t *testing.T) {
-	// No other number in these states resembles a timestamp from this clock.
+	// Use a wrong clock whose timestamps start with 7777, so that the pattern finds them and
+	// matches no other number in the states.
 	wrong, wrongTime := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
 	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, wrong}
 	m.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
@@ -119,12 +120,15 @@ func TestResetClock(t *testing.T) {
 	}
 	for _, s := range append(scripts.All(), command.Script{Name: "doors"}) {
 		name := strings.TrimSuffix(s.Name, ".lua")
-		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") { // a user's own value is not adjusted
+		// The built-in objects' timestamps are corrected. The one in kv is a user's value, so it
+		// must remain.
+		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") {
 			t.Errorf("%s is %s", name, state)
 		}
 	}
 
-	// 20 of the 60 seconds were left.
+	// At the time of the backup, 20 of the 60 seconds were left. The deadlines must pass 20 seconds
+	// after the restore.
 	for _, step := range []struct {
 		seconds time.Duration
 		due     bool

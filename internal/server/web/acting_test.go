@@ -48,7 +48,8 @@ func TestActingHeader(t *testing.T) {
 		root.expect(200, `/\["anybody"\]`, "POST /v1/exec", `{"source":"return (select(2, caller()))"`+kind+`}`, "Syncsh-As: anybody")
 	}
 
-	// A long batch uses a separate client.
+	// Try a short and a long batch, because the server sends a long batch through a separate
+	// client.
 	for _, lines := range []int{2, 5000} {
 		_, text := app.ask("POST /v1/calls", strings.Repeat(`["board","take"]`+"\n", lines), anna)
 		if n := strings.Count(text, `["shop:anna"]`); n != lines {
@@ -76,7 +77,8 @@ func TestActingHeader(t *testing.T) {
 	app.expect(200, first, "POST /v1/call/board/take", "", key, anna)
 }
 
-// syncsh web passes the name on to the cluster.
+// A server that relays through a client, as "syncsh web" does, passes the name of the user being
+// acted for on to the cluster.
 func TestActingThroughAClient(t *testing.T) {
 	s := boardSite(t)
 	server := OfClient(s.member, nil)

@@ -13,7 +13,8 @@ import (
 func TestClosedRequestStopsItsQuery(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.redefine("function X.query:m() local n = 0 while true do n = n % 3 + 1 end end")
-	if err := s.member.SetSetting(t.Context(), "query_instructions", 2e9); err != nil { // minutes of work
+	// Raise the budget so that the query would run for minutes unless it is cancelled.
+	if err := s.member.SetSetting(t.Context(), "query_instructions", 2e9); err != nil {
 		t.Fatal(err)
 	}
 	server := OfClient(s.member, nil)

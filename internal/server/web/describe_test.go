@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Instances that a catalog omits are looked up, even for a user who may not read their
-// prototype.
+// With many instances, the catalog omits some. The server looks those up individually, even for a
+// user who may not read their prototype.
 func TestUnlistedInstances(t *testing.T) {
 	s := secured(t)
 	owner, anna := s.user("owner", "deploy"), s.user("anna", "call:z*")
@@ -24,7 +24,9 @@ func TestUnlistedInstances(t *testing.T) {
 		t.Fatalf("%d %.300s", status, text)
 	}
 	anna.expect(200, `/"values":\[1\]`, "POST /v1/call/z1/inc", "")
-	anna.expect(200, `/"values":\[\[\]\]`, "GET /v1/call/z2/names", "") // the alias is in the script
+	// The empty table is returned as a list only if the server has found the Names alias in the
+	// prototype's script.
+	anna.expect(200, `/"values":\[\[\]\]`, "GET /v1/call/z2/names", "")
 	anna.expect(404, `/no object 'a999'`, "POST /v1/call/a999/inc", "")
 	owner.expect(200, `/(?s)\[1\].*not_found.*\[2\]`, "POST /v1/calls", `["a999","inc"]`+"\n"+`["zz","inc"]`+"\n"+`["z1","inc"]`)
 

@@ -56,7 +56,7 @@ func TestMalformedRequests(t *testing.T) {
 		{"POST /v1/scripts", "{\"a.lua\":\"object 'a' -- \xff\"}", 400, `/not UTF-8`},
 		{"POST /v1/scripts", `{"a.lua":5}`, 400, `/script names to their source`},
 		{"POST /v1/call/kv/set", `["k",` + strings.Repeat("[", 5000) + strings.Repeat("]", 5000) + `]`, 400, `/"code":"bad_argument"`},
-		{"GET /v1/call/kv/get/k", ``, 200, `/null`}, // none of the above had any effect
+		{"GET /v1/call/kv/get/k", ``, 200, `/null`}, // the rejected requests stored nothing
 		{"GET /v1/call/kv/get/", ``, 200, `/"empty"`},
 		{"GET /v1/call/kv/get/%22%22", ``, 200, `/"empty"`},
 		{"GET /v1/state/kv/data/x/%22%22/y", ``, 200, `/\[1\]`},
@@ -138,7 +138,8 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 		// requested one.
 		ctx, cancel := context.WithTimeout(t.Context(), client.DefaultTimeout*9/10)
 		r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(c.body))
-		if method == "GET" { // its body only selects a variant of the request
+		// For a GET, the body in the table only selects a variant of the request, so don't send it.
+		if method == "GET" {
 			r.Body, r.ContentLength = http.NoBody, 0
 		}
 		r.Host = "localhost"
@@ -211,7 +212,9 @@ func TestDisconnectedClients(t *testing.T) {
 	if n := server.calls.Load(); n < 20 {
 		t.Errorf("%d calls count, 20 go on", n)
 	}
-	w := httptest.NewRecorder() // this client is still connected, as when the server stops
+	// Here the request's context is cancelled while its client is still connected, as when the
+	// server stops. The client must be told that the outcome is unknown.
+	w := httptest.NewRecorder()
 	r = httptest.NewRequestWithContext(ctx, "POST", "/v1/call/counter/inc", nil)
 	r.Host = "localhost"
 	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `"code":"timeout"`) || !strings.Contains(w.Body.String(), `"happened":null`) {
@@ -244,10 +247,11 @@ func TestStalledRequestBodies(t *testing.T) {
 // failed watches leak anything.
 func TestHTTP2(t *testing.T) {
 	s := secured(t).user("anna", "call")
-	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16 // TestBurstOfConnections covers more
+	// Limit the connections. TestBurstOfConnections covers a client that opens more.
+	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16
 	s.expect(200, `/values`, "POST /v1/call/counter/set", `[0]`)
 	before := runtime.NumGoroutine()
-	const streams = 300 // more than may be open at a time
+	const streams = 300 // more streams than one connection may have open at a time
 	ctx, cancel := context.WithCancel(t.Context())
 	begun, ended := make(chan error, streams), make(chan struct{}, streams)
 	for i := range streams {
@@ -266,7 +270,7 @@ func TestHTTP2(t *testing.T) {
 			}
 			begun <- err
 			if err == nil {
-				io.Copy(io.Discard, answer.Body) // it ends with ctx
+				io.Copy(io.Discard, answer.Body) // returns when ctx is cancelled
 				answer.Body.Close()
 			}
 		}()
@@ -291,9 +295,9 @@ func TestHTTP2(t *testing.T) {
 	}
 }
 
-// A client may open many connections before it authenticates on any, as Go's does
-// when many requests start together. None is closed, and those over the limit fall
-// back to HTTP/1.1.
+// A client may open many connections before it authenticates on any of them, as Go's HTTP client
+// does when many requests start together. The server closes none of them, and those over the HTTP/2
+// limit fall back to HTTP/1.1.
 func TestBurstOfConnections(t *testing.T) {
 	s := secured(t).user("anna", "call")
 	var conns []*http.ClientConn
@@ -306,7 +310,9 @@ func TestBurstOfConnections(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	byVersion := map[int]int{}
-	for i, conn := range slices.Backward(conns) { // HTTP/1.1 first, because headTimeout applies to it
+	// Use the last connections first. They speak HTTP/1.1, so they would be closed after
+	// headTimeout.
+	for i, conn := range slices.Backward(conns) {
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)
 		answer, err := conn.RoundTrip(r)
@@ -391,7 +397,9 @@ func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
 	s := securedWith(t, &conf)
 	shown := func() string {
-		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}}) // only inspects the certificate; curl -0 offers this protocol
+		// Skip verification, because the test only inspects the certificate. Offer the protocol
+		// http/1.0, as curl -0 does.
+		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -423,8 +431,8 @@ func TestWatchAndSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cl.Close() })               // always nil
-	go OfNode(nodes[2], nil).Serve(nodes[2].Web()) // it ends with the node
+	t.Cleanup(func() { cl.Close() })               // Close always returns nil
+	go OfNode(nodes[2], nil).Serve(nodes[2].Web()) // Serve returns when the node stops
 	s := &site{t: t, node: nodes[2], member: cl, url: "http://" + nodes[2].Addr(), http: &http.Client{}}
 	s.deploy("kv", "lock")
 
@@ -434,7 +442,9 @@ func TestWatchAndSnapshot(t *testing.T) {
 	place()
 	cut.Store(true)
 	text, calls := strings.Repeat("x", 1<<20), 0
-	third := func() (snapshot uint64, needs bool) { // needs: the others have compacted entries that it lacks
+	// third returns the third node's snapshot index, and whether it needs a snapshot because the
+	// others have compacted entries that it lacks.
+	third := func() (snapshot uint64, needs bool) {
 		status, err := cl.Status(ctx)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,8 @@ func TestExecRoute(t *testing.T) {
 	s.expect(200, `/^{"values":\[5\],"index":\d+,"changes":\[{"path":\["counter","value"\],"old":0,"new":5}\],"changes_left_out":0,"events":\[\],"timers":\[\]`,
 		"POST /v1/exec", `{`+add+`,"dry_run":true}`)
 	key := "Idempotency-Key: " + s.session() + ".1"
-	for range 2 { // the retry gets the first result
+	// Send the request twice with the same key. The retry gets the first result.
+	for range 2 {
 		s.expect(200, `/^{"values":\[5\]`, "POST /v1/exec", `{`+add+`}`, key)
 	}
 	s.expect(200, `/^{"values":\[5\]`, "POST /v1/exec?read=stale", `{"source":"return counter.value","read_only":true}`)

@@ -18,7 +18,8 @@ func TestInstances(t *testing.T) {
 	session := s.session()
 	key := "Idempotency-Key: " + session + ".1"
 	lines := `{"create":"a","prototype":"kv"}` + "\n" + `{"drop":"hits"}` + "\n" + `{"create":"b"}`
-	for range 2 { // the retry gets the first results
+	// Send the batch twice with the same key. The retry gets the first results.
+	for range 2 {
 		s.expect(200, `/^({"values":\[\].*\n){2}.*bad_argument.*$`, "POST /v1/calls", lines, key)
 	}
 	s.expect(200, `/values`, "GET /v1/call/a/keys", "")

@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// A source file of the library deploys without the modules that it requires.
+// The source file of a built-in object can be deployed by itself, without uploading the modules
+// that it requires.
 func TestPutLibrarySource(t *testing.T) {
 	source, err := os.ReadFile("../../../scripts/queue.lua")
 	if err != nil {

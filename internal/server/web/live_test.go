@@ -48,7 +48,8 @@ func (sh *sharing) expectResult(n int, want string) streamRecord {
 	return r
 }
 
-// A plain EventSource gets results, errors of the query, progress, and the end of the object.
+// A plain EventSource on a live query receives results, the query's errors and progress reports,
+// and is told when the object is dropped.
 func TestLiveQuery(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
@@ -64,7 +65,7 @@ func TestLiveQuery(t *testing.T) {
 		expect("result")
 		first, _ := expect("progress")
 
-		s.expect(200, `/values`, "POST /v1/call/shelf/set", "[0]") // the result stays the same
+		s.expect(200, `/values`, "POST /v1/call/shelf/set", "[0]") // this write does not change the query's result
 		_, index := s.state("shelf/n")
 		s.expect(204, ``, fmt.Sprintf("POST /v1/sync/%s?index=%d", first.Stream, index), "")
 		synced, id := expect("progress")
@@ -86,7 +87,8 @@ func TestLiveQuery(t *testing.T) {
 		}
 		s.expect(204, ``, "DELETE /v1/objects/shelf", "")
 		r, _ := records()
-		for r.Kind == "failed" { // the query may run before the drop is reported
+		// Skip failures, because the query may run again before the drop is reported.
+		for r.Kind == "failed" {
 			r, _ = records()
 		}
 		if r.Kind != "error" || r.Problem.Code != "not_found" {
@@ -125,15 +127,16 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 		sh.expectResult(2, `["string",0]`)
 		sh.expectResult(3, `[2]`)
 
-		// With the old argument positions the result would stay 2, so only the progress report
-		// reveals the change.
+		// This deploy also swaps the parameters of minus. A query that kept its old argument
+		// positions would still return 2 and send no result, so the server must notice the deploy
+		// from a progress report.
 		redeploy("(a, b) return a - b", "(b, a) return b - a", "id string", "id number", "string[]", "table", `or ""] or {}`, `or ""] or {}, 1`)
 		sh.expectResult(1, `[{},1]`)
 		sh.expectResult(2, `["number",0]`)
 		sh.expectResult(3, `[-2]`)
 
-		// A query whose parameter or method was removed stays failed until that is restored, even if it
-		// reconnects.
+		// A live query whose parameter or method was removed keeps failing until a deploy brings it
+		// back, even if the client reconnects.
 		redeploy("(a, b) return a - b", "(a, c) return a - c", "query:mine", "query:yours")
 		if r := sh.expectNext(3, "failed"); !strings.Contains(r.Problem.Detail, "unknown named argument") {
 			t.Errorf("without the parameter: %+v", r)
@@ -150,7 +153,8 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 	})
 }
 
-// Each item of one stream acts for the name in its own request, and ends when it is closed.
+// Each item of a shared stream acts for the user named in the request that added it, and ends when
+// the client closes it.
 func TestLiveItemsActForTheirUsers(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
@@ -183,7 +187,8 @@ func TestLiveItemsActForTheirUsers(t *testing.T) {
 	})
 }
 
-// A live query that reconnects during a stepwise migration starts, and gets its result afterwards.
+// A live query can reconnect during a stepwise migration, and gets its result when the migration
+// has finished.
 func TestLiveQueryReconnectsInMigration(t *testing.T) {
 	s := newSite(t, node.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

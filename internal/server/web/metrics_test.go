@@ -64,8 +64,8 @@ func TestMetricsPermission(t *testing.T) {
 	s.user("prometheus", "read").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
 }
 
-// odd returns the metrics of a status with awkward cases: names with arbitrary bytes,
-// two members with the same name, and a latency beyond the last bucket.
+// odd returns the metrics for a node status with awkward values: names with arbitrary bytes, two
+// members with the same name, and a latency beyond the last bucket.
 func odd() *metrics {
 	s := &client.NodeStatus{
 		Name: "n1", Role: "follower", Undecided: true, Term: 1 << 53,
@@ -167,7 +167,9 @@ func TestMonitoring(t *testing.T) {
 	promtool(t, "", "check", "rules", "alerts.yml")
 	promtool(t, "", "test", "rules", "alerts_test.yml")
 	rules := "groups: [{name: dashboard, rules: [\n"
-	for i, expr := range exprs { // the interval is the only Grafana syntax that Prometheus rejects
+	// Have Prometheus check the dashboard's queries as rules. Only Grafana's $__rate_interval
+	// variable has to be replaced first.
+	for i, expr := range exprs {
 		rules += fmt.Sprintf("{record: 'q%d', expr: %q},\n", i, strings.ReplaceAll(expr, "$__rate_interval", "1m"))
 	}
 	file := filepath.Join(t.TempDir(), "rules.yml")

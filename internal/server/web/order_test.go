@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// With order=any, a finished line is sent while an earlier one still runs.
+// With order=any, the response to a line of a batch is sent as soon as it is ready, even while an
+// earlier line is still running.
 func TestLineOvertakesASlowOne(t *testing.T) {
 	s := newSite(t, node.Config{})
 	source := `local S = object "slow"
@@ -18,7 +19,7 @@ function S.query:spin() while true do end end`
 		t.Fatal(err)
 	}
 	res := s.request(t.Context(), "POST /v1/calls?timeout=5m", `["slow","spin"]`+"\n"+`["slow","nothing"]`, "Prefer: order=any")
-	defer res.Body.Close() // which stops the query
+	defer res.Body.Close() // closing the response also stops the endless query
 	if line, err := bufio.NewReader(res.Body).ReadString('\n'); !strings.Contains(line, "not_found") || !strings.HasSuffix(line, `,"position":1}`+"\n") {
 		t.Errorf("the first line is %s (%v)", line, err)
 	}

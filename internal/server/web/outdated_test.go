@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// Each deploy invalidates the description that the preceding request cached.
+// The server caches an object's description when it handles a request. Each deploy must invalidate
+// that cache.
 func TestDeploysInvalidateTheDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()
@@ -55,7 +56,8 @@ func (s *site) redefine(method string) {
 	}
 }
 
-// Clients try another node after a status of 503 or 504, but not after errors in lines.
+// If no line of a batch could reach a leader, the whole batch fails as unavailable. Clients try
+// another node after a status of 503 or 504, but not after errors in individual lines.
 func TestBatchWithoutLeader(t *testing.T) {
 	b := &batch{}
 	for _, c := range []struct {

@@ -18,13 +18,13 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// holders lists one user for each kind of permission. The tables refer to them by
+// holders lists one user for each kind of permission. The tables below refer to these users by
 // letter.
 var holders = []struct {
 	letter     rune
 	permission string
 }{
-	{'x', "call:counter"}, // for another object
+	{'x', "call:counter"}, // a permission on an object other than board
 	{'q', "read:board.mine"},
 	{'m', "call:board.take,board.mine"},
 	{'r', "read:board"},
@@ -109,7 +109,8 @@ var operations = []struct {
 var requests = []struct{ route, path, body, allowed, blind string }{
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
-	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone}, // checks the suggested name
+	// The error for this misspelt name must not suggest hidden_tenant to users who may not see it.
+	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone},
 	{"GET /v1/call/{object}/{method}", "/v1/call/board/mine", "", methodUsers, "x"},
 	{"GET /v1/call/{object}/{method}/{args...}", "/v1/call/board/all/1", "", boardReaders, "x"},
 	{"POST /v1/calls", "/v1/calls", `["board","all"]`, boardReaders, "x"},
@@ -217,7 +218,8 @@ func checkPermissions(t *testing.T, as string) {
 		also, headers = []string{"as:" + as}, []string{"Syncsh-As: " + as}
 	}
 	admin := boardSite(t)
-	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); { // sizes appear in the status after a delay
+	// Wait until the status lists the objects' sizes, which it does only after a delay.
+	for status := new(client.NodeStatus); !strings.Contains(fmt.Sprint(status.State), "hidden_tenant"); {
 		var err error
 		if status, err = admin.member.NodeStatus(t.Context()); err != nil {
 			t.Fatal(err)
@@ -266,7 +268,8 @@ func (s *site) head(what, body string, headers ...string) string {
 	return string(text)
 }
 
-// A new operation, kind of command or query, or route needs a line in the tables.
+// Every operation, kind of command or query, and route must have a row in this file's permission
+// tables.
 func TestPermissionTablesAreComplete(t *testing.T) {
 	listed := map[string]bool{}
 	for _, o := range operations {
@@ -339,7 +342,7 @@ func TestSingleMethods(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/call/board/mine", "")
 }
 
-// The first lookup of an uncached instance must not search for a name to suggest.
+// The first lookup of an object that is not cached must not search for a similar name to suggest.
 func TestUncachedObjectHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}

@@ -21,7 +21,7 @@ type sharing struct {
 	id    string
 	body  io.Closer
 	lines *bufio.Scanner
-	early map[string][]streamRecord // records that were read while looking for another item's
+	early map[string][]streamRecord // records that were read while waiting for another item's record
 	ids   map[string]string         // the id of each item's last message
 }
 
@@ -161,14 +161,15 @@ func TestItemErrors(t *testing.T) {
 		s.expect(421, `/"code":"closed"`, "POST /v1/mirror/kv?stream=other&item=4", "", "Accept: text/event-stream")
 		s.expect(421, `/"code":"closed"`, "DELETE /v1/stream/other/3", "")
 
-		// A DELETE that overtakes its POST must not leave an item that nobody reads.
+		// If the DELETE for an item arrives before the POST that adds it, the POST is refused.
+		// Otherwise it would leave an item that nobody reads.
 		s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/5", "")
 		s.expect(400, `/already been used`, sh.item(5, "/v1/mirror/kv"), "")
 	})
 }
 
-// The request for a live query gets a response even if the shared stream ends before the first
-// result is sent. The stream's group then closes the watch without telling the item.
+// The request that adds a live query to a shared stream gets a response even if the stream ends
+// before the first result. In that case the watch is closed without any notification to the item.
 func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	s := newSite(t, node.Config{})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -221,11 +222,11 @@ func TestSharedStreamBelongsToLogin(t *testing.T) {
 	}
 }
 
-// While a large mirror loads, another item's updates are still delivered. A large initial
-// value, which is a single message, is directed to a separate connection.
+// While a large mirror loads on a shared stream, the updates of other items are still delivered. A
+// watch whose initial value is one large message is told to use a separate connection.
 func TestLargeItem(t *testing.T) {
 	s := newSite(t, node.Config{})
-	s.fill(1000, 20_000) // more than the sockets buffer
+	s.fill(1000, 20_000) // more data than the socket buffers can hold
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	sh := s.share(ctx)
@@ -256,7 +257,8 @@ func (s *site) fill(n, size int) {
 	}
 }
 
-// The items of a client that has stopped reading stay within the node's budget.
+// If a client stops reading a shared stream, the updates buffered for its items stay within the
+// node's memory budget.
 func TestStalledSharedStream(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 64 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -270,7 +272,9 @@ func TestStalledSharedStream(t *testing.T) {
 		if _, err := s.member.Call(ctx, "kv", "set", "k", fmt.Sprint(written, strings.Repeat("x", 100_000))); err != nil {
 			t.Fatal(err)
 		}
-		if held.Load() > held.Limit()*5/4 { // an update is charged before room is made for it
+		// Allow some excess, because an update is counted before older ones are dropped to make
+		// room for it.
+		if held.Load() > held.Limit()*5/4 {
 			t.Fatalf("the items hold %d bytes of %d", held.Load(), held.Limit())
 		}
 	}

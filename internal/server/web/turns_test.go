@@ -28,8 +28,8 @@ func (s *site) expectLines(path string, pairs []string, headers ...string) {
 	}
 }
 
-// A query sees the writes on the lines before it and none of those after it, also
-// with an idempotency key.
+// A query in a batch sees the writes of the lines before it, and none of the lines after it. That
+// also holds with an idempotency key.
 func TestBatchRunsInOrder(t *testing.T) {
 	s := newSite(t, node.Config{})
 	value := 0
@@ -46,11 +46,11 @@ func TestBatchRunsInOrder(t *testing.T) {
 		return pairs
 	}
 	s.expectLines("/v1/calls", lines(1))
-	s.expectLines("/v1/calls", lines(linesMax/4)) // more lines than can be in flight
+	s.expectLines("/v1/calls", lines(linesMax/4)) // a batch with more lines than can be in flight at once
 	s.expectLines("/v1/calls", lines(20), "Idempotency-Key: "+s.session()+".1")
 }
 
-// A line sees the objects that earlier lines created, and not those that they dropped.
+// A line of a batch sees the objects that earlier lines created, and not those that they dropped.
 func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s := newSite(t, node.Config{})
 	var pairs []string
@@ -73,7 +73,7 @@ func TestBatchSeesItsOwnObjects(t *testing.T) {
 func TestBatchStopsAfterATimeout(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end\nfunction S.query:zero() return 0 end")
-	s.expect(200, `/\[0\]`, "GET /v1/call/spin/zero", "") // caches the description
+	s.expect(200, `/\[0\]`, "GET /v1/call/spin/zero", "") // makes the server cache the object's description
 	_, text := s.ask("POST /v1/calls?timeout=50ms", `["spin","loop"]`+"\n"+`["counter","inc"]`+"\n"+`["counter","get"]`+"\n"+`["counter","inc"]`)
 	if strings.Contains(text, "values") {
 		t.Errorf("a line ran after the timeout: %s", text)

@@ -43,7 +43,8 @@ func TestLargeIntegers(t *testing.T) {
 			t.Fatalf("%d: got %s, want %s", first+i, lines[i], want)
 		}
 	}
-	// This is how a TypeScript client of the first release sends 2^60.
+	// The TypeScript client of the first release sends 2^60 in this rounded form. The server
+	// accepts it only from that client, which it recognizes by the timeout in milliseconds.
 	s.expect(200, `/\[1152921504606846976\]`, "POST /v1/calls?timeout=3000ms", `["e","any",1152921504606847000]`)
 	s.expect(200, `/can't hold`, "POST /v1/calls?timeout=3.0s", `["e","any",1152921504606847000]`)
 }
@@ -91,7 +92,9 @@ func TestExactForm(t *testing.T) {
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["bag",{"$map":[[1001,3]]}]`)
 	s.expect(200, `/\[{"\$map":\[\[1001,3\]\]}\]`, "GET /v1/state/kv/data/bag?values=exact", "")
 	var streams []*bufio.Scanner
-	for _, form := range []string{"plain", "exact"} { // at the same time: they must not share a feed
+	// Keep a watch of each form open at the same time, to check that they don't share encoded
+	// updates.
+	for _, form := range []string{"plain", "exact"} {
 		answer := s.request(t.Context(), "GET /v1/watch/kv/data/bag?values="+form, "", "Prefer: heartbeat=1")
 		defer answer.Body.Close()
 		if got := answer.Header.Get("Preference-Applied"); got != "heartbeat=1" {

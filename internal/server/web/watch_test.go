@@ -22,7 +22,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// shapes has tables of every JSON form that span several pages.
+// shapes is a script whose tables cover every JSON form, and are large enough to be sent in several
+// pages.
 const shapes = `local S = object "shapes"
 local function filled(key, n)
   local t = {}
@@ -118,7 +119,8 @@ func TestPagedInitialValue(t *testing.T) {
 	})
 }
 
-// addPage returns a table with the entries of a page at a path.
+// addPage adds the entries of one page of an initial value to table, at the given path, and returns
+// the result.
 func addPage(table any, path []any, page streamRecord) any {
 	list, isList := table.([]any)
 	switch {
@@ -161,7 +163,9 @@ func TestMirrorLoads(t *testing.T) {
 
 func TestMirrorFollows(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		s.events(ctx, "/v1/watch/shapes") // an overlapping watch must not split the call's changes
+		// Open a second watch that overlaps the mirror. The mirror must still get all changes of a
+		// call together.
+		s.events(ctx, "/v1/watch/shapes")
 		next := s.records(ctx, "/v1/mirror/shapes/small?heartbeat=15s")
 		load, _ := next()
 		next()
@@ -203,7 +207,8 @@ func TestMirrorFollows(t *testing.T) {
 	})
 }
 
-// A restored cluster has another id, and higher indexes.
+// A mirror that resumes with the id of another cluster, as happens after a restore, gets an error
+// that says so.
 func TestMirrorOfAnotherCluster(t *testing.T) {
 	newSite(t, node.Config{}).expect(404, `/restored`, "GET /v1/mirror/kv", "", "Last-Event-ID: 00ff.1")
 }
@@ -235,8 +240,8 @@ func TestQuietTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
-		// Emit in two steps, because the watch's first cursor must not expire before
-		// the watch is live.
+		// Emit the events in two steps, so that the watch's first cursor can't expire before the
+		// watch has started.
 		for _, step := range [][2]string{{"100", "id: 100." + s.node.Cluster()}, {"50", "id: 150." + s.node.Cluster()}} {
 			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",`+step[0]+`]`)
 			for lines.Text() != step[1] {
@@ -250,8 +255,8 @@ func TestQuietTopic(t *testing.T) {
 			t.Errorf("after event 50: %+v", r)
 		}
 
-		// A read followed by a subscription from its index misses no event, even if that
-		// takes several replays.
+		// A client that reads the state and then subscribes from the index of that read misses no
+		// event, even if the server has to replay them in several batches.
 		if err := s.member.SetSetting(ctx, "events", 10_000); err != nil {
 			t.Fatal(err)
 		}
@@ -299,7 +304,7 @@ func TestStalledWatchers(t *testing.T) {
 	}
 }
 
-// A stream pauses only when many messages are sent.
+// The pacer delays a stream only when many messages are being sent.
 func TestPacer(t *testing.T) {
 	var p pacer
 	if pause := p.pause(); pause > 0 {
@@ -321,7 +326,7 @@ func TestConnectionLimit(t *testing.T) {
 		return a
 	}}))
 	s := newSite(t, node.Config{Memory: 32 << 20, Logger: log})
-	const limit = 64 - 64/8 // the lowest limit that any node has
+	const limit = 64 - 64/8 // the connection limit of a node with very little memory
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for i := range limit {
@@ -348,8 +353,8 @@ func TestConnectionLimit(t *testing.T) {
 	}
 }
 
-// Event numbers start again in a new cluster, so a subscriber of the old one gets an error even
-// if the new one has reached its number.
+// Event numbers start over in a new cluster. A subscriber that resumes from the old cluster's event
+// number gets an error, even if the new cluster has reached that number.
 func TestEventsOfAnotherCluster(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",5]`)
@@ -368,7 +373,8 @@ func TestEventsOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// A relaying server reports a restore just as a node does.
+// A server that relays through a client tells its watchers about a restore, just as a node's own
+// server does.
 func TestRelayAfterRestore(t *testing.T) {
 	s, restored := newSite(t, node.Config{}), newSite(t, node.Config{})
 	var target atomic.Pointer[node.Node]

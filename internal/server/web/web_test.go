@@ -41,7 +41,7 @@ type site struct {
 	member *client.Client
 	url    string
 	http   *http.Client
-	login  *client.Target // nil sends no credentials
+	login  *client.Target // the credentials to send, or nil for none
 }
 
 func newSite(t testing.TB, conf node.Config) *site {
@@ -52,7 +52,7 @@ func newSite(t testing.TB, conf node.Config) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.Kill)
-	go OfNode(n, nil).Serve(n.Web()) // it ends with the node
+	go OfNode(n, nil).Serve(n.Web()) // Serve returns when the node stops
 	select {
 	case <-n.Ready():
 	case <-time.After(patience):
@@ -62,7 +62,7 @@ func newSite(t testing.TB, conf node.Config) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() }) // always nil
+	t.Cleanup(func() { c.Close() }) // Close always returns nil
 	s := &site{t: t, node: n, member: c, url: "http://" + n.Addr(), http: &http.Client{Transport: &http.Transport{}}}
 	t.Cleanup(s.http.CloseIdleConnections)
 	s.deploy("counter", "kv", "lock")
@@ -158,7 +158,8 @@ func TestRequests(t *testing.T) {
 		{"POST /v1/call/counter/nope", `[]`, 404, `/no method 'nope' in counter`},
 		{"POST /v1/call/nope/inc", `[]`, 404, `/no object 'nope'`},
 		{"POST /v1/call/kv/set", `["size",{"w":3,"h":[1,{"$number":"nan"}],"b":{"$bytes":"AAH/"},"m":{"$map":[[1,"x"],["1","y"]]}}]`, 200, `/^{"values":\[null\]`},
-		{"POST /v1/call/kv/set", `["big",[1152921504606846976,-18446744073709551616,1e+21,1e-7,9007199254740993.5]]`, 200, `/^{"values":\[null\]`}, // 2^60, -2^64 and others
+		// The first two numbers are 2^60 and -2^64, which a float64 holds exactly.
+		{"POST /v1/call/kv/set", `["big",[1152921504606846976,-18446744073709551616,1e+21,1e-7,9007199254740993.5]]`, 200, `/^{"values":\[null\]`},
 		{"GET /v1/call/kv/get/big", ``, 200, `/^{"values":\[\[1152921504606846976,-18446744073709551616,1e\+21,1e-7,9007199254740994\]\]`},
 		{"GET /v1/call/kv/get/size", ``, 200, `/^{"values":\[{"b":{"\$bytes":"AAH/"},"h":\[1,{"\$number":"nan"}\],"m":{"\$map":\[\[1,"x"\],\["1","y"\]\]},"w":3}\]`},
 		{"GET /v1/state/kv/data/size/h/1", ``, 200, `/^{"values":\[1\]`},
@@ -176,7 +177,7 @@ func TestRequests(t *testing.T) {
 		{"GET /v1/call/a/one", ``, 200, `/^{"values":\[1\]`},
 		{"PUT /v1/scripts/a.lua", "object 'a' oops", 400, `/a.lua:1`},
 		{"POST /v1/scripts", `{"b.lua":"object 'b'","c.lua":"object 'c' oops"}`, 400, `/c.lua:1`},
-		{"GET /v1/state/b", ``, 404, `/no object`}, // a deploy is atomic
+		{"GET /v1/state/b", ``, 404, `/no object`}, // the failed deploy did not create b either
 		{"POST /v1/scripts", `[]`, 400, `/script names to their source`},
 		{"GET /v1/objects", ``, 200, `/"name":"a.lua"`},
 		{"DELETE /v1/objects/a", ``, 204, ``},
@@ -224,8 +225,8 @@ function Odd.query:f() return 1, {} end`)
 	s.expect(200, `/"/v1/call/odd/f"`, "GET /v1/openapi.json", "")
 }
 
-// Readiness depends only on this node. The client that queries all members may have
-// moved to another node after this one stopped responding for a while.
+// A node's readiness depends only on that node. It must not come from the server's cluster-wide
+// client, which may have moved to another node while this one was unresponsive.
 func TestReadinessIsLocal(t *testing.T) {
 	other := newSite(t, node.Config{})
 	alone, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Expect: 2}) // the second node never joins
@@ -379,7 +380,8 @@ func TestWatchPath(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var all []func() (string, string)
-	for range 3 { // later watchers get the same initial value
+	// Start three watchers, one after another. Each must get the same initial value.
+	for range 3 {
 		next := s.events(ctx, "/v1/watch/kv/data")
 		if _, data := next(); !strings.Contains(data, `"kind":"picture"`) || !strings.Contains(data, `"value":{"a":1`) {
 			t.Errorf("first: %s", data)
@@ -440,7 +442,8 @@ func TestWatchTopic(t *testing.T) {
 	count(s.events(ctx, "/v1/watch?topic=acquired&from=0"), 9)
 	count(now, 4)
 	s.expect(400, `/Last-Event-ID`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: x")
-	s.expect(400, `/no event 10 yet, the newest is 9`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: 10") // an id from before the cluster was restored
+	// An id beyond the newest event, as a client could have from before a restore, is rejected.
+	s.expect(400, `/no event 10 yet, the newest is 9`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: 10")
 }
 
 // A client that stops reading blocks nobody else, and ends with the right value when it
@@ -451,7 +454,7 @@ func TestSlowReader(t *testing.T) {
 	defer cancel()
 	slow, quick := s.events(ctx, "/v1/watch/kv/data"), s.events(ctx, "/v1/watch/kv/data")
 	big := strings.Repeat("x", 512<<10)
-	const n = 40 // more than the sockets and the queue hold
+	const n = 40 // enough updates to overflow the socket buffers and the watch's queue
 	for i := 1; i <= n; i++ {
 		s.expect(200, `/values`, "POST /v1/call/kv/set", fmt.Sprintf(`["k",["%s",%d]]`, big, i))
 	}
@@ -640,7 +643,8 @@ func TestResponsesHaveDeadlines(t *testing.T) {
 func TestBodies(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
-	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1))) // has no Content-Length
+	// MultiReader hides the body's size, so the request has no Content-Length.
+	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1)))
 	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
 		t.Error("a body that is too long is taken")
 	}

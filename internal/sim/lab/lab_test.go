@@ -93,7 +93,7 @@ func TestSameSeedSameWorld(t *testing.T) {
 	}
 }
 
-// TestControl exercises the operations that a spec can perform on nodes.
+// TestControl exercises the operations with which a Lua spec controls the simulated nodes.
 func TestControl(t *testing.T) {
 	w := counting(t, 1, nil)
 	c := w.NewClient("c")

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// A month passes within a limit of ten minutes of simulated time. Timers of objects and of
-// clients fire on time and in order, and calls and watches still work afterwards.
+// The simulator skips idle time, so a test can wait for a month within a limit of ten minutes of
+// simulated activity. Timers of objects and of clients fire on time and in order, and calls and
+// watches still work afterwards.
 func TestIdleTimeIsSkipped(t *testing.T) {
 	dir := t.TempDir()
 	for name, source := range map[string]string{

@@ -17,7 +17,8 @@ func TestAddrs(t *testing.T) {
 			t.Errorf("%s was given away twice", other)
 		}
 	})
-	for range 2 * blockSize { // enough for the allocator to wrap around
+	// Request enough addresses for the allocator to wrap around.
+	for range 2 * blockSize {
 		if addr := Addrs(t, 1)[0]; addr == other {
 			return
 		}

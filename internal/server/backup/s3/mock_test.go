@@ -54,7 +54,8 @@ func TestProfiles(t *testing.T) {
 	var seen []string
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, scope, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
-		parts := append(strings.Split(scope, "/"), "", "", "") // key, date, region, service
+		// The credential scope consists of the key, date, region and service.
+		parts := append(strings.Split(scope, "/"), "", "", "")
 		role := r.PostFormValue("RoleArn")
 		mu.Lock()
 		defer mu.Unlock()

@@ -83,7 +83,7 @@ func TestProfileFiles(t *testing.T) {
 		"half of the keys":       {"[default]\n" + local, "[default]\naws_access_key_id = id\n", "", "must both be set"},
 		"half of the variables":  {"[default]\n" + local + keys, "", "AWS_ACCESS_KEY_ID=env", "AWS_SECRET_ACCESS_KEY is not"},
 
-		// None of these may fall back to Amazon.
+		// Each of these mistakes must be an error, not a silent fallback to Amazon's endpoint.
 		"mistyped profile":  {"[profile shop]\n" + local, "", envKeys + "AWS_PROFILE=shpo", `the AWS profile "shpo" does not exist`},
 		"missing prefix":    {"[shop]\n" + local, "", envKeys + "AWS_PROFILE=shop", "it needs a section [profile shop]"},
 		"mistyped services": {"[default]\nservices = lcoal\n" + keys, "", "", "no section [services lcoal]"},
@@ -143,7 +143,7 @@ echo "{\"Version\": ${VERSION:-1}, \"AccessKeyId\": \"process\", \"SecretAccessK
 		`env VERSION=2 "HELPER"`:  "expected JSON with Version 1",
 		`"HELPER" 'hunter2", "x'`: "expected JSON",
 	} {
-		// The process takes precedence over keys in the config file.
+		// The profile also has static keys, over which credential_process must take precedence.
 		configure(t, "[profile shop.prod]\naws_access_key_id = id\naws_secret_access_key = s\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper),
 			"[shop]\naws_access_key_id = other\naws_secret_access_key = s\n", "AWS_PROFILE=shop.prod", "AWS_ENDPOINT_URL=http://127.0.0.1:1")
 		if got := resolved(); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
@@ -167,7 +167,7 @@ func TestSplitWords(t *testing.T) {
 	}
 }
 
-// A running node picks up new keys, but not together with a new endpoint.
+// A running node picks up new AWS keys, unless the configured endpoint has changed as well.
 func TestKeysAreReadAgain(t *testing.T) {
 	var key atomic.Value
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
