@@ -14,8 +14,9 @@ import (
 )
 
 // forms are annotations that lua-language-server accepts without a warning. Each describes a
-// parameter x, and comes with Lua values. A strict object and the language server both accept the
-// good values and reject the bad ones. Only the strict object rejects the worse ones.
+// parameter x, and comes with three lists of Lua values. A strict object and the language server
+// both accept the values in good and reject those in bad. Only the strict object rejects those in
+// worse.
 var forms = []struct {
 	comment          string
 	good, bad, worse []string
@@ -69,13 +70,13 @@ var forms = []struct {
 
 func vals(list ...string) []string { return list }
 
-// formScript returns a script whose method put has the comment, and whose method value
-// returns its nth value.
+// formScript returns a script with two methods: put, which is annotated with comment, and value,
+// which returns the nth of the given values.
 func formScript(comment string, values []string) string {
 	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", comment, strings.Join(values, ", "))
 }
 
-// put calls the method put of a formScript with its value i.
+// put calls the put method of a script from formScript, passing value number i of that script.
 func (r *rig) put(i int) command.Result {
 	value := r.query(command.AppendQuery(nil, "s", "value", args(i+1)))
 	if value.Code != command.CodeOK {
@@ -111,7 +112,7 @@ func TestLanguageServerAgrees(t *testing.T) {
 		t.Skip("lua-language-server is not installed: conda-forge has it")
 	}
 	var lines []string
-	bad := map[int]string{} // by zero-based line
+	bad := map[int]string{} // the calls with bad values, by zero-based line number
 	for _, form := range forms {
 		lines = append(append(lines, strings.Split("do\n"+form.comment, "\n")...), `local function put(x) error(x) end`)
 		for i, value := range slices.Concat(form.good, form.bad) {
@@ -126,7 +127,8 @@ func TestLanguageServerAgrees(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "forms.lua"), []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// It exits with 1 because of the bad values.
+	// Ignore the exit status. The language server exits with 1, because it warns about the bad
+	// values.
 	out, _ := osexec.Command(program, "--check="+dir, "--checklevel=Warning", "--check_format=json", "--check_out_path="+report, "--logpath="+t.TempDir()).CombinedOutput()
 	var files map[string][]struct {
 		Message string
@@ -155,8 +157,8 @@ const (
 	logged    = "local function logged(f) return function(self, ...) return f(self, ...) end end\n"
 )
 
-// misses are script fragments that follow the declaration of a strict object S. Each has the start
-// of its expected error, if any.
+// misses are script fragments with annotations that are almost right. Each is appended to the
+// declaration of a strict object S, and is paired with the start of its expected error, if any.
 var misses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},
@@ -238,7 +240,8 @@ func TestStrictRejectsNearMisses(t *testing.T) {
 	}
 }
 
-// A module may use other tools' comments, but must not annotate a function that is wrapped.
+// A module may contain comments that are meant for other tools. But if a strict object wraps a
+// module's annotated function, the annotation would have no effect, so the deploy fails.
 func TestStrictNearMissesInModules(t *testing.T) {
 	const module = "local M = {}\n-- @param n the count\n-- @field a thing\n---@private\nM.count = 0\n---@param x integer\nfunction M.set(self, x) end\nreturn M"
 	for method, want := range map[string]string{
@@ -298,10 +301,12 @@ func TestVersion3Annotations(t *testing.T) {
 	}
 }
 
-// A script keeps the rules that it was deployed under until its source changes.
+// A script's annotations are interpreted by the rules of the machine version under which it was
+// deployed, until its source changes.
 func TestAnnotationRulesFollowTheSource(t *testing.T) {
 	const old = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
-	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}" // version 3 does not require the field
+	// Machine version 3 does not enforce this module's quoted field name.
+	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}"
 	r := newRigV3(t)
 	r.deployAll("m.lua", module, "s.lua", old, "first.lua", "object 'first'")
 	r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")

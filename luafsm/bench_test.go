@@ -127,7 +127,8 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 			r.m.Apply(raft.Entry{Index: r.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: single[next%len(single)]}, &res)
 			next++
 			if calls++; calls%256 == 0 {
-				runtime.Gosched() // as the node's applier does, every 16 KiB
+				// Yield as the node's applier does, which is after every 16 KiB of commands.
+				runtime.Gosched()
 			}
 			now := time.Now()
 			longest = max(longest, now.Sub(last))
@@ -136,7 +137,7 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 		return calls, longest, last.Sub(begin)
 	}
 	var beside, alone, publish time.Duration
-	var longest, longestAlone []float64 // µs, one per round
+	var longest, longestAlone []float64 // the longest stall of each round, in µs
 	for range rounds {
 		done := make(chan struct{})
 		start := time.Now()
@@ -164,7 +165,7 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 	b.ReportMetric(alone.Seconds()/beside.Seconds()*100, "%throughput")
 	for name, of := range map[string][]float64{"µs-longest": longest, "µs-longest-alone": longestAlone} {
 		slices.Sort(of)
-		b.ReportMetric(of[rounds/2], name) // the median over rounds; each round takes one snapshot
+		b.ReportMetric(of[rounds/2], name) // the median of the rounds, each of which takes one snapshot
 		b.ReportMetric(of[rounds-1], name+"-max")
 	}
 	b.ReportMetric(float64(publish.Nanoseconds())/1000, "µs-publish")

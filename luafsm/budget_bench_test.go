@@ -42,8 +42,8 @@ function T.replicated:run()
 %s
 end`
 
-// longKeySpenders are loops that are only expensive when keys are long. This one converts a table
-// to trees and back, which visits all its keys.
+// longKeySpenders are loops that are expensive only if a table's keys are long. The loop here
+// switches a table between its compact and tree representations, which visits all its keys.
 var longKeySpenders = []spender{
 	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 }
@@ -51,9 +51,10 @@ var longKeySpenders = []spender{
 // spendSlowdownMax is the factor by which a loop in any context may be slower than the slowest plain loop.
 const spendSlowdownMax = 2
 
-// BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget:
-// by itself, at the maximum depth of three kinds of call, and beside keys of 1 MB. It fails if
-// depth or long keys let a loop take more than twice as long as the slowest plain one.
+// BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget. It
+// runs each loop by itself, nested to the maximum depth in three kinds of call, and on a table with
+// 1 MB keys. It fails if depth or long keys let a loop take more than twice as long as the slowest
+// plain loop.
 func BenchmarkSpendBudget(b *testing.B) {
 	var slowestPlain time.Duration
 	for _, where := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
@@ -73,7 +74,7 @@ func BenchmarkSpendBudget(b *testing.B) {
 				switch {
 				case where == "plain":
 					slowestPlain = max(slowestPlain, took)
-				case slowestPlain == 0: // -bench has excluded the plain loops
+				case slowestPlain == 0: // no baseline, because -bench has excluded the plain loops
 				case took > spendSlowdownMax*slowestPlain:
 					b.Errorf("%v, while the slowest plain loop takes %v", took, slowestPlain)
 				default:
@@ -100,7 +101,8 @@ func spenderIn(b *testing.B, where, body string) (*rig, []byte) {
 		r.apply(cmd)
 		return r, cmd
 	}
-	for frames := callDepthMax - 10; ; frames -= 10 { // the loop needs some frames itself
+	// Find the deepest nesting that leaves enough stack frames for the loop itself.
+	for frames := callDepthMax - 10; ; frames -= 10 {
 		cmd := command.AppendCall(nil, 0, 0, "t", "nested", args(where, frames))
 		if res := r.apply(cmd)[0]; !strings.Contains(res.Message, errStack.text) || frames == 0 {
 			return r, cmd

@@ -13,7 +13,7 @@ import (
 
 type spender struct {
 	name, body string
-	ends       bool // finishes within the budget
+	ends       bool // whether the body finishes within the budget
 }
 
 // spenders are loops that run until a call's budget is exhausted. They show the worst-case cost of
@@ -167,7 +167,7 @@ var spenders = []spender{
 // longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
-// manyShared puts n local variables, and their names, into body.
+// manyShared inserts the declarations of n local variables, and the list of their names, into body.
 func manyShared(n int, body string) string {
 	names := make([]string, n)
 	for i := range names {
@@ -177,15 +177,16 @@ func manyShared(n int, body string) string {
 	return "local last " + fmt.Sprintf(body, "local "+all, all)
 }
 
-// The memory that one step may allocate. No test limits the time, which depends on the host's load,
-// but an allocation takes about as long as a step should.
+// These constants limit what one step of a call's budget may allocate. The tests don't limit time,
+// which depends on the host's load. Allocations stand in for it, because one takes about as long as
+// a step should.
 const (
 	stepAllocs = 1  // allocations per step
 	stepBytes  = 64 // bytes per step, in addition to the result and twice the charged bytes
 )
 
-// Every spender terminates and changes nothing but the index. Its allocations are bounded by its
-// charges.
+// Every loop in spenders terminates and changes nothing but the log index. Its allocations are
+// bounded by what it was charged.
 func TestSpendBudget(t *testing.T) {
 	for _, s := range effort.Sample(spenders, 24, 4) {
 		r, twin := newRig(t), newRig(t)

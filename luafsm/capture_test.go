@@ -39,7 +39,8 @@ func TestChunkKeepsNoIterator(t *testing.T) {
 	r.expect("iterators that the chunk has used up", show(r.call("t", "run")), "a1b2c3 1")
 }
 
-// A chunk must behave the same when it runs again, whatever the settings are by then.
+// A script's top-level chunk runs again after a restore and must then behave the same, so it must
+// not be affected by the cluster's settings.
 func TestChunkSeesNoSettings(t *testing.T) {
 	r := newRig(t)
 	for name, value := range map[string]float64{"nesting": 4, "string_bytes": 4096} {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// Each operation has a minimum charge. In the spenders' loops, an undercharge would only show as
-// extra time, which no test measures.
+// Each operation is charged at least a minimum amount. TestSpendBudget would miss an undercharge,
+// which only makes a loop run longer.
 func TestCharges(t *testing.T) {
 	for _, c := range []struct {
 		name, body string
@@ -121,8 +121,8 @@ func TestClosuresAreCharged(t *testing.T) {
 	}
 }
 
-// Function definitions keep their meaning, although they are rewritten as assignments, and local
-// functions are followed by a charge.
+// The compiler rewrites function definitions as assignments, and adds a charge after each local
+// function. The definitions must keep their meaning.
 func TestFunctionDefinitions(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{`local function f(n) if n == 0 then return 0 end return 1 + f(n - 1) end return f(5)`, "5"},
@@ -142,7 +142,8 @@ func TestFunctionDefinitions(t *testing.T) {
 	}
 }
 
-// There is a limit on the variables that active functions share with closures.
+// There is a limit on how many local variables of running functions may be captured by closures at
+// once.
 func TestOpenVariablesAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		depth int
@@ -184,8 +185,8 @@ function T.replicated:cancel(id) return cancel(id) end`)
 	}
 }
 
-// In version 1, each entry after a hole is charged before the write, and twice if the table is in
-// the state.
+// In machine version 1, making a hole in a list moves all the items after it. Each of them is
+// charged before the write, and charged twice if the list is in the state.
 func TestMovesAreCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'
@@ -243,8 +244,8 @@ func TestHolesOutsideTheStateAreChargedInVersion1(t *testing.T) {
 	}
 }
 
-// In version 1, cancelling the first timer moves all the others out of the sequence of timer ids, which is
-// charged.
+// In machine version 1, cancelling the first timer leaves a hole in the list of timers, which moves
+// all the others. Those moves are charged.
 func TestCancelIsCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'
@@ -260,7 +261,8 @@ function T.replicated:cancel(id) cancel(id) error("no") end`)
 	}
 }
 
-// Tables are charged before the check of whether they may enter the state.
+// A call that stores many new tables is charged for them before the state machine checks whether
+// they may enter the state.
 func TestFreshTablesAreCharged(t *testing.T) {
 	r, twin := newRig(t), newRig(t)
 	for _, r := range []*rig{r, twin} {

@@ -32,7 +32,7 @@ func (r *rig) exec(source string, values ...any) string {
 	return r.cmd(command.AppendExec(nil, source, args(values...)))
 }
 
-// A chunk can write any object and call any method, and leaves no code behind.
+// A chunk sent with exec can write any object and call any method, and leaves no code behind.
 func TestExec(t *testing.T) {
 	r := newBank(t)
 	watch := r.m.WatchPlace("bank", nil)

@@ -25,8 +25,8 @@ func large(n int) string {
 	return strings.Repeat("do local _ = function(a) local x = a + 1 return x * a - 2 .. 'y' end end\n", n)
 }
 
-// Scripts are compiled only when they are deployed or restored. An overflow, the deploy of another
-// script and a Querier do not recompile them.
+// Scripts are compiled only when they are deployed or restored. They are not recompiled after a
+// stack overflow, for the deploy of another script, or for a new Querier.
 func TestScriptsAreCompiledOnce(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", codeScript)
@@ -53,7 +53,7 @@ func TestScriptsAreCompiledOnce(t *testing.T) {
 	}
 }
 
-// The cost of an overflow does not depend on the amount of code.
+// The cost of recovering from a stack overflow does not depend on the amount of deployed code.
 func TestOverflowIsCheap(t *testing.T) {
 	overflow := func(extra int) uint64 {
 		r := newRig(t)
@@ -73,7 +73,7 @@ func TestOverflowIsCheap(t *testing.T) {
 	}
 }
 
-// After an overflow, the state machine matches a restored one in results, charges and digests.
+// After a stack overflow, the state machine matches a restored one in results, charges and digests.
 func TestOverflowLeavesNoTrace(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", codeScript)

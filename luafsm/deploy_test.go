@@ -508,7 +508,8 @@ func TestDescribedSince(t *testing.T) {
 		v := m.Publish()
 		defer v.Release()
 		res := decodeResult(t, NewQuerier().Query(v, command.AppendDescribeSince(nil, since), nil))
-		return len(res.Values) == 1 // an empty list
+		// If the client's description is still current, the response is a one-byte empty list.
+		return len(res.Values) == 1
 	}
 	at := uint64(r.m.Index())
 	if !fresh(r.m, at) || fresh(r.m, at-1) {

@@ -20,19 +20,19 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// TestDocExamples runs the examples of these pages. A page is read block by block:
+// docPages lists the files of the manual whose examples TestDocExamples runs. Each code block is
+// handled according to its kind:
 //
-//   - ```lua with lines "expr --> result": the lines are the body of a replicated
-//     method of a scratch object. Each expression is evaluated in a call of its
-//     own, after the lines above it.
-//   - ```lua that defines objects begins with a comment with its file's name. It
-//     is deployed, unless the text after it deploys or checks it.
-//   - ```text has calls, "> object:method(...)", commands, "$ syncsh ...", and
-//     waiting, "# 5 seconds later", each followed by what it prints.
-//   - any other ```lua has a comment before it, <!-- not run: why -->.
+//   - A lua block with lines of the form "expr --> result" is the body of a replicated method of
+//     a scratch object. Each expression is evaluated in its own call, after the lines above it.
+//   - A lua block that defines objects starts with a comment that gives its file name. It is
+//     deployed, unless the text after it deploys or checks it.
+//   - A text block has calls ("> object:method(...)"), commands ("$ syncsh ...") and pauses
+//     ("# 5 seconds later"), each followed by its expected output.
+//   - Any other lua block must be preceded by the comment <!-- not run: why -->.
 //
-// Each heading starts a new state machine. go test -run TestDocExamples -update writes the actual
-// results into the page.
+// Each heading starts a new state machine. "go test -run TestDocExamples -update" writes the
+// actual results into the files.
 var docPages = []string{"../docs/LUA.md", "../docs/DEPLOYING.md", "../docs/LIBRARY.md"}
 
 const notRun = "<!-- not run: "
@@ -46,20 +46,20 @@ var (
 	docAt      = regexp.MustCompile(`example\.lua:[0-9]+:([0-9]+:)? `)
 )
 
-// docRun is the state of a run through one page.
+// docRun holds the state for running the examples of one Markdown file of the manual.
 type docRun struct {
 	t      testing.TB
 	lines  []string
-	out    []string // the page with the actual results
+	out    []string // the file's lines, with the actual results filled in
 	wrong  []string
 	ran    strings.Builder // all code that was run
 	rig    *rig
 	files  map[string]string
-	seen   uint64 // number of the last event that was listed
+	seen   uint64 // the number of the last event that was listed
 	checks int
 }
 
-// runDoc runs the examples of a page.
+// runDoc runs the examples in the text of one Markdown file of the manual.
 func runDoc(t testing.TB, page string) *docRun {
 	d := &docRun{t: t, lines: strings.Split(page, "\n")}
 	d.section()
@@ -108,7 +108,8 @@ func (d *docRun) fail(line int, format string, args ...any) {
 	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// lua runs a block or saves it for later; after is the text that follows it.
+// lua runs a Lua code block of the manual, or saves it for a later command to deploy. after is the
+// text that follows the block.
 func (d *docRun) lua(line int, block []string, note, after string) {
 	text := strings.Join(block, "\n")
 	switch {
@@ -151,13 +152,13 @@ func (d *docRun) expressions(line int, block []string) []string {
 		}
 		last, again := "return "+expr, "local _ = "+expr
 		if _, err := parse.Parse(strings.NewReader(last), ""); err != nil {
-			last, again = expr, expr // a statement
+			last, again = expr, expr // the line is a statement, so it has no value to return
 		}
 		got := docAt.ReplaceAllString(showDoc(evalDoc(d.t, append(slices.Clone(body), last))), "")
 		d.compare(line+i, expr, got, want)
 		out = append(out, expr+" --> "+got)
 		if strings.HasPrefix(got, "error: ") {
-			again = "" // it would make the next call fail too
+			again = "" // don't repeat a failing line, or the later lines would fail too
 		}
 		body = append(body, again)
 	}
@@ -181,7 +182,7 @@ func evalDoc(t testing.TB, body []string) command.Result {
 	return r.call("example", "run")
 }
 
-// showDoc formats a result as the page shows it after an arrow.
+// showDoc formats a result as the manual shows it after "-->".
 func showDoc(res command.Result) string {
 	if res.Code == command.CodeScript {
 		return "error: " + res.Message
@@ -196,7 +197,8 @@ func showDoc(res command.Result) string {
 	return strings.Join(values, ", ")
 }
 
-// text runs the commands in a block and compares their output with the other lines.
+// text runs the commands in a text block of the manual, and compares their output with the block's
+// other lines.
 func (d *docRun) text(line int, block []string) {
 	for i := 0; i < len(block); {
 		command := block[i]
@@ -321,7 +323,7 @@ func (d *docRun) syncsh(line int, name string, args []string) []string {
 	return nil
 }
 
-// setting changes a setting and shows it as the command does.
+// setting changes a setting and returns the lines that the CLI would print.
 func (d *docRun) setting(name string, v float64) []string {
 	if res := d.rig.apply(command.AppendSetting(nil, 0, 0, name, v))[0]; res.Code != command.CodeOK {
 		return docLines(res)
@@ -350,7 +352,7 @@ func (d *docRun) deploy(names []string) command.Result {
 	return d.rig.deployChecked(scripts.WithCron(d.scripts(names)))
 }
 
-// events returns the events since its last call, one per line.
+// events returns the events that were emitted since this method was last called, one per line.
 func (d *docRun) events() []string {
 	v := d.rig.m.Publish()
 	defer v.Release()
@@ -467,7 +469,7 @@ func TestDocExamples(t *testing.T) {
 		ran += d.ran.String()
 	}
 
-	// Every function that scripts can reach has an example.
+	// Every function that scripts can call must have an example in the manual.
 	want := slices.Collect(maps.Keys(ownFunctions))
 	want = slices.AppendSeq(want, maps.Keys(baseFunctions))
 	for l, lb := range libraries {
@@ -487,7 +489,7 @@ func TestDocExamples(t *testing.T) {
 		}
 	}
 
-	// The tables of limits agree with the code.
+	// The manual's tables of limits must agree with the code.
 	for _, s := range settings {
 		if row := fmt.Sprintf("| `%s` | %d | %d | %d |", s.name, s.def, s.min, s.max); !strings.Contains(manual, row) {
 			t.Errorf("the manual has no row %s", row)
@@ -513,7 +515,7 @@ func TestDocExamples(t *testing.T) {
 	}
 }
 
-// A wrong result is detected wherever it appears on a page.
+// The checker for the manual's examples detects a wrong result in any kind of code block.
 func TestDocExamplesDetectWrongResults(t *testing.T) {
 	const script = "```lua\n-- x.lua\nlocal X = object \"x\"\nfunction X:init() self.n = 0 end\n" +
 		"function X.replicated:inc() self.n = self.n + 1 emit(\"inc\", self.n) return self.n end\nfunction X.query:get() return self.n end\n```\n"

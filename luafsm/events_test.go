@@ -23,8 +23,8 @@ function T.replicated:say(n, fail) for i = 1, n do emit("x", i) end if fail then
 function T.replicated:big(n) emit("big", ("x"):rep(n)) end
 `
 
-// The event ring is part of the state. It is bounded, survives a snapshot and restore, omits the
-// events of failed calls, and reports when a subscriber has missed events.
+// The ring buffer of recent events is part of the state. It is bounded, survives a snapshot and
+// restore, omits the events of failed calls, and reports when a subscriber has missed events.
 func TestEventRing(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", emitting)
@@ -62,7 +62,8 @@ func TestEventRing(t *testing.T) {
 	r.expect("too big", show(r.call("t", "big", 70_000)), "script: t.lua:3: emit: argument #2: value is too large")
 }
 
-// The ring is bounded by bytes too.
+// The ring buffer of recent events is limited by its size in bytes, as well as by the number of
+// events.
 func TestEventRingBytes(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", emitting)

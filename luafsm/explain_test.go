@@ -191,7 +191,7 @@ func TestExplainMatchesTheCall(t *testing.T) {
 	}
 }
 
-// Under a quota that a call just fits or just exceeds, its explanation has the call's result,
+// Under a quota that a call just fits or just exceeds, explain predicts the call's real result,
 // including the size in the error message.
 func TestExplainRespectsQuota(t *testing.T) {
 	r := newRig(t)

@@ -101,7 +101,7 @@ func TestTimersWaitForTheirMethod(t *testing.T) {
 	}
 }
 
-// Dropping an object frees its timers, including those that version 1 has set.
+// Dropping an object frees its timers, including those that were set under machine version 1.
 func TestDropFreesTimers(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("jobs.lua", jobsScript)

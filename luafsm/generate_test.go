@@ -18,8 +18,9 @@ type generator struct {
 	vars    [3][]string // number, string and table variables in scope
 	fresh   int
 	nesting int
-	objects []string // that the code may call
-	// The calls' session, and its last issued and last acknowledged sequence numbers.
+	objects []string // the objects that the generated code may call
+	// These are the session of the generated calls, and its last issued and last acknowledged
+	// sequence numbers.
 	session, serial, acked uint64
 }
 
@@ -33,7 +34,7 @@ func newGenerator(seed uint64) *generator {
 	return &generator{Rand: rand.New(rand.NewPCG(seed, 0x5ca1ab1e))}
 }
 
-// pick chooses one of a list.
+// pick returns a random element of list.
 func pick[T any](g *generator, list ...T) T { return list[g.IntN(len(list))] }
 
 func (g *generator) line(format string, args ...any) { fmt.Fprintf(&g.b, format+"\n", args...) }
@@ -207,7 +208,7 @@ func (g *generator) block(n int) {
 	})
 }
 
-// local declares a variable of some kind.
+// local declares a new variable of the given kind, initialized to expr, and returns its name.
 func (g *generator) local(kind int, expr string) string {
 	v := g.name()
 	g.line("local %s = %s", v, expr)
@@ -280,7 +281,8 @@ func (g *generator) statement() {
 // write generates a statement that changes the state.
 func (g *generator) write() {
 	switch g.IntN(10) {
-	case 9: // -0 and NaN are canonicalized when they enter the state
+	// Store -0 or NaN, which must be canonicalized when they enter the state.
+	case 9:
 		zero := pick(g, "-0.0", "math.ceil(-0.5)", "json.decode('-0')", "0/0", "-(0/0)", "math.sqrt(-1)", "math.huge - math.huge")
 		g.line("%s = %s", pick(g, "self.z", "self.map.z", "self.list[1]", "self.nums[#self.nums + 1]"), pick(g, zero, "{"+zero+"}", "{z = "+zero+"}"))
 		g.line("self.sign = 1 / (tonumber(self.z) or 1)")
@@ -375,7 +377,8 @@ func (g *generator) matches() {
 func (g *generator) chunk() {
 	g.line("local kept = %s", pick(g, "1", "2", "pcall(copy, {{{{{{{1}}}}}}})", "select('#', pcall(json.encode, {{{{{{1}}}}}}))", "#('x'):rep(5000)",
 		"pcall(now)", "pcall(random)", "#table.concat({1, 2, 3}, '-')", "('a b c'):gsub('%a', string.upper)", "tostring(math.sin(1))", "{('k=v'):match('(%w+)=(%w+)')}"))
-	if g.IntN(12) == 0 { // refused
+	// Occasionally keep an iterator at the top level, which makes the deploy fail.
+	if g.IntN(12) == 0 {
 		g.line("local it = %s", pick(g, "('a b c'):gmatch('%a')", "pairs({1, 2, 3})", "(function() local n = 0 return function() n = n + 1 return n end end)()"))
 	} else {
 		g.line("local function it() return %s end", pick(g, "kept", "shared[1]", "type(kept)"))
@@ -396,7 +399,8 @@ func (g *generator) script(name string, version int, others []string) string {
 	g.line("function X.replicated:fire(x) self.fired = (self.fired or 0) + 1 self.last = x %s end", pick(g, "", "emit('fired', x)", "if self.fired > 3 then error('bad') end", "after(1, 'fire', self.fired)"))
 	for i := range 2 {
 		g.line("function X.replicated:m%d(p, q, ...)", i+1)
-		if i > 0 { // other objects call m1, so avoid call chains
+		// Only m2 calls other objects, and it calls their m1. This keeps the chains of calls short.
+		if i > 0 {
 			g.objects = others
 		}
 		g.scoped(func() {

@@ -11,7 +11,8 @@ func TestCountedSizeIsHonest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}
-	// Go packs allocations below 16 bytes into blocks, so at worst each string retains a whole block.
+	// Go packs allocations of less than 16 bytes into shared blocks, so in the worst case each tiny
+	// string keeps a whole block alive.
 	const tinyStrings = "tiny strings among garbage"
 	const chain = `local t = {} for d = 1, 60 do t = `
 	for _, c := range []struct {

@@ -63,8 +63,8 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 	}
 }
 
-// Version 3's support for exposed objects must not change how older entries replay. Earlier deploys
-// and permissions keep working after the upgrade.
+// Machine version 3 added exposed objects, which must not change how older entries replay. Earlier
+// deploys and permissions keep working after the upgrade.
 func TestExposureAcrossUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	source := `local A = object "a" function A.replicated:name() return object(self) end`

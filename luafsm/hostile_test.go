@@ -125,21 +125,21 @@ func TestHostileScripts(t *testing.T) {
 	}
 }
 
-// manyMethods ends a method and defines so many more that Go's map lookup hashes a name instead of
-// comparing it with each key.
+// manyMethods is Lua source that ends the current method and defines many more. With that many,
+// Go's map lookup hashes a name instead of comparing it with each key.
 const manyMethods = ` end function T.query:a() end function T.query:b() end function T.query:c() end function T.query:d() end function T.query:e() end
 function T.query:f() end function T.query:g() end function T.query:h() end function T.query:i() end function T.query:j() `
 
-// manyObjects does the same with objects.
+// manyObjects is like manyMethods, but defines many objects.
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
-// Limits on the cost of a hostile script. Failing within 100 ms depends on all work being charged,
-// and uncharged work shows only as CPU time. With -timed, the best of several attempts is compared
-// with the CPU time of an infinite loop on the same host.
+// These constants limit the cost of a hostile script. Such a script fails within 100 ms only if all
+// its work is charged, and uncharged work shows only as CPU time. With -timed, the best of several
+// attempts is therefore compared with the CPU time of an infinite loop on the same host.
 const (
-	hostileStepsMax = 1_200_000 // for a call and its deploy
+	hostileStepsMax = 1_200_000 // the steps of a call and its deploy together
 	hostileBytesMax = 256 << 20
-	hostileLoopsMax = 10 // multiple of the time that an infinite loop takes to exhaust its budget
+	hostileLoopsMax = 10 // CPU time, as a multiple of the time that an infinite loop runs
 	hostileTries    = 4
 )
 
@@ -159,7 +159,8 @@ func bounded(t *testing.T, run func(r *rig)) {
 	if !*timeIsBounded || t.Failed() {
 		return
 	}
-	for range hostileTries { // measure in pairs, because the speed of a shared host varies
+	// Time the infinite loop again for each attempt, because the speed of a shared host varies.
+	for range hostileTries {
 		loop, r := newRig(t), newRig(t)
 		loop.mustDeploy("t.lua", wrap("while true do end"))
 		endless, took := cpuOf(func() { loop.call("t", "run") }), cpuOf(func() { run(r) })
@@ -219,8 +220,8 @@ func TestHostileScriptFiles(t *testing.T) {
 	}
 }
 
-// These arguments are far larger in memory than encoded. An empty table, for example, is one byte on the
-// wire.
+// Calls are limited even if their arguments take far more memory when decoded than on the wire. An
+// empty table, for example, is encoded in one byte.
 func TestHostileArguments(t *testing.T) {
 	array := func(n int, element ...byte) []byte {
 		return append(codec.AppendArrayLen(nil, n), bytes.Repeat(element, n)...)
@@ -229,7 +230,7 @@ func TestHostileArguments(t *testing.T) {
 		name  string
 		count int
 		args  []byte
-		want  string // %s stands for the method
+		want  string // the expected error, in which %s stands for the method name
 	}{
 		{"empty arrays", 1, array(800_000, 0x90), "budget: t:%s: arguments: instruction limit reached"},
 		{"empty maps", 1, array(800_000, 0x80), "budget: t:%s: arguments: instruction limit reached"},

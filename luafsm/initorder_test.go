@@ -17,8 +17,8 @@ function Early.replicated:ring() end
 function Late:init() self.value, self.timer = 0, after(2, "set", 5) end
 function Late.replicated:set(value) self.value = value end`
 
-// An object's init runs before another init uses the object, and only once. Under machine
-// version 3 it runs afterwards, and overwrites what the other wrote.
+// If one object's init uses another object, the second object's init runs first, and only once.
+// Under machine version 3 it runs afterwards, and overwrites what the first one wrote.
 func TestInitRunsBeforeFirstUse(t *testing.T) {
 	for version, want := range map[int]string{3: "nil 0", MachineVersion: "0 1000"} {
 		r := rigAt(t, version)
@@ -32,7 +32,8 @@ func TestInitRunsBeforeFirstUse(t *testing.T) {
 	}
 }
 
-// A migrate, or the init of a new object, sees other objects only after their migration.
+// A migrate method, or the init method of a new object, sees other objects only after they have
+// been migrated.
 func TestMigrateRunsBeforeFirstUse(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("s.lua", `object "bonus"

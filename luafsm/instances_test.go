@@ -50,7 +50,8 @@ func TestDeployReportFollowsPrototypes(t *testing.T) {
 	}
 }
 
-// A deploy skips an instance only if it can't affect it.
+// A deploy checks the instances of every prototype that it changes, and skips only the instances
+// that it can't affect.
 func TestDeployChecksInstancesOfChangedPrototype(t *testing.T) {
 	r := newRig(t)
 	const source = `local T = object "t" function T.replicated:mark() self.seen = true end `

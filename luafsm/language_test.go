@@ -23,7 +23,7 @@ func wrap(body string) string {
 // The language behaves like Lua 5.1, apart from some deliberate differences.
 func TestLanguage(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
-		// values and operators
+		// These cases cover values and operators.
 		{`return 1, 1.5, "a", true, nil, {1,2}`, "1 1.5 a true nil {1,2}"},
 		{`return 7 % 3, -7 % 3, 7 % -3, 5.5 % 2`, "1 2 -2 1.5"},
 		{`return 5 % math.huge, 5 % 0, 1e308 % 3e-300, "7" % "4", 1 % 2 % 3`, "NaN NaN -Inf 3 1"},
@@ -37,7 +37,7 @@ func TestLanguage(t *testing.T) {
 		{`return #"abc", #{1,2,3}, #{}, #{n=1}`, "3 3 0 0"},
 		{`return tostring(nil), tostring(true), tostring(12), tostring({}), tostring(print), type(print), type({})`, "nil true 12 table function function table"},
 		{`return tonumber("z", 36), tonumber("ff", 16), tonumber("8", 8), tonumber(" 5 ")`, "35 255 nil 5"},
-		// control
+		// These cases cover control flow.
 		{`local s = 0 for i = 1, 10 do s = s + i end return s`, "55"},
 		{`local s = 0 for i = 10, 1, -3 do s = s + i end return s`, "22"},
 		{`local s = 0 for i = "1", "0x3" do s = s + i end for i = 3, (function() return "1", 9 end)(), -1 do s = s + i end return s`, "12"},
@@ -50,7 +50,7 @@ func TestLanguage(t *testing.T) {
 		{`local i = 0 repeat local done = i == 3 i = i + 1 until done return i`, "4"},
 		{`local n = 0 while true do n = n + 1 if n > 4 then break end end return n`, "5"},
 		{`for i = 1, 3 do if i == 2 then goto next end self.n = self.n + i ::next:: end return self.n`, "4"},
-		// functions and closures
+		// These cases cover functions and closures.
 		{`local function f(...) return select("#", ...), ... end return f(1, nil, 3)`, "3 1 nil 3"},
 		{`local function f(a, ...) local b, c = ... return a, b, c end return f(1, 2)`, "1 2 nil"},
 		{`local function f(...) return {...} end return f(1, 2, 3), #f()`, "{1,2,3} 0"},
@@ -60,35 +60,35 @@ func TestLanguage(t *testing.T) {
 		{`local function loop(n) if n == 0 then return "done" end return loop(n - 1) end return loop(5000)`, "done"},
 		{`return (select(2, "a", "b", "c")), select(-1, 1, 2, 3)`, "b 3"},
 		{`local a, b = (function() return 1, 2 end)() return b, (function() return 1, 2 end)()`, "2 1 2"},
-		// evaluation order
+		// These cases check the order of evaluation.
 		{`local s = "" local function f(x) s = s .. x return x end local t = {f(1), f(2), x = f(3), f(4)} local a = f(5) + f(6) * f(7) return s`, "1234567"},
 		{`local s = "" local function f(x) s = s .. x return x end local function g() end g(f(1), f(2), f(3)) local x = f(4) .. f(5) .. f(6) return s`, "123456"},
 		{`local s = "" local function f(x) s = s .. tostring(x) return x end local a = f(false) and f(1) or f(nil) or f(2) return s, a`, "falsenil2 2"},
 		{`local s = "" local function f(x) s = s .. x return x end for i = f(1), f(3), f(2) do s = s .. "i" .. i end return s`, "132i1i3"},
-		// mixed constructors
-		{`local t = {1, x = "a", 2, [10] = "b", 3, [2] = "c"} return t[1], t[2], t[3], t.x, t[10], #t`, "1 c 3 a b 3"}, // left to right; Lua leaves the order unspecified
+		// These table constructors mix list items with keyed fields.
+		{`local t = {1, x = "a", 2, [10] = "b", 3, [2] = "c"} return t[1], t[2], t[3], t.x, t[10], #t`, "1 c 3 a b 3"}, // we assign from left to right; Lua leaves the order unspecified
 		{`local function f() return 1, 2, 3 end local t, u, v = {f(), f()}, {f(), x = 1}, {(f())} return t, u[1], u[2], u.x, v`, "{1,1,2,3} 1 nil 1 {1}"},
 		{`local t = {n = 1; 2, [1 + 1] = 3, {4; 5}, [true] = 6,} return t.n, t[1], t[2], t[true]`, "1 2 {4,5} 6"},
 		{`return #{nil, nil, 3}, #{n = nil}, select("#", unpack({1, nil, 3}, 1, 3))`, "0 0 3"},
-		// varargs in the middle
+		// These cases use "..." or a call in the middle of an expression list.
 		{`local function f(...) return ..., "end" end return f(1, 2, 3), (f(1, 2))`, "1 1"},
 		{`local function f(...) return {..., 9}, {9, ...}, select("#", ..., ...) end return f(1, 2, 3)`, "{1,9} {9,1,2,3} 4"},
 		{`local function f(...) local a, b = ..., 10 local c, d = 10, ... return a, b, c, d, (...) end return f(1, 2)`, "1 10 10 1 1"},
 		{`local function f(...) return select("#", ...) end return f(), f(nil), f(nil, nil), f((f())), f(unpack({})), f(f, unpack({}, 1, 3))`, "0 1 2 1 0 4"},
-		// nested pcall
+		// These cases nest protected calls.
 		{`return pcall(pcall, error, "x")`, "true false x"},
 		{`return pcall(function() local ok, e = pcall(error, "in", 0) error(e .. "+out", 0) end)`, "false in+out"},
 		{`local n = 0 local function f(d) if d == 0 then error("deep", 0) end local ok, e = pcall(f, d - 1) n = n + 1 error(e .. d, 0) end local ok, e = pcall(f, 4) return e, n`, "deep1234 4"},
 		{`local ok, e = pcall(function() return pcall(function() error({1}) end) end) return ok, e`, "true false"},
 		{`return xpcall(function() return pcall(error, "a") end, function() return "no" end)`, "true false a"},
-		// numeric for
+		// These cases cover numeric for loops.
 		{`local n = 0 for i = 1, 0 do n = n + 1 end for i = 0, 1, -1 do n = n + 1 end for i = 1, 1 do n = n + 10 end return n`, "10"},
 		{`local s = "" for i = 1, 2, 0.25 do s = s .. i .. " " end return s`, "1 1.25 1.5 1.75 2 "},
 		{`local n = 0 for i = 1, 3 do local j = i i = 10 n = n + j end return n`, "6"},
 		{`local n = 0 for i = 3, math.huge do n = n + 1 if i >= 5 then break end end for i = 1, 0/0 do n = 100 end for i = math.huge, 1 do n = 100 end return n`, "3"},
 		{`local last for i = 2^53 - 1, 2^53 do last = i if i == 2^53 then break end end return last == 2^53`, "true"},
 		{`local n, top = 0, 3 for i = 1, top do top = 10 n = n + 1 end return n`, "3"},
-		// escapes and long strings
+		// These cases cover escape sequences and long strings.
 		{`return "\65\066\0067", #"\0\n\\\"\'", "a\
 b", '\'', "\z" == "z", #"\255"`, "AB\x067 5 a\nb ' true 1"},
 		{`return [[a]b]], [==[x]]y]=]z]==], #[[
@@ -97,16 +97,16 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`return #[[
 
 ]], ("%q"):format("\0\r\n\"")`, "1 \"\\000\\r\\\n\\\"\""},
-		// keys that are equal
+		// These cases write the same table key in different ways.
 		{`local t = {} t[1] = "a" t[1.0] = "b" t["1"] = "c" t[2^0] = "d" t[-0] = "z" return t[1], #t, t["1"], t[0], t[0.0]`, "d 1 c z z"},
 		{`local t = {[1] = 1, [1.5] = 2, [2^53] = 3} local n = 0 for _ in pairs(t) do n = n + 1 end return n, t[3/2], t[9007199254740992], t[3 - 2]`, "3 2 3 1"},
-		// closures in loops
+		// These cases create closures in loops.
 		{`local fs = {} for i = 1, 3 do local j = i * 10 fs[i] = function() j = j + i return j end end return fs[1](), fs[2](), fs[3](), fs[1]()`, "11 22 33 12"},
 		{`local fs, i = {}, 0 while i < 3 do i = i + 1 local k = i fs[i] = function() k = k + i return k end end return fs[1](), fs[2](), fs[1]()`, "4 5 7"},
 		{`local fs = {} for k, v in pairs({a = 1, b = 2}) do fs[k] = function() v = v + 1 return k .. v end end return fs.a(), fs.b(), fs.a()`, "a2 b3 a3"},
 		{`local fs = {} for i = 1, 2 do local n = 0 fs[i] = {function() n = n + 1 end, function() return n end} end fs[1][1]() fs[1][1]() fs[2][1]() return fs[1][2](), fs[2][2]()`, "2 1"},
 		{`local f repeat local x = 1 f = function() x = x + 1 return x end until x == 1 return f(), f()`, "2 3"},
-		// errors
+		// These cases raise and catch errors.
 		{`return pcall(error, "x")`, "false x"},
 		{`return pcall(error, {code = 5})`, "false {code=5}"},
 		{`return pcall(function() error("x") end)`, "false t.lua:4: x"},
@@ -171,12 +171,12 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`error()`, "script: (error object is a nil value)"},
 		{`assert(false, "no")`, "script: no"},
 		{`assert(nil)`, "script: t.lua:4: assertion failed!"},
-		// captured variables survive a failed pcall
+		// Captured variables must survive a failed pcall.
 		{`local n = 0 local function try() n = n + 1 if n < 3 then error("x") end end
 		  local k = 0 repeat k = k + 1 until pcall(try) return n, k`, "3 3"},
 		{`local x = 0 local function g() return x end pcall(error, "a") x = 1 return g()`, "1"},
 		{`local f pcall(function() local v = 5 f = function() v = v + 1 return v end error("x") end) return f(), f()`, "6 7"},
-		// tables
+		// These cases cover tables and the table library.
 		{`local t = {10, 20, x = 1, [5] = 2, [2.5] = 3, [true] = 4} local s = "" for k, v in pairs(t) do s = s .. tostring(k) .. "=" .. v .. " " end return s`,
 			"1=10 2=20 true=4 2.5=3 5=2 x=1 "},
 		{`local t = {} for i = 1, 100 do t[i] = i end return #t, t[100], table.remove(t), #t, table.remove(t, 1), t[1]`, "100 100 100 99 1 2"},
@@ -189,7 +189,7 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`local a = {} local b = a b.x = 1 return a.x, a == b, {} == {}`, "1 true false"},
 		{`local t = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40,
 		  41, 42, 43, 44, 45, 46, 47, 48, 49, 50, x = 5, 51, unpack({52, 53})} return #t, t[41], t[53], t.x`, "53 41 53 5"},
-		// metatables
+		// These cases cover metatables.
 		{`local t = setmetatable({}, {__index = function(t, k) return k .. "!" end}) return t.a, rawget(t, "a")`, "a! nil"},
 		{`local base = {hello = "hi"} local t = setmetatable({}, {__index = base}) return t.hello, getmetatable(t).__index == base`, "hi true"},
 		{`local log = {} local t = setmetatable({}, {__newindex = function(t, k, v) rawset(t, k, v * 2) end}) t.a = 1 return t.a`, "2"},
@@ -199,14 +199,14 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		  local a, b = setmetatable({v = 1}, mt), setmetatable({v = 2}, mt)
 		  return a + b, a == b, a < b, a >= b, a(5), tostring(a), a .. "x", "x" .. a, -b`, "3 false true false 6 V1 cat cat -2"},
 		{`local t = setmetatable({}, {__metatable = "locked"}) return getmetatable(t), pcall(setmetatable, t, {})`, "locked false t.lua:4: cannot change a protected metatable"},
-		// strings
+		// These cases cover the string library.
 		{`return ("x"):rep(3), ("abc"):upper(), #("abc"):sub(2), ("abc"):byte(1, -1)`, "xxx ABC 2 97 98 99"},
 		{`return ("hello world"):find("o w"), ("hello"):match("l+"), ("a,b,c"):gsub(",", ";")`, "5 ll a;b;c 2"},
 		{`local s = "" for w in ("one two"):gmatch("%a+") do s = s .. "<" .. w .. ">" end return s`, "<one><two>"},
 		{`return string.format("%5.2f|%d|%s|%q|%x", 3.14159, 42, {}, "a\n", 255)`, " 3.14|42|table|\"a\\\n\"|ff"},
 		{`return ("k=v"):gsub("(%w)=(%w)", "%2=%1"), ("abc"):gsub("%w", {a = "1"}), ("abc"):gsub("b", function(c) return c:upper() end)`, "v=k 1bc aBc 1"},
 		{`return math.floor(2.7), math.max(1, 5, 3), math.huge, math.abs(-2), math.fmod(7, 3), math.pi`, "2 5 +Inf 2 1 3.1415926535898"},
-		// syncsh's own functions
+		// These cases cover the functions that syncsh adds to Lua.
 		{`return pcall(json.encode, {[1] = 1, ["1"] = 2, a = 1})`, `false t.lua:4: json.encode: two keys are "1" as texts`},
 		{`return pcall(json.encode, {[0.1] = 1, [0.1 + 2^-55] = 2})`, `true {"0.1":1,"0.10000000000000003":2}`},
 		{`return json.encode({b = 1, a = {1, 2, "x"}}), json.decode('{"a":[1,2,null],"b":true}')`, `{"a":[1,2,"x"],"b":1} {a={1,2},b=true}`},
@@ -214,7 +214,7 @@ first]], [[a\n]]`, "a]b x]]y]=]z 0 first a\\n"},
 		{`return now(), index(), caller()`, "1000 2 nil nil"},
 		{`local a, b = random(10), random() return a >= 1 and a <= 10, b >= 0 and b < 1, pcall(random, 0)`, "true true false t.lua:4: bad argument #1 to '?' (interval is empty or too large)"},
 		{`return string, 1`, "script: t:run: result: byte: functions are not data"},
-		// state
+		// These cases check which values may be stored in the replicated state.
 		{`self.f = function() end`, "script: t:run: t.f: functions can't be replicated"},
 		{`self.a = {} self.b = self.a`, "script: t:run: a table sits in two places: t.a and t.b; use copy(t)"},
 		{`self.a = {} self.a.x = self.a`, "script: t:run: a table sits inside itself: t.a and t.a.x; use copy(t)"},

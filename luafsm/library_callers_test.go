@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// relay calls a method of OBJECT in several ways. It catches errors without undoing anything, and
-// it overwrites the tables that it has passed and received, so a method must neither change state
-// before it fails nor share tables with its caller.
+// relay is a script that calls a method of OBJECT in several ways. It catches errors without
+// undoing anything, and it overwrites the tables that it has passed and received. That exposes a
+// method that changes the state before it fails, or that shares tables with its caller.
 const relay = `local Relay = object "relay"
 local function ruin(...)
   for i = 1, select("#", ...) do
@@ -75,8 +75,8 @@ func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string,
 	return out
 }
 
-// Every method of the library gives the same results, events, timers and state when another object
-// calls it, at each machine version.
+// Every method of the built-in objects gives the same results, events, timers and state when
+// another object calls it, at each machine version.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	for _, s := range effort.Sample(scripts.All(), 8, 2) {
 		name := strings.TrimSuffix(s.Name, ".lua")

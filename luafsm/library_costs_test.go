@@ -125,7 +125,8 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 		source += fmt.Sprintf("\nfunction P.replicated:call%d() local o = OBJECT %s end", i, call)
 	}
 	r := newRig(t)
-	r.mustDeploy(s.Name, strings.ReplaceAll(s.Source, "random(tables.size(", "(tables.size(")) // the worst case of registry:pick
+	// Replace the random choice in registry:pick with the last entry, which is its worst case.
+	r.mustDeploy(s.Name, strings.ReplaceAll(s.Source, "random(tables.size(", "(tables.size("))
 	r.mustDeploy("probe.lua", strings.ReplaceAll(source, "OBJECT", strings.TrimSuffix(s.Name, ".lua")))
 	r.many(n/batch, "probe", "fill", func(i int) []any { return []any{1 + i*batch} })
 	for i := range calls {
@@ -136,7 +137,9 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 
 // Every method has its documented complexity, judged by its charges at two sizes.
 func TestLibraryCosts(t *testing.T) {
-	const small, large = 1200, 4800 // more entries than a list shifts or a sweep visits
+	// Even the small size exceeds the number of entries that an object shifts or sweeps in one
+	// call.
+	const small, large = 1200, 4800
 	for _, s := range effort.Sample(scripts.All(), 6, 1) {
 		name := strings.TrimSuffix(s.Name, ".lua")
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +147,9 @@ func TestLibraryCosts(t *testing.T) {
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
 			few, many := charges(t, s, c.fill, calls, small), charges(t, s, c.fill, calls, large)
 			perEntry := 1.0
-			if c.limit == 1000 { // the limit of a waiting line or a lease; these get a tenth of the entries
+			// Waiting lines and leases are limited to 1000 entries, so the test gives them only a
+			// tenth as many.
+			if c.limit == 1000 {
 				perEntry = 0.1
 			}
 			for i, call := range calls {

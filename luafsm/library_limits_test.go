@@ -44,7 +44,8 @@ func (r *rig) steps(object, method string, values ...any) int {
 	return int(r.m.Charged().Steps - before)
 }
 
-// At its size limit, each object still works within a call's budget and rejects one more entry.
+// At its size limit, each built-in object still works within a call's budget and rejects one more
+// entry.
 func TestLibraryAtItsLimits(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
@@ -126,7 +127,7 @@ func TestLeaderboardCosts(t *testing.T) {
 	}
 	r := newRig(t)
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
-	// A replicated method runs the query's code, so that its steps can be counted.
+	// Call the rank query from a replicated method, so that its steps can be counted.
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const players = 50_000
 	r.many(players, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })

@@ -30,7 +30,9 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
-		if seed%2 == 1 { // make a short list behave like a long one
+		// For half of the seeds, lower the threshold so that short lists take the code path for
+		// long ones.
+		if seed%2 == 1 {
 			source = strings.Replace(source, "shift_most = 1000", "shift_most = 1", 1)
 		}
 		r.mustDeploy(object+".lua", source)
@@ -38,7 +40,8 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 		var done []string
 		for i := range 400 {
 			r.clock += int64(rng.Intn(3)) * int64(rng.Intn(2000))
-			r.apply(command.AppendTick(nil)) // queries see the clock of the last entry
+			// Apply an entry, because queries see only the time of the last entry.
+			r.apply(command.AppendTick(nil))
 			r.tick()
 			s := next()
 			var got string
@@ -63,7 +66,7 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	}
 }
 
-// braces formats a list as show does.
+// braces formats a list in the same way as the function show.
 func braces[T any](l []T) string {
 	var out []string
 	for _, v := range l {
@@ -154,7 +157,9 @@ func TestDictModel(t *testing.T) {
 
 func TestSetModel(t *testing.T) {
 	compareWith(t, "set", func(rng *rand.Rand, _ *rig) func() try {
-		m := map[int]bool{} // keys start at 1, so the table's sequence part grows and shrinks
+		// Use small integers from 1 up as keys, so that the list part of the Lua table grows and
+		// shrinks.
+		m := map[int]bool{}
 		return func() try {
 			k := 1 + rng.Intn(10)
 			had := m[k]
@@ -190,7 +195,7 @@ type job struct {
 	due       int64
 }
 
-// queues is a model of queue, and of pqueue with priorities.
+// queues is a model of the queue object and, with priorities enabled, of the pqueue object.
 type queues struct {
 	rng         *rand.Rand
 	r           *rig
@@ -381,7 +386,8 @@ func TestLedgerModel(t *testing.T) {
 				balance[from] -= n
 				balance[to] += n
 				s.want = fmt.Sprint(balance[from], balance[to])
-			case op == 4 && len(answers) > 0: // a repeat returns the original result
+			// Repeat an earlier call, which must return its original result.
+			case op == 4 && len(answers) > 0:
 				return answers[slices.Sorted(maps.Keys(answers))[rng.Intn(len(answers))]]
 			case op == 5:
 				return try{true, "balance", []any{from}, fmt.Sprint(balance[from])}
@@ -396,7 +402,8 @@ func TestLedgerModel(t *testing.T) {
 
 func TestRateLimiterModel(t *testing.T) {
 	compareWith(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() try {
-		const rate, burst = 0.5, 4 // exact in binary, so the model may be simple
+		// Both numbers are exact in binary, so the model need not reproduce rounding errors.
+		const rate, burst = 0.5, 4
 		r.call("ratelimiter", "define", "r", rate, burst)
 		tokens, at := map[string]float64{}, map[string]int64{}
 		return func() try {
@@ -417,7 +424,8 @@ func TestRateLimiterModel(t *testing.T) {
 	})
 }
 
-// The test uses enough players for many blocks, which split, become empty and merge.
+// The leaderboard agrees with a simple model. The test uses enough players that its sorted blocks
+// split, become empty and merge.
 func TestLeaderboardModel(t *testing.T) {
 	r, rng := newRig(t), rand.New(rand.NewSource(1))
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
@@ -461,7 +469,7 @@ func TestLeaderboardModel(t *testing.T) {
 		var cmds [][]byte
 		for range 2000 {
 			p := fmt.Sprintf("p%d", rng.Intn(3000))
-			if step%2 == 1 { // most of them leave again
+			if step%2 == 1 { // every other step removes players
 				delete(scores, p)
 				cmds = append(cmds, command.AppendCall(nil, 0, 0, "leaderboard", "remove", args(p)))
 				continue

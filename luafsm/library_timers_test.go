@@ -55,7 +55,9 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 				t.Fatal("the object sets timers, but has no case")
 			}
 			r := libraryRig(t, name, c.write, c.ended)
-			r.m.ResetClock(r.clock-1, nil) // moves the timers, but not the stored deadlines
+			// Shift the timers by a millisecond but leave the stored deadlines, so that the timers
+			// fire early.
+			r.m.ResetClock(r.clock-1, nil)
 			r.clock += 60_000 - 1
 			r.tick()
 			r.expect("a millisecond early", r.read(), "false")
@@ -66,7 +68,8 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	}
 }
 
-// Between a deadline and its timer, the queries of an object agree on what has expired.
+// After a deadline has passed and before its timer fires, all queries of an object agree on what
+// has expired.
 func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	for _, c := range []struct{ object, write, read, before, after string }{
 		{"registry", `registry:register("s", "a", 1, 60) registry:register("t", "a", 1, 60) registry:register("t", "b", 1, 90)`,
@@ -83,8 +86,8 @@ func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	}
 }
 
-// After a reset of the clock, a stored deadline passes in the millisecond in which its timer
-// fires. The object has no second timer to make up for a rounding error.
+// After the clock is reset, a deadline that an object has stored must pass in the same millisecond
+// in which its timer fires. The object has no second timer to make up for a rounding error.
 func TestResetClockKeepsDeadlinesWithTheirTimers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 10 {

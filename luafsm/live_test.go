@@ -54,7 +54,7 @@ func TestOnlyAffectedLiveQueriesRunAgain(t *testing.T) {
 		args   []any
 		runs   int
 	}{
-		{"add", []any{"ben", 1}, 0}, // between the two prefixes, which are both empty
+		{"add", []any{"ben", 1}, 0}, // "ben" sorts between the still empty ranges of anna and cleo
 		{"add", []any{"anna", 7}, 1},
 		{"add", []any{"ben", 2}, 0},
 		{"sell", nil, 1},
@@ -103,9 +103,10 @@ func TestLiveQueryThatOutgrowsTheLimitIsEvicted(t *testing.T) {
 	}
 }
 
-// A live query that misses a read keeps a wrong result without any error. So every function
-// that reads a table through a version is listed here, with the way it records the read. A
-// new one must record too, and get a query of its own in liveWorld.
+// If a live query failed to record one of its reads, it would silently keep an outdated result. So
+// every function that reads a table through a version is listed here, with the name through which
+// it records the read. A new such function must record its reads too, and needs its own query in
+// liveWorld.
 func TestEveryReadIsRecorded(t *testing.T) {
 	checkUses(t, "state", func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -122,19 +123,22 @@ func TestEveryReadIsRecorded(t *testing.T) {
 		"*Table.GetString": "read",
 		"*Table.Field":     "read",
 		"*Table.whole":     "read",
-		"*Table.Item":      "recording", // leaves the read to Get
+		"*Table.Item":      "recording", // while recording, Item falls back to Get
 		"*Range.Next":      "record",
-		// Table.Iter has recorded the whole table.
+		// Iter.Next records nothing, because Table.Iter has already recorded a read of the whole
+		// table.
 		"*Iter.Next": "",
-		// These don't affect what a query sees. encoder has an unrelated method "at".
+		// These functions don't affect what a query sees. The encoder's are listed only because it
+		// has an unrelated method named "at".
 		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
-		// A live query doesn't write, dump or fork the state.
+		// These functions write, snapshot or fork the state, which a live query never does.
 		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",
 		"*dumper.table": "", "*restorer.smallTable": "", "*restorer.largeTable": "", "*Store.reach": "", "*Store.Growth": "",
 	})
 }
 
-// Likewise, a query must record every read of something other than a table.
+// A live query must also record when it reads something other than a table, such as the clock, the
+// caller or the list of objects.
 func TestEveryFactIsRecorded(t *testing.T) {
 	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
 	checkUses(t, ".", func(n ast.Node) bool {
@@ -148,9 +152,9 @@ func TestEveryFactIsRecorded(t *testing.T) {
 		"*exec.generator": "Depend",
 		"globalMeta":      "Depend",
 		"ownCaller":       "askedCaller",
-		// Live.execute records the object of the query.
+		// These functions look up the query's own object, which Live.execute has already recorded.
 		"*program.target": "", "*exec.owner": "", "*exec.innermostMethod": "",
-		// These set the facts, or don't run in a query method.
+		// These functions only set the values, or never run in a query method.
 		"*Querier.begin": "", "*Machine.begins": "", "*Machine.migrateStep": "", "*exec.checkGlobals": "", "emit": "", "after": "",
 	})
 }

@@ -18,7 +18,8 @@ import (
 
 var liveSeeds = flag.Int("live.seeds", 2, "number of histories in TestLiveQueriesAgainstReruns")
 
-// liveWorld has one query for each way to read, so that no recorded read hides a missing one.
+// liveWorld is a script with a separate query for each way to read the state. If one query read in
+// two ways, a recorded read could hide an unrecorded one.
 const liveWorld = `local W = object("w", {version = %d, stepwise = true})
 local edition = %d
 function W:init()
@@ -165,7 +166,7 @@ func oneOf[T any](rnd *rand.Rand, list ...T) T { return list[rnd.IntN(len(list))
 
 var liveKeys = []any{
 	1, 2, 3, 4, 6, 0, -1, 1.5, true, false, "", "x", "xa", "x1", "x7", "x70", "y", "\xff",
-	strings.Repeat("x", 300), strings.Repeat("x", 300) + "y", // longer than a recorded key
+	strings.Repeat("x", 300), strings.Repeat("x", 300) + "y", // keys too long for a live query to record in full
 }
 
 func (h *liveHistory) someArgs() []byte {
@@ -203,14 +204,16 @@ func (h *liveHistory) step(step int) {
 		h.clock += 700
 		h.m.SetQueryClock(h.clock)
 	}
-	// Some steps have no version, and some leave queries waiting.
+	// Vary the conditions. On some steps the live queries are told of the changes but get no
+	// version of the state to run on, and on some not all of the waiting queries get to run.
 	withVersion, runsAll := step%7 != 3, step%5 != 0
 	h.live.Advance(h.m.LiveStep(withVersion))
 	v := h.m.Publish()
 	defer v.Release()
 	for n := len(h.clients); n < 4*len(h.queries); n++ {
 		object, method, args := h.someObject(), h.queries[(n/4+step)%len(h.queries)], h.someArgs()
-		for range 1 + h.rnd.IntN(2) { // a second subscriber shares the run
+		// Sometimes add a second subscriber to the same query, which may share its runs.
+		for range 1 + h.rnd.IntN(2) {
 			h.clients = append(h.clients, subscribe(h.live, oneOf(h.rnd, "", "x", "y"), object, method, args))
 		}
 	}
@@ -220,7 +223,8 @@ func (h *liveHistory) step(step int) {
 	}
 	h.clock += h.rnd.Int64N(300)
 	written := make(chan struct{})
-	go func() { // the applier does not wait for live queries
+	// Apply the commands concurrently, because a real applier does not wait for live queries.
+	go func() {
 		h.apply(cmds...)
 		close(written)
 	}()

@@ -27,7 +27,7 @@ func newRig(t testing.TB) *rig {
 	return &rig{t: t, m: NewCurrent(Options{}), clock: 1_000_000, seed: 7}
 }
 
-// newRigV1 returns a rig with a state machine of version 1, which has all quirks.
+// newRigV1 returns a rig at machine version 1, which has all the legacy behaviours in quirks.go.
 func newRigV1(t testing.TB) *rig {
 	return &rig{t: t, m: New(Options{}), clock: 1_000_000, seed: 7}
 }
@@ -97,7 +97,8 @@ func args(values ...any) []byte {
 // show formats a result: its values in JSON-like notation, or its error code and message.
 func show(res command.Result) string {
 	if res.Code != command.CodeOK {
-		if res.Code == command.CodeBudget { // the suggested remedies are tested separately
+		// Remove the advice from the end of a budget error. Other tests check that advice.
+		if res.Code == command.CodeBudget {
 			for _, r := range remedies {
 				res.Message = strings.TrimSuffix(res.Message, "; "+r.remedy)
 			}
@@ -158,7 +159,8 @@ func showValue(d *codec.Decoder) string {
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Lint is lint.Check, which imports this package: lint_test.go sets it.
+// Lint holds lint.Check. This package can't import lint, because lint imports it, so lint_test.go
+// sets the variable.
 var Lint func(scripts []command.Script, known func(string) bool) []Finding
 
 func (r *rig) deploy(name, source string) command.Result {

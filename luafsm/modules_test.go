@@ -68,7 +68,8 @@ func TestCaughtModuleError(t *testing.T) {
 	}
 }
 
-// Scripts of version 1 that test for require load the same at version 2.
+// A script that was deployed under machine version 1, and that checks whether require exists, loads
+// in the same way under version 2.
 func TestRequireBeforeVersion2(t *testing.T) {
 	const guarded = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
 local A = object "a" function A.replicated:has() return lpeg, ok end`
@@ -91,7 +92,8 @@ func TestUUIDsAreReplicated(t *testing.T) {
 	for id := range strings.FieldsSeq(got[0]) {
 		distinct[id] = true
 	}
-	if got[0] != got[1] || len(distinct) != 6 || !strings.Contains(got[0], " 0000000f-4240-7") { // 1,000,000 ms
+	// The version 7 UUID must start with the log clock, which is 1,000,000 ms, or f4240 in hex.
+	if got[0] != got[1] || len(distinct) != 6 || !strings.Contains(got[0], " 0000000f-4240-7") {
 		t.Errorf("two replicas made\n%s\n%s", got[0], got[1])
 	}
 }

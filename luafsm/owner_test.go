@@ -22,7 +22,8 @@ function L.replicated:eachTail(f) return run(f) end
 function L.replicated:nothing() return run(function() end) end
 `
 
-// after and emit act on behalf of the object whose code calls them, however that code was reached.
+// The functions after and emit act on behalf of the object whose code calls them, however that code
+// was reached.
 func TestOwnerOfTimersAndEvents(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{`lib:direct()`, "lib"},
@@ -60,7 +61,8 @@ end`)
 	}
 }
 
-// A call that fit its budget under version 1 still fits.
+// Tracking which object owns the running code adds no charge, so a call that fit its budget under
+// machine version 1 still fits.
 func TestOwnerCostsNoMore(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("lib.lua", ownerLibrary)

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Together, the pages list each of an object's timers once, in the order in which they are due,
-// even if more of another object's timers lie between them than one query examines.
+// A paged listing of an object's timers has each timer once, in the order in which they are due.
+// That holds even if they are separated by more timers of another object than one query examines.
 func TestPendingTimersInPages(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

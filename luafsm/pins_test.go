@@ -58,7 +58,8 @@ end`)); got != "t: new, version 1 (t.lua)" {
 					t.Fatalf("%.200s", show(res))
 				}
 			}
-			const most = 16 << 20 // the Lua state may hold what the last call has left on its stack
+			// Allow for the strings that the last call may have left on the Lua stack.
+			const most = 16 << 20
 			if n := live() - start; n > most {
 				t.Errorf("%d calls pin %d MB", calls, n>>20)
 			}

@@ -44,8 +44,8 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 	}
 }
 
-// A Querier looks ahead once per group of queries, and only after a lookup in a large table.
-// The upcoming queries may be malformed.
+// A Querier prefetches data for upcoming queries once per group, and only after a lookup in a large
+// table. It must tolerate malformed queries among them.
 func TestQueriesArePrefetchedInGroups(t *testing.T) {
 	v := largeTableRig(t).m.Publish()
 	defer v.Release()

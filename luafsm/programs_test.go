@@ -19,8 +19,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Environment variables for the tests with generated programs: the number of programs, the first
-// seed, and the file that gets one summary line per program.
+// These environment variables configure the tests with generated programs: the number of programs,
+// the first seed, and the file that gets one summary line per program.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
@@ -135,7 +135,9 @@ func (r *runner) tryOut(e raft.Entry, query []byte) error {
 	d := codec.NewDecoder(e.Data)
 	if h, err := command.DecodeBatchHead(&d); err == nil {
 		for i := range h.Count {
-			if cmd, err := d.Bytes(); err == nil { // the leader's clock during a dry run differs from the entry's
+			// Offset the clock, because a leader's clock during a dry run differs from the entry's
+			// timestamp.
+			if cmd, err := d.Bytes(); err == nil {
 				r.m.DryRun(cmd, h.Clock+dryAhead[i%len(dryAhead)], nil)
 			}
 		}
@@ -275,7 +277,8 @@ func TestGeneratedPrograms(t *testing.T) {
 
 var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
-// count tallies the events that occurred in a program.
+// count adds the notable outcomes of one program to seen, so that the test can check that rare ones
+// occurred.
 func count(t *testing.T, seen map[string]int, p generated, reports []report) {
 	for i, r := range reports {
 		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {

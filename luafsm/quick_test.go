@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Try either returns what Query returns, or gives up without having printed or reported anything.
+// Querier.Try either returns the same result as Querier.Query, or gives up without having printed
+// or reported anything.
 func TestTryAnswersOnlyShortQueries(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

@@ -70,7 +70,8 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 func TestTimerOfFullStateSetsItselfAgain(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
-	r.call("hoard", "later", 126) // 128 would take one more byte
+	// With an argument of 128 or more, the timer would take one more byte of the quota.
+	r.call("hoard", "later", 126)
 	r.set("state_bytes", 1)
 	for range 4 {
 		r.clock += 2000
@@ -134,7 +135,8 @@ func TestMeasureAgreesWithTheMachine(t *testing.T) {
 	if err := v.Dump(&dump); err != nil {
 		t.Fatal(err)
 	}
-	const small = 128 + 64 + 4 + 128 + 64 // the object, "rows" and one entry
+	// This is the size of an object with its "rows" table and one entry, without the entry's data.
+	const small = 128 + 64 + 4 + 128 + 64
 	want := []ObjectSize{{"b", small + 100_000}, {"d", small + 100_000}, {"a", small}}
 	size, objects, err := Measure(bytes.NewReader(dump.Bytes()), 3)
 	if err != nil || size != r.m.Usage().Bytes || !slices.Equal(objects, want) || !slices.Equal(r.m.Largest(3), want) {

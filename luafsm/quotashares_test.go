@@ -26,7 +26,8 @@ func smallRig(t *testing.T) *rig {
 	return r
 }
 
-// atBound fails unless a holder is nearly full, and has evicted something to stay within its limit.
+// atBound fails unless the named memory pool is at least half full, and has evicted something to
+// stay within its limit.
 func (r *rig) atBound(name string) {
 	r.t.Helper()
 	all := r.m.Memory().Holders
@@ -45,7 +46,9 @@ func TestSmallResultsAreBounded(t *testing.T) {
 		if last = r.open(); c == 0 {
 			first = last
 		}
-		r.apply(in(last, window, 0, "flood", "count")) // grows the ring
+		// Use the highest sequence number in the window, so that the session's buffer of results
+		// grows to its full size.
+		r.apply(in(last, window, 0, "flood", "count"))
 	}
 	r.atBound("sessions")
 	if res := r.apply(in(first, window, 0, "flood", "count"))[0]; res.Code != command.CodeSession {
@@ -76,7 +79,7 @@ func TestEventsAreBoundedInBytes(t *testing.T) {
 		r.call("flood", "tell", 1000, 1)
 	}
 	r.atBound("events")
-	r.call("flood", "tell", 10, 60_000) // each evicts hundreds of events
+	r.call("flood", "tell", 10, 60_000) // each large event evicts hundreds of small ones
 	r.atBound("events")
 }
 
@@ -106,7 +109,7 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		r        *rig
-		deployed bool // before the upgrade
+		deployed bool // whether the script is deployed before the upgrade
 		want     command.Code
 	}{
 		{"from version 1", newRigV1(t), true, command.CodeOK},
@@ -122,7 +125,9 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 		r.mustDeploy("flood.lua", flood)
 		r.set(command.DerivedQuota, shareBaseMin)
 		r.m = restored(t, r.m)
-		if res := r.call("flood", "text", 9<<20); res.Code != c.want { // exceeds both defaults
+		// A 9 MiB string exceeds the default limits of a new cluster, but an upgraded cluster keeps
+		// its earlier limits.
+		if res := r.call("flood", "text", 9<<20); res.Code != c.want {
 			t.Errorf("%s: %.100s, want %v", c.name, show(res), c.want)
 		}
 	}

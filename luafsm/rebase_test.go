@@ -23,7 +23,9 @@ function B.replicated:ring() emit("ring") return after(60, "ring") end`)
 		r.expect("timer id", show(r.call("b", "ring")), "1003")
 
 		v := r.m.Publish()
-		for seq := range uint64(10) { // 2 is the last call before the restore; the lost cluster continued with 3
+		// Every event number from before the restore must be rejected. That includes 3 and above,
+		// which the lost cluster may have issued after the backup.
+		for seq := range uint64(10) {
 			if _, complete := v.EventsAfter(seq, 10); complete {
 				t.Errorf("the old cursor %d is accepted", seq)
 			}

@@ -97,7 +97,9 @@ function T.query:get() return self.n end`, version)
 		}
 	}
 	for _, cmd := range [][]byte{create("w"), drop("u"), command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: source(2)}})} {
-		r.apply(create("z"), drop("z")) // the roots are no longer shared with a version
+		// Change the list of objects first, so that the machine no longer shares it with a
+		// published version.
+		r.apply(create("z"), drop("z"))
 		r.m.DryRun(cmd, r.clock, nil)
 		now("after a dry run", "t u")
 	}

@@ -96,8 +96,8 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// This checks what a method can reach other than through globals: its variables, its own object,
-// other objects and their metatables.
+// TestReachableFromMethod checks what a method can reach other than through globals: its variables,
+// its own object, other objects and their metatables.
 func TestReachableFromMethod(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("y.lua", `local Y = object "y"

@@ -35,8 +35,8 @@ func (r *rig) story(object string, steps []step) {
 	}
 }
 
-// exampleObjects returns the scripts in examples/ that define objects. The others are client
-// scripts, which are run by the tests of their pages.
+// exampleObjects returns the scripts in examples/ that define objects. The other files there are
+// client scripts, which run as part of the tests of the examples' documentation.
 func exampleObjects(t *testing.T) []command.Script {
 	files, err := filepath.Glob("../examples/*/*.lua")
 	if err != nil {
@@ -105,7 +105,7 @@ func TestLock(t *testing.T) {
 		{9000, false, "prolong", []any{"l", "ann", 10}, "2"},
 		{0, true, "is_acquired", []any{"l"}, "ann 10 2"},
 		{0, false, "release", []any{"l", "bob"}, "false"},
-		{10000, true, "is_acquired", []any{"l"}, "ann 10 2"}, // no entry has moved the log clock yet
+		{10000, true, "is_acquired", []any{"l"}, "ann 10 2"}, // a query does not advance the log clock, so the lock is still held
 		{0, false, "prolong", []any{"l", "ann", 10}, "nil"},
 		{0, true, "is_acquired", []any{"l"}, "nil"},
 		{0, false, "try_acquire", []any{"l", "bob", 1}, "8"},

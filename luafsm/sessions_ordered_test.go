@@ -19,10 +19,10 @@ func TestOrderedSession(t *testing.T) {
 			method  string
 			ordered command.Code
 		}{
-			{2, "inc", command.CodeOverloaded}, // arrives before 1
+			{2, "inc", command.CodeOverloaded}, // rejected, because call 1 has not arrived yet
 			{1, "inc", command.CodeOK},
 			{2, "inc", command.CodeOK},
-			{1, "inc", command.CodeOK}, // a retry
+			{1, "inc", command.CodeOK}, // a retry of call 1 is still accepted
 			{3, "fail", command.CodeScript},
 			{4, "inc", command.CodeOverloaded},
 			{3, "fail", command.CodeScript},

@@ -53,8 +53,8 @@ func (r *rig) open() uint64 {
 	return command.OpenedSession(res)
 }
 
-// in encodes a call in a session. The acknowledged floor counts only as far as it is below the sequence
-// number.
+// in encodes a call in session id, with the given sequence number. The call also acknowledges the
+// results up to acked, but only those below its own sequence number.
 func in(id, serial, acked uint64, object, method string, values ...any) []byte {
 	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
 }
@@ -102,7 +102,7 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 	for i, c := range []struct {
 		cmd  []byte
 		want string // prefix of the result
-		n    string // the counter afterwards
+		n    string // the counter's value after the command
 	}{
 		{command.AppendCall(nil, 0, 0, "t", "inc", args(5)), "5", "5"},
 		{command.AppendCall(nil, 0, 0, "t", "draw", nil), "", "5"},
@@ -120,7 +120,8 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 		{command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "v.lua", Source: "local V = object 'v'"}}), "v: new, version 1 (v.lua)", "6"},
 		{command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "w.lua", Source: "local = 1"}}), "bad_argument: ", "6"},
 	} {
-		for _, acked := range []uint64{0, uint64(i)} { // unacknowledged results make no difference
+		// The result is the same whether or not the earlier results have been acknowledged.
+		for _, acked := range []uint64{0, uint64(i)} {
 			res := r.once(command.AppendIn(nil, c.cmd, id, uint64(i)+1, acked))
 			if got := show(res); !strings.HasPrefix(got, c.want) {
 				t.Errorf("call %d: %s, want %s", i+1, got, c.want)
@@ -153,13 +154,13 @@ func TestSessionFloorAndWindow(t *testing.T) {
 		want          string
 	}{
 		{1, 0, "1"},
-		{3, 0, "2"}, // a skipped sequence number may arrive later, or never
+		{3, 0, "2"}, // call 3 may run before call 2, which could arrive later or never
 		{2, 0, "3"},
 		{3, 1, "2"},
 		{5, 3, "4"},
-		{3, 0, fmt.Sprintf("forgotten: call 3 of session %016x was acknowledged already", id)}, // the floor does not go back
+		{3, 0, fmt.Sprintf("forgotten: call 3 of session %016x was acknowledged already", id)}, // an acknowledgement can't be taken back
 		{4, 3, "5"},
-		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // the floor is now 7
+		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // this call acknowledges everything up to 7
 		{6, 0, fmt.Sprintf("forgotten: call 6 of session %016x was acknowledged already", id)},
 		{0, 0, fmt.Sprintf("forgotten: call 0 of session %016x was acknowledged already", id)},
 		{7 + 1024, 0, "6"},
@@ -203,7 +204,7 @@ func TestSessionExpires(t *testing.T) {
 	gone := fmt.Sprintf("session: session %016x has expired; this try of the call had no effect", id)
 	r.expect("never opened", show(r.apply(in(1<<40, 1, 0, "t", "inc"))[0]), "session: session 0000010000000000 has expired; this try of the call had no effect")
 	r.cmd(command.AppendSetting(nil, 0, 0, "session_ttl", 10))
-	for i := range 5 { // every command renews it
+	for i := range 5 { // each command renews the session
 		r.clock += 10_000
 		r.expect("in time", show(r.once(in(id, 1, 0, "t", "inc"))), "1")
 		other := r.open()
@@ -220,8 +221,8 @@ func TestSessionExpires(t *testing.T) {
 	}
 }
 
-// One entry removes only some of the expired sessions, but calls in the remaining ones are rejected
-// too.
+// One log entry removes only a limited number of expired sessions. Calls in the expired sessions
+// that remain are rejected all the same.
 func TestSessionExpiryIsBounded(t *testing.T) {
 	r, _ := sessionRig(t)
 	var ids []uint64

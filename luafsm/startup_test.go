@@ -7,9 +7,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Each step is "WHO SOURCE RUNS": node WHO starts with SOURCE, or an operator deploys it, and
-// afterwards the cluster must run the source RUNS. "upgrade" raises the machine version to 2, and
-// "current" to the latest.
+// A node's startup scripts never replace a newer deploy. Each step of a case has the form "WHO
+// SOURCE RUNS": node WHO starts with SOURCE, or an operator deploys it, and afterwards the cluster
+// must run the source RUNS. The step "upgrade" raises the machine version to 2, and "current" to
+// the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",

@@ -40,7 +40,8 @@ func (r *rig) sum(object string) string {
 	return show(r.query(command.AppendQuery(nil, object, "sum", nil)))
 }
 
-// settle proposes ticks as a leader would, three per entry, and returns the number of entries.
+// settle applies entries of three ticks each, as a leader would propose them, until the migration
+// is finished. It returns the number of entries.
 func (r *rig) settle() (entries int) {
 	for ; entries < 100; entries++ {
 		_, timer := r.m.NextTimer()
@@ -48,7 +49,9 @@ func (r *rig) settle() (entries int) {
 			break
 		}
 		r.apply(command.AppendTick(nil), command.AppendTick(nil), command.AppendTick(nil))
-		r.m = restored(r.t.(*testing.T), r.m) // any node can continue
+		// Restore from a snapshot after each entry, to check that any node can continue the
+		// migration.
+		r.m = restored(r.t.(*testing.T), r.m)
 	}
 	return entries
 }
@@ -76,7 +79,9 @@ func TestStepwiseMigration(t *testing.T) {
 	if got := r.tryDeploy("inv.lua", inventory(3, 0)); !strings.Contains(got, "inv is being migrated to version 2") {
 		t.Errorf("a further version: %s", got)
 	}
-	if entries := r.settle(); entries < 8 || entries > 10 { // 9 steps are left; one entry can finish an object and begin the next
+	// Nine migration steps are left. The number of entries varies, because one entry can finish an
+	// object and begin the next.
+	if entries := r.settle(); entries < 8 || entries > 10 {
 		t.Errorf("%d entries", entries)
 	}
 	r.expect("each row once, and the timer", r.sum("inv"), "90 1")

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A state machine with an observer writes the session after every command. Deferring those writes must not
-// change any result or digest.
+// The state machine defers updating a session during a run of its commands, unless it has an
+// observer. The test compares both modes, which must give the same results and digests.
 func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 	for seed := range uint64(20) {
 		fresh := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]
@@ -33,7 +33,7 @@ func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 					s = &sessions[n]
 				case n == 2 && len(cmds) > 0:
 					cmds = append(cmds, cmd)
-					cmd = cmds[len(cmds)-1-rnd.IntN(min(len(cmds), 4))] // a retry
+					cmd = cmds[len(cmds)-1-rnd.IntN(min(len(cmds), 4))] // retry one of the last four commands
 				case n == 3:
 					cmds = append(cmds, cmd)
 					cmd = command.AppendOpen(nil)

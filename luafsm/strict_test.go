@@ -43,7 +43,7 @@ func TestStrictArguments(t *testing.T) {
 	for _, c := range []struct {
 		typ  string
 		good []any
-		bad  [][2]any // a value, and the error after the parameter's name
+		bad  [][2]any // each is a value, and the end of the error that it causes
 	}{
 		{"integer", []any{0, -7, float64(1 << 53)}, [][2]any{
 			{"10", ": expected integer, got string"}, {0.5, ": expected integer, got number with a fraction"},
@@ -169,8 +169,8 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 	}
 }
 
-// If two classes match at each level, the check takes time exponential in the value's depth, so it must be
-// metered.
+// If two annotated classes both match at each level of a value, checking its type takes time
+// exponential in its depth. The check must therefore be charged to the call's budget.
 func TestStrictCheckIsMetered(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("s.lua", `local S = object("s", {strict = true})
@@ -205,7 +205,7 @@ function S.query:other() return object({}) end`}})
 	}
 }
 
-// BenchmarkStrict compares a small call with and without the check.
+// BenchmarkStrict compares a small call with and without strict checking of its arguments.
 func BenchmarkStrict(b *testing.B) {
 	for _, strict := range []bool{false, true} {
 		b.Run(fmt.Sprint("strict=", strict), func(b *testing.B) {

@@ -25,7 +25,7 @@ func removeUser(name string) []byte { return command.AppendSetUser(nil, 0, 0, na
 // as wraps cmd as a command sent by user, under the user's current login.
 func (r *rig) as(user string, cmd []byte) []byte {
 	u := (*r.m.Users())[user]
-	u.Name = user // even if the user does not exist
+	u.Name = user // sets the name even if the user does not exist
 	return command.AppendBy(nil, u.Login(), cmd)
 }
 
@@ -49,7 +49,7 @@ func TestUsers(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		cmd        []byte
-		want, have string // prefix of the result; the users afterwards
+		want, have string // a prefix of the expected result, and the users afterwards
 	}{
 		{"add", setUser("anna", 1, "read", "call:counter,kv*"), "", "{{anna,{read,call:counter,kv*}}}"},
 		{"add another", setUser("Al", 3, "admin"), "", "{{Al,{admin}},{anna,{read,call:counter,kv*}}}"},
@@ -85,7 +85,7 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: restored %v, want %v", c.name, *again, *r.m.Users())
 		}
 	}
-	// Reaching the same users by other commands gives the same state.
+	// A state machine that gets the same users through different commands must have the same state.
 	other := newRig(t)
 	other.apply(setUser("anna", 5, "deploy"))
 	a, b := r.m.store.Section(sectionUsers), other.m.store.Section(sectionUsers)
@@ -124,7 +124,8 @@ func TestUsersAreBoundedInBytes(t *testing.T) {
 	r := rigAt(t, 2)
 	r.set(command.DerivedQuota, shareBaseMin)
 	add := func(name string, rights ...string) string { return show(r.apply(setUser(name, 1, rights...))[0]) }
-	for i := range 50 { // more than the limit, which version 2 does not have
+	// Add more users than the current limit allows. Machine version 2 has no such limit.
+	for i := range 50 {
 		if got := add(fmt.Sprint("u", i), rights...); got != "" {
 			t.Fatal(got)
 		}
@@ -241,7 +242,7 @@ func TestSessionsHaveOwners(t *testing.T) {
 	try("", members, fmt.Sprintf("%016x nil", members))
 	try("anna", members, another)
 	r.apply(setUser("anna", 5, "call"))
-	try("anna", annas, another) // a client that knows only the new secret
+	try("anna", annas, another) // a login with the new secret can't use the old login's session
 	r.apply(setUser("anna", 1, "call"))
 	try("anna", annas, fmt.Sprintf("%016x anna", annas))
 
@@ -294,7 +295,8 @@ function T.query:ask() return caller() end`)
 	}
 }
 
-// A new leader may dry-run a user's deploy before it has applied the entry that added the user.
+// A dry run does not reject an unknown user, because a new leader may dry-run a user's deploy
+// before it has applied the entry that added the user. Applying the deploy does reject it.
 func TestDryRunOfUnknownUser(t *testing.T) {
 	r, _ := sessionRig(t)
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "u.lua", Source: `local U = object "u"`}})

@@ -66,7 +66,8 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 				case *ast.FuncLit:
 					given = parameterTypes(fn.Type.Params)
 				}
-				if slices.Contains(given, "*Machine") { // only the writer has a Machine
+				// Skip functions that have a Machine, because only the writer can call them.
+				if slices.Contains(given, "*Machine") {
 					return false
 				}
 				if !slices.ContainsFunc(given, func(kind string) bool { return slices.Contains(readers, kind) }) {

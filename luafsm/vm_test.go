@@ -14,9 +14,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// In generated programs, calls and queries have the same results, errors and tracebacks as in
-// version 2, and cost no more steps or bytes. The comparison stops at the first one that exceeds
-// its budget in version 2.
+// In generated programs, calls and queries have the same results, errors and tracebacks as under
+// machine version 2, and cost no more steps or bytes. The comparison stops at the first call that
+// exceeds its budget under version 2.
 func TestVMAgreesOnGeneratedPrograms(t *testing.T) {
 	first, n := programs(t)
 	compared := 0

@@ -128,8 +128,8 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
-// Once object a has migrated, its timers fire in order while b is still migrating, even if version 2 parked
-// some of them.
+// Once object a has migrated, its timers fire in order while object b is still migrating, even if
+// some of them were postponed under machine version 2.
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)
@@ -165,7 +165,8 @@ func TestTimerWaitsForRoom(t *testing.T) {
 	r.call("g", "arm", "job")
 	r.fillQuota()
 	r.fireAll()
-	for _, filler := range []int{5000, 4900} { // not enough room: at most one retry
+	// Free no space, and then too little. The timer is retried at most once, and keeps waiting.
+	for _, filler := range []int{5000, 4900} {
 		r.m = restored(t, r.m)
 		r.call("g", "fill", filler)
 		r.clock += 1000
@@ -189,7 +190,7 @@ func TestWaitingTimersAreBounded(t *testing.T) {
 	r.mustDeploy("g.lua", growScript+`
 function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
-	const bytesEach = 300 // the minimum that parking a timer adds
+	const bytesEach = 300 // postponing a timer adds at least this many bytes
 	for range shareBaseMin/32/bytesEach/1000 + 2 {
 		r.call("g", "many")
 	}
@@ -234,7 +235,7 @@ func TestResetClockMovesFailedTimers(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	for _, reset := range []func(m *Machine, toMs int64){
 		func(m *Machine, toMs int64) { m.ResetClock(toMs, nil) },
-		func(m *Machine, toMs int64) { m.clock = toMs }, // as earlier releases did
+		func(m *Machine, toMs int64) { m.clock = toMs }, // resets only the clock, as earlier releases did
 	} {
 		r := newRig(t)
 		r.clock += year
@@ -311,7 +312,8 @@ function K.replicated:clear() self.data = nil end`)
 	runtime.KeepAlive(r)
 }
 
-// The error is stored in the session, so replicas would diverge if it differed after a restore.
+// A deploy that exceeds its budget gets the same error on a restored state machine. The error is
+// stored in the session, so replicas would diverge if it differed.
 func TestDeployBudgetErrorSurvivesRestore(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("b.lua", `object "b"`)

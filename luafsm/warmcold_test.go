@@ -30,7 +30,8 @@ type twins struct {
 	calls      int            // commands applied so far
 	edges      map[string]int // how often each limit was reached
 
-	// held is the warm machine's version before the last entry, with a query and its result.
+	// held is the warm machine's version from before the last entry. heldQuery is a query, and
+	// heldWas is the result that it must still give on that version.
 	held               *Version
 	heldQuery, heldWas []byte
 }
@@ -73,7 +74,8 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	w.tryQuery(query, cold.query)
 }
 
-// tryQuery checks that Try either gives up or returns want, even right at its own limit.
+// tryQuery checks that Querier.Try either gives up or returns want, even for a query that is right
+// at Try's limit.
 func (w *twins) tryQuery(query, want []byte) {
 	w.t.Helper()
 	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
@@ -166,8 +168,9 @@ var edgeLimits = []struct {
 	{"quota", 1 << 14, 20_000},
 }
 
-// driveToEdges makes a call with the largest padding that each limit allows, with one unit
-// more, and with a few that end the call midway. The query gets the same paddings.
+// driveToEdges runs a call right at each limit, by first using up most of that limit with padding.
+// It tries the largest padding that lets the call succeed, one unit more, and a few larger ones
+// that end the call midway. The query gets the same paddings.
 func (w *twins) driveToEdges(call, query string) {
 	w.t.Helper()
 	setting := func(name string, value float64) []byte { return command.AppendSetting(nil, 0, 0, name, value) }
@@ -286,8 +289,8 @@ func TestPrefetchWarmAgainstCold(t *testing.T) {
 	w.apply(command.AppendQuery(nil, "t", "get", args("row:1001")), cmds...)
 }
 
-// A restored machine starts without caches of its own, but shares those of the process. Every
-// variable that goroutines can share must therefore be one that NoFastPaths bypasses.
+// A restored machine starts without caches of its own, but still uses the process-wide ones. Every
+// package variable that goroutines can share must therefore be a cache that NoFastPaths bypasses.
 func TestProcessWideCachesAreKnown(t *testing.T) {
 	bypassed := []string{"shapes"}
 	shared := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)

@@ -45,7 +45,7 @@ func (r *watchRig) place(name string) *Watch {
 	var keys []lua.LValue
 	for _, p := range parts[1:] {
 		if n := 0; len(p) == 1 && p[0] <= '9' {
-			fmt.Sscan(p, &n) // a digit
+			fmt.Sscan(p, &n) // can't fail, because p is a single digit
 			keys = append(keys, lua.LNumber(n))
 			continue
 		}
@@ -135,8 +135,8 @@ func TestWatchPlaces(t *testing.T) {
 	r.expect("an object that goes", r.told(), "12 u[] gone")
 }
 
-// A call's changes stay together for each of several watches that overlap, and a drop is
-// reported first, even if the watched path is empty.
+// If several watches overlap, each still gets a call's changes together. The drop of an object is
+// reported first, even if the watched path has no value.
 func TestWatchOrder(t *testing.T) {
 	r := newWatchRig(t)
 	r.mustDeploy("u.lua", `local U = object "u"

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A long key is part of the path of every change below it. Those paths count against the limit of a
-// log entry, because otherwise a few thousand writes would take gigabytes.
+// A long key is repeated in the path of every change below it. Those paths count against the limit
+// on the changes of one log entry, because otherwise a few thousand writes would take gigabytes.
 func TestWatchPathsAreBounded(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

@@ -36,7 +36,7 @@ func BenchmarkAppendSync(b *testing.B) {
 	}
 }
 
-// BenchmarkAppend encodes and checksums, and writes to memory.
+// BenchmarkAppend measures the encoding and checksumming of log records, without any disk I/O.
 func BenchmarkAppend(b *testing.B) {
 	for _, bytes := range []int{100, 1 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(bytes), func(b *testing.B) {

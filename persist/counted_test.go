@@ -19,7 +19,7 @@ func TestCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.ReadAt(make([]byte, 4), 0) // counted
+	f.ReadAt(make([]byte, 4), 0) // counts four bytes
 	f.ReadAt(make([]byte, 4), 8) // counts only the two bytes that exist
 	if read != 6 {
 		t.Errorf("%d bytes count, want 6", read)

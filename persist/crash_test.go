@@ -17,7 +17,7 @@ var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 // model records the expected state of the log after each Append.
 type model struct {
 	states []modelState
-	acked  int // recovery need not find states before this one
+	acked  int // index of the oldest state that recovery may return
 	snap   raft.Index
 }
 
@@ -25,7 +25,7 @@ type modelState struct {
 	term    raft.Term // the hard state's term
 	vote    raft.ID
 	base    raft.Index
-	first   raft.Term // the term at base
+	first   raft.Term // the term of the entry at index base
 	entries []raft.Entry
 }
 
@@ -43,8 +43,8 @@ func (s modelState) lastTerm() raft.Term {
 	return max(s.first, 1)
 }
 
-// behind returns the entries after a snapshot. As in §7 of the paper, there are none if the log
-// does not contain the snapshot's last entry.
+// behind returns the entries after a snapshot. As in §7 of the Raft paper, there are none if the
+// log does not contain the snapshot's last entry.
 func (s modelState) behind(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
@@ -199,7 +199,9 @@ func (c *crashRun) check(rec *Recovered) {
 			n.first = rec.Snapshot.Term
 		}
 		c.m.states = append(c.m.states[:i+1:i+1], n)
-		if c.opt.Sync { // without Sync, the recovered state may exist only in memory, and older states can reappear
+		// Forget the older states only with Sync. Without it, the recovered state may exist only in
+		// memory, so an older one can reappear.
+		if c.opt.Sync {
 			c.m.states = []modelState{n}
 		}
 		c.m.acked = len(c.m.states) - 1
@@ -260,7 +262,8 @@ func (c *crashRun) step(d *Dir) error {
 	return nil
 }
 
-// waits lets the run continue if the error is only a lack of space.
+// waits returns nil if err only reports a full disk, so that the run can continue. It returns any
+// other error unchanged.
 func (c *crashRun) waits(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		c.seen["no space"]++

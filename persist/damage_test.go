@@ -15,7 +15,7 @@ import (
 type damaged struct {
 	fs      *MemFS
 	opt     Options
-	entries []raft.Entry // one per record
+	entries []raft.Entry // the log's entries, one per record
 	files   []string
 	at      []int64 // offsets of the records in the last file
 }
@@ -67,7 +67,8 @@ func (x *damaged) check(c *MemFS, what string) error {
 	}
 	defer d.Close()
 	got := rec.Entries
-	for len(got) > 0 && got[0].Index < x.entries[0].Index { // before the snapshot of a compacted log
+	// Skip the entries that precede the snapshot of a compacted log.
+	for len(got) > 0 && got[0].Index < x.entries[0].Index {
 		got = got[1:]
 	}
 	want := x.entries

@@ -22,7 +22,7 @@ func (b *bytesOf) raw(p ...byte)   { *b = append(*b, p...) }
 func (b *bytesOf) text(s string)   { *b = append(*b, s...) }
 func (b *bytesOf) sum(from int)    { b.u32(crc32c((*b)[from:])) }
 func crc32c(b []byte) uint32       { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
-func (b *bytesOf) str(s string)    { b.raw(0xa0 | byte(len(s))); b.text(s) } // fixstr
+func (b *bytesOf) str(s string)    { b.raw(0xa0 | byte(len(s))); b.text(s) } // a MessagePack fixstr
 func (b *bytesOf) str8(s string)   { b.raw(0xd9, byte(len(s))); b.text(s) }
 func (b *bytesOf) uint64(v uint64) { b.raw(0xcf); *b = binary.BigEndian.AppendUint64(*b, v) }
 
@@ -33,11 +33,11 @@ const (
 
 func handIdentity() []byte {
 	var p, b bytesOf
-	p.raw(0x94) // array of 4
+	p.raw(0x94) // a MessagePack array of four fields
 	p.uint64(handNode)
 	p.str("n1")
 	p.str8(handCluster)
-	p.raw(0xc3) // true: the log was begun
+	p.raw(0xc3) // true, which means that the log has been created
 	b.text("SYNCSHID")
 	b.u32(3)
 	b.u32(uint32(len(p)))
@@ -50,13 +50,13 @@ func handIdentity() []byte {
 func handSegment(payloads ...[]byte) []byte {
 	var b bytesOf
 	b.text("SYNCSHWL")
-	b.u32(1) // version
+	b.u32(1) // format version
 	b.u32(1) // flags: everything earlier was synced
 	b.u64(handNode)
-	b.u64(1) // number
+	b.u64(1) // segment number
 	b.u64(4096)
 	b.u64(0) // end of the previous segment
-	b.u32(0) // checksum of its last record header
+	b.u32(0) // checksum of the previous segment's last record header
 	b.u64(0)
 	b.sum(0)
 	prev, synced := binary.LittleEndian.Uint32(b[60:]), uint64(64)
@@ -76,7 +76,7 @@ func handSegment(payloads ...[]byte) []byte {
 		of.u32(crc32c(rest))
 		of.u32(prev)
 		of.u32(uint32(synced))
-		of.raw(0, 0, 0, 0xa5) // no sector of zeros
+		of.raw(0, 0, 0, 0xa5) // the record has no all-zero sectors; 0xa5 is the end mark
 		sum := crc32c(of)
 		head.u32(uint32(len(p)))
 		head.u32(sum)
@@ -94,17 +94,17 @@ func handSegment(payloads ...[]byte) []byte {
 func handSnapshot() []byte {
 	var p, b bytesOf
 	p.raw(0x95, 5, 2)     // index 5, term 2
-	p.raw(0x91, 0x94)     // one member
-	p.uint64(handNode)    // id
-	p.raw(1)              // voter
-	p.str("n1")           // name
-	p.str("127.0.0.1:1")  // address
-	p.raw(0x90, 0x91, 9)  // no outgoing voters; 9 was removed
-	b.text("SYNCSHSN")    //
-	b.u32(1)              // version
-	b.u32(uint32(len(p))) //
-	b.raw(p...)           //
-	b.sum(0)              //
+	p.raw(0x91, 0x94)     // a list of one member, which has four fields
+	p.uint64(handNode)    // the member's id
+	p.raw(1)              // the member's role: voter
+	p.str("n1")           // the member's name
+	p.str("127.0.0.1:1")  // the member's address
+	p.raw(0x90, 0x91, 9)  // no outgoing voters; member 9 was removed
+	b.text("SYNCSHSN")    // magic string
+	b.u32(1)              // format version
+	b.u32(uint32(len(p))) // length of the metadata
+	b.raw(p...)           // the metadata built above
+	b.sum(0)              // checksum of the header
 	blocks := [][]byte{[]byte("the "), []byte("state")}
 	block := func(number uint64, kind uint32, data []byte, content int) {
 		var of, head bytesOf
@@ -119,7 +119,7 @@ func handSnapshot() []byte {
 		b.raw(data...)
 	}
 	for i, data := range blocks {
-		block(uint64(i), 2, data, len(data)) // stored
+		block(uint64(i), 2, data, len(data)) // kind 2 is an uncompressed block
 	}
 	var end bytesOf
 	end.u64(2)
@@ -135,10 +135,15 @@ func TestFormatTables(t *testing.T) {
 	m.WriteFile(filepath.Join(testPath, "identity"), handIdentity())
 	m.WriteFile(filepath.Join(testPath, "snapshot-00000000000000000005-00000000000000000002.snap"), handSnapshot())
 	m.WriteFile(filepath.Join(testPath, "000001.wal"), handSegment(
-		[]byte{0x93, 5, 0, 0, 0x94, 1, 0, 0, 0},                                      // head 0, hard state 0 0 0
-		[]byte{0x94, 1, 2, 3, 5, 0x92, 4, 5, 0x96, 3, 7, 2, 2, 2, 0xc4, 2, 'h', 'i'}, // hard state, reset to 5, entry 6 to 7
-		[]byte{0x96, 3, 8, 2, 1, 1, 0xc4, 0},                                         // entry 8
-		[]byte{0x92, 2, 7, 0x96, 3, 8, 4, 1, 1, 0xc4, 0},                             // truncate to 7, entry 8 of term 4
+		// The first record starts the segment at index 0, with an empty hard state.
+		[]byte{0x93, 5, 0, 0, 0x94, 1, 0, 0, 0},
+		// The second sets the hard state, resets the log to index 5, and appends one entry that
+		// spans indexes 6 and 7.
+		[]byte{0x94, 1, 2, 3, 5, 0x92, 4, 5, 0x96, 3, 7, 2, 2, 2, 0xc4, 2, 'h', 'i'},
+		// The third appends an entry at index 8.
+		[]byte{0x96, 3, 8, 2, 1, 1, 0xc4, 0},
+		// The fourth truncates the log to index 7, and appends a new entry at index 8 in term 4.
+		[]byte{0x92, 2, 7, 0x96, 3, 8, 4, 1, 1, 0xc4, 0},
 	))
 	d, err := Open(testPath, Options{FS: m, SegmentBytes: 4096, Sync: true})
 	must(t, err)
@@ -168,7 +173,7 @@ func TestFormatTables(t *testing.T) {
 		t.Fatalf("content %q, %v", b, err)
 	}
 
-	// The record that the package appends must match the tables too.
+	// A record that this package appends must match the documented format too.
 	must(t, d.Append(save(raft.Entry{Index: 9, Term: 4, Span: 1, Kind: raft.EntryBatch, Data: []byte("x")})))
 	must(t, d.Sync())
 	b, err := m.ReadFile(filepath.Join(testPath, "000001.wal"))
@@ -181,7 +186,8 @@ func TestFormatTables(t *testing.T) {
 	must(t, d.Sync())
 	b, err = m.ReadFile(filepath.Join(testPath, "000001.wal"))
 	must(t, err)
-	if head := b[at : at+24]; at > 512-24 || !bytes.Equal(head[20:], []byte{2, 0, 0, 0xa5}) { // bytes 512 to 1535 are zeros
+	// The header must count two all-zero sectors, because bytes 512 to 1535 of the file are zeros.
+	if head := b[at : at+24]; at > 512-24 || !bytes.Equal(head[20:], []byte{2, 0, 0, 0xa5}) {
 		t.Fatalf("head %x at %d", head, at)
 	}
 }

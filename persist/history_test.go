@@ -68,7 +68,8 @@ func (k *keeper) snapshot(size int) {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	for i := range size / 8 { // incompressible data
+	// Write pseudo-random bytes, so that the snapshot does not compress.
+	for i := range size / 8 {
 		x := uint64(i+1) * 0x9e3779b97f4a7c15
 		x ^= x >> 29
 		x *= 0xbf58476d1ce4e5b9
@@ -116,7 +117,9 @@ func TestHistoryKeepsAll(t *testing.T) {
 		t.Errorf("%d snapshots of 10: all are smaller than the log between them", len(s))
 	}
 	k.d.Close()
-	k = keep100(t, k.fs, Options{}) // without the option, the existing history is kept, and the log gets a gap
+	// Reopen the directory without the History option. The existing history is kept but no longer
+	// extended, which leaves a gap.
+	k = keep100(t, k.fs, Options{})
 	k.reads(0)
 	for range 3 {
 		k.entries(100)
@@ -166,11 +169,11 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 			k := keep100(t, NewMemFS(), o)
 			k.entries(c.before)
 			k.last = 5000
-			k.snapshot(100_000) // as if it had come from another member
+			k.snapshot(100_000) // stands in for a snapshot received from another member
 			meta := k.d.newestSnapshot()
 			must(t, k.d.Append(raft.Save{Reset: &meta}))
 			for i := range 6 {
-				k.entries(40) // more than a segment
+				k.entries(40) // enough entries to fill more than one segment
 				k.snapshot(100_000)
 				if i+1 == c.restart {
 					must(t, k.d.Close())
@@ -221,7 +224,8 @@ func TestHistoryHasBounds(t *testing.T) {
 	k.reads(s[0].Index) // the log is complete from the first snapshot on
 }
 
-// datedFS fakes the modification times of snapshots: one hour passes for every hour entries.
+// datedFS fakes the modification times of snapshots from their indexes. Its hour field is the
+// number of log entries that count as one hour.
 type datedFS struct {
 	*MemFS
 	last *raft.Index
@@ -234,20 +238,21 @@ func (f datedFS) ModTime(path string) (time.Time, error) {
 	return time.Now().Add(-time.Duration(*f.last-m.Index) * time.Hour / time.Duration(f.hour)), err
 }
 
-// TestHistoryWithLargeSnapshots checks that the history always covers roughly the configured amount.
+// TestHistoryWithLargeSnapshots checks that the history stays close to its configured size or age,
+// whatever the size of the snapshots.
 func TestHistoryWithLargeSnapshots(t *testing.T) {
 	const hour = 20
 	for _, c := range []struct {
 		snapshot int
 		keep     History
-		// The expected span of the history in hours, and the size of its files.
+		// The history must span between least and most hours, and its files must fit in bytes.
 		least, most int
 		bytes       int64
 	}{
 		{60_000, History{Bytes: 100_000}, 4, 20, 165_000},
 		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
 		{5_000, History{Bytes: 100_000}, 15, 30, 110_000},
-		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // no snapshot fits
+		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // each snapshot is larger than the history's limit
 		{150_000, History{Age: 24 * time.Hour}, 24, 40, 4 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {

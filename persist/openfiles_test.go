@@ -17,7 +17,7 @@ import (
 type windowsFS struct {
 	FS
 	t    *testing.T
-	open *sync.Map // *windowsFile to its path
+	open *sync.Map // maps each open *windowsFile to its path
 }
 
 type windowsFile struct {
@@ -75,7 +75,8 @@ func TestNoOpenFileIsRenamed(t *testing.T) {
 		return d
 	}
 	d := start("leader")
-	for i := raft.Index(1); i <= 12; i++ { // new segments, snapshots, and moves to the history
+	// Write enough to create new segments and snapshots, and to move old ones to the history.
+	for i := raft.Index(1); i <= 12; i++ {
 		must(t, d.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: i}, Entries: []raft.Entry{entry(i, 1, 1500)}}))
 		must(t, d.Sync())
 		must(t, d.Reserve())
@@ -85,7 +86,7 @@ func TestNoOpenFileIsRenamed(t *testing.T) {
 	}
 	raw, err := d.OpenNewestRaw()
 	must(t, err)
-	snapshot(t, d, 12, 1) // a second backup while the first one is read
+	snapshot(t, d, 12, 1) // takes a new snapshot while the previous one is open for reading
 
 	received, err := start("follower").ReceiveSnapshot(raw.Meta)
 	must(t, err)
@@ -114,7 +115,8 @@ func TestCheckFiles(t *testing.T) {
 	must(t, os.Remove(d.file(segmentName(d.log.segments[0].number))))
 	wantErr(t, d.CheckFiles(), ErrMissing)
 	wantErr(t, d.Reserve(), ErrNoSpace)
-	must(t, d.Compact(snapshot(t, d, 5, 1).Index)) // the snapshot replaces the missing segment
+	// A new snapshot makes the missing segment unnecessary, so the checks pass again.
+	must(t, d.Compact(snapshot(t, d, 5, 1).Index))
 	must(t, errors.Join(d.CheckFiles(), d.Reserve()))
 
 	active := d.file(segmentName(d.log.segments[len(d.log.segments)-1].number))

@@ -165,7 +165,7 @@ func TestAppendReopen(t *testing.T) {
 	if !sameEntries(rec.Entries, want) || rec.HardState != hs || rec.Torn != nil {
 		t.Fatalf("recovered %s %+v torn %v", brief(rec.Entries), rec.HardState, rec.Torn)
 	}
-	must(t, d.Append(save(entry(9, 4, 5000)))) // larger than a segment
+	must(t, d.Append(save(entry(9, 4, 5000)))) // an entry that is larger than a segment
 	must(t, d.Append(save(entry(10, 4, 5))))
 	must(t, d.Sync())
 	must(t, d.Close())
@@ -175,7 +175,8 @@ func TestAppendReopen(t *testing.T) {
 	}
 }
 
-// TestOneWritePerSync checks that a whole Output takes one write and one fsync (scenario 53).
+// TestOneWritePerSync checks that saving one Raft Output takes one write and one fsync (scenario
+// 53).
 func TestOneWritePerSync(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -451,7 +452,9 @@ func TestMissingPieces(t *testing.T) {
 			c := m.Clone()
 			k.do(c)
 			_, _, err := openLoad(testOptions(c))
-			if k.text == "" { // the test recreates the same identity, so the load succeeds
+			// This case expects no error, because opening the directory recreates the same
+			// identity.
+			if k.text == "" {
 				must(t, err)
 				return
 			}
@@ -566,7 +569,8 @@ func TestStaleTmpFiles(t *testing.T) {
 	m.WriteFile(testPath+"/snapshot-1.tmp", []byte("x"))
 	m.WriteFile(testPath+"/notes.txt", []byte("x"))
 	m.WriteFile(testPath+"/000001"+spareSuffix, []byte("x"))
-	// Opening another node's directory by mistake changes nothing.
+	// Opening the directory without loading it must delete nothing, because it may be another
+	// node's directory that was opened by mistake.
 	d, err := Open(testPath, testOptions(m))
 	must(t, err)
 	must(t, d.Close())
@@ -582,9 +586,9 @@ func TestStaleTmpFiles(t *testing.T) {
 	}
 }
 
-// TestDead checks that the log refuses all work after an I/O error, a short write or a
-// failed fsync, and that the next process does not report as durable what the failed fsync
-// lost (scenarios 55 and 80).
+// TestDead checks that the log refuses all work after an I/O error, a short write or a failed
+// fsync. The next process must not treat data that the failed fsync lost as durable (scenarios 55
+// and 80).
 func TestDead(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {

@@ -137,14 +137,16 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		begun, err := RecoveryBegun(dir, nil)
 		must(t, err)
 		id := raft.ID(0)
-		if d, err := Open(dir, Options{}); begun { // a node must not start with an empty state there
+		// If the recovery has begun, Open must fail, or a node would start with an empty state.
+		if d, err := Open(dir, Options{}); begun {
 			wantErr(t, err, ErrUnfinished, "'syncsh recover --data "+dir+" --force-new-cluster'")
 		} else {
 			must(t, err)
 			id = d.Identity().NodeID
 			must(t, d.Close())
 		}
-		if id == 8 { // only leftovers
+		// The new member already exists, so the recovery was interrupted only while cleaning up.
+		if id == 8 {
 			checkNew(t, dir, 11, raft.Configuration{})
 			continue
 		}
@@ -173,13 +175,15 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
 	makeOld(t, old)
 	file := filepath.Join(old, snapshotName(raft.SnapshotMeta{Index: 10, Term: 2}))
-	for fail := 3; ; fail++ { // start after the two directories are created
+	// Start at the third operation, because the first two only create directories.
+	for fail := 3; ; fail++ {
 		dir := filepath.Join(t.TempDir(), "new")
 		_, err := Restore(file, dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: &opsFS{FS: OSFS(), fail: fail}})
 		if err == nil {
 			break
 		}
-		if _, err := os.Stat(filepath.Join(dir, IdentityFile)); err == nil { // only leftovers
+		// The identity file exists, so the restore was interrupted only while cleaning up.
+		if _, err := os.Stat(filepath.Join(dir, IdentityFile)); err == nil {
 			checkNew(t, dir, 0, raft.Configuration{})
 			continue
 		}
@@ -245,7 +249,7 @@ func TestInspectAgreesWithLoad(t *testing.T) {
 			damaged++
 			var e *DamageError
 			if errors.Is(c.Damage[0], ErrFormat) {
-				continue // a corrupt version number looks like a newer one
+				continue // a corrupt version number is reported as a newer format
 			}
 			if !errors.As(c.Damage[0], &e) || e.File != segmentName(1) || e.Offset > at {
 				t.Fatalf("byte %d: %v", at, c.Damage)

@@ -34,7 +34,8 @@ func writeSnapshot(t testing.TB, d *Dir, index raft.Index, body []byte) raft.Sna
 	w, err := d.CreateSnapshot(index, 1, testConfig)
 	must(t, err)
 	defer w.Abort()
-	for len(body) > 0 { // in odd pieces
+	// Write in pieces that don't line up with the snapshot's blocks.
+	for len(body) > 0 {
 		n := min(len(body), 70001)
 		_, err := w.Write(body[:n])
 		must(t, err)
@@ -94,11 +95,11 @@ func TestSnapshotTransfer(t *testing.T) {
 		if err != nil && err != io.EOF {
 			t.Fatal(err)
 		}
-		wantErr(t, r.WriteAt(chunk[:n], r.at+1), errOffset) // skips
+		wantErr(t, r.WriteAt(chunk[:n], r.at+1), errOffset) // a chunk that skips a byte is rejected
 		must(t, r.WriteAt(chunk[:n], r.at))
-		wantErr(t, r.WriteAt(chunk[:n], r.at-uint64(n)), errOffset) // twice
+		wantErr(t, r.WriteAt(chunk[:n], r.at-uint64(n)), errOffset) // a repeated chunk is rejected
 	}
-	wantErr(t, r.WriteAt([]byte{1}, meta.Bytes), errOffset) // past the end
+	wantErr(t, r.WriteAt([]byte{1}, meta.Bytes), errOffset) // a chunk past the end is rejected
 	if len(files(t, m, snapshotSuffix)) != 0 {
 		t.Fatal("there before Finish")
 	}

@@ -34,7 +34,7 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	must(t, d.Reserve())
-	fill(t, d, 1, 7, 1, 300) // past the middle of 4096 bytes
+	fill(t, d, 1, 7, 1, 300) // fills more than half of the 4096-byte segment
 	m.SetSpace(100)
 	wantErr(t, d.Reserve(), ErrNoSpace, "100 are free")
 	if free, _ := m.Free(testPath); free != 100 {
@@ -46,7 +46,7 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	m.SetSpace(-1)
 	must(t, d.Reserve())
 	m.SetSpace(0)
-	must(t, d.Reserve()) // it is reserved now
+	must(t, d.Reserve()) // succeeds on the full disk, because the space is already reserved
 	fill(t, d, 8, 15, 1, 300)
 	must(t, d.Close())
 	_, rec := mustOpen(t, testOptions(m))
@@ -74,7 +74,8 @@ func TestNoSpaceHolds(t *testing.T) {
 			if last < from+3 || held != last+1 {
 				t.Fatalf("durable to %d, held %d", last, held)
 			}
-			for i := held + 1; i <= held+30; i++ { // more than a segment
+			// Append more than a segment of data while the disk is full.
+			for i := held + 1; i <= held+30; i++ {
 				must(t, d.Append(save(entry(i, 1, 300))))
 				wantErr(t, d.Sync(), ErrNoSpace)
 				wantErr(t, d.Flush(), ErrNoSpace)
@@ -87,7 +88,7 @@ func TestNoSpaceHolds(t *testing.T) {
 				t.Fatalf("a process in between finds %s, torn %v; durable was %d", brief(rec.Entries), rec.Torn, last)
 			}
 
-			m.SetSpace(4096) // one more segment
+			m.SetSpace(4096) // room for one segment, which is not enough for the held entries
 			wantErr(t, d.Reserve(), ErrNoSpace)
 			m.SetSpace(-1)
 			must(t, d.Reserve())
@@ -121,7 +122,8 @@ func TestCompactionGivesSpace(t *testing.T) {
 	}
 }
 
-// keepsOlder returns a full disk with two snapshots, and log segments that only the older one needs.
+// keepsOlder returns a directory on a full disk. It has two snapshots, and log segments that only
+// the older snapshot needs.
 func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	t.Helper()
 	m := NewMemFS()

@@ -20,7 +20,7 @@ type fullLog struct {
 	opt     Options
 	path    string
 	bytes   []byte
-	entries []raft.Entry // one per record
+	entries []raft.Entry // the log's entries, one per record
 	at      []int64      // offset of each record
 	end     int64        // offset after the last record
 }
@@ -59,8 +59,8 @@ func buildFullLog(t testing.TB) *fullLog {
 type verdict string
 
 const (
-	isRefused verdict = "refused" // the error names the file and offset
-	isWhole   verdict = "whole"   // nothing is missing
+	isRefused verdict = "refused" // the load fails with an error that names the file and offset
+	isWhole   verdict = "whole"   // the load finds every entry
 	isCut     verdict = "cut"     // the tail is missing, and that is reported
 	isSilent  verdict = "silent"  // the tail is missing, and that is not reported
 )
@@ -141,7 +141,9 @@ func TestStorageFlips(t *testing.T) {
 				t.Errorf("bit %d of byte %d: %s with %d of %d entries", bit%8, at, got, n, len(x.entries))
 			}
 			counts.add(string(got))
-			if got == isRefused { // nothing was repaired
+			// Undo the corruption. A refused load leaves the file unchanged, so flipping the bit
+			// back is enough.
+			if got == isRefused {
 				must(t, c.FlipBit(x.path, int64(bit)))
 			} else {
 				c.WriteFile(x.path, x.bytes)
@@ -215,8 +217,8 @@ func TestStoragePrefixes(t *testing.T) {
 	}
 }
 
-// prefix runs a workload until its operation n fails, then crashes and checks.
-// It returns the number of operations.
+// prefix runs a workload in which file operation number n fails, then simulates a crash and checks
+// the recovery. It returns the number of operations.
 func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
 	c := &crashRun{t: t, seed: seed, terms: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
 		again: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", n, mode, torn)}
@@ -234,6 +236,6 @@ func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
 	c.fs.SetSpace(-1)
 	c.fs.crash(r, func() int { return mode })
 	c.recover()
-	c.recover() // the repair is durable
+	c.recover() // a second recovery checks that the first one's repair was durable
 	return ops
 }

@@ -63,7 +63,7 @@ func (x *tail) load(b []byte) (entries int, torn *Torn, err error) {
 		return 0, nil, err
 	}
 	defer d.Close()
-	// The repair is durable: a second load finds the same entries and no torn tail.
+	// Check that the repair is durable: a second load must find the same entries and no torn tail.
 	if err := d.Close(); err != nil {
 		return 0, nil, err
 	}
@@ -92,8 +92,8 @@ func payloads() map[string][]byte {
 	}
 }
 
-// rarer returns the step between test cases. It is the larger one with -short, which race detector
-// runs use.
+// rarer returns the step between test cases: step normally, and the larger value short with -short,
+// which the race detector runs use.
 func rarer(step, short int) int {
 	if testing.Short() {
 		return short
@@ -111,7 +111,7 @@ func TestTornTail(t *testing.T) {
 				torn := func(b []byte, what string) {
 					t.Helper()
 					if string(b) == string(x.b) {
-						return // only zeros are missing
+						return // the erased bytes were already zero, so nothing is torn
 					}
 					n, cut, err := x.load(b)
 					if err != nil || n != 1 || cut == nil != allZero(b[x.at:]) || cut != nil && cut.Offset != x.at {
@@ -153,7 +153,8 @@ func TestDamagedTail(t *testing.T) {
 				if len(data) > 100 {
 					apart = 41
 				}
-				// Flip every bit of the header and the end, and a sample of the bits between.
+				// Flip every bit in the record's header and in its last bytes, and a sample of the
+				// bits in between.
 				for bit := x.at * 8; bit < x.end*8; bit += int64(rarer(1, 5)) {
 					if at := bit / 8; at > x.at+40 && at < x.end-16 && bit%apart != 0 {
 						continue

@@ -20,11 +20,11 @@ func (h *host) carryOut() (leave []raft.Message) {
 	for h.HasOutput() {
 		out := h.Output()
 		if !out.Save.Empty() {
-			h.disk = append(h.disk, out.Save) // and fsync
+			h.disk = append(h.disk, out.Save) // a real program would write to a file and fsync it
 			h.Stored(out.Save.LSN)
 		}
-		// Every save is durable by now. A program that writes on another goroutine must hold back each
-		// message until the save named by its After is durable.
+		// In this example every save is already durable. A program that writes on another goroutine
+		// must hold back each message until the save named in the message's After field is durable.
 		leave = append(leave, out.Messages...)
 		for _, e := range out.Committed {
 			if e.Kind == raft.EntryBatch {

@@ -76,7 +76,7 @@ type play struct {
 	ids     []ID
 	net     []Message
 	cfg     Config
-	boots   uint64 // gives every start a different seed
+	boots   uint64 // counts the starts, so that each gets a different seed
 }
 
 type player struct {
@@ -84,10 +84,10 @@ type player struct {
 	r       *Raft
 	disk    diskImage
 	saves   []Save
-	slow    bool // Saves wait for "stored"
+	slow    bool // if set, saves become durable only on the command "stored"
 	written LSN
 	waiting []Message
-	file    *SnapshotMeta // fully received, not yet installed
+	file    *SnapshotMeta // a snapshot that is fully received but not yet installed
 	base    ReadID
 	state   State
 	term    Term
@@ -194,7 +194,7 @@ func (p *play) command(line string) {
 		c.Promote, c.Remove = ids(arg["promote"]), ids(arg["remove"])
 		_, _, err = a.r.ProposeConfig(c)
 	case "read":
-		for n := len(rest); n >= 0; n-- { // "read 1 again" asks twice at once
+		for n := len(rest); n >= 0; n-- { // the command "read 1 again" requests two reads at once
 			p.printf("%d asks for read %d", a.id, a.r.Read()-a.base)
 		}
 	case "lease":
@@ -426,7 +426,8 @@ func (p *play) drain(a *player) {
 				m.Snapshot = &c
 			}
 			a.waiting = append(a.waiting, m)
-			switch m.Kind { // ids of reads begin at a random number
+			// Read ids start at a random number, so print them relative to it.
+			switch m.Kind {
 			case MsgRead:
 				m.Round -= uint64(a.base)
 			case MsgReadReply:
@@ -531,7 +532,7 @@ func (p *play) message(pos []string, arg map[string]string) {
 		case "hint":
 			i, t, _ := pair(v)
 			m.Hint, m.HintTerm = Index(i), Term(t)
-		case "chunk": // index/term/offset/length
+		case "chunk": // the value has the form index/term/offset/length
 			i, t, f := pair(v)
 			m.Snapshot = &SnapshotChunk{Meta: SnapshotMeta{Index: Index(i), Term: Term(t), Bytes: 40, Config: Configuration{Members: []Member{{ID: 1, Role: Voter}}}},
 				Offset: num(f[0]), Length: uint32(num(f[1]))}

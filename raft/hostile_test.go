@@ -39,7 +39,8 @@ func TestHostileMember(t *testing.T) {
 const (
 	liar         = ID(4)
 	hostileSteps = 600
-	// hostileBytes bounds a victim's log: the limit on uncommitted entries plus one frame.
+	// hostileBytes bounds the size of a correct member's log. It is the limit on uncommitted
+	// entries plus one frame.
 	hostileBytes = 40_000
 )
 
@@ -47,7 +48,7 @@ type hostile struct {
 	rng     *rand.Rand
 	victims []*victim
 	net     []Message
-	seen    []Message // real messages, to be mutated
+	seen    []Message // real messages, from which forged ones are derived
 	alarms  map[AlarmKind]int
 }
 
@@ -87,7 +88,9 @@ func (h *hostile) run() (err error) {
 				continue
 			}
 			v = h.victims[m.To-1]
-			_ = v.r.Step(m) // after a forged message, correct members' messages may look invalid too
+			// Ignore errors, because after a forged message even those of correct members may look
+			// invalid.
+			_ = v.r.Step(m)
 		case x < 60:
 			v.r.Tick()
 		case x < 70:
@@ -139,7 +142,7 @@ func (h *hostile) finish(v *victim) error {
 	switch h.rng.IntN(4) {
 	case 0:
 		v.r.SnapshotInstalled(meta, errors.New("damaged"))
-	case 1: // a crash before the log is reset
+	case 1: // crash after storing the snapshot and before resetting the log
 		v.disk.snapshot = meta
 		return h.boot(v)
 	default:
@@ -195,7 +198,7 @@ func (h *hostile) drain(v *victim) error {
 	return nil
 }
 
-// number returns a value close to the victim's own, or an extreme one.
+// number returns a value that is close to near, or an extreme one.
 func (h *hostile) number(near uint64) uint64 {
 	switch h.rng.IntN(12) {
 	case 0:
@@ -248,7 +251,8 @@ func (h *hostile) lie(v *victim) Message {
 }
 
 func (h *hostile) entries(m *Message) (out []Entry) {
-	if h.rng.IntN(2) == 0 { // so that it is not refused at once
+	// Half of the time, make the term plausible so that the message is not rejected at once.
+	if h.rng.IntN(2) == 0 {
 		m.LogTerm = min(max(m.LogTerm, 1), m.Term)
 	}
 	at, term := m.LogIndex, m.LogTerm
@@ -301,7 +305,8 @@ func (h *hostile) chunk(v *victim, m *Message) *SnapshotChunk {
 	return c
 }
 
-// These cases need more forged messages than the random test sends.
+// Long sequences of forged messages, which the random test is too short to produce, have only a
+// bounded effect on a member.
 func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	c := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: liar, Role: Voter}}}
 	start := func(term Term) *Raft {
@@ -316,7 +321,9 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		t.Errorf("the term rose to %d: elections will use up the rest", r.Term())
 	}
 
-	for _, commit := range []Index{1, math.MaxUint64} { // in the first case no entry is committed; in the second, none is saved meanwhile
+	// Send endless entries. With commit index 1 they are never committed, and with the maximum they
+	// are committed but never saved. Memory must stay bounded either way.
+	for _, commit := range []Index{1, math.MaxUint64} {
 		r = start(1)
 		for i := Index(1); i < 1000; i++ {
 			m := Message{Kind: MsgAppend, From: liar, To: 1, Term: 2, LogIndex: i, LogTerm: 2, Commit: commit,
@@ -333,7 +340,8 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		}
 	}
 
-	// A member that believed this index would never take part in an election again.
+	// The leader of a new term claims that the member once had index 99. If the member believed
+	// that it had lost those entries, it would never take part in an election again.
 	r = start(1)
 	if err := r.Step(Message{Kind: MsgHeartbeat, From: liar, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
 		t.Fatal(err)
@@ -341,8 +349,8 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	if r.Untrusted() || len(r.Output().Alarms) == 0 {
 		t.Error("a leader of a new term told a member that it had lost entries, and was believed")
 	}
-	// In the term in which the member started, the index may be true. The next leader replaces it as the
-	// catch-up target.
+	// The same claim may be true in the term in which the member started, so the member stays out
+	// of elections. It only has to catch up with the next leader, not with the claimed index.
 	r = start(2)
 	for _, m := range []Message{
 		{Kind: MsgHeartbeat, Term: 2, LogIndex: 99, Commit: 99, Stream: 1},

@@ -132,8 +132,8 @@ func (w *world) live(a *actor) {
 	w.drain(a)
 }
 
-// depose makes the others believe that the leader is gone, so that they elect a new one during its
-// lease, if their promises to it allow that.
+// depose makes the other members believe that leader l is gone. They then elect a new leader during
+// l's lease, unless their promises to l prevent it.
 func (w *world) depose(l *actor) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil

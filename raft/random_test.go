@@ -85,10 +85,10 @@ type actor struct {
 	id      ID
 	r       *Raft
 	disk    diskImage
-	saves   []Save // given to the disk, not durable
-	written LSN    // durable, perhaps not reported
+	saves   []Save // saves that were handed to the disk and are not yet durable
+	written LSN    // the last durable save, which Raft may not have been told of yet
 	waiting []Message
-	sum     uint64 // state: a hash over all that was applied
+	sum     uint64 // the simulated state: a hash of all applied entries
 	applied Index
 	files   []SnapshotMeta // snapshots available for sending
 	bytes   map[Index][]byte
@@ -96,10 +96,10 @@ type actor struct {
 	install *SnapshotMeta
 	commit  Index
 	reads   map[ReadID]Index
-	lossy   bool    // reports writes before they are durable (async)
-	started uint64  // world.ms when the process started
-	speed   float64 // clock rate; 0 without leases
-	asleep  uint64  // paused until this time
+	lossy   bool    // whether writes are reported before they are durable, as in async mode
+	started uint64  // the value of world.ms when the process started
+	speed   float64 // the rate of its clock; 0 in simulations without leases
+	asleep  uint64  // the process is paused until this time
 }
 
 type committedEntry struct {
@@ -121,9 +121,9 @@ type world struct {
 	leaders   map[Term]ID
 	entries   map[entryKey]Entry
 	prevTerm  map[entryKey]Term
-	committed map[Index]committedEntry // by last index
-	top       Index                    // highest committed anywhere
-	next      int                      // makes proposals unique
+	committed map[Index]committedEntry // committed entries, by their last index
+	top       Index                    // the highest index that any member has committed
+	next      int                      // a counter that makes each proposal unique
 	sometimes map[string]int
 	story     []string
 	step      int
@@ -137,7 +137,8 @@ func newWorld(seed uint64) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 7)), cut: map[[2]ID]bool{}, leaders: map[Term]ID{}, entries: map[entryKey]Entry{},
 		prevTerm: map[entryKey]Term{}, committed: map[Index]committedEntry{}, sometimes: map[string]int{}, faults: true, seed: seed}
 	voters := []int{1, 2, 3, 3, 3, 4, 5}[w.rng.IntN(7)]
-	lossy := seed%4 == 0 // these seeds lose acknowledged entries, on one member at a time
+	// With every fourth seed, members may lose acknowledged entries, one member at a time.
+	lossy := seed%4 == 0
 	var c Configuration
 	for i := 1; i <= voters; i++ {
 		c.Members = append(c.Members, Member{ID: ID(i), Role: Voter})
@@ -170,7 +171,8 @@ func (w *world) boot(a *actor, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
 		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
 	a.started = w.ms
-	if w.leases { // clock rates from 0.9 to 1.1, a ratio below 1.25
+	// The clock rates range from 0.9 to 1.1, so their ratio stays below the 1.25 that leases allow.
+	if w.leases {
 		cfg.PromiseMs, cfg.LeaseMs = 200, 160
 		a.speed = 0.9 + 0.2*w.rng.Float64()
 	}
@@ -217,7 +219,8 @@ func (w *world) any() *actor { return w.actors[w.rng.IntN(len(w.actors))] }
 
 func (w *world) event() {
 	a := w.any()
-	if w.seed%3 == 0 && w.rng.IntN(40) == 0 { // some seeds have election storms
+	// With every third seed, occasionally force elections.
+	if w.seed%3 == 0 && w.rng.IntN(40) == 0 {
 		w.campaignTogether()
 	}
 	switch x := w.rng.IntN(1000); {
@@ -230,7 +233,8 @@ func (w *world) event() {
 	case x < 900:
 		w.propose(a)
 	case x < 940:
-		for _, b := range w.actors { // any member that believes it is the leader, perhaps wrongly
+		// Prefer a member that believes it is the leader, even if it has been deposed.
+		for _, b := range w.actors {
 			if b.r.State() == Leader && w.rng.IntN(2) == 0 {
 				a = b
 			}
@@ -290,7 +294,9 @@ func (w *world) serveWish(a *actor) {
 func (w *world) campaignTogether() {
 	for range 1 + w.rng.IntN(2) {
 		if a := w.any(); a.r.State() != Leader && a.r.mayCampaign() {
-			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 { // without the leader's knowledge
+			// Sometimes cut the link to the leader first, so that it does not learn of the
+			// election.
+			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 {
 				w.cut[[2]ID{a.id, l.id}], w.cut[[2]ID{l.id, a.id}] = true, true
 			}
 			a.r.becomeCandidate(true)
@@ -313,12 +319,13 @@ func (w *world) deliverOne() {
 	if len(w.net) == 0 {
 		return
 	}
-	i := 0 // mostly in order
+	i := 0 // usually deliver the oldest message, and sometimes a random one
 	if w.faults && w.rng.IntN(4) == 0 {
 		i = w.rng.IntN(len(w.net))
 	}
 	m := w.net[i]
-	if !w.faults || w.rng.IntN(12) != 0 { // otherwise it is delivered again later
+	// Occasionally leave the message in the network, so that it is delivered twice.
+	if !w.faults || w.rng.IntN(12) != 0 {
 		w.net = slices.Delete(w.net, i, i+1)
 	}
 	if w.faults && w.rng.IntN(20) == 0 {
@@ -360,7 +367,8 @@ func (w *world) release(a *actor) {
 		w.net = append(w.net, m)
 		return true
 	})
-	if n := len(w.net); n > 300 { // the network has limits too
+	// Limit the messages in flight by dropping the oldest.
+	if n := len(w.net); n > 300 {
 		w.net = w.net[n-300:]
 	}
 }
@@ -398,7 +406,8 @@ func (w *world) crash(a *actor) {
 	untrusted := a.r.distrust.active
 	if a.lossy && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.actors, outOfOrder) &&
 		!a.r.config().config.OnlyVoter(a.id) && len(a.disk.entries) > 0 {
-		// It reported writes that were not durable. Votes are durable in every mode.
+		// The member loses some entries that it had reported as durable. It keeps its vote, which
+		// is synced in every durability mode.
 		for _, s := range a.saves {
 			if s.HardState != nil {
 				a.disk.hs = *s.HardState
@@ -451,7 +460,7 @@ func (w *world) finishInstall(a *actor) {
 	}
 	w.keepFile(a, meta, a.tmp)
 	if w.faults && w.rng.IntN(6) == 0 {
-		w.crash(a) // between the rename and the reset of the log
+		w.crash(a) // crash after storing the snapshot and before resetting the log
 		return
 	}
 	if meta.Index <= a.applied {
@@ -495,8 +504,8 @@ func (w *world) reconfigure() {
 	removed := l.r.configs[now].config.Removed
 	again := w.seed%2 == 0 && len(removed) > 0
 	if again {
-		// Simulate so many later removals that these ids are forgotten: they may request votes, and can
-		// be added again.
+		// Simulate so many later removals that the removed ids are forgotten. Those members may
+		// then request votes, and can be added again.
 		l.r.configs[now].config.Removed = nil
 		c = ConfigChange{Add: []Member{{ID: removed[w.rng.IntN(len(removed))], Role: Learner}}}
 	}
@@ -535,7 +544,8 @@ func (w *world) drain(a *actor) {
 			}
 			a.waiting = append(a.waiting, m)
 		}
-		if a.lossy { // reports at once
+		// A member in async mode reports its saves as stored immediately.
+		if a.lossy {
 			for _, s := range a.saves {
 				a.disk.write(s)
 				a.written = s.LSN
@@ -697,7 +707,8 @@ func (w *world) heal() {
 			a.r.SetTime(a.clock(w))
 			a.r.Tick()
 			w.serveWish(a)
-			if a.r.Refetching() && a.r.State() == Leader { // transfers leadership
+			// A leader whose state is wrong must transfer leadership before it can be repaired.
+			if a.r.Refetching() && a.r.State() == Leader {
 				_ = a.r.Transfer(w.any().id)
 			}
 			w.drain(a)

@@ -18,8 +18,8 @@ func TestTopologies(t *testing.T) {
 		name   string
 		voters int
 		first  ID                     // the leader before any link is cut
-		link   func(from, to ID) bool // the links that work afterwards
-		leads  []ID                   // one of these must become the leader
+		link   func(from, to ID) bool // reports whether a link still works after the cut
+		leads  []ID                   // one of these members must become the leader
 	}{
 		{"scenario 61: nothing is cut", 5, 2, all, []ID{2}},
 		{"scenario 62: a member hears all and is heard by nobody", 3, 3, func(from, _ ID) bool { return from != 1 }, []ID{2, 3}},

@@ -40,7 +40,7 @@ const recording = `do
   end})
 end `
 
-// more has calls that the specs omit, including calls on empty objects.
+// more lists extra calls that the specs don't make, including calls on empty objects.
 var more = map[string]string{
 	"barrier":     `barrier:arrive("a", "x", 2, 9) barrier:leave("a", "x")`,
 	"dict":        `dict:reset() dict:reset({a = 1}) dict:values() dict:values(1, "a")`,

@@ -63,7 +63,7 @@ func TestCronNext(t *testing.T) {
 	c := newCronMachine(t)
 	for _, step := range []struct {
 		name, spec, zone, from string
-		want                   []string // consecutive matches
+		want                   []string // the next times that match the spec, in order
 	}{
 		{"strictly after", "0 9 * * *", "UTC", "2027-01-15T09:00:00Z", []string{"2027-01-16T09:00:00Z"}},
 		{"follows summer time", "0 9 * * *", "Europe/Berlin", "2027-03-27T00:00:00Z", []string{"2027-03-27T09:00:00+01:00", "2027-03-28T09:00:00+02:00"}},
@@ -90,7 +90,7 @@ func TestCronNext(t *testing.T) {
 		"unknown time zone ''":                                 {"0 9 * * *", 2e9, ""},
 		"zone must be a string":                                {"0 9 * * *", 2e9, 1},
 		"time must be a number":                                {"0 9 * * *", "Europe/Berlin"},
-		"time must be a number of seconds":                     {"0 9 * * *", 2e12}, // milliseconds
+		"time must be a number of seconds":                     {"0 9 * * *", 2e12}, // 2e12 is a time in milliseconds
 		"known only from 2010":                                 {"0 9 * * *", 0, "Europe/Berlin"},
 		"bad hour '24'":                                        {"0 24 * * *", 2e9},
 		"have five fields":                                     {"0 0 9 * * *", 2e9},
@@ -166,7 +166,8 @@ func nextChange(at time.Time) time.Time {
 		if end.IsZero() {
 			return end
 		}
-		if !end.After(next) { // ZoneBounds ends a leap year a day early
+		// ZoneBounds can report the end of a leap year a day early, which would stall this loop.
+		if !end.After(next) {
 			end = next.Add(24 * time.Hour)
 		}
 		if _, changed := end.Zone(); changed != offset || end.Year() > at.Year()+1 {

@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "write docs/OBJECTS.md")
 
-// described returns the description of a cluster with the whole library deployed.
+// described returns the description of a cluster with all built-in objects deployed.
 func described(t *testing.T) command.Description {
 	t.Helper()
 	f := shelltest.New()
@@ -38,8 +38,8 @@ func pageHead(t *testing.T) string {
 	return string(head)
 }
 
-// docs/OBJECTS.md must match the introduction plus the scripts' --- comments. make docs regenerates
-// it.
+// docs/OBJECTS.md must consist of its handwritten introduction plus the scripts' "---" doc
+// comments. "make docs" regenerates it.
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(pageHead(t))
@@ -96,7 +96,8 @@ func TestEveryMethodIsDocumented(t *testing.T) {
 	}
 }
 
-// docs/PYSYNCOBJ.md says that the built-in objects have the methods of PySyncObj's batteries.
+// The built-in objects have the methods of PySyncObj's ready-made objects (its "batteries"), as
+// docs/PYSYNCOBJ.md promises.
 func TestBatteriesAreCovered(t *testing.T) {
 	d := described(t)
 	for object, methods := range map[string]string{

@@ -10,8 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// drawKey returns a random key from families with long, short or no common prefixes, so that nodes
-// gain, lose and regain a common prefix.
+// drawKey returns a random key. Some keys share long prefixes, some short ones and some none, so
+// that B-tree nodes gain, lose and regain a common prefix.
 func drawKey(r *rand.Rand) key {
 	switch r.IntN(8) {
 	case 0:
@@ -26,7 +26,8 @@ func drawKey(r *rand.Rand) key {
 	return stringKey(fmt.Sprintf("user:%024d", r.IntN(2000)))
 }
 
-// checkNodes verifies a node's invariants for skip and heads.
+// checkNodes verifies a B-tree node and its children. Each node's common prefix and abbreviated
+// keys must match its items, and a search must find every item.
 func checkNodes(t *testing.T, n *node) {
 	t.Helper()
 	for i, it := range n.items {
@@ -96,9 +97,11 @@ func TestSearchAfterCommonPrefix(t *testing.T) {
 	}
 }
 
-// A key that lacks a node's common prefix sorts outside the node, even if its head falls within.
+// A key that lacks a B-tree node's common prefix sorts before or after all of the node's keys, even
+// if the bytes after the prefix would place it among them.
 func TestSearchChecksThePrefix(t *testing.T) {
-	for _, length := range []int{1, 8, 16, 17, 40} { // around the size of abbr.prefix
+	// Try prefixes that are shorter than the abbr.prefix array, as long, and longer.
+	for _, length := range []int{1, 8, 16, 17, 40} {
 		prefix := strings.Repeat("m", length)
 		n := NewStore().newNode()
 		for _, tail := range []string{"1", "3", "5"} {

@@ -44,7 +44,7 @@ func TestNumbersAreCanonical(t *testing.T) {
 			s.Begin()
 			tb := s.NewTable(0, 0)
 			must(s.Root().SetString("t", tb.UserData()))
-			must(s.Commit()) // tb is in the state
+			must(s.Commit()) // the table is now part of the state
 			s.Begin()
 			write(tb)
 			must(s.Commit())

@@ -99,7 +99,7 @@ func TestObserve(t *testing.T) {
 			g.Begin()
 			k.call(g)
 			must(g.Commit())
-			g.Rollback() // as a dry run does
+			g.Rollback() // a dry run rolls back after its commit in the same way
 			if len(o.lines) > 0 {
 				t.Fatalf("told of a call that was undone: %s", o.lines)
 			}

@@ -197,11 +197,11 @@ func TestDumpGolden(t *testing.T) {
 	must(s.Commit())
 	v := s.Publish()
 	got := hex.EncodeToString(dumpOf(t, v))
-	want := "73796e6373682d73" + "01" + // magic, version
-		"0000002b" + // length
-		"a76f626a65637473" + "920001" + "a163" + // objects: 0 in sequence, 1 other: c
-		"920101" + "c3" + "a176" + "cbc004000000000000" + // 1 in sequence, 1 other: v
-		"a873657474696e6773" + "920001" + "a16e" + "05" + // settings
+	want := "73796e6373682d73" + "01" + // magic string and format version
+		"0000002b" + // length of the chunk
+		"a76f626a65637473" + "920001" + "a163" + // section "objects": no list items and one key, "c"
+		"920101" + "c3" + "a176" + "cbc004000000000000" + // object c: one list item and one key, "v"
+		"a873657474696e6773" + "920001" + "a16e" + "05" + // section "settings": n = 5
 		"00000000" + goldenDigest
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -21,7 +21,9 @@ func TestFork(t *testing.T) {
 		s, view := v.Fork()
 		f := &world{s: s, m: w.m.clone(), r: rand.New(rand.NewPCG(seed, 2))}
 		done := make(chan error)
-		go func() { // concurrently, for the race detector
+		// Write to the store concurrently, so that the race detector sees any sharing with the
+		// fork.
+		go func() {
 			s.Begin()
 			for range 20 {
 				f.write()

@@ -61,8 +61,8 @@ func sameInts(t *testing.T, v *Version, x *Table, model map[int]int) {
 	}
 }
 
-// Three-level trees are filled and emptied in various orders, while a version holds the state from
-// before each call.
+// A table with enough integer keys for a three-level tree is filled and emptied in various orders,
+// and compared with a model. A version holds the state from before each call.
 func TestIndexesMatchModel(t *testing.T) {
 	const most = 3 * intsMax * intsMax / 2
 	r := rand.New(rand.NewPCG(1, 1))

@@ -80,7 +80,7 @@ func TestTraversal(t *testing.T) {
 			if k == lua.LNumber(2) {
 				clear(t, lua.LNumber(1))
 			}
-		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the case described in Next's comment
+		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the doc comment of Table.Next describes this case
 	} {
 		s := NewStore()
 		tb := mixed(s)
@@ -227,8 +227,8 @@ func TestCharges(t *testing.T) {
 	}
 }
 
-// Moves predicts how many entries a Set will move, counting double in the state, and stops counting
-// at the given limit.
+// Table.Moves predicts how many entries a Set will move. It counts them twice if the table is in
+// the state, and stops counting at the given limit.
 func TestMoves(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)

@@ -13,7 +13,7 @@ import (
 
 // mTable is a table in a simple model of the state, built from Go maps.
 type mTable struct {
-	vals map[any]any // keys: bool, float64, string; values: these and *mTable
+	vals map[any]any // keys are bool, float64 or string; values may also be *mTable
 }
 
 func newModel() *mTable { return &mTable{vals: map[any]any{}} }
@@ -246,7 +246,7 @@ func (w *world) pick() (*Table, *mTable) {
 func (w *world) write() {
 	t, m := w.pick()
 	switch w.r.IntN(12) {
-	case 0: // a new table
+	case 0: // store a new table
 		if t == w.s.Root() {
 			return
 		}
@@ -270,7 +270,7 @@ func (w *world) write() {
 		ma, mb := m.vals[a], m.vals[b]
 		assignModel(m, a, mb)
 		assignModel(m, b, ma)
-	case 2, 3: // insert
+	case 2, 3: // insert a value into the list
 		n := m.len()
 		pos := 1 + w.r.IntN(n+1)
 		if t == w.s.Root() {
@@ -282,7 +282,7 @@ func (w *world) write() {
 			m.vals[float64(i+1)] = m.vals[float64(i)]
 		}
 		m.vals[float64(pos)] = v
-	case 4: // remove
+	case 4: // remove a value from the list
 		n := m.len()
 		if n == 0 {
 			return
@@ -362,7 +362,7 @@ func TestModel(t *testing.T) {
 	for seed := range seeds {
 		w := newWorld(seed)
 		for step := range 120 {
-			if w.r.IntN(8) == 0 { // a dry run of several calls
+			if w.r.IntN(8) == 0 { // sometimes make several calls and roll them all back, like a dry run
 				before, digest := w.m.clone(), w.s.Digest()
 				w.s.Begin()
 				for range 3 {

@@ -11,7 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// tableKinds fill the table for row i, each in a way that Restore builds differently.
+// tableKinds has functions that fill the table for row i. Each produces a kind of table that
+// Restore builds in a different way.
 var tableKinds = map[string]func(t *Table, i int){
 	"record": func(t *Table, i int) {
 		set(t, "id", lua.LNumber(i))
@@ -80,7 +81,7 @@ func rowsOf(n int, fill func(*Table, int)) *Store {
 // A restored table finds all its keys, and accepts the same writes with the same charges as the
 // original.
 func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
-	const rows = 1100 // enough for three levels of nodes, and for several chunks
+	const rows = 1100 // enough rows for a three-level B-tree and for several chunks
 	for name, fill := range tableKinds {
 		original := rowsOf(rows, fill)
 		v := original.Publish()
@@ -121,7 +122,8 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 	}
 }
 
-// Keys must be sorted even if they repeat those of the previous table.
+// Restore rejects a table with unsorted keys, even if its first keys are the same as those of the
+// previous table.
 func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 	dump := dumpOf(t, rowsOf(2, func(t *Table, _ int) { fillKeys(t, 3, "key") }).Publish())
 	for from, to := range map[string]string{"key:0": "key:1", "key:1": "key:2", "key:2": "key:0"} {
@@ -137,7 +139,9 @@ func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 func TestRestoreLeavesLittleGarbage(t *testing.T) {
 	for name, fill := range tableKinds {
 		dump := dumpOf(t, rowsOf(2000, fill).Publish())
-		for i := range shapes { // otherwise evictions would free memory during the restore
+		// Empty the cache of table shapes first. Evictions from it during the restore would free
+		// memory and distort the measurement.
+		for i := range shapes {
 			for w := range shapeWays {
 				shapes[i][w].Store(nil)
 			}

@@ -9,8 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Retained is close to the heap that old versions hold, however much is overwritten meanwhile. It
-// returns to zero once they are released.
+// Store.Retained is close to the heap memory that old versions keep alive, however much is
+// overwritten meanwhile. It returns to zero once they are released.
 func TestRetained(t *testing.T) {
 	const rows = 1000
 	text := func(i int) lua.LValue { return lua.LString(strings.Repeat("x", 1000) + strconv.Itoa(i)) }
@@ -63,7 +63,8 @@ func TestRetained(t *testing.T) {
 	}
 }
 
-// A version still sees a string that has moved within a list.
+// A string that has moved within a list is still visible to an old version, so it counts as
+// retained.
 func TestRetainedAfterShifts(t *testing.T) {
 	const rows, size = 20, 10_000
 	s := NewStore()

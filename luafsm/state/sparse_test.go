@@ -8,8 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Whether a small table is compact depends on its history, which differs between replicas. It must
-// behave and be charged exactly like a wide one.
+// Whether a small table uses the compact representation depends on its history, which differs
+// between replicas. A compact table must therefore behave and be charged exactly like one in the
+// general (wide) representation.
 func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 	story := func(seed uint64, wide bool) (told []string, compact int) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()

@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// grove is a small store for testing the tree check. Objects a and b each have a table p, which
-// contains a table q, and a list of two tables.
+// grove is a small store for testing Commit's check that the state is a tree. Objects a and b each
+// have a table p, which contains a table q, and a list of two tables.
 type grove struct {
 	*Store
 	a, b *Table
@@ -72,7 +72,7 @@ var fn lua.LValue = &lua.LFunction{}
 var treeCases = []struct {
 	name string
 	do   func(g *grove)
-	want string // error; empty for none
+	want string // the expected error, or "" for none
 }{
 	{"nothing", func(g *grove) {}, ""},
 	{"a scalar", func(g *grove) { set(g.a, "x", lua.LNumber(1)) }, ""},

@@ -18,7 +18,7 @@ func TestVersionsConcurrent(t *testing.T) {
 		w := newWorld(seed)
 		var readers sync.WaitGroup
 		errs := make(chan error, 1)
-		slots := make(chan struct{}, 6) // versions held at once
+		slots := make(chan struct{}, 6) // limits how many versions are held at once
 		for step := range 150 {
 			w.call()
 			if w.r.IntN(2) == 0 {
@@ -154,7 +154,8 @@ func TestLarge(t *testing.T) {
 			l.s.Rollback()
 			l.m = before
 			l.s.Begin()
-			for i := range 600 { // a long sequence, too
+			// Also grow or shrink the table's list part.
+			for i := range 600 {
 				if grow {
 					l.set(float64(l.t.Len(nil)+1), float64(i))
 				} else if n := l.t.Len(nil); n > 0 {
