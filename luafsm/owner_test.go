@@ -61,8 +61,8 @@ end`)
 	}
 }
 
-// Tracking which object owns the running code adds no charge, so a call that fit its budget under
-// machine version 1 still fits.
+// Under machine version 2, finding the object that owns a timer or an event must not cost extra
+// steps. A call that fit its budget under version 1 must still fit.
 func TestOwnerCostsNoMore(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("lib.lua", ownerLibrary)

@@ -70,7 +70,8 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 func TestTimerOfFullStateSetsItselfAgain(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
-	// With an argument of 128 or more, the timer would take one more byte of the quota.
+	// The timer increments its argument each time it fires, and encoding 128 takes one more byte
+	// than 127.
 	r.call("hoard", "later", 126)
 	r.set("state_bytes", 1)
 	for range 4 {

@@ -40,8 +40,8 @@ func (r *rig) sum(object string) string {
 	return show(r.query(command.AppendQuery(nil, object, "sum", nil)))
 }
 
-// settle applies entries of three ticks each, as a leader would propose them, until the migration
-// is finished. It returns the number of entries.
+// settle applies entries of three ticks each, as a leader would propose them, until no migration or
+// timer is pending. It returns the number of entries.
 func (r *rig) settle() (entries int) {
 	for ; entries < 100; entries++ {
 		_, timer := r.m.NextTimer()

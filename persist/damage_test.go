@@ -153,7 +153,8 @@ func TestCutEveryByte(t *testing.T) {
 }
 
 // TestZeroedRecords zeroes a range that starts at each record in turn. That is corruption if a
-// valid record follows it, and a torn tail at the very end of the log (scenario 78).
+// valid record follows it, and a torn tail at the very end of the log (scenario 78 in
+// docs/EVIDENCE.md).
 func TestZeroedRecords(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		x := buildDamaged(t, compacted)
@@ -203,7 +204,7 @@ func TestZeroedRecords(t *testing.T) {
 
 // TestFirstRecord checks that the first record of a segment is never treated as torn. In a
 // compacted log that starts with it, it holds the only copy of the vote. Here it is also the last
-// record (scenarios 54 and 78).
+// record (scenarios 54 and 78 in docs/EVIDENCE.md).
 func TestFirstRecord(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -227,7 +228,7 @@ func TestFirstRecord(t *testing.T) {
 }
 
 // TestMisplaced checks that a record is invalid at another offset of its segment, or at the same
-// offset of another segment (scenario 79).
+// offset of another segment (scenario 79 in docs/EVIDENCE.md).
 func TestMisplaced(t *testing.T) {
 	x := buildDamaged(t, false)
 	path := filepath.Join(testPath, x.files[len(x.files)-1])

@@ -76,7 +76,7 @@ func handSegment(payloads ...[]byte) []byte {
 		of.u32(crc32c(rest))
 		of.u32(prev)
 		of.u32(uint32(synced))
-		of.raw(0, 0, 0, 0xa5) // the record has no all-zero sectors; 0xa5 is the end mark
+		of.raw(0, 0, 0, 0xa5) // no all-zero sectors; 0xa5 marks the header as written
 		sum := crc32c(of)
 		head.u32(uint32(len(p)))
 		head.u32(sum)

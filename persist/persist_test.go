@@ -175,8 +175,8 @@ func TestAppendReopen(t *testing.T) {
 	}
 }
 
-// TestOneWritePerSync checks that saving one Raft Output takes one write and one fsync (scenario
-// 53).
+// TestOneWritePerSync checks that saving one Raft Output takes one write and one fsync (scenario 53
+// in docs/EVIDENCE.md).
 func TestOneWritePerSync(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -588,7 +588,7 @@ func TestStaleTmpFiles(t *testing.T) {
 
 // TestDead checks that the log refuses all work after an I/O error, a short write or a failed
 // fsync. The next process must not treat data that the failed fsync lost as durable (scenarios 55
-// and 80).
+// and 80 in docs/EVIDENCE.md).
 func TestDead(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
@@ -623,7 +623,7 @@ func TestDead(t *testing.T) {
 }
 
 // TestFailedSyncStillSeen covers a failed sync that leaves bytes readable but not on disk. The next
-// process must rewrite them before it acknowledges them (scenario 80).
+// process must rewrite them before it acknowledges them (scenario 80 in docs/EVIDENCE.md).
 func TestFailedSyncStillSeen(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -650,7 +650,7 @@ func TestFailedSyncStillSeen(t *testing.T) {
 }
 
 // TestFullDiskKeepsSnapshots fills the disk while a snapshot is being written. The earlier
-// snapshots must remain, and the log must stay usable (scenario 55).
+// snapshots must remain, and the log must stay usable (scenario 55 in docs/EVIDENCE.md).
 func TestFullDiskKeepsSnapshots(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))

@@ -118,7 +118,8 @@ func (f *opsFS) MkdirAll(path string) error {
 }
 
 // A recovery that is interrupted at any point leaves either the old member, or a directory that
-// can't be opened until a second recovery completes it. The result is a new member (scenario 57).
+// can't be opened until a second recovery completes it. The result is a new member (scenario 57 in
+// docs/EVIDENCE.md).
 func TestRecoverStopsAnywhere(t *testing.T) {
 	stopped := 0
 	for fail := 1; ; fail++ {
@@ -195,8 +196,8 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 	}
 }
 
-// TestRestoreIsNew checks that a restored backup becomes a new member of a new cluster (scenario
-// 57).
+// TestRestoreIsNew checks that a restored backup becomes a new member of a new cluster (scenario 57
+// in docs/EVIDENCE.md).
 func TestRestoreIsNew(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
 	makeOld(t, old)

@@ -79,8 +79,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-// TestSnapshotTransfer copies a snapshot in chunks. Skipped and repeated chunks are
-// rejected, and the snapshot appears only once it is complete (scenarios 48 and 49).
+// TestSnapshotTransfer copies a snapshot in chunks. Skipped and repeated chunks are rejected, and
+// the snapshot appears only once it is complete (scenarios 48 and 49 in docs/EVIDENCE.md).
 func TestSnapshotTransfer(t *testing.T) {
 	from, _ := mustOpen(t, testOptions(NewMemFS()))
 	body := content(700000)

@@ -27,9 +27,9 @@ func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	return 0, 0
 }
 
-// TestReserveDetectsFullDiskEarly checks that Reserve reports a full disk while half of the
-// segment is still free, so that no record is partly written, and that it succeeds again
-// once there is space (scenario 55).
+// TestReserveDetectsFullDiskEarly checks that Reserve reports a full disk while half of the segment
+// is still free, so that no record is partly written, and that it succeeds again once there is
+// space (scenario 55 in docs/EVIDENCE.md).
 func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -57,7 +57,7 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 
 // TestNoSpaceHolds checks that writes to a full disk are held in memory, complete and in order, and
 // become durable only when there is space again. A process that starts in between finds everything
-// that was durable (scenario 55).
+// that was durable (scenario 55 in docs/EVIDENCE.md).
 func TestNoSpaceHolds(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
@@ -184,9 +184,9 @@ func TestFullDiskThatRemovesNothing(t *testing.T) {
 	must(t, d.Sync())
 }
 
-// TestWriteWithoutSpaceIsFatal checks that the log refuses all further work if a write or
-// sync finds no space. Segments are preallocated, so that means that the file system did
-// not keep its promise (scenarios 55 and 80).
+// TestWriteWithoutSpaceIsFatal checks that the log refuses all further work if a write or sync
+// finds no space. Segments are preallocated, so that means that the file system did not keep its
+// promise (scenarios 55 and 80 in docs/EVIDENCE.md).
 func TestWriteWithoutSpaceIsFatal(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		m := NewMemFS()

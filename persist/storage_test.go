@@ -122,9 +122,9 @@ func shards(t *testing.T, n int, each func(t *testing.T, places func(visit func(
 	})
 }
 
-// TestStorageFlips flips each bit of a full 64 KiB log. A flip in any record, including
-// the last, must be rejected, and a flip outside the records must change nothing
-// (scenarios 54 and 78).
+// TestStorageFlips flips each bit of a full 64 KiB log. A flip in any record, including the last,
+// must be rejected, and a flip outside the records must change nothing (scenarios 54 and 78 in
+// docs/EVIDENCE.md).
 func TestStorageFlips(t *testing.T) {
 	x := buildFullLog(t)
 	counts := newTally(t, "bits flipped")
@@ -184,10 +184,10 @@ func TestStorageCuts(t *testing.T) {
 	})
 }
 
-// TestStoragePrefixes stops a workload at each file operation, and then loses none, some
-// or all of the unsynced writes. Recovery must find everything that was acknowledged, and
-// nothing that was never written (scenarios 49, 53, 54 and 76). The workload appends,
-// truncates, rotates and reuses segments, and writes, installs and compacts to snapshots.
+// TestStoragePrefixes stops a workload at each file operation, and then loses none, some or all of
+// the unsynced writes. Recovery must find everything that was acknowledged, and nothing that was
+// never written (scenarios 49, 53, 54 and 76 in docs/EVIDENCE.md). The workload appends, truncates,
+// rotates and reuses segments, and writes, installs and compacts to snapshots.
 func TestStoragePrefixes(t *testing.T) {
 	seeds, torn, step := int64(1), 1, 1
 	switch {

@@ -102,7 +102,7 @@ func rarer(step, short int) int {
 }
 
 // TestTornTail zeroes any sectors of the last record, or its bytes from any offset on. That is an
-// incomplete write, so the record is truncated (scenario 54).
+// incomplete write, so the record is truncated (scenario 54 in docs/EVIDENCE.md).
 func TestTornTail(t *testing.T) {
 	for name, data := range payloads() {
 		t.Run(name, func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestTornTail(t *testing.T) {
 
 // TestDamagedTail flips a bit in the last record, for various offsets and patterns of zeros. The
 // record was fully written and may have been acknowledged, so this is corruption, not a torn write
-// (scenario 54).
+// (scenario 54 in docs/EVIDENCE.md).
 func TestDamagedTail(t *testing.T) {
 	for name, data := range payloads() {
 		t.Run(name, func(t *testing.T) {

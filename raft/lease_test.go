@@ -11,7 +11,7 @@ import (
 // as fast as another's (leases allow 1.25), and messages are fast, so leaders usually hold a lease.
 // Followers are then made to believe, in every possible way, that the leader is gone while it keeps
 // running or is paused. Every member that believes it is the leader is asked for a lease read
-// (scenarios 32, 33, 72).
+// (scenarios 32, 33, 72 in docs/EVIDENCE.md).
 const (
 	leaseTickMs   = 20
 	leaseSeconds  = 6

@@ -688,7 +688,7 @@ func (w *world) check(a *actor) {
 	}
 }
 
-// heal ends all faults; the members must then agree (scenario 61).
+// heal ends all faults; the members must then agree (scenario 61 in docs/EVIDENCE.md).
 func (w *world) heal() {
 	w.faults = false
 	clear(w.cut)

@@ -5,7 +5,7 @@ import "testing"
 // A follower may apply and snapshot entries that are not yet on its own disk. The stored log must
 // not be compacted until those entries are durable. Otherwise a crash after the compaction could
 // leave the tail of a conflicting log after the snapshot, with no way to detect it (scenarios 49,
-// 76).
+// 76 in docs/EVIDENCE.md).
 func TestCompactedWaitsForTheDisk(t *testing.T) {
 	config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: 3, Role: Voter}}}
 	r, err := New(Config{ID: 2, CompactKeepEntries: 1}, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(config)}})
@@ -40,7 +40,7 @@ func TestCompactedWaitsForTheDisk(t *testing.T) {
 }
 
 // A stalled snapshot transfer is abandoned for a newer snapshot even if the log after the old one
-// still exists, because the old file may be corrupt (scenario 77).
+// still exists, because the old file may be corrupt (scenario 77 in docs/EVIDENCE.md).
 func TestStuckTransfer(t *testing.T) {
 	p := &play{}
 	play := func(lines ...string) {

@@ -24,7 +24,8 @@ func spellings(word string) []string {
 	}, func(typo string) bool { return typo == word || typo == "" })
 }
 
-// typos lists what to misspell: the first group of each pattern.
+// typos lists patterns that find the words to misspell. The word is the first group of each
+// pattern.
 var typos = []struct {
 	pattern  *regexp.Regexp
 	misspell func(string) []string
@@ -49,7 +50,8 @@ var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
 func TestTypos(t *testing.T) {
 	files, _ := filepath.Glob("../../../examples/*/*.lua")
 	more, _ := filepath.Glob("../../../examples/*/*/*.lua")
-	known := func(name string) bool { return name == strings.ToLower(name) } // other examples' objects
+	// Treat every lowercase name as a known object, because another example may define it.
+	known := func(name string) bool { return name == strings.ToLower(name) }
 	mutants := 0
 	for _, file := range slices.Concat(files, more) {
 		text, err := os.ReadFile(file)

@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// ulpMax is the maximum error that math.go documents. The contract allows 1 ulp.
+// ulpMax is the maximum error that math.go documents, in units in the last place (ulp).
 const ulpMax = 0.51
 
 // unary lists the one-argument functions, each with its reference function and sampling range.
@@ -34,7 +34,7 @@ var unary = []struct {
 
 func bigSinh(x *big.Float) *big.Float {
 	if x.MantExp(nil) < -64 {
-		return x // the next term is less than 2^-128 times x
+		return x // the next term of the series is less than 2^-128 times x
 	}
 	return shift(sub(bigExp(x), bigExp(newBig().Neg(x))), -1)
 }
@@ -73,7 +73,7 @@ func sample(r *Rand, lo, hi float64) float64 {
 	}
 }
 
-// hardCases are inputs on which such functions typically go wrong.
+// hardCases are inputs on which implementations of math functions typically go wrong.
 var hardCases = []float64{
 	1, 0.5, 2, 10, 100, 1e22, 0.1, 1e-5, 1e-300, 5e-324, 0x1p-1022, math.MaxFloat64, math.Pi, math.Pi / 2, math.Pi / 4,
 	6381956970095103 * 0x1p797, 0x1.921fb54442d18p+0, 3 * math.Pi / 4, 1e5 * math.Pi, 0x1p52 * math.Pi,
@@ -180,7 +180,8 @@ func same(a, b float64) bool {
 
 func TestMathSpecials(t *testing.T) {
 	inf, nan, negZero := math.Inf(1), math.NaN(), math.Copysign(0, -1)
-	// Go's functions document the same special cases as C99.
+	// Go's math package serves as the reference, because it documents the same special cases as
+	// C99.
 	oracle := map[string]func(float64) float64{
 		"exp": math.Exp, "log": math.Log, "log10": math.Log10, "sin": math.Sin, "cos": math.Cos, "tan": math.Tan,
 		"asin": math.Asin, "acos": math.Acos, "atan": math.Atan, "sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
@@ -200,7 +201,8 @@ func TestMathSpecials(t *testing.T) {
 				t.Errorf("%v ^ %v = %v, want %v", x, y, got, want)
 			}
 			got, want = Atan2(x, y), math.Atan2(x, y)
-			// Go's atan2 loses the sign of y where y/x is too small.
+			// Compare only magnitudes, because Go's Atan2 loses the sign of y when y/x is very
+			// small.
 			if !same(got, want) && math.Abs(math.Abs(got)-math.Abs(want)) > 1e-15 {
 				t.Errorf("atan2(%v, %v) = %v, want %v", x, y, got, want)
 			}
@@ -262,7 +264,7 @@ func TestModulo(t *testing.T) {
 	for _, c := range []struct{ a, b, want float64 }{
 		{7, 3, 1}, {-7, 3, 2}, {7, -3, -2}, {-7, -3, -1}, {-6, 3, 0}, {5.5, 2, 1.5},
 		{1<<53 - 1, 1e9 + 7, 191690598},
-		{5.5, 0.1, 0}, // rounded; the remainder of the two floats is 0.0999...
+		{5.5, 0.1, 0}, // 5.5/0.1 rounds to 55, although the exact remainder is 0.0999...
 		{1e308, 3e-300, -inf}, {1e308, 3, 0},
 		{5, inf, nan}, {-5, inf, nan}, {5, 0, nan}, {inf, 2, nan}, {nan, 2, nan},
 	} {

@@ -21,8 +21,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
 
-// Environment variables: the number of programs to compare with the installed Lua, and the first
-// seed, which defaults to one taken from the clock.
+// These environment variables set how many programs are compared with the installed Lua, and the
+// seed of the first one. The default seed is taken from the clock.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
@@ -135,8 +135,8 @@ func (j *judge) ours(p Program, lua string) verdict {
 	return verdict{lua, plain(j.machine.run(Replicated, p.Script(Replicated))), plain(j.machine.run(Query, p.Script(Query))), plain(j.client.run(p.Script(Plain)))}
 }
 
-// Our error messages have details that Lua's lack, a column and the name of the nil value, which are stripped
-// before comparing.
+// Our error messages include a column and the name of the nil value, and Lua's messages don't.
+// These patterns remove both before the messages are compared.
 var (
 	column  = regexp.MustCompile(`\b(p\.lua:\d+:)\d+:`)
 	operand = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
@@ -219,8 +219,8 @@ func statementEnd(lines []string, i int) int {
 // goesOn matches a line that continues the statement above it.
 var goesOn = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
 
-// For each stored program, the file has the seed, a hash of the source, and the result. A long
-// result is stored as a prefix and a hash.
+// sum returns a short hash of s. The file of expected results uses it for each program's source,
+// and to abbreviate long results.
 
 func sum(s string) string {
 	h := fnv.New32a()

@@ -49,9 +49,9 @@ func converged(nodes int) func(*client.Status) bool {
 	}
 }
 
-// A node that was down while the log was compacted receives a snapshot. A node
-// with an empty directory joins as a learner, and becomes a voter when it is
-// promoted (scenarios 46, 38).
+// A node that was down while the log was compacted receives a snapshot. A node with an empty
+// directory joins as a learner, and becomes a voter when it is promoted (scenarios 46, 38 in
+// docs/EVIDENCE.md).
 func TestCatchUp(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

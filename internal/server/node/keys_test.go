@@ -211,7 +211,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+		conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 		// Wait for the node's first byte. By then it has chosen the keys for this connection.
 		conn, _, err = peek(conn)
 		if err != nil {
@@ -230,11 +230,12 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		welcome, mark := wire.BeginFrame(nil)
-		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // the read reports any error
+		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // an error here would make the next read fail
 		if k == next {
 			return
 		}
-		// Wait for the node's request to reconnect, skipping any pings before it.
+		// Wait for the node to announce that it will reconnect with the new key, skipping any
+		// pings.
 		for m := (wire.PeerMessage{}); !m.Again; {
 			frame, err := r.Next()
 			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
@@ -547,7 +548,7 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			first = proven
 		}
 		hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // the read reports any error
+		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // an error here would make the next read fail
 		if _, err := wire.NewReader(first, wire.FrameBytesMax).Next(); err != nil {
 			t.Errorf("with %d keys: %v", len(keys), err)
 		}
@@ -563,7 +564,7 @@ func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(patience)) // the read reports any error
+	raw.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	conn, err := secure.Dial(raw, c)
 	if err != nil {
 		t.Fatal(err)
@@ -581,7 +582,7 @@ func TestConnectionEndsWithItsKey(t *testing.T) {
 	await(t, n)
 	conn := provenConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // the read reports any error
+	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // an error here would make the next read fail
 	r := wire.NewReader(conn, wire.FrameBytesMax)
 	if _, err := r.Next(); err != nil {
 		t.Fatal(err)

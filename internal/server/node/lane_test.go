@@ -37,7 +37,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 		frame, _ := r.Next()
 		hello, _ := wire.DecodePeerHello(frame)
 		welcome, mark := wire.BeginFrame(nil)
-		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // the read reports any error
+		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // an error here would make the next read fail
 		for frame, err := r.Next(); err == nil; frame, err = r.Next() {
 			m, _ := wire.DecodePeer(frame)
 			select {

@@ -267,9 +267,9 @@ func (r *roles) last() string {
 func (r *roles) Enabled(context.Context, slog.Level) bool { return true }
 func (r *roles) WithAttrs([]slog.Attr) slog.Handler       { return r }
 
-// A leader that is asked to stop transfers leadership before it exits (scenario
-// 45), so no client waits for an election timeout. With leases that wait would
-// be even longer. Lease reads keep working during the transfer.
+// A leader that is asked to stop transfers leadership before it exits (scenario 45 in
+// docs/EVIDENCE.md), so no client waits for an election timeout. With leases that wait would be
+// even longer. Lease reads keep working during the transfer.
 func TestStopHandsOver(t *testing.T) {
 	var logs []*roles
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
@@ -335,8 +335,8 @@ func TestRefusedStarts(t *testing.T) {
 	}
 }
 
-// All nodes stop and restart in a different order with new addresses. The log
-// still has the old addresses, and gossip supplies the new ones (scenario 64).
+// All nodes stop and restart in a different order with new addresses. The log still has the old
+// addresses, and gossip supplies the new ones (scenario 64 in docs/EVIDENCE.md).
 func TestNewAddresses(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

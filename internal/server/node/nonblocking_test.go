@@ -42,7 +42,7 @@ func TestWriteNow(t *testing.T) {
 	defer conn.Close()
 	other := <-accepted
 	defer other.Close()
-	conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+	conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	other.SetDeadline(time.Now().Add(patience))
 	write := directWrite(conn)
 	part := make([]byte, directBytesMax)
@@ -58,7 +58,7 @@ func TestWriteNow(t *testing.T) {
 		sent = append(sent, part...)
 	}
 	got := make([]byte, len(sent)+len(part))
-	go conn.Write(part) // the read reports any error
+	go conn.Write(part) // an error here would make the next read fail
 	if _, err := io.ReadFull(other, got); err != nil || !bytes.Equal(got, append(sent, part...)) {
 		t.Errorf("%d bytes were sent, what came is another text; %v", len(sent), err)
 	}

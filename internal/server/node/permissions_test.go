@@ -41,7 +41,7 @@ func TestClusterUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Use dialWith, because this node may not have applied the new user yet.
+		// This node may not have applied the new user yet, so the login may take a while.
 		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret})
 		if err != nil {
 			t.Fatal(err)
@@ -321,7 +321,7 @@ func TestUserCannotConnectAsPeer(t *testing.T) {
 	}), mark)
 	for _, c := range []secure.Credentials{{Keys: secure.Keys{key}}, {User: "anna", Secret: secret}} {
 		conn := provenConn(t, addr, &c)
-		conn.Write(hello) // the read reports any error
+		conn.Write(hello) // an error here would make the next read fail
 		if _, err := wire.NewReader(conn, wire.FrameBytesMax).Next(); (err == nil) != (c.User == "") {
 			t.Errorf("user %q speaks as a node: %v", c.User, err)
 		}

@@ -37,8 +37,8 @@ func (f pacedFile) Sync() error {
 	return f.File.Sync()
 }
 
-// A leader whose disk is much slower than those of a majority of the other nodes
-// transfers leadership to one of them (scenario 82).
+// A leader whose disk is much slower than those of a majority of the other nodes transfers
+// leadership to one of them (scenario 82 in docs/EVIDENCE.md).
 func TestSlowDiskHandsOver(t *testing.T) {
 	var clients []*client.Client
 	disks := make([]*atomic.Int64, 3)

@@ -131,9 +131,9 @@ func (c *tally) fillUp(t *testing.T, cl *client.Client) {
 	t.Fatal("a full disk refuses nothing")
 }
 
-// A node whose disk is full refuses calls with a clear error code, reports this
-// in its status, keeps serving reads, and recovers by itself. A restart in the
-// meantime loses no acknowledged call (scenario 55).
+// A node whose disk is full refuses calls with a clear error code, reports this in its status,
+// keeps serving reads, and recovers by itself. A restart in the meantime loses no acknowledged call
+// (scenario 55 in docs/EVIDENCE.md).
 func TestFullDiskAlone(t *testing.T) {
 	t.Parallel()
 	for _, durability := range []string{"fsync", "async"} {
@@ -259,9 +259,9 @@ func (c *tightCluster) add(t *testing.T, via int, text string) int64 {
 	return got
 }
 
-// A leader whose disk is full transfers leadership, and the cluster keeps
-// serving through every node. The full node falls behind, and catches up when
-// it has space again (scenario 55).
+// A leader whose disk is full transfers leadership, and the cluster keeps serving through every
+// node. The full node falls behind, and catches up when it has space again (scenario 55 in
+// docs/EVIDENCE.md).
 func TestFullDiskOfLeader(t *testing.T) {
 	c := startTight(t)
 	full := c.leader(t)
@@ -338,9 +338,9 @@ func TestWatchAtStoppedNode(t *testing.T) {
 	w.next()
 }
 
-// When no majority can store a call, it is refused immediately instead of
-// timing out. Reads continue, and calls resume once enough disks for a majority
-// have space again (scenario 55).
+// When no majority can store a call, it is refused immediately instead of timing out. Reads
+// continue, and calls resume once enough disks for a majority have space again (scenario 55 in
+// docs/EVIDENCE.md).
 func TestFullDiskOfMajority(t *testing.T) {
 	c := startTight(t)
 	for _, disk := range c.disks {

@@ -28,7 +28,8 @@ func mark(data string) string {
 }
 
 // The marker file that says the log may be incomplete survives a failed start and a kill, and a
-// clean stop removes it. A sole voter becomes leader despite the marker (scenario 56).
+// clean stop removes it. A sole voter becomes leader despite the marker (scenario 56 in
+// docs/EVIDENCE.md).
 func TestAsyncMark(t *testing.T) {
 	data := t.TempDir()
 	cfg := Config{Name: "solo", Single: true, Data: data, Durability: "async"}

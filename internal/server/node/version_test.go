@@ -29,7 +29,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+		conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 		head := wire.AppendPreamble(nil, c.role)
 		head[len(head)-1] += c.preamble
 		b, mark := wire.BeginFrame(head)

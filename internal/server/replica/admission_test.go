@@ -195,7 +195,7 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 				flood = append(flood, f)
 			}
 			for i := range 20 {
-				light.call(1+i*i/10, "light", cheap, time.Minute) // each burst has more calls than the last, or as many
+				light.call(1+i*i/10, "light", cheap, time.Minute) // the bursts grow from 1 to 37 calls
 				l.await(light)
 			}
 			if light.refused > 0 || light.slowest > 800*time.Millisecond {

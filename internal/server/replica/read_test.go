@@ -78,7 +78,7 @@ func (o *reader) beat() {
 }
 
 // With a lease, a read needs no heartbeat round. A process that was paused starts a round, even
-// though it has not seen a tick since (scenarios 32 and 72).
+// though it has not seen a tick since (scenarios 32 and 72 in docs/EVIDENCE.md).
 func TestLeaseReads(t *testing.T) {
 	o := newReader(t)
 	o.lead()
@@ -112,7 +112,7 @@ func TestLeaseReads(t *testing.T) {
 }
 
 // A deposed leader that resumes after a pause serves no lease reads, even before it hears of the
-// new leader (scenarios 29 and 32).
+// new leader (scenarios 29 and 32 in docs/EVIDENCE.md).
 func TestLeaseOfTheDeposed(t *testing.T) {
 	o := newReader(t)
 	o.lead()
@@ -137,8 +137,8 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 	}
 }
 
-// A follower requests a lease-based read index from the leader, and waits until it has applied that index
-// (scenario 31).
+// A follower requests a lease-based read index from the leader, and waits until it has applied that
+// index (scenario 31 in docs/EVIDENCE.md).
 func TestLeaseAtAFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
@@ -282,7 +282,7 @@ func TestReadLostAtOnce(t *testing.T) {
 }
 
 // When the applier lags, the replica stops accepting entries, so memory stays bounded. The dropped
-// entries are resent later (scenario 28).
+// entries are resent later (scenario 28 in docs/EVIDENCE.md).
 func TestLaggingApplier(t *testing.T) {
 	o := newOne(t, 3)
 	index := raft.Index(1)

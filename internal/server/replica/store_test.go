@@ -30,8 +30,8 @@ func loaded(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 }
 
 // A save to a full disk is not reported as durable until Store.reserve has found space for it and
-// synced it. A power failure right after that loses nothing, in either durability mode (scenario
-// 55).
+// synced it. A power failure right after that loses nothing, in either durability mode (scenario 55
+// in docs/EVIDENCE.md).
 func TestStoreWithoutSpace(t *testing.T) {
 	for name, mode := range map[string]Durability{"fsync": Fsync, "async": Async} {
 		t.Run(name, func(t *testing.T) {

@@ -276,7 +276,7 @@ func TestUncommittedBytesAreBounded(t *testing.T) {
 }
 
 // A follower forwards a call to the leader once, and accepts one response from that leader only
-// (scenario 25).
+// (scenario 25 in docs/EVIDENCE.md).
 func TestForwardedOnce(t *testing.T) {
 	o := newOne(t, 3)
 	o.call(1)
@@ -348,7 +348,7 @@ func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 }
 
 // A wall clock that jumps back does not extend a deadline, and one that jumps forward does not
-// shorten it (scenario 63).
+// shorten it (scenario 63 in docs/EVIDENCE.md).
 func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -497,7 +497,7 @@ func TestTimestampsNeverDecrease(t *testing.T) {
 }
 
 // A leader that steps down does not know the outcome of its pending calls. The next leader commits
-// them (scenario 26).
+// them (scenario 26 in docs/EVIDENCE.md).
 func TestCallsOutliveTheTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -543,7 +543,7 @@ func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
 }
 
 // If a pending call's index is covered by an installed snapshot, the call has an unknown outcome
-// (scenario 26). Seed 102 of internal/test/simulator found this case.
+// (scenario 26 in docs/EVIDENCE.md). Seed 102 of internal/test/simulator found this case.
 func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -676,7 +676,7 @@ func TestReadsWithoutALeader(t *testing.T) {
 }
 
 // One heartbeat round serves all reads that arrived before it, and none is served until a majority
-// has responded (scenarios 29 and 30).
+// has responded (scenarios 29 and 30 in docs/EVIDENCE.md).
 func TestReadsWaitForARound(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -710,7 +710,7 @@ func TestReadsWaitForARound(t *testing.T) {
 }
 
 // A transfer without a target goes to the most up-to-date voter, and calls are rejected from then
-// on (scenario 45).
+// on (scenario 45 in docs/EVIDENCE.md).
 func TestTransferToAny(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

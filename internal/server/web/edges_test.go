@@ -33,7 +33,7 @@ func (s *site) raw(text string) *bufio.Reader {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // the read reports any error
+	conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	if _, err := io.WriteString(conn, text); err != nil {
 		s.t.Fatal(err)
 	}
@@ -341,12 +341,12 @@ func TestUnauthenticatedHTTP2(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // the read reports any error
+		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // an error here would make the next read fail
 		if first == nil {
 			first = conn
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
+	first.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	if _, err := io.Copy(io.Discard, first); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the first of many strangers keeps its place")
 	}

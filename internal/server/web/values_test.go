@@ -43,8 +43,8 @@ func TestLargeIntegers(t *testing.T) {
 			t.Fatalf("%d: got %s, want %s", first+i, lines[i], want)
 		}
 	}
-	// The TypeScript client of the first release sends 2^60 in this rounded form. The server
-	// accepts it only from that client, which it recognizes by the timeout in milliseconds.
+	// The TypeScript client of release 0.1 sends 2^60 in this rounded form. The server accepts it
+	// only from that client, which it recognizes by the exact text "timeout=3000ms".
 	s.expect(200, `/\[1152921504606846976\]`, "POST /v1/calls?timeout=3000ms", `["e","any",1152921504606847000]`)
 	s.expect(200, `/can't hold`, "POST /v1/calls?timeout=3.0s", `["e","any",1152921504606847000]`)
 }

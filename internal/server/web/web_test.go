@@ -658,7 +658,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /v1/calls HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", int64(bodyBytesMax)+1)
-	conn.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
+	conn.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	answer, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil || !strings.Contains(answer, "413") {
 		t.Errorf("%q, %v", answer, err)
@@ -673,7 +673,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer flood.Close()
 	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", heads.String())
-	flood.SetReadDeadline(time.Now().Add(patience)) // the read reports any error
+	flood.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
 	if answer, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(answer, "431") {
 		t.Errorf("flood of heads: %q", answer)
 	}

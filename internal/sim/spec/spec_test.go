@@ -46,7 +46,8 @@ func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 	return r, b.String()
 }
 
-// TestLibrary runs the spec of each object; make specs runs them with 200 seeds.
+// TestLibrary runs the spec of each built-in object with a few seeds. "make specs" runs them with
+// 200 seeds.
 func TestLibrary(t *testing.T) {
 	seeds := effort.Pick[uint64](1, 2, 5)
 	if text := os.Getenv("SYNCSH_SPEC_SEEDS"); text != "" {
@@ -68,7 +69,7 @@ func TestLibrary(t *testing.T) {
 		t.Error(text)
 	}
 	if testing.Short() {
-		return // too few seeds to encounter every kind of fault
+		return // a short run has too few seeds to encounter every kind of fault
 	}
 	f := r.Faults
 	for what, n := range map[string]int{"crash": f.Crashes, "crash of a leader": f.Leaders, "cut": f.Cuts, "pause": f.Pauses, "transfer": f.Transfers,
@@ -79,7 +80,8 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// bugs are mutants of the library. Each must be detected by the object's spec.
+// bugs lists deliberate bugs to insert into the built-in objects. The object's spec must detect
+// each of them.
 var bugs = []struct{ name, script, right, wrong string }{
 	{"anybody releases a lock", "lock.lua", "if lock and lock.owner == owner then\n    emit(\"released\"", "if lock then\n    emit(\"released\""},
 	{"a lock's time is forgotten", "lock.lua", grants + " = owner, self.last_token, now() + ttl", "ttl = 86400 " + grants + " = owner, self.last_token, now() + ttl"},
@@ -104,7 +106,8 @@ func TestSpecsFindBugs(t *testing.T) {
 	}
 }
 
-// plant mutates one of the library scripts that a spec runs with.
+// plant inserts a bug into one of the built-in scripts that a spec uses, by replacing right with
+// wrong.
 func plant(t *testing.T, f *File, script, right, wrong string) {
 	t.Helper()
 	i := slices.IndexFunc(f.Scripts, func(x command.Script) bool { return x.Name == script })
@@ -190,7 +193,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// TestDocs runs the examples in docs/TESTING.md, and checks that the page covers the whole test
+// TestDocs runs the examples in docs/TESTING.md, and checks that the document covers the whole test
 // API.
 func TestDocs(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/TESTING.md")

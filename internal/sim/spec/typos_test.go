@@ -91,7 +91,7 @@ func TestTyposInExamples(t *testing.T) {
 		c := config(0)
 		c.Verbose = true
 		if !namedAsSpec(path) {
-			c.Nodes = 1 // for speed
+			c.Nodes = 1 // a single node makes the many runs faster
 		}
 		behaviour := func(source string) (output string, reported bool) {
 			f.Source = source
