@@ -46,6 +46,8 @@ func TestPauseDefersCollectionUntilTheHeapDoubles(t *testing.T) {
 
 func TestMemoryLimitHoldsDuringAPause(t *testing.T) {
 	const limit = 64 << 20
+	// With several threads, a busy host could run this loop while the collector waits for a CPU.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	pausedFloor(t, limit)
 	for range 4 * limit >> 16 {
 		allocated = append(allocated[:0], make([]byte, 1<<16))
