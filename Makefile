@@ -14,7 +14,7 @@ CC_FOUND    := $(shell command -v $$($(GO) env CC) 2>/dev/null)
 # How long a test waits for something that must happen. Long tests have much more to wait for.
 export TEST_PATIENCE = $(PATIENCE)
 PATIENCE := 5m
-quick test: PATIENCE := 50s
+quick test doctest: PATIENCE := 50s
 
 # Packages whose goroutines share memory. luafsm has none, but these of its tests read beside a writer.
 RACE        := ./internal/server/node/... ./persist/... ./gossip/... ./client/...
@@ -25,7 +25,7 @@ RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|V
 positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
 
 .DEFAULT_GOAL := help
-.PHONY: help quick memory unattended million upgrade build run test thorough loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
+.PHONY: help quick memory unattended million upgrade build run test doctest thorough loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -66,6 +66,9 @@ FIRST := ./internal/test/e2e ./internal/server/node ./cmd/syncsh ./luafsm ./inte
 # Twice as many packages at a time as there are cores: tests of clusters mostly wait.
 test: ## run all tests, some with a sample of their seeds and cases
 	$(TEST) -vet=off -timeout 20m -p $$((2 * $(CORES))) $(FIRST) ./...
+
+doctest: ## run the examples in the README and the manual
+	$(TEST) -vet=off -run 'Page|Readme|Tutorial|History|Security|DocExamples|^TestDocs$$' ./internal/test/e2e ./luafsm ./internal/sim/spec
 
 thorough arch: export TEST_THOROUGH := 1
 thorough: ## run the packages of which make test takes samples, with all their seeds and cases
