@@ -34,8 +34,9 @@ func TestViewsShareTheConnection(t *testing.T) {
 	}
 }
 
-// If a request can't act for its user, it fails. It is never sent to the node without the
-// user's name.
+// Client.As returns a view of the client that acts for a user. If the node is too old for that, or
+// the user's name is invalid, the view's requests fail. They are never sent without the name, which
+// would make them run as the client's own login.
 func TestViewNeverRunsAsTheLogin(t *testing.T) {
 	for _, tc := range []struct {
 		version    int

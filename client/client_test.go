@@ -23,8 +23,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// inTime runs a test of what happens when a timeout expires. It retries with a longer
-// timeout if the host was too slow to finish the preceding steps.
+// inTime runs try, which tests what happens when a timeout expires. If try returns false, the host
+// was too slow and the timeout expired during the setup, so inTime runs it again with twice the
+// timeout.
 func inTime(t *testing.T, try func(timeout time.Duration) bool) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; !try(timeout); timeout *= 2 {
@@ -36,7 +37,8 @@ func inTime(t *testing.T, try func(timeout time.Duration) bool) {
 
 type handler = func(c *wiretest.Conn, r wire.Request, b []byte) []byte
 
-// start runs a fake node that handles status requests itself.
+// start runs a fake node and returns its address. The node responds to status requests and to
+// requests that open a session, and passes all other requests to h.
 func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
 	t.Helper()
 	if n.Welcome.Cluster == "" {
@@ -790,8 +792,8 @@ func TestSilentConnection(t *testing.T) {
 		}
 		return answerOK(b, r)
 	})}})
-	// The client requests the node's status when it connects. A second status request completes
-	// only after that one.
+	// The client requests the node's status when it connects. Wait for that request to finish by
+	// sending a second one, whose response arrives later.
 	if _, err := c.NodeStatus(context.Background()); err != nil {
 		t.Fatal(err)
 	}

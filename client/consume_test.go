@@ -17,7 +17,7 @@ import (
 )
 
 // A trap intercepts the first bytes that a client receives after it has sent a request containing
-// the marker. The trap then calls a function, and forwards the bytes only if the function returns
+// the marker. The trap calls spring, and passes the bytes on to the client only if spring returns
 // nil.
 type trap struct {
 	marker string

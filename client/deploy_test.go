@@ -25,8 +25,9 @@ func (c overtakenConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Another deploy happens between DeployOver's own check and its deploy, so the cluster detects
-// the conflict. An invalid script has the same error code, but is not a conflict.
+// DeployOver first checks that the deployed scripts are the expected ones, and then deploys. If
+// another client deploys between those two steps, the cluster must detect the conflict. An invalid
+// script gets the same error code, but must not be reported as a conflict.
 func TestDeployOverDetectsLateConflict(t *testing.T) {
 	c, stop := connect()
 	defer stop()

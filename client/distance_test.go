@@ -91,8 +91,9 @@ func TestReturnToNearNode(t *testing.T) {
 	}
 }
 
-// A one-shot client sends its call without waiting for its session to open. It sends a request to
-// open the session along with each attempt, until the session is open.
+// With Config.OneShot, a client sends its call without waiting for its session to open. Until the
+// session is open, each attempt at the call is preceded by a request to open it. With machine
+// version 1, the client opens the session first, as usual.
 func TestOneShot(t *testing.T) {
 	for machine, want := range map[int]string{
 		1: "describe open(0) call",

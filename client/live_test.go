@@ -95,7 +95,8 @@ func (n *liveNode) result(w liveWatch) {
 	w.conn.Send(wire.AppendResultFrame(nil, w.id, result))
 }
 
-// set changes the result of all live queries.
+// set changes the result of all live queries. If raises is not empty, the queries fail with that
+// message instead.
 func (n *liveNode) set(value any, raises string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,7 +120,7 @@ func (n *liveNode) end(object string, reason uint64) {
 	}
 }
 
-// await waits until the node has received exactly these requests.
+// await waits until the node's request counts equal want.
 func (n *liveNode) await(t *testing.T, want liveCounts) {
 	t.Helper()
 	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
@@ -259,9 +260,9 @@ func TestWatchMovesAlone(t *testing.T) {
 	first.await(t, liveCounts{starts: 2})
 }
 
-// After a write, reading a watch requires a sync request, and a few watches share a single request.
-// With many watches, reading one of them syncs only that one, and reading all of them still takes
-// few requests.
+// Before a client reads a live query after a write, it sends a sync request to make sure that the
+// result reflects the write. With few live queries, one request syncs all of them. With many,
+// reading one query syncs only that query, and reading all of them still takes only a few requests.
 func TestSyncsAreShared(t *testing.T) {
 	n := startLiveNode(t, 0)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
@@ -289,8 +290,9 @@ func TestSyncsAreShared(t *testing.T) {
 	n.await(t, liveCounts{starts: many, syncs: 2, singleSyncs: 2})
 }
 
-// A node of release 0.3 can't stop just one of a connection's watches, so each mirror gets its
-// own connection. A live query fails immediately, unless another node is newer.
+// A node of release 0.3 can't stop just one of a connection's watches, so each mirror gets its own
+// connection. Such a node has no live queries, so opening one fails immediately, unless the client
+// also knows a newer node.
 func TestLiveAtOlderNode(t *testing.T) {
 	old := startLiveNode(t, wire.LiveSince-1)
 	c := dial(t, Config{Addrs: []string{old.addr}, Timeout: wiretest.Patience})

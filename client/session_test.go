@@ -25,7 +25,7 @@ type machine struct {
 	sessions map[uint64]map[uint64]int64 // each session's results, by sequence number
 	opened   uint64
 	value    int64
-	tries    []string // "session/serial/acked" of every command
+	tries    []string // each command received, as "session/sequence number/acknowledged number"
 }
 
 // run executes a command and returns its encoded result.
@@ -323,8 +323,8 @@ func TestSessionWindow(t *testing.T) {
 	}
 }
 
-// A session's floor, up to which all calls have finished, is always one below the lowest sequence
-// number that is still in flight.
+// A session's floor is the sequence number up to which all calls have finished. It must always be
+// one less than the lowest sequence number that is still in flight.
 func TestSessionFloor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	var s session

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// model is a table that does not distinguish between lists and maps.
+// model is a simple reference implementation of a Lua table. It stores lists and maps in the same
+// way.
 type model map[any]any
 
 func (m model) decoded() any {
@@ -32,7 +33,8 @@ func (m model) decoded() any {
 	return all
 }
 
-// sameTables is like DeepEqual, but treats all empty tables as equal.
+// sameTables is like reflect.DeepEqual for decoded Lua values, but treats all empty tables as
+// equal.
 func sameTables(a, b any) bool {
 	if _, scalar := a.(int64); scalar || a == nil || b == nil {
 		return a == b
@@ -46,8 +48,9 @@ func sameTables(a, b any) bool {
 	return len(x) == len(y) && (len(x) == 0 || reflect.TypeOf(a) == reflect.TypeOf(b))
 }
 
-// After any sequence of changes, a tree's tables have the Go types that decoding would
-// produce, and the values that it returned earlier are unchanged.
+// A tree holds a decoded Lua value and applies changes to it. After any sequence of changes, each
+// table must have the Go type that decoding it afresh would produce. Values that the tree returned
+// earlier must not change.
 func TestTree(t *testing.T) {
 	keys := []any{int64(1), int64(2), int64(3), int64(1), int64(2), "a", true}
 	for seed := range uint64(200) {

@@ -85,8 +85,9 @@ func readDefinitions(t *testing.T, pkg string) *definitions {
 	return d
 }
 
-// listing returns the source of a type without field tags, its methods, and the types of its
-// fields that have no alias.
+// listing returns the Go source of the named type, without field tags, followed by the declarations
+// of its methods. It also includes the internal types that the fields refer to, unless package
+// client has an alias for them.
 func (d *definitions) listing(t *testing.T, name string) string {
 	var b bytes.Buffer
 	for queue, i := []string{name}, 0; i < len(queue); i++ {

@@ -30,8 +30,9 @@ func TestWaiterPollsAtOlderNode(t *testing.T) {
 	}
 }
 
-// A client that waits for a lock, and has no permission to watch it, subscribes to signals instead.
-// It makes one query per signal, and makes a call only once it has been granted the lock.
+// A client that waits for a lock, and has no permission to watch the lock's state, subscribes to
+// signals instead. Signals are events without their values. The client queries the lock's owner
+// after each signal, and calls acquire again only once it has been granted the lock.
 func TestHoldWakesOnSignals(t *testing.T) {
 	type subscriber struct {
 		conn *wiretest.Conn

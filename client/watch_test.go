@@ -51,14 +51,15 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
-// A node times its progress reports from the arrival of the watch request, so a slow request makes
-// all of the reports look old. The client then repeats the request, with increasing pauses. It does
-// not repeat the request if the reports are old because of a backlog.
+// A node's progress reports carry the time elapsed since it received the watch request. If that
+// request was slow to arrive, every report looks old to the client, so the client repeats the
+// request, with increasing pauses. It does not repeat the request if the reports are late only
+// because they were queued behind other messages.
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// took is the duration of the watch request, lag is the delay of the progress report, and
-		// run is the elapsed time that the node reports.
+		// The field took is the duration of the watch request, lag is the delay of the progress
+		// report, and run is the elapsed time that the report states.
 		took, lag, run time.Duration
 		repeats        int // how often the request has been repeated before
 		want           bool
@@ -97,8 +98,8 @@ func TestWatchBacksOff(t *testing.T) {
 	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
 		wantCode(t, err, CodeNoLeader, "no node could serve the watch")
 	}
-	// The client makes two attempts at once. At most six more fit within the timeout, even with the
-	// shortest pauses.
+	// The client makes its first two attempts without a pause. At most six more fit within the
+	// timeout, even with the shortest pauses.
 	if n := asked.Load(); n > 8 {
 		t.Errorf("asked %d times", n)
 	}

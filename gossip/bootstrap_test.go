@@ -68,8 +68,9 @@ func TestBootstrapOfThree(t *testing.T) {
 	if d := step(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
-	// A node that has promised to join a set of founders bootstraps once another founder reports
-	// having done so. That holds even after a restart, and with the third node gone.
+	// A node has promised to bootstrap a cluster with two others. It does so as soon as one of them
+	// reports having bootstrapped, even if it has restarted in the meantime and the third node is
+	// gone.
 	again := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := step(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
@@ -121,13 +122,14 @@ func TestBootstrapStateRoundTrip(t *testing.T) {
 	}
 }
 
-// world is a seeded simulation of nodes that decide on stale and lossy gossip.
+// world is a seeded simulation of nodes that bootstrap a cluster while their gossip is delayed or
+// lost.
 type world struct {
 	t      *testing.T
 	rng    *rand.Rand
 	expect int
 	nodes  []*simNode
-	// forgetful enables a mutant: promises don't survive a restart.
+	// forgetful enables a deliberate bug: nodes forget their promises when they restart.
 	forgetful bool
 	broken    string // the first violation of an invariant, if any
 	revoked   int    // how often a node abandoned a bootstrap attempt (a generation)
@@ -321,9 +323,9 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 	return w.broken, w.revoked
 }
 
-// These are the numbers of seeds to simulate for each cluster size. Conflicts are most common with
-// three nodes of which two bootstrap, so that size gets more seeds. About one in 1,250 of them
-// detects the mutant.
+// These are the numbers of seeds to simulate for each cluster size. Conflicts are most common when
+// there are three nodes and two suffice to bootstrap, so that case gets simSeedsMost. About one in
+// 1,250 of its seeds detects the deliberate bug in TestBootstrapSimulationDetectsMutant.
 const (
 	simSeeds     = 200
 	simSeedsMost = 5000

@@ -39,7 +39,8 @@ func (l *logBuffer) has(s string) bool {
 	return strings.Contains(l.b.String(), s)
 }
 
-// peer is a gossiping node, with a service port that passes streams on to Gossip.
+// peer is a node that takes part in gossip. It listens on a TCP port, and passes the incoming
+// connections to Gossip.
 type peer struct {
 	*Gossip
 	addr    string
@@ -153,7 +154,8 @@ func joining(addrs ...string) func(*bound) {
 	return func(c *bound) { c.Join = addrs }
 }
 
-// until waits for holds to return true. It checks after each change and periodically.
+// until waits until the function holds returns true. It calls the function whenever p reports a
+// change, and every 20 ms.
 func until(t *testing.T, p *peer, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.After(wiretest.Patience)
@@ -439,8 +441,8 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// A member is detected as dead even if a node of another cluster with the same name responds at its
-// address. The member can later return at that address.
+// A member is detected as dead even if its address is taken over by a node that has the same name
+// but belongs to another cluster. The member can later return at that address.
 func TestNamesakeOfAnotherCluster(t *testing.T) {
 	of := func(cluster string, join ...string) func(*bound) {
 		return func(c *bound) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }

@@ -17,7 +17,7 @@ var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 // model records the expected state of the log after each Append.
 type model struct {
 	states []modelState
-	acked  int // index of the oldest state that recovery may return
+	acked  int // the position in states of the oldest one that recovery may return
 	snap   raft.Index
 }
 
@@ -199,8 +199,8 @@ func (c *crashRun) check(rec *Recovered) {
 			n.first = rec.Snapshot.Term
 		}
 		c.m.states = append(c.m.states[:i+1:i+1], n)
-		// Forget the older states only with Sync. Without it, the recovered state may exist only in
-		// memory, so an older one can reappear.
+		// Forget the older states only if Options.Sync is set. Otherwise the recovered state may
+		// not be on disk yet, so an older one can reappear after the next crash.
 		if c.opt.Sync {
 			c.m.states = []modelState{n}
 		}

@@ -152,9 +152,9 @@ func TestCutEveryByte(t *testing.T) {
 	}
 }
 
-// TestZeroedRecords zeroes a range that starts at each record in turn. That is corruption if a
-// valid record follows it, and a torn tail at the very end of the log (scenario 78 in
-// docs/EVIDENCE.md).
+// TestZeroedRecords overwrites the start of each record with zeros in turn. If a valid record
+// follows, loading must report corruption. Zeros at the very end of the log count as an interrupted
+// write, called a torn tail (scenario 78 in docs/EVIDENCE.md).
 func TestZeroedRecords(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		x := buildDamaged(t, compacted)
@@ -202,9 +202,9 @@ func TestZeroedRecords(t *testing.T) {
 	}
 }
 
-// TestFirstRecord checks that the first record of a segment is never treated as torn. In a
-// compacted log that starts with it, it holds the only copy of the vote. Here it is also the last
-// record (scenarios 54 and 78 in docs/EVIDENCE.md).
+// TestFirstRecord checks that a damaged first record of a segment is never treated as an
+// interrupted write, even if it is also the log's last record. If a compacted log starts with that
+// segment, the record holds the only copy of the vote (scenarios 54 and 78 in docs/EVIDENCE.md).
 func TestFirstRecord(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -293,8 +293,8 @@ func TestValidButWrong(t *testing.T) {
 	}
 }
 
-// TestRecordPlace checks that a record is valid for only one node, segment, offset and header
-// version.
+// TestRecordPlace checks that a record's header is valid only for the node, segment and offset that
+// it was written for.
 func TestRecordPlace(t *testing.T) {
 	seg := make([]byte, 4096)
 	h := recordHead{length: 5, sum: 1, prev: 2, synced: 64}

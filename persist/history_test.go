@@ -87,7 +87,8 @@ func (k *keeper) snapshot(size int) {
 	}
 }
 
-// reads checks that all entries after an index can be read, and returns the snapshots.
+// reads checks that all entries after the given index can be read from the log and its history. It
+// returns the available snapshots.
 func (k *keeper) reads(after raft.Index) []raft.SnapshotMeta {
 	k.t.Helper()
 	p, err := OpenPast("n", k.fs)
@@ -245,7 +246,8 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		snapshot int
 		keep     History
-		// The history must span between least and most hours, and its files must fit in bytes.
+		// The fields least and most bound the number of hours that the history must cover. The
+		// field bytes is the maximum total size of its files.
 		least, most int
 		bytes       int64
 	}{
@@ -364,8 +366,8 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	}
 }
 
-// TestSnapshotReadsNewFilesOnly checks that a history of thousands of snapshots costs a node no
-// more than a short one.
+// TestSnapshotReadsNewFilesOnly checks that taking a snapshot opens about as many files with a long
+// history as with a short one.
 func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	fs := NewMemFS()
 	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})

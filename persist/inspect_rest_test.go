@@ -58,7 +58,9 @@ func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	}
 }
 
-// A truncated file is corrupt, but an interrupted download says nothing about the file.
+// When a snapshot is read from a stream, a truncated file is reported as corrupt. A download that
+// ends early is an error too, but must not be reported as corruption, because the file may be
+// intact.
 func TestSnapshotStream(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "b.snap")
 	_, err := WriteSnapshotFile(file, raft.SnapshotMeta{Index: 5, Term: 1}, func(w io.Writer) error {

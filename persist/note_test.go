@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A note survives a crash intact and replaces the previous one. A removed note stays removed.
+// A note is a small named file in the data directory. Writing one replaces its previous content and
+// survives a crash, and so does removing one.
 func TestNotes(t *testing.T) {
 	for seed := range int64(20) {
 		m := NewMemFS()

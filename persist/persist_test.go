@@ -118,7 +118,8 @@ func snapshot(t testing.TB, d *Dir, index raft.Index, term raft.Term) raft.Snaps
 	return m
 }
 
-// compact leaves one snapshot and only the log that it needs.
+// compact takes a snapshot at the given index. It leaves the directory with only that snapshot and
+// the log segments needed to recover from it.
 func compact(t testing.TB, m *MemFS, d *Dir, index raft.Index) raft.SnapshotMeta {
 	t.Helper()
 	older := snapshot(t, d, index-1, 1)
@@ -326,7 +327,7 @@ func TestNewerSegment(t *testing.T) {
 	wantErr(t, err, ErrFormat, "000001.wal")
 }
 
-// fill appends the entries from through to and syncs each one. They span several segments.
+// fill appends one entry for each index in the range [from, to], and syncs after each.
 func fill(t testing.TB, d *Dir, from, to raft.Index, term raft.Term, bytes int) {
 	t.Helper()
 	for i := from; i <= to; i++ {

@@ -74,7 +74,8 @@ func checkNew(t *testing.T, dir string, entries int, config raft.Configuration) 
 	}
 }
 
-// opsFS fails every modifying operation from number fail onward.
+// opsFS counts the operations that modify the file system. If the field fail is positive, the
+// operation with that number and all later ones return an error.
 type opsFS struct {
 	FS
 	ops, fail int

@@ -11,8 +11,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// These tests check storage exhaustively. `make storage` runs them in full, with -everything. `make
-// test` covers every 101st byte and bit, and every prefix of one workload.
+// These tests check storage exhaustively. `make storage` runs them in full, with the flag
+// -everything. `make test` corrupts only every 101st byte or bit, and interrupts only one workload
+// at each of its file operations.
 
 // fullLog is a log with one 64 KiB segment, full of records that were synced one by one.
 type fullLog struct {
@@ -184,10 +185,11 @@ func TestStorageCuts(t *testing.T) {
 	})
 }
 
-// TestStoragePrefixes stops a workload at each file operation, and then loses none, some or all of
-// the unsynced writes. Recovery must find everything that was acknowledged, and nothing that was
-// never written (scenarios 49, 53, 54 and 76 in docs/EVIDENCE.md). The workload appends, truncates,
-// rotates and reuses segments, and writes, installs and compacts to snapshots.
+// TestStoragePrefixes stops a workload at each file operation in turn, and then discards none, some
+// or all of the unsynced writes. Recovery must find everything that was acknowledged, and nothing
+// that was never written (scenarios 49, 53, 54 and 76 in docs/EVIDENCE.md). The workload appends
+// and truncates entries, starts and reuses segments, writes and installs snapshots, and compacts
+// the log.
 func TestStoragePrefixes(t *testing.T) {
 	seeds, torn, step := int64(1), 1, 1
 	switch {

@@ -92,8 +92,9 @@ func payloads() map[string][]byte {
 	}
 }
 
-// rarer returns the step between test cases: step normally, and the larger value short with -short,
-// which the race detector runs use.
+// rarer returns the distance between the positions that a test tries. It returns the parameter step
+// normally, and the larger parameter short under `go test -short`, which is how the race detector
+// is run.
 func rarer(step, short int) int {
 	if testing.Short() {
 		return short
@@ -101,8 +102,9 @@ func rarer(step, short int) int {
 	return step
 }
 
-// TestTornTail zeroes any sectors of the last record, or its bytes from any offset on. That is an
-// incomplete write, so the record is truncated (scenario 54 in docs/EVIDENCE.md).
+// TestTornTail simulates an incomplete write of the last record, by zeroing some of its sectors or
+// all its bytes from some offset on. Loading must discard that record (scenario 54 in
+// docs/EVIDENCE.md).
 func TestTornTail(t *testing.T) {
 	for name, data := range payloads() {
 		t.Run(name, func(t *testing.T) {

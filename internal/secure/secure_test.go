@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// meet runs the handshake between two sides and returns the result of each.
+// meet runs the handshake over a pipe. It returns the connection and the error of the dialing side
+// (d, derr) and of the accepting side (a, aerr).
 func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
 	t.Helper()
 	ours, theirs := net.Pipe()

@@ -42,7 +42,8 @@ func TestPreamble(t *testing.T) {
 	}
 }
 
-// stream returns frames of random lengths, some far larger than a chunk.
+// stream returns frames of random lengths, and their encoding as one byte stream. Some frames are
+// far larger than a Reader's buffer.
 func stream(seed uint64) (frames [][]byte, b []byte) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for range 60 {

@@ -82,8 +82,8 @@ func formOf(sample string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
 }
 
-// Each kind of frame is rejected by the decoders of all other kinds. Transfer and member-change are
-// exempt, because they are payloads without a type field.
+// Each kind of frame is rejected by the decoders of all other kinds. The decoders for "transfer"
+// and "member-change" are exempt, because they decode request payloads, which have no type field.
 func TestFrameTypes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
 	for _, f := range forms() {

@@ -15,12 +15,12 @@ type sample struct {
 	file    string
 	hour    int // the hour of the file's modification time
 	index   uint64
-	member  raft.ID // the member in the backup's configuration; 0 makes the file empty
+	member  raft.ID // the id of the cluster member in the backup; 0 makes the file empty
 	removed []raft.ID
 }
 
-// generated returns a backup file with an automatically generated name. Its member id is 1 for our
-// cluster and 2 for the other cluster.
+// generated returns a sample that is named like a scheduled backup. It contains member 1 if cluster
+// is ours, and member 2 if cluster is theirs.
 func generated(cluster string, hour int, index uint64) sample {
 	return sample{file: named(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
 }

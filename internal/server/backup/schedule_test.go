@@ -43,7 +43,8 @@ func (f *faultyStore) Delete(ctx context.Context, name string) error {
 	return f.Dir.Delete(ctx, name)
 }
 
-// rig is a real cluster whose hourly schedules run on the test's clock.
+// rig is a real cluster in which each node has an hourly backup schedule. The schedules run on a
+// clock that the test controls.
 type rig struct {
 	*testing.T
 	client    *client.Client
@@ -104,8 +105,9 @@ func (r *rig) settled() *client.Status {
 	return nil
 }
 
-// after advances time and lets every node poll twice, then checks the store and the alarm. A backup
-// is identified by its time in minutes after noon.
+// after advances the clock by d and runs each node's schedule twice. It then checks that the store
+// holds exactly the backups in want, each given as its time in minutes after noon. The alarm text
+// must start with alarm, or be empty if alarm is empty.
 func (r *rig) after(d time.Duration, alarm string, want ...int) {
 	r.Helper()
 	r.now = r.now.Add(d)
@@ -285,8 +287,8 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 	}
 }
 
-// If the newest backup is overwritten with an intact backup of an older state, it no longer counts
-// as current.
+// If the newest backup is overwritten with an intact backup of an older state, the schedule takes a
+// new backup, even though the cluster's state has not changed.
 func TestOverwrittenBackupIsRenewed(t *testing.T) {
 	r := newRig(t, 1)
 	r.after(0, "", 0)

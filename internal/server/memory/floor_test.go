@@ -14,8 +14,9 @@ const (
 
 var allocated [][]byte
 
-// pausedFloor pauses a heap floor, without the usual adjustment after each collection. It restores
-// the collector's settings after the test.
+// pausedFloor sets the memory limit, and pauses garbage collection with Floor.Pause. Unlike a real
+// Floor, this one does not adjust GOGC after each collection. The collector's settings are restored
+// when the test ends.
 func pausedFloor(t *testing.T, limit int64) (resume func()) {
 	percent, oldLimit := debug.SetGCPercent(100), debug.SetMemoryLimit(limit)
 	t.Cleanup(func() {

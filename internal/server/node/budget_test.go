@@ -54,8 +54,8 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
 				for _, h := range l.memory(0) {
-					// The reported limit for versions includes memory borrowed from the state
-					// quota. Don't count that memory twice.
+					// The limit reported for retained versions of the state includes memory
+					// borrowed from the state quota. Don't count that memory twice.
 					if h.Name == "versions" {
 						h.Limit = l.budget.Versions
 					}
@@ -132,7 +132,8 @@ func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n.readers.long.await(t, 2)
 }
 
-// An in-process stale read runs on its caller's goroutine only if it needs little memory.
+// A stale read from an in-process client runs on the caller's goroutine only if it needs little
+// memory. Otherwise it goes to the node's pool of reader goroutines.
 func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	n, cl := solo(t, Config{})
 	deployNamed(t, cl, "rows.lua", rows)
@@ -152,8 +153,8 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	})
 }
 
-// A follower with a large state and no disk has no room for a second state. It discards
-// the old state and its cursors, and then serves the new one.
+// A follower with a large state and no disk has no room for a second state. To install a snapshot,
+// it first discards its old state and the cursors on it, and then serves the new state.
 func TestInstallDiscardsALargeState(t *testing.T) {
 	var cut atomic.Uint64
 	var discards discardCounter

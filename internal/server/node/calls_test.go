@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// counted returns a method's counters from a report.
+// counted returns how many calls of a method the report counts, how many of them failed, and how
+// many have a recorded latency.
 func counted(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
 	t.Helper()
 	for _, c := range r.Counts {
@@ -217,8 +218,8 @@ func TestFailedCalls(t *testing.T) {
 	}
 }
 
-// The calls of one connection may finish in any order. Calls over the tracking
-// limit are counted without a latency.
+// The calls of one connection may finish in any order. At most openCallsMax of them are timed at
+// once, and the others are counted without a latency.
 func TestOpenCalls(t *testing.T) {
 	c := newCalls()
 	happens(c, "o", "m", 0, 0, fine)

@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// spoiler corrupts the state of one node: the next calls that it applies add an
-// extra 1000. It blocks the snapshot that would repair the state until it is
-// released.
+// spoiler corrupts the state of one node. Once armed, it replaces each call in the next log entry
+// with one that adds 1000 to the counter. It also blocks the installation of the snapshot that
+// would repair the state, until release is closed.
 type spoiler struct {
 	armed   atomic.Bool
 	once    sync.Once

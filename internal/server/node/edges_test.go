@@ -129,8 +129,8 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 		t.Error("a later drain is told what an earlier one was")
 	}
 	large, ask := &kept{}, codec.AppendArrayLen(nil, statusAskBytesMax)
-	// Pad the request with extra fields. The node ignores them, as it would those of a later
-	// version.
+	// Make the request too large by adding extra fields. A node normally ignores such fields,
+	// because a later version may add some.
 	for range statusAskBytesMax {
 		ask = codec.AppendUint(ask, 0)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// lively is a script that uses every feature whose result depends on more than the state and the
-// arguments.
+// lively is a script that uses random numbers, the clock, the caller's name, the log index, timers
+// and events. Its results therefore depend on more than its state and arguments.
 const lively = `local Lively = object "lively"
 function Lively:init() self.sum, self.rung, self.at = 0, 0, {} end
 function Lively.replicated:step(name)

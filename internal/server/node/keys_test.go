@@ -191,8 +191,8 @@ func TestKeyIsReplaced(t *testing.T) {
 	}
 }
 
-// A connection that is still being dialed when the keys change is renewed, like the
-// established ones.
+// If the cluster key changes while a node is still connecting to a peer, the node reconnects with
+// the new key, just as it does for established connections.
 func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 	old, next := secure.NewKey(), secure.NewKey()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], KeyFile: keyFile(t, "", old), Expect: 1})
@@ -385,7 +385,8 @@ func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	}
 }
 
-// renewing changes the users while a node is responding to a login.
+// renewing is the node's side of a connection. It calls renew just before the node writes its
+// response to a login.
 type renewing struct {
 	net.Conn
 	renew func()

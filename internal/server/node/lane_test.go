@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// laneFrame is a message that a fake peer has received, and the connection that
-// it arrived on.
+// laneFrame is a message that a fake peer has received. Its field bulk says whether the message
+// arrived on the second connection, which is for bulk data.
 type laneFrame struct {
 	wire.PeerMessage
 	bulk bool
@@ -54,8 +54,9 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 	return l.Addr().String(), received
 }
 
-// A peer that speaks protocol version 4 disconnects if it receives a second connection or a ping,
-// so the node must send it neither.
+// A node normally opens two connections, called lanes, to each peer. A peer that speaks protocol
+// version 4 disconnects if it receives a second connection or a ping, so the node must send it
+// neither.
 func TestLanesFollowTheProtocolVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1})

@@ -163,7 +163,8 @@ func (c *boxClient) check(err error) {
 	}
 }
 
-// boxUser returns a subscriber's name or, with the suffix 1, a name between two subscribers.
+// boxUser returns the name of user i. Names with the suffix 0 belong to subscribers. Names with the
+// suffix 1 sort between those, and have no subscription.
 func boxUser(i, suffix int) string { return fmt.Sprintf("user%05d%d", i*7919%boxUsers, suffix) }
 
 func (c *boxClient) call(user, method string, args ...any) {

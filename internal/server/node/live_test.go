@@ -38,7 +38,8 @@ func liveOf(t *testing.T, cl *client.Client, method string) *client.Live {
 	return l
 }
 
-// shows checks that a live query has the given value, or an error that contains it.
+// shows checks that a live query's value prints as want, or that the query fails with an error that
+// contains want.
 func shows(t *testing.T, l *client.Live, want string) {
 	t.Helper()
 	value, err := l.Get(t.Context())
@@ -70,8 +71,8 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	deployNamed(t, cl, "gauge.lua", strings.Replace(fmt.Sprintf(gauge, 1, true), ":get(", ":renamed(", 1))
 	shows(t, l, "no method")
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 2, true))
-	// The query shows the fully migrated value, and never the 102 that the first migration step
-	// leaves.
+	// The migration has two steps, and each adds 100. The query must show the final value, 202, and
+	// not the intermediate 102.
 	shows(t, l, "202")
 
 	if err := cl.Drop(t.Context(), "gauge"); err != nil {
@@ -81,8 +82,9 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	awaitThat(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
 }
 
-// A progress report must wait until the query has rerun, or a client would treat its old
-// result as current.
+// After a client writes, its live query must return the new result. The node therefore must not
+// report progress until the query has run again, or the client would treat the old result as
+// current.
 func TestLiveQueryReadsItsClientsWrites(t *testing.T) {
 	_, cl := newGauge(t)
 	l := liveOf(t, cl, "slow")

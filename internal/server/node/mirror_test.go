@@ -63,7 +63,8 @@ func (c lateRequest) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// The delay of a slow request does not permanently add to a mirror's age.
+// A mirror measures its age from the time when it sent its watch request. If that request is
+// delayed, the mirror must not look stale from then on.
 func TestMirrorAfterSlowRequest(t *testing.T) {
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	var delay atomic.Int64
@@ -77,8 +78,9 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	defer cl.Close()
 	deployBank(t, cl)
 	delay.Store(int64(1500 * time.Millisecond))
-	// Without a new request, the 1% allowance for clock drift would take 50 s to make the mirror
-	// current. This timeout is shorter than that.
+	// The client must repeat the request. If it didn't, the mirror's age would shrink only by the
+	// 1% allowance for clock drift, and the mirror would stay stale for 50 s. This timeout is
+	// shorter than that.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	m, err := cl.Mirror(ctx, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second})
@@ -233,8 +235,8 @@ func TestWatchLargeValue(t *testing.T) {
 	}
 }
 
-// Each update is stored once for all watches. At the node's memory limit, only the slow
-// watches lag.
+// The node keeps one copy of each update, which all watches share. When the memory for watches runs
+// out, only the slow watches lose updates and start over.
 func TestWatchBudget(t *testing.T) {
 	n, cl := solo(t, Config{})
 	const limit, size = 1 << 20, 40_000

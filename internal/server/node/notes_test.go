@@ -34,8 +34,9 @@ type brokenFile struct{ persist.File }
 
 func (brokenFile) Sync() error { return errBroken }
 
-// The bootstrap promise and the marker file of async durability must be durable
-// before the node acts on them. If they can't be synced, the node stops.
+// A node writes one marker file to record its bootstrap promise, and another to record that it runs
+// with async durability. Each must be durable before the node acts on it, so the node stops if the
+// file can't be synced.
 func TestMarkerFilesAreDurable(t *testing.T) {
 	for _, name := range []string{bootstrapFile, asyncFile} {
 		t.Run(name, func(t *testing.T) {

@@ -110,8 +110,8 @@ func TestClusterUsers(t *testing.T) {
 	}
 }
 
-// A connection whose login was replaced does not get the new login's permissions in the
-// moment before it is closed.
+// When a user is replaced by one with the same name and a new secret, the old user's connection is
+// closed. Until then, that connection must not get the new user's permissions.
 func TestReplacedLoginHasNoPermissions(t *testing.T) {
 	user := func(right access.Right) access.User {
 		return access.User{Name: "anna", Public: secure.NewSecret().Verifier().Public, Rights: access.Rights{{Right: right}}}

@@ -247,8 +247,8 @@ func TestDuplicateMemberName(t *testing.T) {
 	})
 }
 
-// Without the autopilot, a voter that restarts without its data becomes a learner. Its old identity
-// counts as a voter until an operator removes it.
+// With the autopilot off, a voter that restarts without its data joins as a new learner under its
+// old name. Its old member id remains a voter until an operator removes it.
 func TestNameOfALostVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data = "" })

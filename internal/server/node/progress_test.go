@@ -36,8 +36,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// lateFS delays a read at the start of a file until cap(others) other reads have
-// happened.
+// lateFS makes reads finish out of order. A read at offset 0 blocks until as many other reads have
+// finished as the channel named others can hold.
 type lateFS struct {
 	persist.FS
 	others chan struct{}

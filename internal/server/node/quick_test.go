@@ -21,7 +21,8 @@ function T.query:count(n) for _ = 1, n do end return n end
 function T.query:who() return caller() end
 function T.query:say(n) print("hello") return self:count(n) end`
 
-// nextEntry returns a work item that applies the commands to m.
+// nextEntry returns a work item for the applier that holds m's next log entry, with the given
+// commands.
 func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	data := command.AppendBatchHead(nil, command.BatchHead{Count: len(cmds)})
 	for _, cmd := range cmds {
@@ -31,8 +32,9 @@ func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	return &replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: data}}
 }
 
-// The applier runs short queries itself, within a budget that each call replenishes. It never runs
-// one ahead of the same client's queries that are waiting in the reader pool.
+// The applier goroutine runs short queries itself instead of passing them to the reader pool. The
+// time for this comes from a budget, to which each applied call adds. The applier never runs a
+// query while an earlier one from the same client is waiting in the pool.
 func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	n, m := steppedNode()
 	n.setBudget(replica.NewBudget(0, replica.Fsync))
@@ -85,8 +87,8 @@ func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	}
 }
 
-// A query's output is printed once, even if the applier or an in-process client starts the
-// query and then abandons it.
+// The applier or an in-process client may start a query, find that it takes too long, and leave it
+// to the reader pool, which runs it again. The query's output must still be printed only once.
 func TestQueryPrintsOnce(t *testing.T) {
 	var printed atomic.Int64
 	n := startNode(t, Config{Name: "solo", Single: true, Print: func(string, string) { printed.Add(1) }})

@@ -17,9 +17,9 @@ function G.replicated:sign(text) self.by[select(2, caller())] = text end
 function G.query:mine() return self.by[select(2, caller())] end
 `
 
-// Opening live queries on many views does not reload a large mirror. The queries fail over
-// with few dials, and then reflect their client's writes. Closing them frees the node's
-// watches.
+// One client has a large mirror, and opens a live query for each of 1,000 users. That must not
+// reload the mirror. When their node fails, the queries move to another node using only a few new
+// connections, and then still reflect the client's writes. Closing them frees the node's watches.
 func TestManyLiveQueriesFailOver(t *testing.T) {
 	const users = 1000
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })

@@ -56,9 +56,9 @@ function Pad.replicated:add(text) self.calls = self.calls + 1 return self.calls 
 function Pad.query:get() return self.calls end
 `
 
-// addOnce makes a single attempt at a call, whereas Call would retry a refused one until
-// its timeout. A call that entered the log before the node noticed the full disk waits for
-// space until the timeout.
+// addOnce calls pad:add with a single attempt, whereas Client.Call would retry a refused call until
+// its timeout. If the call entered the log before the node noticed the full disk, it still waits
+// for space until the timeout.
 func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration) (int64, error) {
 	t.Helper()
 	args, err := client.EncodeArgs(text)
@@ -90,8 +90,8 @@ const heldTimeout = 3 * time.Second
 // tally counts the calls that were acknowledged, and those whose outcome is unknown.
 type tally struct{ acked, unknown int64 }
 
-// check verifies that the object's number of calls is consistent with the
-// tally.
+// check verifies that calls, the number of calls that the object has executed, includes every
+// acknowledged call and at most all calls with an unknown outcome.
 func (c *tally) check(t *testing.T, calls any) {
 	t.Helper()
 	if n, _ := calls.(int64); n < c.acked || n > c.acked+c.unknown {
@@ -99,8 +99,8 @@ func (c *tally) check(t *testing.T, calls any) {
 	}
 }
 
-// add makes a call. Its result also resolves the earlier calls whose outcome
-// was unknown.
+// add makes a call and updates the tally. A successful call returns the total number of executed
+// calls, so no earlier outcome remains unknown.
 func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
 	t.Helper()
 	calls, err := addOnce(t, cl, text, heldTimeout)

@@ -29,8 +29,9 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 		name  string
 		cmd   []byte
 		count int
-		// alone and beside say whether the entry publishes a version when there is no stale reader
-		// and when there is one, respectively.
+		// These fields say whether the applier publishes a version of the state for readers before
+		// it applies the entry. The field alone is for a node without stale reads, and beside is
+		// for one that has just served a stale read.
 		alone, beside bool
 	}{
 		{"a call", call, 1, false, true},
@@ -89,8 +90,9 @@ func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	}
 }
 
-// If no version of the state is published, a stale read that has waited too long is served after
-// the current call. It does not wait for the rest of the applier's work.
+// If the applier has published no version of the state for readers, a stale read must wait for the
+// applier. Once the read is overdue, it is served right after the current call, without waiting for
+// the rest of the applier's work.
 func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 	n, cl, resume := stalledNode(t, 1e6)
 	got := make(chan []any, 1)

@@ -60,7 +60,8 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// fired waits until timers 1 through upTo have fired, and checks their order.
+	// fired waits until the timers numbered 1 through upTo have fired, as seen from nodes[at], and
+	// checks their order.
 	fired := func(at, upTo int) {
 		t.Helper()
 		cl := dial(t, nodes[at])

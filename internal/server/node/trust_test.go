@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// anotherBoot makes the marker file of async durability look as if the host had
-// rebooted since it was written.
+// anotherBoot changes the boot id in the marker file that a node writes with async durability, so
+// that the host appears to have rebooted.
 func anotherBoot(t *testing.T, data string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(data, asyncFile), []byte("another boot\n"), 0o644); err != nil {

@@ -36,8 +36,9 @@ func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *
 	return n, admin, login(client.Config{User: "worker", Secret: secret})
 }
 
-// A client that waits for a lock with only method permissions is notified when it gets the lock.
-// The polling interval in this test is so long that polling would take hours.
+// A user may call the lock's methods but not read its state. Such a user must still be notified
+// when the lock becomes available. The polling interval in this test is so long that polling would
+// take hours.
 func TestHoldWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
 		n, admin, worker := workerOf(t, "lock", permission)
@@ -60,7 +61,8 @@ func TestHoldWithMethodPermissions(t *testing.T) {
 	}
 }
 
-// An idle consumer that only has method permissions watches the queue.
+// An idle consumer watches the queue for new jobs, even if its user may only call the queue's
+// methods and not read its state.
 func TestConsumeWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:queue.*", "call:queue.reserve_once,queue.ack,queue.extend"} {
 		n, admin, worker := workerOf(t, "queue", permission)

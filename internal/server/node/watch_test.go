@@ -112,8 +112,8 @@ func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// counts reads "inc" events or changes of the value, and checks that they count
-// up to n without gaps.
+// counts reads the watch's "inc" events or its changes of the counter, and checks that the values
+// count up to n without gaps.
 func (w *watcher) counts(from, n int64) {
 	index, lagged := uint64(0), 0
 	for v := from; v < n; {

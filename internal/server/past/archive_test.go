@@ -38,9 +38,10 @@ function Mixed.replicated:drop(name)
 end
 `
 
-// An archive is a data directory with a history, plus the digests that its member computed. Every
-// build must reproduce them. A change to the state machine's semantics requires a new machine
-// version, and a new archive next to the old ones.
+// Each archive in testdata is a data directory with a history, plus the state digests that were
+// computed when it was written. Every build must get the same digests when it replays the archive.
+// A change to the state machine's semantics therefore requires a new machine version, and a new
+// archive next to the old ones.
 func TestArchivesReplayIdentically(t *testing.T) {
 	if *update {
 		writeArchive(t, filepath.Join("testdata", fmt.Sprintf("machine-%d", luafsm.MachineVersion)))

@@ -28,7 +28,7 @@ type member struct {
 	rng     *rand.Rand
 	clock   int64
 	digests map[uint64]luafsm.Digest   // the digest of the state at each index
-	result  func(i int, result []byte) // receives the result of each command in commit
+	result  func(i int, result []byte) // if set, the commit method calls it with each command's result
 }
 
 // began is the timestamp of the first entry.
@@ -118,7 +118,8 @@ func open(t testing.TB, path string, fs persist.FS) *Past {
 	return p
 }
 
-// blamed returns the indexes that Blame finds.
+// blamed returns the log indexes of the last n commands that changed data[key] in an object,
+// according to Past.Blame.
 func blamed(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 	t.Helper()
 	last, _ := p.Last()
@@ -310,8 +311,9 @@ function Ledger.replicated:transfer(from, to, amount)
 end
 `
 
-// TestRehearsalFindsMutant rehearses a ledger script that has a deliberate bug in one method, over
-// 100,000 recorded calls. The rehearsal must report that bug and nothing else.
+// TestRehearsalFindsMutant replays 100,000 recorded calls with Past.Rehearse, against a ledger
+// script that has a deliberate bug in one method. The rehearsal must report that bug and nothing
+// else.
 func TestRehearsalFindsMutant(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -391,8 +393,9 @@ func TestRehearsalFindsMutant(t *testing.T) {
 	}
 }
 
-// TestRehearsalMigrates checks that scripts with a higher version continue from the state that
-// their migrate produces, even after a recorded deploy of the old scripts.
+// TestRehearsalMigrates rehearses a script with a higher version than the recorded one. The
+// replayed calls must run on the state that its migrate method produces, even if the history
+// contains a later deploy of the old version.
 func TestRehearsalMigrates(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -421,8 +424,8 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	}
 }
 
-// TestDoubts checks the warnings for a history that was written by another build, whose results
-// differ from this build's.
+// TestDoubts checks the warnings in Past.Doubts. They report that replaying the history does not
+// reproduce its snapshots, as happens if it was written by a build that computes different results.
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -513,8 +516,8 @@ func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	}
 }
 
-// A rehearsal works on a history that itself contains a stepwise migration, during which a call was
-// postponed.
+// Rehearse works even if the recorded history contains a stepwise migration, during which a call
+// was postponed.
 func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -560,7 +563,8 @@ func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 	}
 }
 
-// A rehearsed script runs with the current modules, not with those in effect during the recorded calls.
+// When Rehearse replays recorded calls against a new script, that script loads the latest deployed
+// Lua modules, not the ones that were deployed when the calls were made.
 func TestRehearsalUsesPresentModules(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)

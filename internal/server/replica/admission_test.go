@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loadedLeader is a leader in virtual time. The test simulates its applier: a call's argument is
-// its duration in microseconds.
+// loadedLeader is a leader that runs in virtual time. The test simulates its applier, and treats
+// each call's argument as the number of microseconds that the call takes.
 type loadedLeader struct {
 	*one
 	machine  *luafsm.Machine // only needed as an argument; no call runs on it
@@ -341,8 +341,9 @@ func TestEstimatesAreBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkAdmission measures the leader's time per pipelined call, from Submit to the applier's
-// report, with and without estimates.
+// BenchmarkAdmission measures the leader's time per pipelined call, from Submit until the applier
+// reports the call as done. It runs with and without the leader's estimates of how long each call
+// takes.
 func BenchmarkAdmission(b *testing.B) {
 	for _, estimates := range []bool{false, true} {
 		b.Run(fmt.Sprint("estimates=", estimates), func(b *testing.B) {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// handed counts the results that it receives, and records how many bytes of results the applier is
-// holding at that time.
+// handed is a Replier that counts the results it receives. It also records the largest size of the
+// applier's result buffer.
 type handed struct {
 	a              *Applier
 	answers, bytes int

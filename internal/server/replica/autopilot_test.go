@@ -177,8 +177,8 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 	c.join("d", 3)
 	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
 	c.change(nil, []raft.ID{3})
-	// The removal lowers the target to two voters, and the expect value of d does not raise it
-	// again.
+	// The removal lowers the target to two voters. Member d joined expecting three voters, but that
+	// must not raise the target again.
 	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2)
 	c.change([]raft.ID{4}, nil)
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
@@ -254,7 +254,8 @@ func TestFullCluster(t *testing.T) {
 	}
 }
 
-// A follower that serves watches applies a call without waiting for a tick.
+// The leader notifies a follower that serves watches of each commit immediately. That follower
+// therefore applies a call without waiting for the next heartbeat.
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.member(2).r.SetWatched(true)

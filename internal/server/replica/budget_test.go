@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// While a snapshot is being written, a full log accepts no more entries from clients or from the leader.
+// A log that has used up its memory budget accepts no more entries until a snapshot has been
+// written. That holds both for calls at a leader and for entries sent to a follower.
 func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

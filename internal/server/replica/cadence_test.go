@@ -48,8 +48,9 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 	}
 }
 
-// A state of 10 million records takes about 15 s to write. Under a load that never pauses,
-// the log to replay is longest just before a snapshot is complete.
+// A snapshot of 10 million records takes about 15 s to write. Under constant load, a restart has
+// the most log to replay if it happens just before a snapshot is complete. Even then, the replay
+// must take at most three times as long as writing a snapshot.
 func TestReplayOfAHugeStateIsBounded(t *testing.T) {
 	const dump, call = 15 * time.Second, 500 * time.Millisecond
 	d := newDumper(t, Config{SnapshotEntries: 100_000})

@@ -63,8 +63,8 @@ func TestOneWrongClock(t *testing.T) {
 	}
 }
 
-// If one voter is down and the other two clocks disagree, the log clock advances at its own pace between
-// them.
+// If one voter is down and the other two have clocks that disagree, the leader can't tell which
+// clock is right. The log clock then keeps following elapsed time, and the leader raises an alarm.
 func TestTwoClocksThatDisagree(t *testing.T) {
 	for _, skew := range []int64{yearMs, -yearMs} {
 		c := newTrio(t, 3, 0)
@@ -76,8 +76,9 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 	}
 }
 
-// Calls wait until the log clock has jumped forward. Otherwise the jump would shorten the TTL of a
-// call that got its timestamp just before.
+// After a night of downtime, a new leader moves the log clock forward once another member has
+// confirmed the time. Calls must wait for that jump. A call with a timestamp from before the jump
+// would have its TTL cut short.
 func TestCallsWaitForTheJump(t *testing.T) {
 	for name, hears := range map[string]func(*one){
 		"a report": func(o *one) { o.reports(2, o.now) },

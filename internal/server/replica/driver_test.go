@@ -140,8 +140,8 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	}
 }
 
-// Messages produced while a full disk keeps the term from being saved are dropped, because no later
-// save would release them.
+// While a full disk keeps a new term from being saved, outgoing messages that depend on that term
+// are dropped. They are not queued, because no later save would release them.
 func TestFullDiskDropsDependentMessages(t *testing.T) {
 	v := newVoter(t)
 	v.disk.SetSpace(0)

@@ -109,8 +109,8 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	return alarms
 }
 
-// forge returns a complete snapshot of a state that the cluster never had. The snapshot's index is
-// greater than the member's by ahead.
+// forge returns a complete snapshot of a state that the cluster never had. The parameter ahead says
+// how far the snapshot's index is beyond the index that m has applied.
 func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	for range ahead {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})
@@ -128,7 +128,8 @@ func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	return chunk
 }
 
-// lie forges a message from one that was sent, or from the victim's own state.
+// lie returns a forged message for the member named by the parameter to. It is based on a real
+// message from seen, or on that member's own state.
 func lie(rng *rand.Rand, to *member, seen []wire.PeerMessage, forged *raft.SnapshotChunk) wire.PeerMessage {
 	const liar = 3
 	number := func(near uint64) uint64 {

@@ -72,8 +72,8 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	}
 }
 
-// A restarted member has missed the leader's time announcements, but its first confirmed read still
-// sees the current time.
+// A restarted member has missed the leader's announcements of the time. Its first linearizable read
+// must still see the current time.
 func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
 	c.ticks(10 * secondTicks)

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// reader is replica 1, whose peers are simulated by the test. Only the test advances its monotonic
-// clock.
+// reader wraps the test replica (see type one) with helpers for reads. Its monotonic clock advances
+// only when the test sets it.
 type reader struct {
 	*one
 	id uint64
@@ -57,7 +57,8 @@ func (o *reader) heartbeats() {
 	}
 }
 
-// word makes member 2, the leader, respond to the read index requests in flight.
+// word simulates the leader, member 2, responding to all pending read index requests with the given
+// index.
 func (o *reader) word(index raft.Index) {
 	o.t.Helper()
 	messages := o.messages
@@ -165,9 +166,9 @@ func TestLeaseAtAFollower(t *testing.T) {
 	}
 }
 
-// TestBoundedReads checks that a read needs no new round if an earlier one started within its
-// staleness bound, by the member's own monotonic clock. Without a leader the bound can't be met,
-// and the read fails.
+// TestBoundedReads covers reads that accept a limited staleness. Such a read reuses an earlier read
+// index if that was requested recently enough, by the member's own monotonic clock. Otherwise it
+// needs a new one from the leader, and fails if there is no leader.
 func TestBoundedReads(t *testing.T) {
 	const bound = 500
 	bounded := wire.Bounded(bound * time.Millisecond)

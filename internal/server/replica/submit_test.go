@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// one is replica 1 of three voters. The test simulates its peers and its applier, and saves are
-// durable immediately.
+// The type one runs a single replica, which is member 1 of its cluster. The test simulates its
+// peers and its applier, and saves are durable immediately.
 type one struct {
 	Effects
 	t        *testing.T
@@ -264,8 +264,8 @@ func TestNonCallsAreRejected(t *testing.T) {
 func TestUncommittedBytesAreBounded(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
-	// Open the admission window wide, as much traffic on a fast link would, so that it does not
-	// limit the calls.
+	// Make the admission window so large that it does not limit the calls. Heavy traffic on a fast
+	// link would enlarge it too.
 	o.r.admission.window = 1 << 30
 	big := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", 3<<20))
 	for id := range uint64(3) {
@@ -311,8 +311,9 @@ func TestForwardedOnce(t *testing.T) {
 	}
 }
 
-// Lost forwarded calls get their responses in the order in which they were forwarded, regardless of
-// Go's map order. The ids wrap around in this test.
+// When a follower loses its connection to the leader, its forwarded calls fail in the order in
+// which they were forwarded, regardless of Go's map order. The request ids wrap around in this
+// test.
 func TestForwardsAreLostInOrder(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -365,8 +366,9 @@ func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
 	o.want("1 timeout")
 }
 
-// A new leader may not yet have applied a deploy that the old one committed. If it dry-ran the
-// retry too early, it could wrongly report that the deploy had no effect.
+// A leader checks each deploy with a dry run before proposing it. A new leader must first catch up,
+// because the request may be the retry of a deploy that the old leader committed. An early dry run
+// could wrongly report that the deploy had no effect.
 func TestNewLeaderDelaysDryRunOfDeploy(t *testing.T) {
 	o := newOne(t, 3)
 	deploy := func(id uint64) {
@@ -772,9 +774,9 @@ func TestDryRunsAreBounded(t *testing.T) {
 	}
 }
 
-// A command that is too large for the log is rejected by a follower too. If the follower forwarded
-// a command at the frame limit, the longer request id would exceed the limit and break its
-// connection to the leader.
+// A follower rejects a command that is too large for the log instead of forwarding it. Forwarding
+// can make the request id longer, so a frame at the size limit would exceed the limit and break the
+// follower's connection to the leader.
 func TestTooLargeToForward(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// applyTicks simulates the applier of a state machine with due timers, and returns the number of
-// ticks in each entry.
+// applyTicks simulates the applier of a state machine that has *due timers waiting to fire. It
+// returns the number of tick commands in each applied entry. A tick command fires one timer.
 func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 	o.t.Helper()
 	for len(o.works) > 0 {
@@ -37,8 +37,9 @@ func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 	return ticks
 }
 
-// A tick fires one timer. While timers remain due, each entry has twice as many ticks as the last.
-// No tick is proposed once none is due.
+// The leader proposes tick commands, each of which fires one due timer. While timers remain due,
+// each log entry has twice as many tick commands as the previous one, up to 256. The leader stops
+// proposing them once no timer is due.
 func TestTicksFollowTheTimers(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()
@@ -64,7 +65,8 @@ func TestTicksFollowTheTimers(t *testing.T) {
 	}
 }
 
-// A tick that could not be appended to the log is proposed again.
+// If a tick command, which fires a timer, can't be appended to the log, the leader proposes it
+// again later.
 func TestTickIsNotLost(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

@@ -15,8 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// trio drives replicas on one goroutine, with disks and a network that never fail. Its main purpose
-// is to test what happens when a state is wrong.
+// trio is a test cluster, usually of three replicas, that runs on one goroutine. Its disks and
+// network never fail. Its main purpose is to test what happens when one member's state diverges
+// from the others'.
 type trio struct {
 	t       *testing.T
 	members []*member
@@ -196,7 +197,8 @@ func (m *member) Replaced(index raft.Index) { m.replaced = append(m.replaced, in
 // Users implements Effects.
 func (m *member) Users(u access.Users) { m.users = append(m.users, u) }
 
-// back sends the response to a forwarded request.
+// back is a Replier that sends the response to a forwarded request back to the member that
+// forwarded it.
 type back struct {
 	m  *member
 	to raft.ID

@@ -19,13 +19,14 @@ func setUser(name string, rights ...string) []byte {
 	return command.AppendSetUser(nil, 0, 0, name, userKey, userKey, rights)
 }
 
-// heard returns the users that a member last reported to its host.
+// heard returns the names of the users that the replica last reported through Effects.Users.
 func (m *member) heard() string {
 	return fmt.Sprint(slices.Sorted(maps.Keys(m.users[len(m.users)-1])))
 }
 
-// TestHostIsNotifiedOfUsers checks that the host is notified of the users at startup and whenever they
-// change, through an entry or an installed snapshot, and at no other time.
+// TestHostIsNotifiedOfUsers checks that a replica reports the users to the node that hosts it,
+// through Effects.Users. It must do so at startup and whenever an entry or an installed snapshot
+// changes them, and at no other time.
 func TestHostIsNotifiedOfUsers(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)

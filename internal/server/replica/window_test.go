@@ -100,8 +100,9 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 }
 
-// A follower tells its host to stop reading from the network early, while it still has room for all
-// the entries that the leader may have in flight.
+// A follower whose applier falls behind reports Backlogged, which tells its node to stop reading
+// from the network. It must do so early, while it still has room for all the entries that the
+// leader may have in flight.
 func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	const size = 16 << 20
 	o := newOne(t, 3)
@@ -152,8 +153,9 @@ func (o *one) respond(requests ...*wire.Request) {
 	o.take()
 }
 
-// A follower rejects a call that its link can't deliver in time, even though the window has room.
-// For other calls, it tells the leader the time remaining after the link's delay.
+// A follower rejects a call that would time out on its way over a slow link to the leader, even if
+// the forwarding window has room. It forwards other calls with the link's delay subtracted from
+// their timeout.
 func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

@@ -11,8 +11,9 @@ func TestIndexesToSkip(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		taken time.Time
-		// perSecond is how many more indexes a restore must skip if it happens one second later, so
-		// that it stays ahead of a cluster that was restored earlier.
+		// A restore skips a range of log indexes. perSecond is the least amount by which that range
+		// must grow if the restore happens one second later, so that the new cluster's indexes stay
+		// ahead of those of a cluster that was restored earlier.
 		perSecond uint64
 	}{
 		{"fresh", now, 5e6},

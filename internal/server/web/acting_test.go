@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Without the permission, every operation that names a user is denied, whatever else the login
-// may do.
+// A login needs an "as:" permission that matches the user it acts for. Without one, every operation
+// is denied, whatever other permissions the login has.
 func TestActingRequiresThePermission(t *testing.T) {
 	s := boardSite(t).user("app", "deploy", "as:shop:*")
 	for _, o := range operations {

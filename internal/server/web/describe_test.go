@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// With many instances, the catalog omits some. The server looks those up individually, even for a
-// user who may not read their prototype.
+// If there are many instances, the server's catalog of objects omits some. The server then looks
+// those up individually, even for a user who may not read the prototype that they were created
+// from.
 func TestUnlistedInstances(t *testing.T) {
 	s := secured(t)
 	owner, anna := s.user("owner", "deploy"), s.user("anna", "call:z*")
@@ -24,8 +25,8 @@ func TestUnlistedInstances(t *testing.T) {
 		t.Fatalf("%d %.300s", status, text)
 	}
 	anna.expect(200, `/"values":\[1\]`, "POST /v1/call/z1/inc", "")
-	// The empty table is returned as a list only if the server has found the Names alias in the
-	// prototype's script.
+	// The empty table is encoded as a JSON array only if the server has found the type alias Names
+	// in the prototype's script.
 	anna.expect(200, `/"values":\[\[\]\]`, "GET /v1/call/z2/names", "")
 	anna.expect(404, `/no object 'a999'`, "POST /v1/call/a999/inc", "")
 	owner.expect(200, `/(?s)\[1\].*not_found.*\[2\]`, "POST /v1/calls", `["a999","inc"]`+"\n"+`["zz","inc"]`+"\n"+`["z1","inc"]`)

@@ -310,8 +310,8 @@ func TestBurstOfConnections(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	byVersion := map[int]int{}
-	// Use the last connections first. They speak HTTP/1.1, so they would be closed after
-	// headTimeout.
+	// Use the newest connections first. They speak HTTP/1.1, so the server would close them if they
+	// sent no request within headTimeout.
 	for i, conn := range slices.Backward(conns) {
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)

@@ -112,7 +112,8 @@ func TestLiveQueryErrors(t *testing.T) {
 	})
 }
 
-// Arguments and results follow the method's annotations and parameter names, also after deploys.
+// A live query's arguments and results are converted according to its method's annotations and
+// parameter names. When a deploy changes those, a running live query uses the new ones.
 func TestLiveQueryAcrossDeploys(t *testing.T) {
 	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		redeploy := func(replacements ...string) {
@@ -238,8 +239,8 @@ func TestLiveItemsAreBudgeted(t *testing.T) {
 	}
 }
 
-// A user who only has method permissions must request signals in a topic watch, and receives
-// no values.
+// A user who may call an object's methods but not read it can watch a topic only with the header
+// "Prefer: signals". The events then arrive without their values.
 func TestSignals(t *testing.T) {
 	admin := boardSite(t)
 	anna := admin.user("anna", "call:lock.*")

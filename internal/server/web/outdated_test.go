@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// The server caches an object's description when it handles a request. Each deploy must invalidate
-// that cache.
+// The server caches a description of each object that it calls: its methods, their kinds and their
+// annotations. Each deploy must invalidate that cache.
 func TestDeploysInvalidateTheDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()

@@ -42,7 +42,7 @@ const (
 	allReaders   = "RCDA"
 )
 
-// secrets maps strings to the only users whose responses may contain them.
+// secrets maps each confidential string to the letters of the users whose responses may contain it.
 var secrets = map[string]string{"hidden_tenant": allReaders, "SECRET STATE": boardReaders}
 
 var key32 = make([]byte, 32)
@@ -104,8 +104,9 @@ var operations = []struct {
 	{wire.OpBackup, nil, "A"},
 }
 
-// requests lists the HTTP requests by route. A call to an object that the user can't see at
-// all fails with not found instead of denied. Those users are listed in blind.
+// requests lists the HTTP requests by route. The field allowed has the letters of the users who may
+// send the request. The field blind has those of the users who can't see the object at all, and so
+// may get "not_found" instead of "denied".
 var requests = []struct{ route, path, body, allowed, blind string }{
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
@@ -208,8 +209,8 @@ func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, erro
 // TestPermissions sends every operation and route as a user with each kind of permission.
 func TestPermissions(t *testing.T) { checkPermissions(t, "") }
 
-// Acting for a user neither adds nor removes a permission, even if that user is an
-// administrator's login.
+// A login has the same permissions whether or not it acts for a user, even if that user's name is
+// the name of an administrator.
 func TestPermissionsWhileActing(t *testing.T) { checkPermissions(t, "A") }
 
 func checkPermissions(t *testing.T, as string) {
@@ -342,7 +343,9 @@ func TestSingleMethods(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/call/board/mine", "")
 }
 
-// The first lookup of an object that is not cached must not search for a similar name to suggest.
+// A lookup of a misspelt name that queries the cluster returns the other objects, as candidates for
+// "did you mean". A lookup that only misses the server's cache returns no candidates, because its
+// caller queries the cluster next.
 func TestUncachedObjectHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}

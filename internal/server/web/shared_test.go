@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
-// sharing is the client's side of a shared stream.
+// sharing is the client's side of a shared stream, which is one HTTP response that carries several
+// watches. Each of those watches is called an item.
 type sharing struct {
 	*site
 	id    string
@@ -168,8 +169,9 @@ func TestItemErrors(t *testing.T) {
 	})
 }
 
-// The request that adds a live query to a shared stream gets a response even if the stream ends
-// before the first result. In that case the watch is closed without any notification to the item.
+// The request that adds a live query to a shared stream must get a response even if the stream ends
+// before the query's first result. In that case the query's watch is closed silently, so the
+// request's handler can't rely on hearing from it.
 func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	s := newSite(t, node.Config{})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

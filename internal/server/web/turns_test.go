@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// expectLines sends a batch, and checks that each response line contains the text that
-// follows its request line in the list.
+// expectLines sends a batch of calls and checks the response. The elements of pairs alternate
+// between a request line and the text that its response line must contain.
 func (s *site) expectLines(path string, pairs []string, headers ...string) {
 	s.t.Helper()
 	var body strings.Builder
@@ -68,12 +68,12 @@ func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s.expectLines("/v1/calls", pairs)
 }
 
-// After one group of lines has timed out, the remaining lines fail without
-// effect.
+// Once a line of a batch has timed out, the lines that have not started yet fail without being
+// executed.
 func TestBatchStopsAfterATimeout(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end\nfunction S.query:zero() return 0 end")
-	s.expect(200, `/\[0\]`, "GET /v1/call/spin/zero", "") // makes the server cache the object's description
+	s.expect(200, `/\[0\]`, "GET /v1/call/spin/zero", "") // makes the server cache the methods of spin
 	_, text := s.ask("POST /v1/calls?timeout=50ms", `["spin","loop"]`+"\n"+`["counter","inc"]`+"\n"+`["counter","get"]`+"\n"+`["counter","inc"]`)
 	if strings.Contains(text, "values") {
 		t.Errorf("a line ran after the timeout: %s", text)

@@ -22,8 +22,8 @@ function E.query:whole(n) return n end
 function E.query:keyed(t) return t end
 function E.query:raise(v) error(v) end`
 
-// Among consecutive 17-digit ids, those that a float represents exactly are returned
-// unchanged. The others are rejected.
+// The test sends consecutive 17-digit integers. Those that a float64 represents exactly are
+// returned unchanged, and the others are rejected.
 func TestLargeIntegers(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/e.lua", echoScript)
@@ -92,8 +92,8 @@ func TestExactForm(t *testing.T) {
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["bag",{"$map":[[1001,3]]}]`)
 	s.expect(200, `/\[{"\$map":\[\[1001,3\]\]}\]`, "GET /v1/state/kv/data/bag?values=exact", "")
 	var streams []*bufio.Scanner
-	// Keep a watch of each form open at the same time, to check that they don't share encoded
-	// updates.
+	// Keep two watches open at the same time, one for each JSON encoding of values, to check that
+	// they don't share encoded updates.
 	for _, form := range []string{"plain", "exact"} {
 		answer := s.request(t.Context(), "GET /v1/watch/kv/data/bag?values="+form, "", "Prefer: heartbeat=1")
 		defer answer.Body.Close()

@@ -22,8 +22,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// shapes is a script whose tables cover every JSON form, and are large enough to be sent in several
-// pages.
+// shapes is a script whose Lua tables cover every way in which a table can be encoded as JSON. They
+// are large enough to be sent in several pages.
 const shapes = `local S = object "shapes"
 local function filled(key, n)
   local t = {}
@@ -304,7 +304,8 @@ func TestStalledWatchers(t *testing.T) {
 	}
 }
 
-// The pacer delays a stream only when many messages are being sent.
+// The pacer limits the rate of messages over all streams. It must not delay a stream on an idle
+// node, and must delay it by at most gatherMax on a busy one.
 func TestPacer(t *testing.T) {
 	var p pacer
 	if pause := p.pause(); pause > 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// counting returns a world with a counter deployed.
+// counting returns a simulated three-node cluster with the counter object deployed.
 func counting(t *testing.T, seed uint64, story func(string)) *World {
 	t.Helper()
 	w := New(Config{Seed: seed, Nodes: 3, Story: story})

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// The simulator skips idle time, so a test can wait for a month within a limit of ten minutes of
-// simulated activity. Timers of objects and of clients fire on time and in order, and calls and
-// watches still work afterwards.
+// The simulator skips idle time, and does not count it towards Config.Limit. A Lua test can
+// therefore sleep for a month under a limit of ten minutes. Timers of objects and of clients must
+// fire on time and in order, and calls and watches must still work afterwards.
 func TestIdleTimeIsSkipped(t *testing.T) {
 	dir := t.TempDir()
 	for name, source := range map[string]string{

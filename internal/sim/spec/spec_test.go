@@ -118,8 +118,8 @@ func plant(t *testing.T, f *File, script, right, wrong string) {
 	*source = strings.Replace(*source, right, wrong, 1)
 }
 
-// TestCampaignsResume checks that a candidate that can't be elected for a while, for example because
-// disks are full, is elected afterwards.
+// TestCampaignsResume covers the built-in election object. If a candidate's calls fail for a while,
+// as they would with full disks, the candidate must keep trying and be elected afterwards.
 func TestCampaignsResume(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "campaign_spec.lua")
 	const spec = `test("campaign", function(t)

@@ -13,9 +13,10 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// typoSites match the names in client code: methods, functions, option keys, and the strings
-// that name an error or a permission. Other literals are data, for which any spelling is
-// valid, and reading a missing field gives nil in any Lua. The first group is the name.
+// typoSites match the places in a Lua client script where a typo should be detected: method names,
+// function names, option keys, and strings that name an error or a permission. The first capture
+// group of each pattern is the name. Other literals are left out because any spelling is valid
+// data, and so are field reads, because a missing field is just nil in Lua.
 var typoSites = []*regexp.Regexp{
 	regexp.MustCompile(`\w[:.]([a-z_]+)\(`),
 	regexp.MustCompile(`[ (]([a-z]+)[({]`),
@@ -24,8 +25,9 @@ var typoSites = []*regexp.Regexp{
 	regexp.MustCompile(`"(call):`),
 }
 
-// typos returns copies of source with one name misspelt, keyed by a description of the change. A
-// name is misspelt only at its first occurrence and inside t:fails.
+// typos returns copies of source that each have one name misspelt, keyed by a description of the
+// change. Each name yields at most two copies: one for its first occurrence inside a t:fails call,
+// and one for its first occurrence elsewhere.
 func typos(source string) map[string]string {
 	mutants, seen := map[string]string{}, map[string]bool{}
 	for _, site := range typoSites {
@@ -55,7 +57,7 @@ c:kill()
 end)`
 }
 
-// clientExamples has the setup for each client script of the examples.
+// clientExamples maps each client script of the examples to the Lua code that must run before it.
 var clientExamples = map[string]string{
 	"cron/app.lua":         `args = {"a", "2", "0.1"} cron:begin(0.5)`,
 	"jobs/worker.lua":      `args = {"a", "0.1"} queue:configure({tries = 2}) queue:put("letters") queue:put("broken")`,

@@ -9,7 +9,8 @@ func TestLiveQueries(t *testing.T) {
 	}
 }
 
-// The waiting helpers of the built-in objects wake promptly for a user who may not read the state.
+// Some client-side methods of the built-in objects block, such as queue:take. They must wake up
+// promptly even for a user who may call the object's methods but not read its state.
 func TestHelpersWithMethodPermissions(t *testing.T) {
 	if r, text := config(0).run(t, load(t, "testdata/watch/helpers_spec.lua")); !r.Passed {
 		t.Error(text)

@@ -37,7 +37,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// portal is a transport that never connects. It acts as the SSO portal.
+// portal is a fake AWS single sign-on portal. It is an HTTP transport that responds by itself,
+// without making a connection.
 type portal struct{}
 
 func (portal) RoundTrip(r *http.Request) (*http.Response, error) {
