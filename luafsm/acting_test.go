@@ -16,7 +16,8 @@ function W.query:query() return (select(2, caller())) end`
 
 var callWho = command.AppendCall(nil, 0, 0, "who", "call", nil)
 
-// acting applies a command that acts for name. It is sent by user, or by a member if user is empty.
+// acting applies cmd on behalf of the person called name, and returns the formatted result. The
+// command's sender is the given user, or a cluster member if that parameter is empty.
 func (r *rig) acting(user, name string, cmd []byte) string {
 	r.t.Helper()
 	by := command.Sender{As: name}
@@ -107,7 +108,9 @@ func TestRetryUnderAnotherName(t *testing.T) {
 	}
 }
 
-// Changing a user's permissions keeps their login and sessions, and invalidates cached descriptions.
+// A user's permissions can be changed without supplying new keys, and the user's login and sessions
+// then stay valid. The permissions determine which objects the user sees, so a client that has
+// cached the catalog of objects must get a new one.
 func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("who.lua", whoScript)
@@ -140,7 +143,8 @@ func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	}
 }
 
-// Before machine version 4, these commands get the results that earlier releases give them.
+// Machine version 4 added acting on behalf of a user, and changing permissions without new keys.
+// Under version 3 those commands must fail with the same errors as in earlier releases.
 func TestActingInEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	r.apply(command.AppendUpgrade(nil, 3), setUser("app", 1, "call"))

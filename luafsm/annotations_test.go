@@ -14,9 +14,9 @@ import (
 )
 
 // forms are annotations that lua-language-server accepts without a warning. Each describes a
-// parameter x, and comes with three lists of Lua values. A strict object and the language server
-// both accept the values in good and reject those in bad. Only the strict object rejects those in
-// worse.
+// parameter x, and comes with three lists of Lua values. Both a strict object and the language
+// server accept the values in the list "good", and reject those in "bad". The values in "worse" are
+// rejected only by the strict object.
 var forms = []struct {
 	comment          string
 	good, bad, worse []string
@@ -70,8 +70,8 @@ var forms = []struct {
 
 func vals(list ...string) []string { return list }
 
-// formScript returns a script with two methods: put, which is annotated with comment, and value,
-// which returns the nth of the given values.
+// formScript returns a script with two methods. The method "put" has the given comment as its
+// annotation, and the method "value" returns the nth of the given values.
 func formScript(comment string, values []string) string {
 	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", comment, strings.Join(values, ", "))
 }
@@ -261,8 +261,9 @@ func newRigV3(t *testing.T) *rig {
 	return r
 }
 
-// Under machine version 3, all these scripts have the results, charges and digests that
-// release 0.3 recorded. After an upgrade and a restart, their calls have the same results.
+// Under machine version 3, the scripts built from the tables forms and misses must have the
+// results, charges and digests that were recorded with release 0.3. Their calls must still have the
+// same results after an upgrade and a restore from a snapshot.
 func TestVersion3Annotations(t *testing.T) {
 	var b strings.Builder
 	try := func(source string, values int) {

@@ -16,7 +16,8 @@ import (
 
 const million = 1_000_000
 
-// setBatches returns entries of 1000 kv:set calls each, with 12-byte keys.
+// setBatches returns log entries that together set a million 12-byte keys. Each entry has 1000
+// kv:set calls.
 func setBatches(from int) (out [][]byte) {
 	const n = 1000
 	for i := 0; i < million; i += n {
@@ -45,7 +46,7 @@ func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
 	return r, setBatches(2 * million), float64(after.HeapAlloc-before.HeapAlloc) / million
 }
 
-// run applies batches of 1000 and returns the longest time that one took.
+// run applies log entries of 1000 commands each, and returns the time that the slowest entry took.
 func (r *rig) run(batches [][]byte) (longest time.Duration) {
 	var res Results
 	for _, d := range batches {
@@ -66,8 +67,8 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkMillion measures a state of a million entries: memory, writes, snapshot and restore, and
-// writes during a snapshot.
+// BenchmarkMillion uses a state with a million keys. It measures memory use, writes, taking and
+// restoring a snapshot, and writes during a snapshot.
 func BenchmarkMillion(b *testing.B) {
 	r, again, size := filledKV(b)
 	b.Run("set", func(b *testing.B) {
@@ -113,8 +114,9 @@ func BenchmarkMillion(b *testing.B) {
 	})
 }
 
-// whileDumping compares the write rate during a snapshot with the rate of as many writes after it.
-// Each entry has one command, so that a stall is measured per call.
+// whileDumping measures the write rate while a snapshot is being taken, and compares it with the
+// rate of the same number of writes afterwards. Each log entry has one command, so that stalls are
+// measured per call.
 func whileDumping(b *testing.B, r *rig, single [][]byte) {
 	const rounds = 15
 	var res Results

@@ -10,8 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// spendScript runs a loop in contexts that could slow down its instructions. Each kind of nesting
-// uses a certain number of frames per level.
+// spendScript is a template for a script that runs a loop under conditions that could slow it down:
+// with very long table keys, or deep inside nested calls, pcalls or metamethods. Each function in
+// the table "nest" recurses until it has used up the given number of stack frames.
 const spendScript = `local T = object "t"
 local LONG, nest = {}, {}
 for i = 1, 3 do LONG[i] = ("m"):rep(1e6) .. i end
@@ -51,10 +52,10 @@ var longKeySpenders = []spender{
 // spendSlowdownMax is the factor by which a loop in any context may be slower than the slowest plain loop.
 const spendSlowdownMax = 2
 
-// BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget. It
-// runs each loop by itself, nested to the maximum depth in three kinds of call, and on a table with
-// 1 MB keys. It fails if depth or long keys let a loop take more than twice as long as the slowest
-// plain loop.
+// BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget. Each
+// loop first runs by itself, as a baseline. It then runs at the maximum depth of nested calls,
+// pcalls and metamethods, and on a table with 1 MB keys. The benchmark fails if any of those runs
+// takes more than twice as long as the slowest baseline.
 func BenchmarkSpendBudget(b *testing.B) {
 	var slowestPlain time.Duration
 	for _, where := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
@@ -85,8 +86,8 @@ func BenchmarkSpendBudget(b *testing.B) {
 	}
 }
 
-// spenderIn returns a machine and a command that runs a loop in the given surroundings. It
-// has already run the command once.
+// spenderIn returns a rig, and a command that runs the given loop. The parameter "where" selects
+// the conditions, such as "plain", "pcalls" or "long keys". The command has already been run once.
 func spenderIn(b *testing.B, where, body string) (*rig, []byte) {
 	r := newRig(b)
 	if where == "long keys" {

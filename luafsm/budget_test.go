@@ -177,9 +177,9 @@ func manyShared(n int, body string) string {
 	return "local last " + fmt.Sprintf(body, "local "+all, all)
 }
 
-// These constants limit what one step of a call's budget may allocate. The tests don't limit time,
-// which depends on the host's load. Allocations stand in for it, because one takes about as long as
-// a step should.
+// These constants limit how much a call may allocate for each step that it is charged. The tests
+// don't limit time, which depends on the host's load. They count allocations instead, because an
+// allocation takes about as long as a step should.
 const (
 	stepAllocs = 1  // allocations per step
 	stepBytes  = 64 // bytes per step, in addition to the result and twice the charged bytes

@@ -142,8 +142,8 @@ func TestFunctionDefinitions(t *testing.T) {
 	}
 }
 
-// There is a limit on how many local variables of running functions may be captured by closures at
-// once.
+// The number of open upvalues is limited. An upvalue is open if a closure has captured a local
+// variable of a function that is still running.
 func TestOpenVariablesAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		depth int
@@ -277,8 +277,8 @@ func TestFreshTablesAreCharged(t *testing.T) {
 	}
 }
 
-// A sort is charged for each value as it writes it back to the state, so a call that runs out of
-// budget has not hashed all the values.
+// Sorting a table in the state is charged for each value as that value is written back. A call that
+// runs out of budget therefore stops midway, before it has hashed all the values.
 func TestSortIsChargedIncrementally(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object 't'

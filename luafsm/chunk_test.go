@@ -32,7 +32,8 @@ func (r *rig) exec(source string, values ...any) string {
 	return r.cmd(command.AppendExec(nil, source, args(values...)))
 }
 
-// A chunk sent with exec can write any object and call any method, and leaves no code behind.
+// The exec command runs a chunk of Lua code once. The chunk can write to any object and call any
+// method, and it is not kept as deployed code.
 func TestExec(t *testing.T) {
 	r := newBank(t)
 	watch := r.m.WatchPlace("bank", nil)
@@ -85,8 +86,9 @@ func TestExecFailures(t *testing.T) {
 	}
 }
 
-// A chunk has the budget of a deploy, but the same quota as any call. It can't use an object that
-// is being migrated, and requires machine version 4.
+// A chunk of Lua code run by exec gets the same budget as a deploy, and is subject to the state
+// quota like any call. It can't use an object that is being migrated, and requires machine version
+// 4.
 func TestExecLimits(t *testing.T) {
 	r := newBank(t)
 	if got := r.exec(`for _ = 1, 3e6 do end return "done"`); got != "done" {

@@ -73,8 +73,8 @@ func TestDeployAndMigrate(t *testing.T) {
 	}
 }
 
-// A deploy warns that a changed init does not run again, unless the new init would produce the same
-// state.
+// If a deploy changes an existing object's init method, it warns that init will not run again.
+// There is no warning if the new init would produce the same state.
 func TestDeployOfChangedInit(t *testing.T) {
 	const told = "t: init has changed, and runs for new objects only: the state is what it was " +
 		`t: to change it, write object("t", {version = 2}) and a function migrate; to start over, drop t and deploy again`
@@ -236,7 +236,8 @@ function T.query:count() return self.early end
 	r.expect("left", fmt.Sprint(r.timers()), "0")
 }
 
-// Queries keep reading their own version while the writer continues.
+// A query reads one published version of the state, which must not change while the state machine
+// concurrently applies more calls.
 func TestQueriesBesideTheWriter(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("c.lua", `local C = object "c"
@@ -309,8 +310,8 @@ func TestUnreadableInput(t *testing.T) {
 	}
 }
 
-// Every timer gets its own index and budget, even if several are due together and some of them
-// fail.
+// Every timer that fires gets its own log index and budget, even if several are due together and
+// some of them fail.
 func TestTimersDueTogether(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -498,8 +499,9 @@ function T.replicated:key() for k in pairs(top) do if type(k) == "table" then k.
 	}
 }
 
-// A client with a cached description learns whether it is still current, even after a restore from a
-// snapshot.
+// A client may cache the description of the cluster's objects and methods. It can then ask whether
+// that description has changed since a given log index. The answer must be correct even after a
+// restore from a snapshot.
 func TestDescribedSince(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", "local C = object 'counter'\nfunction C.replicated:inc() self.n = (self.n or 0) + 1 end")

@@ -108,8 +108,8 @@ func (d *docRun) fail(line int, format string, args ...any) {
 	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// lua runs a Lua code block of the manual, or saves it for a later command to deploy. after is the
-// text that follows the block.
+// lua runs a Lua code block of the manual, or saves it for a later command to deploy. The last
+// parameter is the manual's text that follows the block.
 func (d *docRun) lua(line int, block []string, note, after string) {
 	text := strings.Join(block, "\n")
 	switch {
@@ -139,8 +139,8 @@ func (d *docRun) lua(line int, block []string, note, after string) {
 	d.out = append(d.out, block...)
 }
 
-// expressions evaluates the lines that have a result, and returns the block with the actual
-// results.
+// expressions evaluates the lines of the form "expr --> result" in a code block. It returns the
+// block with the actual results filled in.
 func (d *docRun) expressions(line int, block []string) []string {
 	d.ran.WriteString(strings.Join(block, "\n") + "\n")
 	var out, body []string

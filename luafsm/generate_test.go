@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// generator writes random scripts and commands from one seed. Most of them succeed, but errors of
-// every kind are intended too.
+// generator produces random scripts and commands from a seed. Most of them succeed, but some are
+// meant to fail, so that every kind of error occurs.
 type generator struct {
 	*rand.Rand
 	b       strings.Builder
@@ -19,8 +19,8 @@ type generator struct {
 	fresh   int
 	nesting int
 	objects []string // the objects that the generated code may call
-	// These are the session of the generated calls, and its last issued and last acknowledged
-	// sequence numbers.
+	// session is the ID of the session in which the generated calls run. serial is the last
+	// sequence number issued in it, and acked is the last one acknowledged.
 	session, serial, acked uint64
 }
 

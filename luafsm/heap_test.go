@@ -6,7 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Data uses at most 1.3 times its counted size in memory, both when written and after a restore.
+// The heap memory that the state really uses is at most 1.3 times the size that is counted against
+// the quota. That holds both for data written by calls and for data restored from a snapshot.
 func TestCountedSizeIsHonest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")

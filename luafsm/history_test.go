@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// history describes the deployments: script, index, user and the length of the previous source.
+// history formats the deploy history. For each deploy it shows the script's name, the log index,
+// the user, and the length of the script's previous source.
 func (r *rig) history() string {
 	r.t.Helper()
 	d := codec.NewDecoder(r.query(command.AppendDeploymentsQuery(nil, true)).Values)
@@ -63,8 +64,9 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 	}
 }
 
-// Machine version 3 added exposed objects, which must not change how older entries replay. Earlier
-// deploys and permissions keep working after the upgrade.
+// Machine version 3 added per-method permissions, object(self), strict objects and the replace
+// command. They must not work under version 2, so that older log entries replay unchanged. A script
+// and a permission that were stored under version 2 can use them after the upgrade.
 func TestExposureAcrossUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	source := `local A = object "a" function A.replicated:name() return object(self) end`

@@ -133,9 +133,10 @@ function T.query:f() end function T.query:g() end function T.query:h() end funct
 // manyObjects is like manyMethods, but defines many objects.
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
-// These constants limit the cost of a hostile script. Such a script fails within 100 ms only if all
-// its work is charged, and uncharged work shows only as CPU time. With -timed, the best of several
-// attempts is therefore compared with the CPU time of an infinite loop on the same host.
+// These constants limit the cost of a hostile script. The budget stops such a script quickly only
+// if all its work is charged, and uncharged work can be detected only by measuring CPU time. So
+// with the flag -timed, the tests also compare the script's CPU time with that of an empty infinite
+// loop, which runs until its budget is exhausted. The best of several attempts counts.
 const (
 	hostileStepsMax = 1_200_000 // the steps of a call and its deploy together
 	hostileBytesMax = 256 << 20
@@ -145,7 +146,8 @@ const (
 
 var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
 
-// bounded calls run with a new rig and checks that its cost stays within the limits.
+// bounded passes a new rig to the given function, and checks that the function's cost stays within
+// the limits above.
 func bounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
 	r := newRig(t)
@@ -172,8 +174,9 @@ func bounded(t *testing.T, run func(r *rig)) {
 	t.Errorf("more than %d times the processor time of an endless loop", hostileLoopsMax)
 }
 
-// cpuOf returns the CPU time of do, excluding the garbage collector, whose share depends on the
-// number of CPUs and on other tests' garbage. hostileBytesMax bounds the collector's work.
+// cpuOf returns the CPU time that the given function takes. It excludes garbage collection, whose
+// cost depends on the number of CPUs and on other tests' garbage. The collector's work is bounded
+// separately, by hostileBytesMax.
 func cpuOf(do func()) time.Duration {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))

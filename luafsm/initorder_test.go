@@ -17,8 +17,8 @@ function Early.replicated:ring() end
 function Late:init() self.value, self.timer = 0, after(2, "set", 5) end
 function Late.replicated:set(value) self.value = value end`
 
-// If one object's init uses another object, the second object's init runs first, and only once.
-// Under machine version 3 it runs afterwards, and overwrites what the first one wrote.
+// If the init method of object A uses object B, then B's init runs first, and only once. Under
+// machine version 3, B's init ran afterwards and overwrote what A's init had written.
 func TestInitRunsBeforeFirstUse(t *testing.T) {
 	for version, want := range map[int]string{3: "nil 0", MachineVersion: "0 1000"} {
 		r := rigAt(t, version)

@@ -6,7 +6,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// eval deploys a script whose replicated method run has this body, and calls it.
+// eval deploys a script with one replicated method that has the given body, and calls that method.
 func eval(t testing.TB, body string) (*rig, command.Result) {
 	t.Helper()
 	r := newRig(t)

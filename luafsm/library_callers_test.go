@@ -12,9 +12,10 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// relay is a script that calls a method of OBJECT in several ways. It catches errors without
-// undoing anything, and it overwrites the tables that it has passed and received. That exposes a
-// method that changes the state before it fails, or that shares tables with its caller.
+// relay is a script whose object forwards calls to another object in several ways. OBJECT is a
+// placeholder for the target's name. The relay catches errors with pcall, which exposes a method
+// that changes the state before it fails. It also modifies the tables that it has passed and
+// received, which exposes a method that shares tables with its caller.
 const relay = `local Relay = object "relay"
 local function ruin(...)
   for i = 1, select("#", ...) do
@@ -47,8 +48,8 @@ for i, kind in ipairs({Relay.replicated, Relay.query}) do
 end
 `
 
-// relayed runs a transcript with each call going through the relay, or directly if way
-// is empty, and returns all output and the final state.
+// relayed runs a transcript, and returns all its output and the final state. The parameter "way"
+// selects how the relay object forwards each call. If it is empty, the calls are made directly.
 func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
 	name := strings.TrimSuffix(s.Name, ".lua")
 	d := &docRun{t: t, rig: r}
@@ -106,8 +107,9 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 	}
 }
 
-// A call that acquires twice gets two different tokens. After a restore makes the index jump, every
-// new identifier is greater than the index and keeps all its digits.
+// The built-in objects issue identifiers, such as lock tokens and queue receipts. Two that are
+// issued in the same call must differ. They must also be at least the log index and stay exact,
+// even after a restore from a backup has made that index very large.
 func TestLibraryIdentifiers(t *testing.T) {
 	r := newRig(t)
 	if res := r.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))[0]; res.Code != command.CodeOK {

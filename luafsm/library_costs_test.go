@@ -10,10 +10,11 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryCosts lists calls to every method of an object with n entries. fill adds entry i, whose
-// key is k. The calls in constant must not cost more in a larger object. Those in linear must fit
-// the default budget when the object is at its limit. Both lists have one call per line and run in
-// order.
+// libraryCosts lists, for each built-in object, calls to all of its methods. In the Lua code, n is
+// the number of entries in the object. The field "fill" is code that adds entry i with key k. The
+// calls in the field "constant" must not cost more in a larger object. The calls in "linear" may,
+// but must fit the default budget when the object is at its size limit. Both fields have one call
+// per line, and the calls run in order.
 var libraryCosts = map[string]struct {
 	limit                  int
 	fill, constant, linear string
@@ -137,8 +138,8 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 
 // Every method has its documented complexity, judged by its charges at two sizes.
 func TestLibraryCosts(t *testing.T) {
-	// Even the small size exceeds the number of entries that an object shifts or sweeps in one
-	// call.
+	// Some objects move or expire a bounded number of entries per call. Both sizes exceed those
+	// bounds, so that such work costs the same at either size.
 	const small, large = 1200, 4800
 	for _, s := range effort.Sample(scripts.All(), 6, 1) {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -147,8 +148,8 @@ func TestLibraryCosts(t *testing.T) {
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
 			few, many := charges(t, s, c.fill, calls, small), charges(t, s, c.fill, calls, large)
 			perEntry := 1.0
-			// Waiting lines and leases are limited to 1000 entries, so the test gives them only a
-			// tenth as many.
+			// Some collections, such as lists of waiters and leases, are limited to 1000 entries.
+			// The test fills those with only a tenth of the usual number.
 			if c.limit == 1000 {
 				perEntry = 0.1
 			}

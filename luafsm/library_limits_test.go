@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ints encodes the list of integers from through to.
+// ints encodes a list of consecutive integers. Both bounds are inclusive.
 func ints(from, to int) []byte {
 	b := codec.AppendArrayLen(nil, to-from+1)
 	for i := from; i <= to; i++ {
@@ -18,7 +18,7 @@ func ints(from, to int) []byte {
 	return b
 }
 
-// many makes n calls, 1000 per entry. All must succeed.
+// many calls a method n times, with 1000 calls per log entry. All calls must succeed.
 func (r *rig) many(n int, object, method string, arg func(i int) []any) {
 	r.t.Helper()
 	for at := 0; at < n; at += 1000 {

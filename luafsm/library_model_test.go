@@ -30,8 +30,8 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
-		// For half of the seeds, lower the threshold so that short lists take the code path for
-		// long ones.
+		// For half of the seeds, lower the script's shift_most threshold, so that even short lists
+		// take the code path meant for long ones.
 		if seed%2 == 1 {
 			source = strings.Replace(source, "shift_most = 1000", "shift_most = 1", 1)
 		}
@@ -40,7 +40,8 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 		var done []string
 		for i := range 400 {
 			r.clock += int64(rng.Intn(3)) * int64(rng.Intn(2000))
-			// Apply an entry, because queries see only the time of the last entry.
+			// Apply a log entry to advance the clock, because a query sees the timestamp of the
+			// last entry as the current time.
 			r.apply(command.AppendTick(nil))
 			r.tick()
 			s := next()

@@ -11,10 +11,17 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// Each object in scripts/ has a transcript in testdata/library. Its commands are "> object:method(...)", "# 5 seconds
-// later", "# events" and "# timers" (the number pending), each followed by its output; "-- " starts a comment. A file
-// starts with a new state machine and ends with the remaining state. The state machine is periodically snapshotted and
-// restored. go test -run TestLibrary -update writes the actual output.
+// Each built-in object in scripts/ has a transcript in testdata/library. A transcript consists of
+// the following commands, each followed by its expected output:
+//
+//	> object:method(...)  Call a method.
+//	# 5 seconds later     Advance the clock.
+//	# events              List the events emitted since they were last listed.
+//	# timers              Print the number of pending timers.
+//
+// A line that starts with "-- " is a comment. Each transcript runs on a new state machine, which is
+// periodically snapshotted and restored. To write the actual output into the files, run
+// "go test -run TestLibrary -update".
 
 func TestLibrary(t *testing.T) {
 	for _, s := range scripts.All() {

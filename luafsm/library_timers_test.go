@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryRig has one built-in object, and an object "run" whose methods "write" and "read"
-// run the given code.
+// libraryRig returns a rig with the named built-in object and a helper object called "run". The
+// helper's methods "write" and "read" execute the given Lua code.
 func libraryRig(t *testing.T, object, write, read string) *rig {
 	r := newRig(t)
 	s, _ := scripts.Get(object + ".lua")
@@ -86,8 +86,9 @@ func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	}
 }
 
-// After the clock is reset, a deadline that an object has stored must pass in the same millisecond
-// in which its timer fires. The object has no second timer to make up for a rounding error.
+// Built-in objects store a deadline and set a timer for it. After the clock is reset, the deadline
+// must still pass in the same millisecond in which the timer fires. The object has no second timer
+// to make up for a rounding error.
 func TestResetClockKeepsDeadlinesWithTheirTimers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 10 {

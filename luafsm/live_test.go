@@ -29,7 +29,7 @@ func newLiveBox(t *testing.T) (*rig, *Live) {
 	return r, NewLive(NewQuerier())
 }
 
-// catchUp runs all waiting queries on the current state, and returns how many ran.
+// catchUp runs all live queries that are due to run on the current state, and returns how many ran.
 func (r *rig) catchUp(l *Live) int {
 	before := l.Runs
 	l.Advance(r.m.LiveStep(true))
@@ -54,7 +54,7 @@ func TestOnlyAffectedLiveQueriesRunAgain(t *testing.T) {
 		args   []any
 		runs   int
 	}{
-		{"add", []any{"ben", 1}, 0}, // "ben" sorts between the still empty ranges of anna and cleo
+		{"add", []any{"ben", 1}, 0}, // ben's row is outside the key ranges that anna and cleo read
 		{"add", []any{"anna", 7}, 1},
 		{"add", []any{"ben", 2}, 0},
 		{"sell", nil, 1},
@@ -103,10 +103,11 @@ func TestLiveQueryThatOutgrowsTheLimitIsEvicted(t *testing.T) {
 	}
 }
 
-// If a live query failed to record one of its reads, it would silently keep an outdated result. So
-// every function that reads a table through a version is listed here, with the name through which
-// it records the read. A new such function must record its reads too, and needs its own query in
-// liveWorld.
+// A live query records what it reads, so that it runs again when that data changes. If it missed a
+// read, it would silently keep an outdated result. This test therefore scans the source for
+// functions that read a table's contents. Each must be listed below, with the method or field that
+// it uses to record the read. If you add such a function, make it record its reads, and add a query
+// that uses it to the script liveWorld.
 func TestEveryReadIsRecorded(t *testing.T) {
 	checkUses(t, "state", func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -128,8 +129,8 @@ func TestEveryReadIsRecorded(t *testing.T) {
 		// Iter.Next records nothing, because Table.Iter has already recorded a read of the whole
 		// table.
 		"*Iter.Next": "",
-		// These functions don't affect what a query sees. The encoder's are listed only because it
-		// has an unrelated method named "at".
+		// These functions don't affect what a query sees. The encoder's methods are found only
+		// because the encoder has an unrelated method that is also named "at".
 		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
 		// These functions write, snapshot or fork the state, which a live query never does.
 		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",
@@ -137,8 +138,8 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	})
 }
 
-// A live query must also record when it reads something other than a table, such as the clock, the
-// caller or the list of objects.
+// A live query can also depend on facts that are not in tables, such as the clock, the caller or
+// the list of objects. Every function that reads such a fact must record the dependency.
 func TestEveryFactIsRecorded(t *testing.T) {
 	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
 	checkUses(t, ".", func(n ast.Node) bool {
@@ -154,13 +155,15 @@ func TestEveryFactIsRecorded(t *testing.T) {
 		"ownCaller":       "askedCaller",
 		// These functions look up the query's own object, which Live.execute has already recorded.
 		"*program.target": "", "*exec.owner": "", "*exec.innermostMethod": "",
-		// These functions only set the values, or never run in a query method.
+		// These functions either only assign the fields in question, or never run in a query
+		// method.
 		"*Querier.begin": "", "*Machine.begins": "", "*Machine.migrateStep": "", "*exec.checkGlobals": "", "emit": "", "after": "",
 	})
 }
 
-// checkUses finds the declarations in dir that contain a use. They must be exactly the keys
-// of listed, and each must mention the field or method that is its value, if that is not empty.
+// checkUses parses the Go files in dir, and finds the declarations that contain a syntax node for
+// which isUse returns true. Their names must be exactly the keys of the map "listed". If a name
+// maps to a non-empty string, its declaration must also use the field or method of that name.
 func checkUses(t *testing.T, dir string, isUse func(ast.Node) bool, listed map[string]string) {
 	t.Helper()
 	unseen := maps.Clone(listed)

@@ -18,8 +18,9 @@ import (
 
 var liveSeeds = flag.Int("live.seeds", 2, "number of histories in TestLiveQueriesAgainstReruns")
 
-// liveWorld is a script with a separate query for each way to read the state. If one query read in
-// two ways, a recorded read could hide an unrecorded one.
+// liveWorld is a script with a separate query for each way to read the state. They are separate
+// because, in a query that read the state in two ways, one correctly recorded read could hide that
+// the other was not recorded.
 const liveWorld = `local W = object("w", {version = %d, stepwise = true})
 local edition = %d
 function W:init()
@@ -111,9 +112,10 @@ func subscribe(l *Live, caller, object, method string, args []byte) *liveClient 
 	return c
 }
 
-// TestLiveQueriesAgainstReruns runs every query again after every step. A subscription's
-// result must be the true one at the index that it claims. That index must be the newest,
-// unless the query is waiting to run or its object is being migrated.
+// TestLiveQueriesAgainstReruns compares live queries with ordinary queries, which it reruns after
+// every step of a random history. A subscription's result must match the ordinary query's result at
+// the log index that the subscription reports. That index must be the latest, unless the live query
+// is waiting to run or its object is being migrated.
 func TestLiveQueriesAgainstReruns(t *testing.T) {
 	checks, runs, migrating := 0, 0, 0
 	for seed := range effort.Pick(1, *liveSeeds, *liveSeeds) {

@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// TestMemo checks that a state machine that reuses another's cached work has the same state,
-// results and charges as one that does the work itself, even if a call runs out of budget.
+// TestMemo checks that a Memo, which caches compiled scripts across state machines, does not change
+// the state, the results or the charges.
 func TestMemo(t *testing.T) {
 	lock := script(t, "lock.lua")
 	run := func(t *testing.T, memo *Memo) string {

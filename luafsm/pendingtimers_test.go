@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A paged listing of an object's timers has each timer once, in the order in which they are due.
-// That holds even if they are separated by more timers of another object than one query examines.
+// Listing an object's timers page by page returns each timer once, in the order in which they are
+// due. One query examines only a limited number of timers, so the test also puts more than that
+// many timers of another object in between.
 func TestPendingTimersInPages(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

@@ -50,8 +50,8 @@ type generated struct {
 	restore int // the state machine is snapshotted and restored before this entry
 }
 
-// upgradeEntry is the entry that upgrades a generated program's state machine to its version, after the
-// initial state exists.
+// upgradeEntry is the position of the log entry that upgrades the state machine to the machine
+// version under test. The entries before it create the initial state.
 const upgradeEntry = 2
 
 // generate returns a program for one of the machine versions. Half of the programs are for the current one.
@@ -127,8 +127,8 @@ func (r *runner) restore() error {
 	return nil
 }
 
-// tryOut dry-runs an entry's commands, which only a leader does, and runs one more query than other
-// nodes do. Neither may change anything.
+// tryOut does work that only some nodes would do: it dry-runs the entry's commands, as a leader
+// does, and runs an extra query. Neither may change the state machine.
 func (r *runner) tryOut(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
 	before := wholeMachine(r.m)
@@ -154,7 +154,7 @@ func (r *runner) tryOut(e raft.Entry, query []byte) error {
 	return nil
 }
 
-// dryAhead is how far the clocks of dry runs are ahead of the entry's, in ms.
+// dryAhead lists the offsets, in milliseconds, that dry runs add to the entry's timestamp.
 var dryAhead = [...]int64{100_000, -100_000, 1, 0}
 
 // wholeMachine describes every part of a state machine that a command can change.
@@ -226,9 +226,9 @@ func straight(p generated) []report {
 // recompute them.
 var straightLines map[int]string
 
-// Each program runs twice: uninterrupted, and with a snapshot and restore at a random index.
-// Results, errors, charges, digests, events and queries must match after each entry. Rare events
-// must occur too, or the programs would prove nothing.
+// Each generated program runs twice: once uninterrupted, and once with a snapshot and restore at a
+// random index. Results, errors, charges, digests, events and queries must match after each entry.
+// The test also checks that rare outcomes, such as a failed deploy or a fired timer, do occur.
 func TestGeneratedPrograms(t *testing.T) {
 	first, n := programs(t)
 	seen := map[string]int{}
@@ -277,8 +277,8 @@ func TestGeneratedPrograms(t *testing.T) {
 
 var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
-// count adds the notable outcomes of one program to seen, so that the test can check that rare ones
-// occurred.
+// count tallies the notable outcomes of one program in the map "seen", so that the test can check
+// that rare outcomes occurred.
 func count(t *testing.T, seen map[string]int, p generated, reports []report) {
 	for i, r := range reports {
 		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {
@@ -342,8 +342,8 @@ func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	}
 }
 
-// TestProgramsWritten writes the programs' results to a file. make arch runs it in binaries for
-// other architectures and compares the files.
+// TestProgramsWritten writes the results of the generated programs to a file. "make arch" runs this
+// test on other CPU architectures and compares the files.
 func TestProgramsWritten(t *testing.T) {
 	out := os.Getenv(envOut)
 	if out == "" {

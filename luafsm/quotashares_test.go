@@ -18,7 +18,8 @@ function F.replicated:later(n) after(0, "fail", ("x"):rep(n)) end
 function F.replicated:fail() error("no") end
 function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) end return #t end`
 
-// smallRig returns a rig with the limits of the smallest nodes.
+// smallRig returns a rig whose memory limits, which are fractions of the state quota, are at their
+// minimum.
 func smallRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDeploy("flood.lua", flood)
@@ -46,8 +47,8 @@ func TestSmallResultsAreBounded(t *testing.T) {
 		if last = r.open(); c == 0 {
 			first = last
 		}
-		// Use the highest sequence number in the window, so that the session's buffer of results
-		// grows to its full size.
+		// Use the highest sequence number that the session accepts, so that its buffer of cached
+		// results grows to its full size.
 		r.apply(in(last, window, 0, "flood", "count"))
 	}
 	r.atBound("sessions")
@@ -59,7 +60,8 @@ func TestSmallResultsAreBounded(t *testing.T) {
 	}
 }
 
-// Large results are evicted before their sessions, so a retry still learns that its call was executed.
+// When memory is short, large cached results are evicted but their sessions are kept. A retry
+// therefore still learns that its call was executed.
 func TestLargeResultsAreBounded(t *testing.T) {
 	r := smallRig(t)
 	var ids []uint64

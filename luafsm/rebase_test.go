@@ -23,8 +23,9 @@ function B.replicated:ring() emit("ring") return after(60, "ring") end`)
 		r.expect("timer id", show(r.call("b", "ring")), "1003")
 
 		v := r.m.Publish()
-		// Every event number from before the restore must be rejected. That includes 3 and above,
-		// which the lost cluster may have issued after the backup.
+		// A subscriber must not be able to resume from an event number of the old cluster. The
+		// backup has only two events, but the old cluster may have issued higher numbers after it
+		// was taken.
 		for seq := range uint64(10) {
 			if _, complete := v.EventsAfter(seq, 10); complete {
 				t.Errorf("the old cursor %d is accepted", seq)

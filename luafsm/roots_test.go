@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instances returns a script with n objects that share the methods of c.
+// instances returns a script that declares n instances of the object "c".
 func instances(n int) string {
 	var b strings.Builder
 	b.WriteString("local C = object 'c'\nfunction C.query:get() end\n")
@@ -19,7 +19,7 @@ func instances(n int) string {
 	return b.String()
 }
 
-// allocated returns the number of bytes that do allocates.
+// allocated returns the number of bytes that the given function allocates.
 func allocated(do func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -59,8 +59,8 @@ func TestManyObjectsAreLinear(t *testing.T) {
 	}
 }
 
-// A version keeps the objects that existed when it was published, whatever happens to them later. A
-// failed command or a dry run leaves the objects unchanged.
+// A published version keeps the objects that existed at that time, whatever happens to them later.
+// A failed command or a dry run leaves the set of objects unchanged.
 func TestVersionsKeepTheirObjects(t *testing.T) {
 	r := newRig(t)
 	create := func(name string) []byte { return command.AppendCreate(nil, 0, 0, name, "t") }

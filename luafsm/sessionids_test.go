@@ -18,7 +18,8 @@ func TestChosenSession(t *testing.T) {
 		}
 	}
 
-	// Once the session has ended, a late attempt must not bring it back.
+	// End the session by evicting it. A delayed retry of the command that opened it must not bring
+	// it back.
 	r.apply(command.AppendSetting(nil, 0, 0, "sessions", 1))
 	r.open()
 	for i, res := range r.apply(open, call) {

@@ -53,8 +53,8 @@ func (r *rig) open() uint64 {
 	return command.OpenedSession(res)
 }
 
-// in encodes a call in session id, with the given sequence number. The call also acknowledges the
-// results up to acked, but only those below its own sequence number.
+// in encodes a call that belongs to the session with the given ID and has the sequence number
+// serial. The call also acknowledges the results of earlier calls, up to the sequence number acked.
 func in(id, serial, acked uint64, object, method string, values ...any) []byte {
 	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
 }
@@ -175,7 +175,8 @@ func TestSessionFloorAndWindow(t *testing.T) {
 	r.expect("counter", r.n(), "7")
 }
 
-// Each call in a full window is executed once, in whatever order the calls and their retries arrive.
+// A session allows a limited number of calls in flight, called its window. Each call in a full
+// window is executed exactly once, in whatever order the calls and their retries arrive.
 func TestSessionWindowInAnyOrder(t *testing.T) {
 	r, id := sessionRig(t)
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -7,10 +7,12 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A node's startup scripts never replace a newer deploy. Each step of a case has the form "WHO
-// SOURCE RUNS": node WHO starts with SOURCE, or an operator deploys it, and afterwards the cluster
-// must run the source RUNS. The step "upgrade" raises the machine version to 2, and "current" to
-// the latest.
+// The scripts that a node deploys at startup never replace those of a newer deploy.
+//
+// Each case is a list of steps, in which capital letters stand for variants of one script. The step
+// "n1 A B" means that node n1 starts with variant A, after which the cluster must be running
+// variant B. A step that begins with "deploy" is an operator's deploy instead of a node's start.
+// The step "upgrade" raises the machine version to 2, and "current" raises it to the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",

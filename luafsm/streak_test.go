@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The state machine defers updating a session during a run of its commands, unless it has an
-// observer. The test compares both modes, which must give the same results and digests.
+// A streak is a run of consecutive commands in the same session. As an optimization, the state
+// machine defers updating the session until the streak ends. Setting an observer disables that
+// optimization. The test runs with and without one, and expects the same results and digests.
 func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 	for seed := range uint64(20) {
 		fresh := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A preview describes each kind of write, stays short however much changes, and leaves the state
-// machine unchanged.
+// The preview of a deploy shows how its migration would change the state. It must describe each
+// kind of write, stay short however much changes, and leave the state machine unchanged.
 func TestPreview(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("a.lua", `local A = object "a"

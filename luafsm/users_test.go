@@ -14,7 +14,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// setUser returns a command that gives a user keys derived from one byte.
+// setUser returns a command that creates or updates a user with the given permissions. The user's
+// cryptographic keys are derived from the byte key.
 func setUser(name string, key byte, rights ...string) []byte {
 	public, node := bytes.Repeat([]byte{key}, userKeyBytes), bytes.Repeat([]byte{key + 1}, userKeyBytes)
 	return command.AppendSetUser(nil, 0, 0, name, public, node, rights)
@@ -211,7 +212,8 @@ func TestPermissionsAreCheckedOnApply(t *testing.T) {
 	}
 }
 
-// A session belongs to the login that opened it.
+// A session can be used only by the user who opened it, and only while that user's secret is
+// unchanged.
 func TestSessionsHaveOwners(t *testing.T) {
 	r, members := sessionRig(t)
 	r.apply(setUser("anna", 1, "call"), setUser("ben", 3, "call"))
@@ -256,8 +258,8 @@ func TestSessionsHaveOwners(t *testing.T) {
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Error(got)
 	}
-	// A lagging node may still accept the old secret. Such a command gets none of the new login's
-	// permissions.
+	// A lagging node may still accept the user's old secret. A command that was authenticated with
+	// the old secret must not get the permissions that were granted with the new one.
 	r.apply(setUser("anna", 7, "admin"))
 	if got := show(r.apply(call)[0]); got != "denied: user anna has another secret by now" {
 		t.Error(got)

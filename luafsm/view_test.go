@@ -37,8 +37,10 @@ end`)
 	}
 }
 
-// A nil version means the writer's current data, which a query must never read. So code that
-// can run in a query passes its own version, even for tables that it expects to be private.
+// Functions that read a table take a published version of the state to read from. Passing nil reads
+// the data that the state machine is currently modifying, which a query must never do. This test
+// scans the source to check that code that can run in a query never passes nil, even for a table
+// that it expects to be private.
 func TestReadersNeverPassTheWritersView(t *testing.T) {
 	// takesView maps each function's name to the positions of its version parameters.
 	takesView := map[string][]int{}
@@ -66,7 +68,8 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 				case *ast.FuncLit:
 					given = parameterTypes(fn.Type.Params)
 				}
-				// Skip functions that have a Machine, because only the writer can call them.
+				// Skip functions that are given a *Machine, because they run only while commands
+				// are applied, never in a query.
 				if slices.Contains(given, "*Machine") {
 					return false
 				}

@@ -213,7 +213,8 @@ end`)
 	runtime.KeepAlive(r)
 }
 
-// BenchmarkMethods runs the Lua workloads of make compare on both interpreters.
+// BenchmarkMethods runs the Lua workloads of "make compare" on both Lua interpreters: the current
+// one, and the one that machine version 2 uses.
 func BenchmarkMethods(b *testing.B) {
 	source, err := os.ReadFile("../internal/test/compare/workloads/methods.lua")
 	if err != nil {

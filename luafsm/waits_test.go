@@ -41,8 +41,8 @@ func (r *rig) migrations() command.MigrationList {
 	return l
 }
 
-// stepped returns a script for an object whose migration takes three steps. The second runs body,
-// and the last multiplies n by 100.
+// stepped returns a script for an object whose migration takes three steps. The second step runs
+// the given Lua code, and the third multiplies the object's field n by 100.
 func stepped(name string, version int, body string) command.Script {
 	return command.Script{Name: name + ".lua", Source: fmt.Sprintf(`local T = object(%q, {version = %d, stepwise = true})
 function T:init() self.n, self.log = 10, "" end
@@ -165,7 +165,8 @@ func TestTimerWaitsForRoom(t *testing.T) {
 	r.call("g", "arm", "job")
 	r.fillQuota()
 	r.fireAll()
-	// Free no space, and then too little. The timer is retried at most once, and keeps waiting.
+	// The timer failed because the state quota is full. First free no space, and then too little.
+	// In both cases the timer must keep waiting, instead of being retried on every tick.
 	for _, filler := range []int{5000, 4900} {
 		r.m = restored(t, r.m)
 		r.call("g", "fill", filler)

@@ -18,10 +18,11 @@ import (
 
 // twins are two state machines that apply the same entries and must report the same effects.
 //
-// The warm one keeps its caches, and is disturbed by dry runs, queries, other scripts and
-// versions published within an entry. The cold one has its fast paths disabled, and is
-// restored from a snapshot before every entry, so it starts without any cache that a machine
-// may hold, now or in future.
+// The warm machine keeps its caches. The test also exposes it to activity that could leave traces
+// in them: dry runs, queries, other scripts, and versions published in the middle of an entry.
+//
+// The cold machine has its fast paths disabled, and is restored from a snapshot before every entry.
+// It therefore always starts with empty caches, including any that are added in the future.
 type twins struct {
 	t          *testing.T
 	name       string
@@ -154,7 +155,8 @@ function Edge.query:disturb()
   end
 end`
 
-// edgeLimits are the limits of a call, each with a padding that is sure to exceed it.
+// edgeLimits lists the limits on a call. For each limit, the field "beyond" is an amount that is
+// sure to exceed it if edgeScript uses up that much.
 var edgeLimits = []struct {
 	name         string
 	beyond       int
@@ -168,9 +170,10 @@ var edgeLimits = []struct {
 	{"quota", 1 << 14, 20_000},
 }
 
-// driveToEdges runs a call right at each limit, by first using up most of that limit with padding.
-// It tries the largest padding that lets the call succeed, one unit more, and a few larger ones
-// that end the call midway. The query gets the same paddings.
+// driveToEdges runs a call so that it just fits or just exceeds each limit. To get there, the
+// script first uses up part of the limit, an amount called the padding. The call runs with the
+// largest padding that lets it succeed, with one unit more, and with a few larger paddings that
+// stop it midway. The query runs with the largest padding that let the call succeed.
 func (w *twins) driveToEdges(call, query string) {
 	w.t.Helper()
 	setting := func(name string, value float64) []byte { return command.AppendSetting(nil, 0, 0, name, value) }
@@ -289,8 +292,9 @@ func TestPrefetchWarmAgainstCold(t *testing.T) {
 	w.apply(command.AppendQuery(nil, "t", "get", args("row:1001")), cmds...)
 }
 
-// A restored machine starts without caches of its own, but still uses the process-wide ones. Every
-// package variable that goroutines can share must therefore be a cache that NoFastPaths bypasses.
+// A restored machine starts with its own caches empty, but still shares the process-wide ones. For
+// the cold machine to be really cold, NoFastPaths must bypass those too. This test scans the source
+// for package variables that goroutines can share, and checks that each is known to be bypassed.
 func TestProcessWideCachesAreKnown(t *testing.T) {
 	bypassed := []string{"shapes"}
 	shared := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)

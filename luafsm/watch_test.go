@@ -39,7 +39,8 @@ func newWatchRig(t *testing.T) *watchRig {
 	return &watchRig{r, map[*Watch]string{}}
 }
 
-// place watches a path of the form name.key.key. Keys that are digits are treated as numbers.
+// place starts a watch on a path of the form object.key.key. A key that is a digit is treated as a
+// number.
 func (r *watchRig) place(name string) *Watch {
 	parts := strings.Split(name, ".")
 	var keys []lua.LValue

@@ -2,7 +2,7 @@ package raft
 
 import "testing"
 
-// bench is a cluster in one process whose disks are instant.
+// bench is a cluster that runs in one process, and whose disk writes complete instantly.
 type bench struct {
 	members []*Raft
 	applied Index

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// host is the code that a program supplies around a Raft. Here the disk is a variable, the network
-// is a slice, and the state machine records what it applied.
+// host is the code that an application must supply to drive a Raft. In this example the disk is a
+// variable, the network is a slice, and the state machine only records the entries that it applies.
 type host struct {
 	*raft.Raft
 	disk    []raft.Save

@@ -14,9 +14,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts runs the files in testdata. Each block has commands, "----" and the expected
-// output, and ends at an empty line. Lines with # name the scenario. See (*play).command for the
-// commands.
+// TestTranscripts runs the transcripts in testdata, which script a cluster step by step. A
+// transcript is a series of blocks separated by empty lines. Each block has commands, then a line
+// "----", then the expected output. Lines that start with # name the scenario under test. The
+// commands are documented on the methods command, control, cluster and message of the type play.
 func TestTranscripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
@@ -69,14 +70,14 @@ func transcript(file string) string {
 	return b.String()
 }
 
-// play is a cluster that acts only on a transcript's commands.
+// play is a simulated cluster in which nothing happens unless a command in a transcript causes it.
 type play struct {
 	out     strings.Builder
 	members map[ID]*player
 	ids     []ID
 	net     []Message
 	cfg     Config
-	boots   uint64 // counts the starts, so that each gets a different seed
+	boots   uint64 // counts the starts of members, so that each start gets a different seed
 }
 
 type player struct {
@@ -95,7 +96,8 @@ type player struct {
 
 func (p *play) printf(format string, args ...any) { fmt.Fprintf(&p.out, format+"\n", args...) }
 
-// safely runs one line. If an invariant is violated, the panic becomes part of the transcript.
+// safely runs one line of a transcript. If Raft panics because an invariant is violated, safely
+// records the panic in the transcript's output.
 func (p *play) safely(line string) {
 	defer func() {
 		if x := recover(); x != nil {
@@ -125,25 +127,27 @@ func num(s string) uint64 {
 	return n
 }
 
-// command runs one command. Its arguments are positional or name=value.
+// command runs one line of a transcript. The first word is the command, and each argument is either
+// positional or of the form name=value.
 //
-//	cluster voters=1,2,3 [learners= observers= fresh= outgoing= append-bytes= ...]
-//	campaign N           the election timer of N ends
-//	tick N [k]           k ticks, printed once
-//	deliver N [k]        the first k (or all) messages to N arrive
-//	repeat N             the first message to N arrives and stays
-//	late N               the last message to N arrives
-//	drop N [k]           messages to N are lost
-//	settle               everything is delivered, quietly, until nothing moves
-//	slow N / stored N    Saves of N wait / are durable now
-//	propose N data [span=k]     config N add= observe= promote= remove=     transfer N to, 0 for any
-//	read N [again]       lease N    a read, one that a lease may answer
-//	time N ms            the clock of N
-//	round-trip N ticks   from N to the farthest voter
-//	refetch N            N finds its state to be wrong
-//	lost N peer          restart N [untrusted] [lose=k]     snapshot N     install N [fail]
-//	message Kind from=.. to=.. term=.. log=i/t commit=.. round=.. stream=.. hint=.. [reject] [transfer] [entry=i/t/span ...]
-//	status N             log N
+// The commands "cluster", "settle" and "message" are described on the methods of the same names,
+// and those that simulate time, the network and the disk on the method control. The others are
+// listed here. N is a member's ID, and IDS is a comma-separated list of IDs.
+//
+//	propose N DATA [span=K]  Propose an entry on N that occupies K indexes (1 by default).
+//	config N add=IDS         Propose a configuration change on N that adds learners.
+//	config N observe=IDS     Propose to add observers.
+//	config N vote=IDS        Propose to add voters.
+//	config N promote=IDS     Propose to promote members to voters.
+//	config N remove=IDS      Propose to remove members. A change may combine these arguments.
+//	read N [again]           Request a read on N, or two reads if "again" is given.
+//	lease N                  Request a read on N that the leader may serve from its lease.
+//	transfer N TO            Transfer leadership from N to member TO. If TO is 0, N chooses.
+//	lost N PEER              Tell N that its connection to member PEER has broken.
+//	restart N [lose=K]       Restart N from its disk, without the last K entries of its log.
+//	restart N untrusted      Restart N, and tell it that it may have lost entries.
+//	snapshot N               Take a snapshot on N and compact its log.
+//	install N [fail]         Install the snapshot that N has received, or fail to install it.
 func (p *play) command(line string) {
 	words := strings.Fields(line)
 	arg := map[string]string{}
@@ -228,7 +232,22 @@ func (p *play) command(line string) {
 	}
 }
 
-// control handles the commands for time, network, disk and inspection.
+// control runs the transcript commands that simulate time, the network and the disk, and those that
+// inspect a member. It reports whether it recognized the command. N is a member's ID.
+//
+//	campaign N          Make N's election timer expire.
+//	tick N [K]          Advance N by K ticks (1 by default).
+//	time N MS           Set the clock that N uses for leases to MS milliseconds.
+//	round-trip N TICKS  Set N's round-trip time to the farthest voter.
+//	deliver N [K]       Deliver the K oldest messages addressed to N (all by default).
+//	drop N [K]          Discard the K oldest messages addressed to N (all by default).
+//	repeat N            Deliver the oldest message addressed to N, and keep it in the network.
+//	late N              Deliver the newest message addressed to N, ahead of the older ones.
+//	slow N              Stop making N's saves durable until the command "stored".
+//	stored N            Make N's pending saves durable.
+//	refetch N           Tell N that its state is corrupt, so that it requests a snapshot.
+//	status N            Print N's status.
+//	log N               Print N's log entries.
 func (p *play) control(word string, a *player, rest []string) bool {
 	count := func(most int) int {
 		if len(rest) > 0 {
@@ -303,6 +322,13 @@ func (p *play) control(word string, a *player, rest []string) bool {
 	return true
 }
 
+// cluster implements the transcript command "cluster", which starts a new cluster. For example:
+//
+//	cluster voters=1,2,3 learners=4 append-bytes=100
+//
+// The arguments voters, learners, observers, outgoing and removed list the IDs in the initial
+// configuration. The argument fresh lists members that start with an empty disk. The remaining
+// arguments override the Config fields that they are mapped to below.
 func (p *play) cluster(arg map[string]string) {
 	p.out.Reset()
 	p.members, p.ids, p.net, p.boots = map[ID]*player{}, nil, nil, 0
@@ -384,7 +410,8 @@ func (p *play) store(a *player) {
 	p.drain(a)
 }
 
-// settle runs until the cluster is idle, and prints only the final state.
+// settle implements the transcript command "settle". It delivers messages until none are left, and
+// prints only the final state of each member.
 func (p *play) settle() {
 	said := p.out.Len()
 	for range 1000 {
@@ -473,7 +500,8 @@ func (p *play) drain(a *player) {
 	}
 }
 
-// release sends the messages that no longer depend on a write in flight.
+// release sends the member's waiting messages, except those that depend on a save that is not yet
+// durable.
 func (p *play) release(a *player) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
@@ -502,7 +530,15 @@ func describeSave(s Save) string {
 	return b.String()
 }
 
-// message builds a message from a command's arguments.
+// message implements the transcript command "message", which builds a message and delivers it at
+// once. For example:
+//
+//	message Append from=1 to=2 term=2 log=1/1 commit=1 entry=2/2/1/a
+//
+// The first argument is the kind of message. The arguments from, to, term, commit, round, stream
+// and sent set the Message fields of the same names, and the words "reject" and "transfer" set
+// those flags. The values of log and hint have the form index/term. Each entry argument adds one
+// entry, given as index/term/span/data.
 func (p *play) message(pos []string, arg map[string]string) {
 	m := Message{Kind: MessageKind(slices.Index(kindNames[:], pos[0]))}
 	m.Reject, m.Transfer = slices.Contains(pos, "reject"), slices.Contains(pos, "transfer")

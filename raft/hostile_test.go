@@ -198,7 +198,7 @@ func (h *hostile) drain(v *victim) error {
 	return nil
 }
 
-// number returns a value that is close to near, or an extreme one.
+// number returns either a random value close to its argument, or an extreme value.
 func (h *hostile) number(near uint64) uint64 {
 	switch h.rng.IntN(12) {
 	case 0:
@@ -321,8 +321,9 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		t.Errorf("the term rose to %d: elections will use up the rest", r.Term())
 	}
 
-	// Send endless entries. With commit index 1 they are never committed, and with the maximum they
-	// are committed but never saved. Memory must stay bounded either way.
+	// Send the member an endless stream of entries. If the messages carry commit index 1, the
+	// entries are never committed. If they carry the maximum commit index, the entries are
+	// committed but never saved. The member's memory use must stay bounded in both cases.
 	for _, commit := range []Index{1, math.MaxUint64} {
 		r = start(1)
 		for i := Index(1); i < 1000; i++ {
@@ -340,8 +341,9 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		}
 	}
 
-	// The leader of a new term claims that the member once had index 99. If the member believed
-	// that it had lost those entries, it would never take part in an election again.
+	// The leader of a new term falsely claims that the member's log once reached index 99. The
+	// member must not conclude that it has lost entries, or it would never take part in an election
+	// again.
 	r = start(1)
 	if err := r.Step(Message{Kind: MsgHeartbeat, From: liar, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
 		t.Fatal(err)
@@ -349,8 +351,10 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	if r.Untrusted() || len(r.Output().Alarms) == 0 {
 		t.Error("a leader of a new term told a member that it had lost entries, and was believed")
 	}
-	// The same claim may be true in the term in which the member started, so the member stays out
-	// of elections. It only has to catch up with the next leader, not with the claimed index.
+	// Now the leader claims that the member's log once reached index 99, in the same term in which
+	// the member started. The member may really have lost those entries in a crash, so it must stay
+	// out of elections. It may rejoin them once it has caught up with the next leader, even if its
+	// log never reaches index 99.
 	r = start(2)
 	for _, m := range []Message{
 		{Kind: MsgHeartbeat, Term: 2, LogIndex: 99, Commit: 99, Stream: 1},

@@ -7,11 +7,14 @@ import (
 	"testing"
 )
 
-// The lease simulation advances time by the millisecond. One member's clock runs up to 1.22 times
-// as fast as another's (leases allow 1.25), and messages are fast, so leaders usually hold a lease.
-// Followers are then made to believe, in every possible way, that the leader is gone while it keeps
-// running or is paused. Every member that believes it is the leader is asked for a lease read
-// (scenarios 32, 33, 72 in docs/EVIDENCE.md).
+// The lease simulation checks that a leader never serves a stale read from its lease (scenarios 32,
+// 33 and 72 in docs/EVIDENCE.md).
+//
+// Time advances one millisecond at a time. One member's clock may run up to 1.22 times as fast as
+// another's, which is just below the factor of 1.25 that leases tolerate. Messages arrive quickly,
+// so the leader usually holds a lease. The simulation then makes the followers believe that the
+// leader is gone, although it is still running or only paused. It requests lease reads from every
+// member that considers itself the leader.
 const (
 	leaseTickMs   = 20
 	leaseSeconds  = 6
@@ -132,8 +135,8 @@ func (w *world) live(a *actor) {
 	w.drain(a)
 }
 
-// depose makes the other members believe that leader l is gone. They then elect a new leader during
-// l's lease, unless their promises to l prevent it.
+// depose makes the other members believe that the leader l is gone. Only their promises not to vote
+// while l's lease lasts keep them from electing a new leader too early.
 func (w *world) depose(l *actor) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil

@@ -98,7 +98,7 @@ type actor struct {
 	reads   map[ReadID]Index
 	lossy   bool    // whether writes are reported before they are durable, as in async mode
 	started uint64  // the value of world.ms when the process started
-	speed   float64 // the rate of its clock; 0 in simulations without leases
+	speed   float64 // the relative speed of the member's clock; 0 in simulations without leases
 	asleep  uint64  // the process is paused until this time
 }
 
@@ -277,20 +277,20 @@ func (w *world) event() {
 	w.drain(a)
 }
 
-// outOfOrder reports whether a member has a wrong state or has lost entries. Only one member at a
-// time may, because the others must be able to repair it.
+// outOfOrder reports whether a member is damaged: either its state is corrupt, or it may have lost
+// log entries. The simulation damages only one member at a time, so that the others can repair it.
 func outOfOrder(a *actor) bool { return a.r.Refetching() || a.r.distrust.active }
 
-// serveWish takes the snapshot that a follower is waiting for.
+// serveWish makes the given member take a snapshot, if one of its followers is waiting for one.
 func (w *world) serveWish(a *actor) {
 	if i := a.r.SnapshotWanted(); i != 0 && a.applied >= i {
 		w.snapshot(a)
 	}
 }
 
-// campaignTogether makes up to two members campaign at once, as in a leadership transfer. This
-// bypasses both pre-vote and their own trust in the leader, so terms change quickly. Safety must
-// not depend on either.
+// campaignTogether makes up to two members campaign at once, the way the target of a leadership
+// transfer does. They skip the pre-vote, and campaign even if they have just heard from the leader,
+// so terms change quickly. Raft must be safe without either of those precautions.
 func (w *world) campaignTogether() {
 	for range 1 + w.rng.IntN(2) {
 		if a := w.any(); a.r.State() != Leader && a.r.mayCampaign() {
@@ -345,7 +345,7 @@ func (w *world) deliver(m Message) {
 	w.drain(a)
 }
 
-// writeSome makes some Saves durable and perhaps reports them.
+// writeSome makes a few of the member's pending saves durable, and sometimes reports that to Raft.
 func (w *world) writeSome(a *actor) {
 	for n := w.rng.IntN(3); n >= 0 && len(a.saves) > 0; n-- {
 		a.disk.write(a.saves[0])
@@ -600,7 +600,8 @@ func (w *world) save(a *actor, s Save) {
 	if s.Reset != nil {
 		w.sometimes["reset"]++
 	}
-	// Log matching: an index and a term identify one entry and its predecessor.
+	// Check Raft's Log Matching property: entries with the same index and term are identical, and
+	// so are their predecessors.
 	for _, e := range s.Entries {
 		k := entryKey{e.Index, e.Term}
 		old, ok := w.entries[k]
@@ -707,7 +708,7 @@ func (w *world) heal() {
 			a.r.SetTime(a.clock(w))
 			a.r.Tick()
 			w.serveWish(a)
-			// A leader whose state is wrong must transfer leadership before it can be repaired.
+			// A leader whose state is corrupt must transfer leadership before it can be repaired.
 			if a.r.Refetching() && a.r.State() == Leader {
 				_ = a.r.Transfer(w.any().id)
 			}
@@ -740,10 +741,14 @@ func (w *world) heal() {
 	w.fail("no agreement after the faults ended")
 }
 
-// stalled reports whether the cluster is in one of two states in which it can't make progress. If
-// no member knows of a majority that it may trust, there is no leader until an operator decides
-// (Initial.Untrusted). If the leader's state is wrong and all other voters need a snapshot of that
-// very state, none can take over, and nothing new is committed until the leader restarts.
+// stalled reports whether the cluster is in one of the two situations in which it is not expected
+// to make progress.
+//
+// In the first, so many voters may have lost entries (see Initial.Untrusted) that the rest are not
+// a majority. No leader can be elected until an operator intervenes.
+//
+// In the second, the leader's state is corrupt, and all other voters are waiting for a snapshot of
+// it. None of them can take over, and nothing new is committed until the leader restarts.
 func (w *world) stalled() bool {
 	if l := w.leader(); l != nil && l.r.Refetching() {
 		needed := func(p *progress) bool { return p.id != l.id && p.voter && p.state != snapshotting }

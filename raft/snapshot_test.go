@@ -39,8 +39,9 @@ func TestCompactedWaitsForTheDisk(t *testing.T) {
 	}
 }
 
-// A stalled snapshot transfer is abandoned for a newer snapshot even if the log after the old one
-// still exists, because the old file may be corrupt (scenario 77 in docs/EVIDENCE.md).
+// When a snapshot transfer stalls, the leader eventually abandons it and sends a newer snapshot,
+// because the older snapshot's file may be corrupt. It does so even if it still has all the log
+// entries that follow the older snapshot (scenario 77 in docs/EVIDENCE.md).
 func TestStuckTransfer(t *testing.T) {
 	p := &play{}
 	play := func(lines ...string) {

@@ -39,7 +39,8 @@ func TestTopologies(t *testing.T) {
 	}
 }
 
-// settled runs a simulation with a fixed topology.
+// settled simulates a cluster whose links are cut permanently, and checks that one of the members
+// listed in leads becomes the leader and remains so.
 func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
 	t.Helper()
 	w := newWorld(seed)
@@ -89,7 +90,7 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	}
 }
 
-// turns advances n ticks and delivers all messages after each.
+// turns advances the simulation by n ticks, and delivers all messages after each tick.
 func (w *world) turns(n int) {
 	for range n {
 		for _, i := range w.rng.Perm(len(w.actors)) {

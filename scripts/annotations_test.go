@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/spec"
 )
 
-// recording is prepended to a spec. It replaces the spec's object with a proxy whose methods write
-// their arguments and results to a file. A missing value, or one that JSON can't represent, is
-// written as null.
+// recording is Lua code that is prepended to a spec (an object's Lua test file in spec/). It
+// replaces the object under test with a proxy whose methods write their arguments and results to a
+// file. A missing value, or one that JSON can't represent, is written as null.
 const recording = `do
   local real, out = NAME, assert(io.open("FILE", "a"))
   local function encoded(...)
@@ -40,7 +40,8 @@ const recording = `do
   end})
 end `
 
-// more lists extra calls that the specs don't make, including calls on empty objects.
+// more holds, for each object, extra calls that its Lua tests in spec/ don't make, including calls
+// on an empty object.
 var more = map[string]string{
 	"barrier":     `barrier:arrive("a", "x", 2, 9) barrier:leave("a", "x")`,
 	"dict":        `dict:reset() dict:reset({a = 1}) dict:values() dict:values(1, "a")`,
@@ -61,7 +62,8 @@ const moreOfQueue = `queue:configure({tries = 1}) queue:put({1}) queue:peek() lo
 	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()
 	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)`
 
-// The arguments and results of all method calls in the specs match the methods' annotations.
+// The type annotations of the built-in objects are accurate. The test runs the Lua tests in spec/,
+// and checks the arguments and results of every method call against the method's annotations.
 func TestAnnotationsAreTrue(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

@@ -19,7 +19,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// cronMachine has an object whose queries call syncsh.cron, with a call's default budget.
+// cronMachine is a state machine with one object, whose queries call the Lua module syncsh.cron.
+// The queries run with the default budget.
 type cronMachine struct {
 	t       *testing.T
 	version *luafsm.Version
@@ -110,8 +111,8 @@ func unix(t *testing.T, text string) int64 {
 	return at.Unix()
 }
 
-// In every zone, the local time agrees with Go's on both sides of each offset change up to 2040,
-// and of the changes in one much later year.
+// The cron module computes the same local time as Go's time package in every time zone. The test
+// checks just before and after each change of UTC offset up to 2040, and in one much later year.
 func TestCronZonesAgreeWithGo(t *testing.T) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {

@@ -413,7 +413,8 @@ func TestCodeNames(t *testing.T) {
 	}
 }
 
-// The description of each code in docs/HTTP.md matches the table in the source.
+// For each error code, docs/HTTP.md says whether the failed call took effect. That must agree with
+// Code.Outcome.
 func TestCodeOutcomes(t *testing.T) {
 	page, err := os.ReadFile("../../docs/HTTP.md")
 	if err != nil {

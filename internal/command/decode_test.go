@@ -82,7 +82,7 @@ func TestBatchCommands(t *testing.T) {
 	}
 }
 
-// A rehearsal of a deploy decodes millions of logged calls, so decoding a valid call must not
+// "syncsh rehearse" replays and decodes millions of logged calls, so decoding a valid call must not
 // construct error values along the way.
 func TestDecodeCallIsCheap(t *testing.T) {
 	cmd := AppendCall(nil, 1, 2, "counter", "inc", nil)

@@ -28,8 +28,9 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// A command in the log decodes to its user and the command that the user sent. A command from a
-// client never names a user, whatever it contains.
+// AppendBy wraps a command with the user who sent it, and DecodeBy returns both again. Any other
+// input decodes as having no user. DecodeHead rejects a wrapped command, so that a client can't
+// send one to pose as another user.
 func TestBy(t *testing.T) {
 	call := AppendCall(nil, 0, 0, "counter", "inc", nil)
 	b := AppendBy(nil, "anna", call)

@@ -156,8 +156,8 @@ func TestObserveRandom(t *testing.T) {
 	}
 }
 
-// isTable reports whether a notification's value is a table. Replacing a table with an equal one does cause a
-// notification.
+// isTable reports whether the value in a notification is a table. The caller needs to know, because
+// replacing a table with an equal one causes a notification although the state looks unchanged.
 func isTable(line string) bool {
 	_, value, _ := strings.Cut(line, "=")
 	return value[0] == '8' || value[0] == '9'

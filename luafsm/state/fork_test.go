@@ -102,7 +102,8 @@ func TestForkCommit(t *testing.T) {
 	}
 }
 
-// toldBy is an observer that records notifications from a store that is read through a view.
+// toldBy is an observer that records its notifications as text. It reads the changed values from
+// the given version of the state.
 type toldBy struct {
 	view  *Version
 	lines []string

@@ -11,7 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// checkInts checks the invariants of a tree and returns its indexes.
+// checkInts checks the invariants of the B+tree that holds a table's positive integer keys. It
+// appends those keys to the given slice and returns the result.
 func checkInts(t *testing.T, n *intNode, into []int) []int {
 	t.Helper()
 	from := len(into)
@@ -61,8 +62,9 @@ func sameInts(t *testing.T, v *Version, x *Table, model map[int]int) {
 	}
 }
 
-// A table with enough integer keys for a three-level tree is filled and emptied in various orders,
-// and compared with a model. A version holds the state from before each call.
+// A Lua table is filled with enough integer keys to need a three-level B+tree. It is filled and
+// emptied in various orders, and compared with a Go map. A version published before each call must
+// keep the earlier contents.
 func TestIndexesMatchModel(t *testing.T) {
 	const most = 3 * intsMax * intsMax / 2
 	r := rand.New(rand.NewPCG(1, 1))

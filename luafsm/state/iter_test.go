@@ -195,7 +195,8 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// TestCharges checks what Slots, Work and Moves count.
+// TestCharges checks how each kind of write advances the counters Store.Slots, Store.Work and
+// Store.Moves, from which a call's charges are computed.
 func TestCharges(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)

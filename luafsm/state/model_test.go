@@ -104,8 +104,8 @@ func toLua(v any) lua.LValue {
 	panic(v)
 }
 
-// same compares a table, as view sees it, with a model: by Get, Len, Count,
-// Next, Iter and Each.
+// same checks that a table, as of the given version, matches its model. It reads the table in every
+// available way: with Get, Len, Count, Next, Iter and Each.
 func same(view *Version, t *Table, m *mTable) error {
 	if t.Len(view) != m.len() {
 		return fmt.Errorf("len %d, model %d", t.Len(view), m.len())
@@ -423,7 +423,8 @@ func (w *world) checkContent(t *testing.T, at string) {
 	}
 }
 
-// sameHeaders compares the location data in the table headers of two equal states.
+// sameHeaders checks that the tables of two equal states also have the same bookkeeping data, such
+// as each table's key in its parent and its contribution to the digest.
 func sameHeaders(a, b *Table) error {
 	if a.h.sum != b.h.sum || a.h.place != b.h.place || a.rare().kids.low != b.rare().kids.low ||
 		!slices.Equal(a.rare().kids.tall(), b.rare().kids.tall()) || a.inState != b.inState {

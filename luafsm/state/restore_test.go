@@ -81,7 +81,7 @@ func rowsOf(n int, fill func(*Table, int)) *Store {
 // A restored table finds all its keys, and accepts the same writes with the same charges as the
 // original.
 func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
-	const rows = 1100 // enough rows for a three-level B-tree and for several chunks
+	const rows = 1100 // enough rows for a three-level B-tree
 	for name, fill := range tableKinds {
 		original := rowsOf(rows, fill)
 		v := original.Publish()
@@ -139,8 +139,8 @@ func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 func TestRestoreLeavesLittleGarbage(t *testing.T) {
 	for name, fill := range tableKinds {
 		dump := dumpOf(t, rowsOf(2000, fill).Publish())
-		// Empty the cache of table shapes first. Evictions from it during the restore would free
-		// memory and distort the measurement.
+		// Empty the cache of shapes (the key lists that small tables share) first. Evictions from
+		// it during the restore would free memory and distort the measurement.
 		for i := range shapes {
 			for w := range shapeWays {
 				shapes[i][w].Store(nil)

@@ -70,7 +70,7 @@ func restoresTo(v *Version) error {
 	return err
 }
 
-// checkIdle checks that released versions leave nothing behind.
+// checkIdle checks that the store keeps no old table contents once all versions have been released.
 func (w *world) checkIdle(t *testing.T) {
 	t.Helper()
 	for w.s.Sweep(1) {
@@ -137,8 +137,8 @@ func (l *large) phase(n int, grow bool) {
 	}
 }
 
-// TestLarge grows and shrinks a table of many nodes and chunks, while versions are held and some
-// calls roll back.
+// TestLarge grows and shrinks a Lua table that is large enough to be stored in many B-tree nodes.
+// Meanwhile it holds on to published versions, and rolls back some of the calls.
 func TestLarge(t *testing.T) {
 	type held struct {
 		v *Version
@@ -190,8 +190,8 @@ func TestLarge(t *testing.T) {
 	}
 }
 
-// TestShift inserts and removes at random positions in a sequence of several chunks, in calls that
-// commit or roll back.
+// TestShift inserts and removes values at random positions in a list that is long enough to span
+// several B-tree leaves. Some of the calls commit, and others roll back.
 func TestShift(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -298,8 +298,9 @@ func TestChurn(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// TestReplacedTablesAreFreed replaces tables that were modified while a version was held. They must be
-// freed within a few calls of its release, even if some other version is always held.
+// TestReplacedTablesAreFreed replaces tables that were modified while a published version was held.
+// The old tables must be freed within a few calls after that version is released, even if some
+// other version is held at all times.
 func TestReplacedTablesAreFreed(t *testing.T) {
 	const n, rounds = 1000, 60
 	for _, always := range []bool{false, true} {

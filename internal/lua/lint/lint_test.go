@@ -145,8 +145,9 @@ object("y", "x")
 	}
 }
 
-// TestManyCalls lints 1000 queries that all use one function, which contains 3000 calls that are
-// forbidden in a query. A linter that scanned all methods for each call would take minutes.
+// TestManyCalls lints a script with 1000 query methods that all call the same function. That
+// function makes 3000 calls that are forbidden in a query. A linter that scanned all methods for
+// each call would take minutes.
 func TestManyCalls(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local A = object 'a'\nfunction A.replicated:m() end\nlocal function h()\n" + strings.Repeat("a:m() ", 3000) + "\nend\n")
@@ -179,9 +180,10 @@ func BenchmarkChain(b *testing.B) {
 	}
 }
 
-// TestSafetyDoesNotDependOnLint deploys scripts that lint rejects, bypassing it. Each forbidden operation
-// must fail at load time or run time, and a state machine that is restored in between must have the
-// same results and state. The expected outcomes are in testdata/unchecked.txt.
+// TestSafetyDoesNotDependOnLint bypasses the linter to deploy scripts that it would reject. Each
+// forbidden operation must still fail, either when the script loads or when it runs. A state
+// machine restored from a snapshot after the deploy must have the same results and state as the
+// original. The expected outcomes are in testdata/unchecked.txt.
 func TestSafetyDoesNotDependOnLint(t *testing.T) {
 	files, err := filepath.Glob("testdata/check/*.lua")
 	if err != nil {
@@ -287,7 +289,8 @@ func decode(b []byte) command.Result {
 	return r
 }
 
-// Mistakes in annotations are reported as advice, and a deploy does not check for them.
+// The function Annotations reports mistakes in type annotations. Check, which decides whether a
+// deploy is rejected, does not report them.
 func TestAnnotations(t *testing.T) {
 	scripts := []command.Script{{Name: "t.lua", Source: `#!/usr/bin/env syncsh
 local T = object "t"

@@ -41,12 +41,14 @@ var typos = []struct {
 	{regexp.MustCompile(`function \w+\.(replicated|query):`), spellings},
 }
 
-// ofLocalMethod matches the rest of a local method's annotations. Such a method runs in the
-// client, so they are not enforced.
+// ofLocalMethod matches the remaining annotation lines and the definition of a local method, which
+// is one that is neither replicated nor a query. Such a method runs in the client, so its
+// annotations are not enforced.
 var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
 
-// Every typo in the examples' annotations, options and special names is reported. In an
-// annotation that a strict object enforces, it fails the deploy.
+// TestTypos introduces typos into the annotations, options and special names of the example
+// scripts, and checks that each typo is reported. A typo in an annotation that a strict object
+// enforces must also fail the deploy.
 func TestTypos(t *testing.T) {
 	files, _ := filepath.Glob("../../../examples/*/*.lua")
 	more, _ := filepath.Glob("../../../examples/*/*/*.lua")
@@ -92,8 +94,9 @@ func TestTypos(t *testing.T) {
 
 var instanceOf = regexp.MustCompile(`object\("\w+", "(\w+)"\)`)
 
-// loadError returns the error of deploying scripts without the linter, or "". It adds the
-// built-in prototypes of the first script's instances.
+// loadError dry-runs a deploy of the scripts without linting them, and returns the error message,
+// or "" on success. If the first script creates instances of built-in objects, the scripts of those
+// objects are deployed too.
 func loadError(t *testing.T, scripts []command.Script) string {
 	for _, instance := range instanceOf.FindAllStringSubmatch(scripts[0].Source, -1) {
 		if prototype, ok := library.Get(instance[1] + ".lua"); ok {

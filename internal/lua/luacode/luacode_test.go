@@ -81,8 +81,9 @@ func run(t *testing.T, src string, d *Dialect) string {
 	return strings.Join(out, " ")
 }
 
-// TestCompile covers the bugs in gopher-lua's compiler, and has one case for each decision that
-// this package makes. luafsm and internal/cli/shell compare generated programs with real Lua.
+// TestCompile has cases for the known bugs in gopher-lua's compiler, and one case for each decision
+// that this package's compiler makes. Broader coverage comes from the tests in
+// internal/lua/luatest, which compare generated programs with real Lua.
 func TestCompile(t *testing.T) {
 	for _, c := range []struct{ src, want string }{
 		{`local a, b = 1, 2 a, b = b, a return a, b`, "2 1"},

@@ -8,8 +8,9 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// Compile recovers only from its own errors. Any other panic is a bug, and must not be swallowed so
-// that Compile returns neither a function nor an error.
+// Compile recovers only from the panics that it raises itself to report errors. Any other panic is
+// a bug and must propagate. If it were swallowed, Compile would return neither a function nor an
+// error.
 func TestCompilePropagatesForeignPanic(t *testing.T) {
 	chunk, err := parse.Parse(strings.NewReader("return math.pi"), "t.lua")
 	if err != nil {

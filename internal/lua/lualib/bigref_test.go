@@ -29,7 +29,7 @@ func small(x, y *big.Float) bool {
 	return x.Sign() == 0 || y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits
 }
 
-// atanSeries is x - x^3/3 + x^5/5 ... (sign -1) or the series of atanh (sign 1).
+// atanSeries sums the Taylor series of atan(x) if sign is -1, or that of atanh(x) if sign is 1.
 func atanSeries(x *big.Float, sign int) *big.Float {
 	sum, power, square := newBig().Set(x), newBig().Set(x), mul(x, x)
 	if sign < 0 {

@@ -13,9 +13,10 @@ import (
 // position.
 var fusedLine = regexp.MustCompile(`\((?:[^()]*/)?(\w+\.go):(\d+)\)\s+F(?:N?MADD|N?MSUB)[DS]`)
 
-// TestNoFusion compiles the package for arm64 and checks that only lines that call math.FMA have
-// fused instructions. Adding a product that is not wrapped in float64() fails here even if no
-// golden hash changes.
+// TestNoFusion compiles the package for arm64, and checks that fused multiply-add instructions
+// appear only on lines that call math.FMA. Go may fuse x*y + z unless the product is wrapped in
+// float64(), and results would then differ between architectures. This test detects a missing
+// conversion even if TestGolden's results happen not to change.
 func TestNoFusion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the package for arm64")

@@ -11,8 +11,8 @@ import (
 // fuzzMeter returns a meter with a small budget for fuzz inputs.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
-// overrun fails the test if the meter has counted more steps than its budget allows. It tolerates
-// two batches of charges, plus the given slack.
+// overrun fails the test if the meter has counted more steps than its budget allows. Steps are
+// charged in batches of meterBatch, so it tolerates an excess of two batches plus the given slack.
 func overrun(t *testing.T, m *testMeter, slack int) {
 	t.Helper()
 	if m.steps > m.maxSteps+2*meterBatch+slack {

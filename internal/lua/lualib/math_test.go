@@ -51,8 +51,9 @@ func bigCofactor(x *big.Float) *big.Float {
 	return newBig().Sqrt(y)
 }
 
-// sample draws a number in [lo, hi]: half of them with a uniform exponent, a
-// quarter of moderate size, a quarter uniform in the range or near 1.
+// sample returns a random number in [lo, hi]. Half of the samples have a uniformly distributed
+// exponent, and a quarter are of moderate size. The rest are either uniformly distributed over the
+// range or close to 1.
 func sample(r *Rand, lo, hi float64) float64 {
 	for {
 		var x float64

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// show writes a match as string.find would return it: start, end, captures.
+// show formats a match like the results of string.find: the start, the end and the captures.
 func show(s string, m Match, ok bool, err error) string {
 	if err != nil {
 		return "error: " + err.Error()

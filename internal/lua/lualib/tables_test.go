@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite generated files")
 
-// split cuts x into two numbers whose sum is x to 106 bits.
+// split returns two float64 values whose sum approximates x to 106 bits.
 func split(x *big.Float) (hi, lo float64) {
 	hi, _ = x.Float64()
 	lo, _ = sub(x, bf(hi)).Float64()
@@ -31,8 +31,8 @@ func TestTables(t *testing.T) {
 	fmt.Fprintf(&b, "ddPi = dd%s\n", pair(bigPi))
 	fmt.Fprintf(&b, "ddHalfPi = dd%s\n", pair(shift(bigPi, -1)))
 	fmt.Fprintf(&b, "ddInvLn10 = dd%s\n", pair(quo(bf(1), bigLog(bf(10)))))
-	// Keep only the leading bits of ln 2 and of its step, so that multiplying them by an exponent
-	// is exact.
+	// Keep only the leading bits of ln 2 and of ln 2 / 32 (the variable step), so that multiplying
+	// either by an integer exponent is exact.
 	ln2Hi, _ := newBig().SetMode(big.ToZero).SetPrec(40).Set(bigLn2).Float64()
 	fmt.Fprintf(&b, "ddLn2Low = dd%s\n", pair(sub(bigLn2, bf(ln2Hi))))
 	step := shift(bigLn2, -5)

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// cases cover bugs in gopher-lua's own compiler and calling convention. Each has an object's
-// methods, or the body of its method run, and the result in real Lua.
+// cases are regression tests for bugs in gopher-lua's own compiler and calling convention. The Lua
+// code of a case is either a set of method definitions, or just the body of the method named "run".
+// The expected result is the one that real Lua gives.
 var cases = []struct {
 	name string
 	lua  string

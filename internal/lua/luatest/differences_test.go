@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// difference is a deliberate or known deviation from Lua 5.1. Its what and why fields form a row of
-// a table in docs/LIBRARY.md.
+// difference is a deliberate or known deviation from Lua 5.1. The fields "what" and "why" form a
+// row of the table of differences in docs/LIBRARY.md.
 type difference struct {
-	what, why string // what is empty for an entry that only concerns Lua's test suite
+	what, why string // "what" is empty for an entry that only concerns Lua's test suite
 	where     where
 	gives     map[string]string // our results for expressions in testdata/library.txt
 	lines     map[string]string // the lines to skip in each file of Lua's test suite

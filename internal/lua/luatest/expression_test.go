@@ -121,8 +121,8 @@ func (w *writer) text(depth int) string {
 	return "(" + w.call(method, depth) + ")"
 }
 
-// whatever returns an expression that may be nil. It puts comparisons and logical operators in
-// every possible position.
+// whatever returns a Lua expression that may evaluate to nil, a boolean, a number or a string. It
+// puts comparisons and logical operators in every possible position.
 func (w *writer) whatever(depth int) string {
 	if v := w.some(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
 		return v
@@ -199,7 +199,7 @@ func (w *writer) condition(depth int) string {
 	return fmt.Sprintf("not (%s)", w.condition(max(depth-1, 0)))
 }
 
-// item returns a field or list item that may not exist.
+// item returns a Lua expression that reads a field or a list item, which may not exist.
 func (w *writer) item(depth int) string {
 	if v := w.some(list); v != "" && w.chance(2) {
 		return fmt.Sprintf("%s[%s]", v, w.index(v, depth))

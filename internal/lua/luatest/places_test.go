@@ -26,8 +26,9 @@ const (
 	refused = "refused: "
 )
 
-// Every environment calls the method run of the script's object with the same arguments, and
-// returns the outcome as a string: the return value, or "error: " and the error.
+// Every environment runs a program in the same way. It calls the method named "run" on the script's
+// object, with the arguments below. The outcome is a string: either the return value, or "error: "
+// followed by the message.
 
 // These are the arguments that every program's run method receives, as Lua source and in encoded
 // form.
@@ -97,7 +98,7 @@ func textOf(r command.Result) string {
 	return s
 }
 
-// clientCode runs scripts as the REPL and syncsh run do.
+// clientCode runs scripts in the client, as the REPL and the command "syncsh run" do.
 type clientCode struct {
 	out  bytes.Buffer
 	s    *shell.Session
@@ -128,8 +129,8 @@ func (c *clientCode) close() {
 	}
 }
 
-// called extends a script for the Plain environment, so that it calls the run method and passes the
-// results to the Lua function whose name is in to.
+// called extends a script that was generated for the Plain environment. The added code calls the
+// object's "run" method, and passes the results to the Lua function named by the second parameter.
 func called(script, to string) string {
 	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
 }

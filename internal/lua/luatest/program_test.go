@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Program is a script with one object, "p", whose method run returns a string. It terminates and
-// avoids everything that Lua leaves unspecified: key order, addresses, the length of a table with
-// gaps, runtime error messages, NaN and -0.
+// Program is a Lua script that defines one object, "p", with a method "run" that returns a string.
+// A program always terminates, and does not depend on anything that Lua leaves unspecified: key
+// order, addresses, the length of a table with gaps, runtime error messages, NaN and -0.
 type Program struct {
 	Lines []string
 	Goto  bool // whether the program uses goto, which requires Lua 5.2
@@ -45,7 +45,7 @@ const (
 	whatever              // nil, a boolean, a number or a string
 	list                  // a table of numbers without gaps
 	record                // a table with some of the fields a, b and c, numbers or strings
-	function              // a function f(number, whatever, ...) that returns a number and a whatever
+	function              // a function f(number, any scalar, ...) that returns a number and any scalar
 	method                // a method v:m(number, text) that returns a string and a number
 	functions             // a table of functions without gaps
 )
@@ -58,7 +58,7 @@ type variable struct {
 
 // frame is a function that is being generated.
 type frame struct {
-	gives   kind // determines what the function returns: function, method or whatever
+	gives   kind // selects the function's result types; one of the kinds function, method and whatever
 	varargs bool
 	logs    bool // whether the function may write to the output
 	leaf    bool // whether the function must not call the program's other functions

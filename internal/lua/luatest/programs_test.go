@@ -130,7 +130,8 @@ func (v verdict) String() string {
 
 func (j *judge) judge(p Program) verdict { return j.ours(p, j.real(p)) }
 
-// ours runs p in syncsh's three environments.
+// ours runs p as a replicated call, as a query and as client code. It returns those results
+// together with the given result of real Lua.
 func (j *judge) ours(p Program, lua string) verdict {
 	return verdict{lua, plain(j.machine.run(Replicated, p.Script(Replicated))), plain(j.machine.run(Query, p.Script(Query))), plain(j.client.run(p.Script(Plain)))}
 }

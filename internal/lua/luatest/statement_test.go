@@ -11,8 +11,8 @@ const (
 	showTimes = 10 // the same limit for a statement that writes output
 )
 
-// block generates up to n statements, and then prints their variables to detect any that was
-// changed by mistake. The functions in last generate the end of the block.
+// block generates up to n statements, followed by code that prints their variables, which exposes
+// any variable that was changed by mistake. The optional callbacks generate the end of the block.
 func (w *writer) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
@@ -36,7 +36,8 @@ func (w *writer) scoped(body func()) {
 	w.vars = w.vars[:outer]
 }
 
-// show generates code that prints the variables in scope, from index first onward.
+// show generates code that prints the most recently declared variables in scope. It skips those in
+// w.vars[:first].
 func (w *writer) show(first int) {
 	if !w.logs || w.times > showTimes {
 		return
@@ -305,8 +306,8 @@ func (w *writer) results() string {
 	return out
 }
 
-// counter is the prefix of loop counters. A program must not assign them, or its loops might not
-// end.
+// counter is the prefix of the names of loop counters. A generated program must not assign to these
+// variables, or its loops might not end.
 const counter = "k"
 
 func (w *writer) fresher(prefix string) string {
@@ -422,8 +423,9 @@ func (w *writer) backwards(rounds int) {
 	w.cost = cost
 }
 
-// function generates a function's parameters, body and end, between before and after. It returns
-// the cost of a call.
+// function generates a Lua function's parameter list, its body and the closing "end". The strings
+// before and after are written on either side of that code. It returns the cost of calling the
+// function once.
 func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	outer := w.frame
 	w.frame = &frame{times: 1, gives: gives, leaf: outer.leaf || leaf, logs: outer.logs && gives != method, varargs: w.chance(2)}
@@ -438,7 +440,8 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 			vars = append(vars, variable{"self", record, 0})
 		}
 	}
-	// Methods get no varargs, because the tests cover the handling of their last named parameter.
+	// Never give a method varargs, because the programs must test how a method's last named
+	// parameter is handled.
 	if w.varargs && gives != method {
 		params += ", ..."
 	} else {
@@ -448,8 +451,8 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	w.scoped(func() {
 		w.vars = append(w.vars, vars...)
 		w.logs = w.logs && w.chance(3)
-		// Give the method its own state table. When the program runs as a query, run works on a
-		// copy of self, so self would differ between the environments.
+		// Give the method its own state table instead of self. When the program runs as a query,
+		// its "run" method writes to a copy of self, so self would differ between the environments.
 		if strings.HasPrefix(before, definition) {
 			w.line("local state = {n = 2, map = {a = 1}}")
 		}
