@@ -12,8 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// BenchmarkProfile is the load that "make pgo" profiles for the compiler: three durable
-// nodes under pipelined calls, reads, HTTP requests and the Lua methods of "make compare".
+// BenchmarkProfile is the workload that "make pgo" profiles for profile-guided optimization. It
+// runs three durable nodes and sends them pipelined calls, reads, HTTP requests, and calls of the
+// Lua methods that "make compare" measures.
 func BenchmarkProfile(b *testing.B) {
 	methods, err := os.ReadFile("internal/test/compare/workloads/methods.lua")
 	if err != nil {

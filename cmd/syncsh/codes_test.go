@@ -19,19 +19,21 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// codeCmds returns the script commands that provoke exit codes which a healthy
-// cluster never causes. All except until set SYNCSH_CONNECT:
+// codeCmds returns the testscript commands that make syncsh exit with codes that a healthy cluster
+// never causes.
 //
-//	mute      starts a node that opens sessions but responds to no other request
-//	refusing  starts a node that refuses every client
+// "mute" starts a fake node that opens sessions but responds to no other request.
 //
-//	signals SIGNAL CODE N COMMAND...     starts a mute node and the command, and sends the
-//	                                     command INT, TERM or HUP once the node has received
-//	                                     N requests; it must exit with CODE
-//	until TEXT SIGNAL CODE COMMAND...    likewise, but starts no node and sends the signal
-//	                                     once the output contains TEXT
+// "refusing" starts a fake node that refuses every client.
 //
-// The variable INPUT is the commands' standard input.
+// "signals SIGNAL CODE N COMMAND..." starts a mute node and runs COMMAND. Once the node has
+// received N requests, it sends SIGNAL (INT, TERM or HUP) to COMMAND, which must exit with CODE.
+//
+// "until TEXT SIGNAL CODE COMMAND..." is like "signals", but starts no node, and sends the signal
+// once the output of COMMAND contains TEXT.
+//
+// Starting a fake node sets SYNCSH_CONNECT to its address. For "signals" and "until", the script's
+// variable INPUT supplies the standard input of COMMAND.
 func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	return map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"mute": func(ts *testscript.TestScript, _ bool, _ []string) { mute(ts) },
@@ -43,8 +45,8 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 	}
 }
 
-// requestsMax is the capacity of the channel that reports a mute node's requests. No command sends
-// this many requests before the test stops it.
+// requestsMax is the capacity of the channel that the function mute returns, which receives one
+// value per request. No syncsh command sends this many requests before the test stops it.
 const requestsMax = 1 << 12
 
 // sessionID is the id of every session opened by the fake node that mute starts.
@@ -118,8 +120,8 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// signalled starts a command, sends it the named signal once busy returns true, and checks the
-// command's exit code.
+// signalled starts a command and calls busy, which blocks until the command has got far enough to
+// be interrupted. It then sends the named signal and checks the command's exit code.
 func signalled(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
 	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
 	want, err := strconv.Atoi(code)

@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A node keeps serving and stops cleanly even if the reader of its log has exited or stalled.
+// A node keeps serving and stops cleanly even if the program that reads its log output has exited
+// or stalled.
 func TestNodeOutlivesItsLogReader(t *testing.T) {
 	for _, reader := range []string{"closed", "stalled"} {
 		t.Run(reader, func(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// listing is Lua code that prints the name of every global and function available to a script,
-// including the fields of the handles that functions return.
+// listing is Lua code that prints the name of every global and function available to a script. It
+// also prints the fields of handles, the values that represent a timer, a watch and so on.
 const listing = `
 local function list(say, prefix, t)
   for name, v in pairs(t) do
@@ -60,9 +60,9 @@ func TestDefinitionsAreComplete(t *testing.T) {
 		}
 	}
 	maps.DeleteFunc(defined, func(name string, _ bool) bool {
-		// Leave out two classes that the listing can't see. The fields of an HTTP response are
-		// checked by TestHTTP in package shell, and WatchOptions is a table that the script itself
-		// creates.
+		// Leave out two classes whose fields the Lua code in the constant listing can't enumerate.
+		// The fields of an HTTP response are checked by TestHTTP in package shell, and WatchOptions
+		// is a table that the script itself creates.
 		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
 	})
 
@@ -95,8 +95,8 @@ func TestDefinitionsAreComplete(t *testing.T) {
 	}
 }
 
-// machineNames returns the names available to methods, from the list that
-// luafsm's tests maintain.
+// machineNames returns the Lua globals and functions that methods can use inside the state machine.
+// It reads them from the list that luafsm's tests maintain.
 func machineNames(t *testing.T) string {
 	list, err := os.ReadFile("../../luafsm/testdata/reachable.txt")
 	if err != nil {
@@ -105,7 +105,7 @@ func machineNames(t *testing.T) string {
 	return regexp.MustCompile(`(?m)^\(string\).*$| \w+$`).ReplaceAllString(string(list), "")
 }
 
-// clientNames returns the names available in syncsh run.
+// clientNames returns the Lua globals and functions that a script can use under "syncsh run".
 func clientNames(t *testing.T) string {
 	var b bytes.Buffer
 	s := shell.New(shell.Config{Cluster: shelltest.New(), Out: &b, Err: io.Discard})
@@ -123,7 +123,8 @@ timer:stop()
 	return b.String()
 }
 
-// specNames returns the names available in syncsh test.
+// specNames returns the Lua globals and functions that a spec (a Lua test file) can use under
+// "syncsh test".
 func specNames(t *testing.T) string {
 	file := filepath.Join(t.TempDir(), "names_spec.lua")
 	failing := `local F = object "failing" function F.query:get() error("no") end`
@@ -159,8 +160,9 @@ end)`), 0o600); err != nil {
 	return r.Tests[0].Output
 }
 
-// The Lua language server reports no problems in the files that syncsh init writes, or
-// in the library when checked with the same definitions.
+// The Lua language server must report no problems in the files that "syncsh init" writes. Nor may
+// it report any in the scripts of the built-in objects, when it checks them with the same type
+// definitions.
 func TestLanguageServer(t *testing.T) {
 	program, err := exec.LookPath("lua-language-server")
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The log shows who sent a command, but never a user's key.
+// When syncsh prints a Raft log entry, it shows which user sent the command, but never a user's
+// key.
 func TestLogShowsUsers(t *testing.T) {
 	key := []byte(strings.Repeat("K", 32))
 	call := command.AppendCall(nil, 0, 0, "counter", "inc", nil)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// If the reader stalls, the writer drops lines instead of blocking, and later
-// reports how many it dropped.
+// If the program that reads the node's log output stalls, the log writer drops lines instead of
+// blocking, and later reports how many it dropped.
 func TestLogWriterDropsForStalledReader(t *testing.T) {
 	t.Parallel()
 	const written = 3 * logLinesMax

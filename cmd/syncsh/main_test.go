@@ -50,23 +50,29 @@ func (m tests) Run() int {
 	return m.M.Run()
 }
 
-// TestScripts runs testdata/script. In addition to testscript's own commands, there are
+// TestScripts runs the testscript files in testdata/script. Besides testscript's built-in commands,
+// they can use those of storageCmds, codeCmds and reportCmds, and the following.
 //
-//	exits CODE COMMAND...  runs a command that must exit with CODE
-//	late CODE TEXT COMMAND...
-//	                       likewise, for a command that times out; its standard error
-//	                       must match TEXT. The word TIME is replaced by a timeout, which
-//	                       is raised until it matches, since a busy host may be too slow
-//	cluster [FILE...]      starts a node with its data in $WORK/n1, deploys the files (by
-//	                       default counter, kv and lock), and sets SYNCSH_CONNECT
-//	lie                    sends the node a message that no correct member would send
-//	off                    stops the node as a crash would
-//	on                     restarts it with its data
-//	secured                starts a node at $SECURED that requires the key in cluster.key
-//	                       or a login
-//	cutoff FILE            removes the last byte of a file
+// "exits CODE COMMAND..." runs COMMAND, which must exit with CODE.
 //
-// and those of storageCmds, codeCmds and reportCmds. Nothing listens at $NOBODY.
+// "late CODE TEXT COMMAND..." runs a COMMAND that is expected to time out. It must exit with CODE,
+// and its standard error must match the regular expression TEXT. The argument TIME in COMMAND is
+// replaced by a short timeout. Because a busy host may be too slow for that timeout, an unexpected
+// result causes a retry with a longer one.
+//
+// "cluster [FILE...]" starts a single node with its data in $WORK/n1, deploys the given Lua files
+// (by default counter, kv and lock), and sets SYNCSH_CONNECT to the node's address.
+//
+// "lie" sends that node an invalid Raft message, and waits until the node raises an alarm.
+//
+// "off" stops that node as a crash would, and "on" restarts it with its data.
+//
+// "secured" starts a node that requires either the key in the file cluster.key or a login, and sets
+// $SECURED to its address.
+//
+// "cutoff FILE" removes the last byte of FILE.
+//
+// The variable $NOBODY holds an address at which nothing listens.
 func TestScripts(t *testing.T) {
 	cmds := map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"exits":   exits,
@@ -152,7 +158,7 @@ func cutoff(ts *testscript.TestScript, _ bool, args []string) {
 
 type clusterKey struct{}
 
-// testCluster is the node that a script runs against.
+// testCluster is the single-node cluster that one testscript file runs against.
 type testCluster struct {
 	dir  string
 	addr string

@@ -33,8 +33,9 @@ import (
 // Each command must report each fault, in its output and its exit code, with and without
 // --json.
 
-// reports runs a command with and without --json. It returns an error unless both runs exit
-// with the given code and print something that matches the pattern.
+// reports checks that a syncsh command reports a fault, by running it with and without --json. It
+// returns an error unless both runs exit with the given code and print something that matches the
+// pattern.
 func reports(code int, pattern string, args ...string) error {
 	for _, args := range [][]string{args, append(slices.Clone(args), "--json")} {
 		var stdout, stderr bytes.Buffer
@@ -57,8 +58,8 @@ func reports(code int, pattern string, args ...string) error {
 	return nil
 }
 
-// plantedCluster is a cluster of in-process nodes into which the tests inject faults. It runs the
-// default scripts.
+// plantedCluster is a cluster of in-process nodes into which the tests inject ("plant") faults. It
+// has the Lua objects of scripts.Default deployed.
 type plantedCluster struct {
 	*testing.T
 	dir    string
@@ -351,8 +352,8 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	warns(`durability: async on n2, fsync on n1`, c.addrs[0])
 }
 
-// A node without a data directory restarts as a new cluster. A watch must not report
-// that as a permission error.
+// A node without a data directory bootstraps a new cluster when it restarts. A watch by a client of
+// the old cluster must then fail with ErrOtherCluster, not with a permission error.
 func TestWatchOfReplacedCluster(t *testing.T) {
 	t.Parallel()
 	c := newPlantedCluster(t, 1, node.Config{})

@@ -91,8 +91,8 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump: exitUsage,
 		syscall.ENOSPC:    exitFailed,
 		persist.ErrDead:   exitFailed,
-		// This is the exit code for a running node. A permission error during startup goes through
-		// startError instead.
+		// A permission error gives this exit code only once the node is running. During startup,
+		// the function startError chooses the exit code instead.
 		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
@@ -132,7 +132,8 @@ func TestPickMember(t *testing.T) {
 	}
 }
 
-// A method that a timer calls has no client to return an error to, so the node logs the error.
+// When a method called by a timer fails, there is no client to receive the error, so the node logs
+// it.
 func TestFailedTimerIsLogged(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "bell.lua")
 	source := "local Bell = object 'bell'\nfunction Bell:init() after(0, 'ring') end\nfunction Bell.replicated:ring() error('cracked') end"
@@ -145,9 +146,9 @@ func TestFailedTimerIsLogged(t *testing.T) {
 // A call to a paused node times out with an unknown outcome.
 func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
 
-// inTime runs try, a test of what happens when a timeout expires. try returns false if the host was
-// so slow that the timeout expired during the test's setup. inTime then runs it again with a longer
-// timeout.
+// inTime runs the function try, which tests what happens when a timeout expires. That function
+// returns false if the host was so slow that the timeout already expired during its setup. inTime
+// then runs it again with a longer timeout.
 func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {

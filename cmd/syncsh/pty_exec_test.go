@@ -4,7 +4,8 @@ package main
 
 import "testing"
 
-// At a terminal, .exec shows the changes and applies them only after confirmation.
+// At a terminal, the REPL command .exec shows how the given Lua code would change the replicated
+// state, and applies the changes only after the user confirms them.
 func TestPromptExecAsksFirst(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)

@@ -136,8 +136,9 @@ func TestPromptEditsBlocks(t *testing.T) {
 	p.leave(cmd)
 }
 
-// A watch survives an outage, and .edit does not undo a deploy made while the editor
-// was open.
+// This test connects the REPL to a separate cluster. A watch must survive an outage of that
+// cluster, and the REPL command .edit must not undo a deploy that was made while the editor was
+// open.
 func TestPromptOnCluster(t *testing.T) {
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	price := func(n string) {

@@ -32,8 +32,8 @@ type person struct {
 // escapes matches the control sequences that readline uses to redraw the input line.
 var escapes = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
 
-// sit opens a REPL in an 80-column terminal. Without args, the REPL uses an
-// embedded node.
+// sit starts a REPL in an 80-column pseudo-terminal, and returns a simulated user at that terminal.
+// If args is empty, the REPL runs its own in-process node.
 func sit(t *testing.T, args ...string) (*person, *exec.Cmd) {
 	t.Helper()
 	return sitAt(t, 80, args...)
@@ -82,7 +82,7 @@ func (p *person) look() {
 	}
 }
 
-// count returns how much output the terminal has received.
+// count returns the number of bytes of output that the terminal has received.
 func (p *person) count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,7 +91,8 @@ func (p *person) count() int {
 
 var patience = wiretest.Patience
 
-// until waits until ok returns true for the output received so far. It calls ok with p.mu held.
+// until blocks until the function ok accepts the output received so far. It calls ok with p.mu
+// held.
 func (p *person) until(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
@@ -265,14 +266,14 @@ func TestTerminalShows(t *testing.T) {
 	p.types("2)\r")
 	p.sees("counter:inc(2)\n2\n")
 
-	// The prompt shows the user selected with .as.
+	// After the REPL command .as selects a user to act for, the prompt shows that user's name.
 	p.types(".as shop:zoë\r")
 	p.sees(" as shop:zoë> ")
 	p.types(".as\r")
 	p.sees(prompt)
 
-	// Records are shown in columns. Long values are truncated, and .all shows them
-	// in full.
+	// A list of Lua tables with the same fields is shown in columns. Long values are truncated, and
+	// the REPL command .all shows them in full.
 	p.types("{{id = 1, owner = 'ann'}, {id = 20, owner = 'bob'}}\r")
 	p.sees("}}\nid  owner\n 1  ann\n20  bob\n")
 	p.types("(function() local t = {} for i = 1, 500 do t[i] = 'tea' end return t end)()\r")
@@ -353,9 +354,9 @@ func TestTerminalShows(t *testing.T) {
 	}
 }
 
-// Input in the syntax of other shells is not valid Lua, so the REPL suggests
-// what to type. A caught error prints as text, and help fits the terminal's
-// width.
+// When input uses the syntax of another shell and is not valid Lua, the REPL suggests what to type
+// instead. The test also checks that an error caught by Lua code is printed as readable text, and
+// that help fits the terminal's width.
 func TestTerminalSuggestions(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -631,9 +632,8 @@ func TestTerminalEscapesUntrustedText(t *testing.T) {
 	}
 }
 
-// A majority of the nodes fails, and then the node that the REPL is connected
-// to. The REPL reports once that there is no leader, and continues with the
-// remaining nodes.
+// First a majority of the nodes fails, and later the node that the REPL is connected to. The REPL
+// must report the missing leader only once, and must continue with the remaining nodes.
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
 	p, cmd := sit(t, "dev")
@@ -689,8 +689,8 @@ func TestTerminalColours(t *testing.T) {
 	}
 }
 
-// sawRaw waits for the result 5, and checks that the escape sequences are
-// present or absent, as want specifies.
+// sawRaw waits until the terminal shows the call inc(5) and its result, 5. If want is true, the raw
+// output must contain all of the given escape sequences. Otherwise it must contain none of them.
 func (p *person) sawRaw(want bool, sequences ...string) {
 	p.t.Helper()
 	result := regexp.MustCompile(`inc\((\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\)\r\n(?:\x1b\[\?2004l)?(\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\r\n`)

@@ -122,8 +122,8 @@ func dialNode(t *testing.T, n *node.Node) *client.Client {
 
 const leftScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
-// The screen of syncsh top follows calls, terminal resizes and node failures, up to the point where
-// no node responds. On exit, top restores the terminal.
+// The screen of syncsh top is updated after calls, terminal resizes and node failures, even when no
+// node responds any more. On exit, top restores the terminal.
 func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := nodesIn(t, 3, nil)

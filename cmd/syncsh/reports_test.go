@@ -17,11 +17,14 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// reportCmds are the commands of the scripts that plant faults for other commands to report:
+// reportCmds returns the testscript commands for checking that syncsh detects and reports faults.
 //
-//	reports CODE TEXT JSON COMMAND...   runs a command without and with --json. Both runs must exit with
-//	                                    CODE, and their output must match TEXT and JSON. "=" repeats TEXT
-//	history DIR FAULT...                writes a data directory with 41 entries; see writeHistory
+// "reports CODE TEXT JSON COMMAND..." runs COMMAND twice, and both runs must exit with CODE. The
+// output of the first run must match the regular expression TEXT. The second run adds --json, and
+// its output must match the regular expression JSON. If JSON is "=", TEXT is used for both runs.
+//
+// "history DIR FAULT..." creates a data directory with 41 log entries and the given faults, which
+// are described at writeHistory.
 func reportCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	return map[string]func(ts *testscript.TestScript, neg bool, args []string){"reports": reportsBothWays, "history": writeHistory}
 }
@@ -46,12 +49,13 @@ func reportsBothWays(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// writeHistory writes a data directory whose log deploys counter at index 1 and increments it
-// at each later index. It has snapshots at 10, 20 and 30. The faults are:
+// writeHistory creates a data directory at args[0]. Its log deploys the counter object at index 1
+// and increments it at each later index, and it has snapshots at indexes 10, 20 and 30. The
+// remaining arguments name the faults to inject:
 //
-//	diverged   the node's counter jumped by 100 at index 15, which the log does not explain
-//	corrupt    the snapshot at 20 has a flipped bit
-//	lost       the snapshot at 30 has one too
+//	diverged   from index 15 on, the counter in the snapshots is 100 higher than the log implies
+//	corrupt    the snapshot at index 20 has a flipped bit
+//	lost       the newest snapshot, at index 30, has a flipped bit
 func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
 	path, faults := ts.MkAbs(args[0]), strings.Join(args[1:], " ")
 	dir, err := persist.Open(path, persist.Options{SegmentBytes: 64 << 10, History: persist.History{Bytes: 1 << 30}})

@@ -15,16 +15,26 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// storageCmds returns the script commands for testing the storage tools:
+// storageCmds returns the testscript commands for testing the syncsh commands that work on data
+// directories and backups.
 //
-//	damage FILE OFFSET TO   copies a file with one byte changed
-//	tear SEGMENT            appends the beginning of a record to a log segment
-//	differ DIR...           checks that no two directories share a node id or a cluster id
-//	three                   starts a cluster of three nodes, c1 to c3, with counter, kv and lock
-//	off3                    stops them as a crash would
-//	alone NAME              restarts one of them
-//	unfounded [0]           starts a node that waits for two others (with 0, for a cluster to join), and sets SYNCSH_CONNECT
-//	join NAME               starts another node as a learner
+// "damage FILE OFFSET TO" copies FILE to the path TO, and changes the byte at OFFSET in the copy.
+//
+// "tear SEGMENT" appends an incomplete record to a log segment, as a crash during a write would.
+//
+// "differ DIR..." checks that no two of the data directories share a node id or a cluster id.
+//
+// "three" starts a cluster of three nodes, c1 to c3, with the objects counter, kv and lock.
+//
+// "off3" stops those nodes as a crash would.
+//
+// "alone NAME" restarts only the named node, and sets SYNCSH_CONNECT to its address.
+//
+// "join NAME" starts another node, which joins the cluster as a learner.
+//
+// "unfounded" starts a node that waits for two more nodes before it bootstraps a cluster, and sets
+// SYNCSH_CONNECT to its address. With "unfounded 0", the node waits to join an existing cluster
+// instead.
 func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	three := func(f func(*threeNodes, *testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
 		return func(ts *testscript.TestScript, _ bool, args []string) {

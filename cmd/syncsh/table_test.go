@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endings lists the exit codes that each command can return, followed by "json" if the command has
-// a --json flag. Code 1 is omitted where only a disk failure or a bug could cause it, and code 4
-// where no request can have an unknown outcome. Code 7 stands for any code that a Lua script
-// chooses.
+// endings maps each command to the exit codes that it can return, followed by "json" if the command
+// has a --json flag. Code 1 (failure) is omitted where only a disk failure or a bug could cause it.
+// Code 4 (timeout) is omitted where no request can have an unknown outcome. Code 7 stands for any
+// exit code that a Lua script chooses.
 var endings = map[string]string{
 	"syncsh":                  "0 1 2 7 130 143 json",
 	"syncsh at":               "0 1 2 5 json",
@@ -81,7 +81,7 @@ var endings = map[string]string{
 	"syncsh web":            "0 2 3 5",
 }
 
-// scriptLine matches a script line that runs syncsh and specifies its exit
+// scriptLine matches a line of a testscript file that runs syncsh and expects a particular exit
 // code.
 var scriptLine = regexp.MustCompile(`^(?:exec|exits (\d+)|signals \S+ (\d+) \d+|until (?:'[^']*'|\S+) \S+ (\d+)|late (\d+) (?:'[^']*'|\S+)) syncsh\b(.*)$`)
 

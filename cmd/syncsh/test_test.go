@@ -15,14 +15,15 @@ function C:init() self.value = 0 end
 function C.replicated:inc() self.value = self.value - 1 return self.value end
 `
 
-// oneTest returns a spec whose only test has the given body, which starts on line 2.
+// oneTest returns the source of a spec (a Lua test file) that has a single test with the given
+// body. The body starts on line 2.
 func oneTest(body string) string { return "test('a', function(t)\n" + body + "\nend)\n" }
 
 type sources = map[string]string
 
-// plantedSpecFaults lists faulty specs that syncsh test must fail, and correct ones that it must
-// pass. The text output must contain the case's want field. The JSON output must contain its json
-// field, or want if json is empty.
+// plantedSpecFaults lists specs (Lua test files) for "syncsh test": faulty ones that must fail, and
+// correct ones that must pass. In each case, the text output must contain the string in the field
+// "want". The JSON output must contain the string in the field "json", which defaults to "want".
 var plantedSpecFaults = []struct {
 	name       string
 	body       string // body of the test in a_spec.lua

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// The connection string that is printed for a user lists addresses that other hosts can reach,
-// starting with the address that the command itself was given.
+// When syncsh prints a connection string for a user, it must list addresses that other hosts can
+// reach. If the address that the administrator connected to is one of those, it comes first.
 func TestAddrsForOthers(t *testing.T) {
 	members := func(addrs ...string) (all []client.Member) {
 		for _, a := range addrs {

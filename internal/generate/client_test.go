@@ -16,8 +16,8 @@ import (
 
 const tsc = "../../.ci/node_modules/.bin/tsc"
 
-// names is a script whose identifiers are reserved or invalid in at least one of the languages that
-// clients are generated for.
+// The constant names holds a Lua script whose identifiers are reserved or invalid in at least one
+// of the languages that clients are generated for.
 const names = `
 ---@class class
 ---@field from integer
@@ -141,7 +141,7 @@ prices.tea = 3  # type: ignore[attr-defined]
 `
 
 // The Python client generated for all built-in objects, and a program that uses it, must pass both
-// Python type checkers.
+// mypy and pyright.
 func TestPythonPassesTypeCheckers(t *testing.T) {
 	d := describe(t, command.Script{Name: "shop.lua", Source: shadows})
 	dir := t.TempDir()

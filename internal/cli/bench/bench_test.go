@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// counter is a fake node with one atomic counter. The answer function, if set, can override the
-// response to the n-th call of inc.
+// counter is a fake node with one atomic counter. If the field "answer" is set, that function can
+// override the response to the n-th call of inc.
 type counter struct {
 	value  atomic.Int64
 	calls  atomic.Int64
@@ -225,8 +225,8 @@ func TestCheckSkipped(t *testing.T) {
 	}
 }
 
-// If the counter is so large that its increase is rounded, the increase can't be compared with the
-// number of calls, so the benchmark skips its final check.
+// Above 2^53, a float64 counter can't be incremented exactly. The counter's increase then can't be
+// compared with the number of calls, so the benchmark skips that check.
 func TestCheckSkippedWhereRounded(t *testing.T) {
 	k := &counter{}
 	k.value.Store(1<<53 + 2)
@@ -262,7 +262,7 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-// An invalid option is reported, not replaced by a default.
+// An invalid benchmark option causes an error, instead of being replaced by a default.
 func TestOptions(t *testing.T) {
 	for want, change := range map[string]func(o *Options){
 		"--clients 0:":     func(o *Options) { o.Clients = 0 },

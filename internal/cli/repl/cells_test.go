@@ -35,8 +35,8 @@ func (p *typist) key(r rune) {
 	}
 }
 
-// Each pasted character, whatever its width, takes one press of an arrow key or Backspace. Each
-// pasted line starts at the left margin.
+// Moving over or deleting a pasted character takes one press of an arrow key or Backspace, however
+// many terminal cells the character occupies. Each pasted line starts at the left margin.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
 	p := &typist{}

@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// listedMax is how many instances an api.Catalog lists by default.
+// listedMax is the number of object instances that a node lists by default in its catalog of
+// objects (api.Catalog).
 const listedMax = 1000
 
 func TestManyInstances(t *testing.T) {

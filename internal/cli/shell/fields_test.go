@@ -88,8 +88,8 @@ func TestReadsCostWhatTheyUse(t *testing.T) {
 		{"for i, v in ipairs(inv.mixed) do print(i, v) end", "1\ta\n2\tb", page},
 		{"n = 0 for k in pairs(inv.mixed) do n = n + 1 end return n", "605", all},
 		{"for k, v in pairs(inv) do print(k, table.size(v)) end", "mixed\t605\nrows\t3000\nsmall\t2", all},
-		// Assigning a table of an object's state to a variable makes a copy, so changing the copy
-		// does not affect the object.
+		// Assigning a Lua table from an object's state to a variable makes a copy, so changing the
+		// copy does not affect the object.
 		{"local t = inv.rows t[1] = 0 table.remove(t) return type(t), getmetatable(t), rawget(t, 1), #t, #inv.rows", "\"table\"\nnil\n0\n2999\n3000", all},
 		{"local t = inv.small.list table.sort(t) return t, inv.small.list", "{1, 2, 3}\n{3, 1, 2}", field},
 		{"(function(pairs) return pairs(inv.small) end)(type)", "table", field},

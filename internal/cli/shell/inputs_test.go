@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// typed runs the given text as REPL input. It returns the output, followed by the error that
-// stopped the input, if any.
+// typed runs the given text as if it had been typed into the REPL. It returns the output, followed
+// by the error that stopped the input, if any.
 func typed(t *testing.T, in string) string {
 	t.Helper()
 	out := shelltest.NewBuffer()

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// renewalSpy is a client that records which methods are sent as renewals, that is, outside the
-// session.
+// renewalSpy is a client that records which methods are called in the mode wire.Renewal. That mode
+// is meant for lease renewals, and bypasses the client session that prevents duplicate calls.
 type renewalSpy struct {
 	*client.Client
 	methods []string
@@ -29,8 +29,9 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A lease renewal bypasses the session, so it may execute twice. Ordinary calls made by the on_lost
-// callback or by later timers must therefore not be sent as renewals.
+// A lease renewal bypasses the client session, so it may execute twice. Ordinary calls must
+// therefore never be sent as renewals, even if they are made by a later timer or by the callback
+// that reports a lost lock.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: withLibrary(t)}
 	out := shelltest.NewBuffer()

@@ -226,8 +226,7 @@ func TestEvery(t *testing.T) {
 	}
 }
 
-// A session sees an object that another client deploys, without an explicit
-// refresh.
+// A shell session sees an object that another client has deployed, without having to call Refresh.
 func TestDeployedMeanwhile(t *testing.T) {
 	f := shelltest.New()
 	s, out := newTestSession(t, f)

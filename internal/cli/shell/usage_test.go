@@ -86,7 +86,8 @@ error(table.concat(names, " "), 0)`)) {
 		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
 			continue
 		}
-		// acting_as passes its extra arguments on, so it has no reason to warn about them.
+		// The Lua function acting_as forwards its extra arguments to the function that it calls, so
+		// it must not warn about them.
 		if name == "acting_as" {
 			continue
 		}

@@ -84,8 +84,8 @@ func TestWatchWait(t *testing.T) {
 	}
 	run("n:wait(math.huge) print('still')", "still\n")
 
-	// When the underlying watch fails, wait still returns, and the handle is marked blind instead
-	// of stopped.
+	// When the connection's watch fails, the Lua method wait must still return. The Lua handle then
+	// has "blind" set, which means that it receives no more updates, but not "stopped".
 	run(`n = watch("kv.data")`, "")
 	<-w.asked
 	go func() { ended <- s.Input(ctx, "input", 1, "n:wait(1000) n:wait(1000) print(n.stopped, n.blind)") }()

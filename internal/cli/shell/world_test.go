@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// hourglass is a World with a simulated clock, in which the only events are timers.
+// hourglass implements World, the interface that supplies a session's time and randomness. Its
+// clock is simulated, and its only events are timers.
 type hourglass struct {
 	now    time.Duration
 	timers []*grain

@@ -14,10 +14,10 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// status describes a cluster of three nodes: n1 is the leader, n3 is
-// unreachable, and n2 is too old to report call statistics. n1 has run for the
-// given number of seconds and served the given number of counter:inc calls.
-// Each took 1 ms, and one in ten failed.
+// status returns the status of a cluster of three nodes: n1 is the leader, n2 runs a release that
+// does not report call statistics, and n3 is unreachable. n1 has run for the given number of
+// seconds and served the given number of counter:inc calls. Each call took 1 ms, and one in ten
+// failed.
 func status(seconds, calls uint64) *client.Status {
 	bucket := uint64(wire.LatencyBucket(1000))
 	return &client.Status{

@@ -88,8 +88,8 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// load imports rows 1 to 400, with the given line replaced by text. It returns the Loader and the
-// final state of the tally object.
+// load imports rows 1 to 400, except that the row at the given line number is replaced by the given
+// text. It returns the Loader and the final state of the tally object.
 func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {

@@ -16,7 +16,7 @@ import (
 // patience is how long a test waits before it gives up.
 const patience = 30 * time.Second
 
-// glass records everything that is written to a test terminal.
+// glass stands in for a terminal's display: it records everything that is written to the terminal.
 type glass struct {
 	mu   sync.Mutex
 	seen bytes.Buffer

@@ -17,9 +17,10 @@ import (
 
 const module = "github.com/syncsh/syncsh"
 
-// allowed lists which of our packages each package may import; "*" allows all. A package without an
-// entry, whether importer or imported, counts as its nearest listed parent. Packages that share an
-// entry may import each other. Tests may import anything.
+// allowed maps each package of this module to the packages of this module that it may import; "*"
+// allows all. A package that is not in the map is treated as its nearest parent directory that is,
+// both when it imports and when it is imported. Packages that resolve to the same key may import
+// each other. Tests may import anything.
 var allowed = map[string][]string{
 	"internal/server/backup/s3":    {"internal/server/backup", "internal/wire"},
 	"internal/cli/shell/shelltest": {"raft", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
@@ -135,8 +136,9 @@ var inCoreExcept = map[string][]string{
 // files and connections from the caller.
 var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
-// ofFS matches the files in persist that implement file systems. The rest of the package accesses
-// files only through them, so that a simulator sees every operation.
+// ofFS matches the source files that implement package persist's file system interface. The rest of
+// that package must access the disk only through the interface, so that a simulator sees every
+// operation.
 var ofFS = regexp.MustCompile(`^persist/(osfs(_[a-z]+)?|inspect_fs)\.go$`)
 
 // root returns the directory that contains go.mod.
@@ -234,7 +236,7 @@ func listed(pkg string) string {
 	return pkg
 }
 
-// forTests reports whether only tests use a package, such as wiretest.
+// forTests reports whether pkg is a package that only tests use, such as wiretest.
 func forTests(pkg string) bool {
 	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium" || pkg == "internal/test/effort"
 }
@@ -381,8 +383,8 @@ func TestCoreNeverActs(t *testing.T) {
 	}
 }
 
-// acts lists what a core package must not do in a file: its go statements, clock reads and print
-// calls.
+// acts returns the side effects in a file that are forbidden in core packages: go statements, clock
+// reads and print calls.
 func acts(fset *token.FileSet, file *ast.File) []string {
 	var list []string
 	ast.Inspect(file, func(n ast.Node) bool {

@@ -66,7 +66,8 @@ func scenarioProblems(page string, read func(string) ([]byte, error)) (problems 
 	return problems
 }
 
-// unshown returns the reason why a file is not evidence for a scenario, or "" if it is.
+// unshown checks that a file cited in docs/EVIDENCE.md really covers the scenario with the given
+// number. It returns a description of what is missing, or "" if nothing is.
 func unshown(number, file string, tests []string, read func(string) ([]byte, error)) string {
 	path := file
 	if !strings.Contains(file, "/") {

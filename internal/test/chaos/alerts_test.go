@@ -152,8 +152,8 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	c := newClusterAt(t, site{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
 	c.deploy()
 	clients, pause := 1, 250*time.Millisecond
-	// The reset is noticed only if it interrupts calls, so use more clients and no pause to keep a
-	// call in flight on most connections.
+	// Resetting a client's connection shows in the metrics only if it interrupts a call. Use more
+	// clients and no pause between calls, so that most connections have a call in flight.
 	if class == "reset clients" {
 		clients, pause = 3, 0
 	}
@@ -172,8 +172,8 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	return &prometheus{t: t, c: c, http: direct, series: map[string]map[int]string{}}
 }
 
-// await scrapes the nodes until a PromQL expression has a result. If repeat is not nil, it
-// runs during each scrape.
+// await scrapes the nodes until a PromQL expression has a result. If the function repeat is not
+// nil, it is called once during each scrape.
 func (p *prometheus) await(expr string, repeat func()) {
 	p.t.Helper()
 	for began := p.scrapes; ; {

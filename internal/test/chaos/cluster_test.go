@@ -35,8 +35,8 @@ func TestMain(m *testing.M) {
 	nodetest.Main(m, &binary, flags...)
 }
 
-// node is a process that is restarted with the same data directory whenever a fault
-// stops it.
+// node is a syncsh node that runs as a separate process. It is restarted with the same data
+// directory whenever a fault stops it.
 type node struct {
 	nodetest.Process
 	cluster *cluster
@@ -61,8 +61,8 @@ func (n *node) wait() {
 	}
 }
 
-// command sends a fault command to the node and reports whether the node was running. If fatal is
-// set, the fault may make the node exit.
+// command tells the node to inject a fault, by sending it a line such as "disk full". It reports
+// whether the node was running. Set fatal if the fault may make the node exit.
 func (n *node) command(line string, fatal bool) bool {
 	if fatal {
 		n.AllowExit()
@@ -97,8 +97,8 @@ type cluster struct {
 // address in 127.0.0.0/8, so no other process takes the port while a node is down.
 const servicePort = 7400
 
-// hosts allocates the first three bytes of a loopback network that no other
-// cluster on this host uses.
+// hosts counts the loopback networks (127.x.y.0/24) that have been allocated, so that each test
+// cluster gets its own.
 var hosts struct {
 	sync.Mutex
 	used byte
@@ -201,7 +201,7 @@ func (c *cluster) problem(format string, args ...any) {
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
 }
 
-// addrs returns the addresses of all nodes, starting with the node whose index is first.
+// addrs returns the addresses of all nodes, rotated so that the list begins with c.nodes[first].
 func (c *cluster) addrs(first int) []string {
 	var list []string
 	for i := range c.links.fronts {
@@ -210,8 +210,8 @@ func (c *cluster) addrs(first int) []string {
 	return list
 }
 
-// dial returns a client that knows the addresses of all nodes, and initially connects to the node
-// whose index is first.
+// dial returns a client that knows the addresses of all nodes. The parameter "first" is the index
+// of the node that it initially connects to, modulo the number of nodes.
 func (c *cluster) dial(first int, conf client.Config) *client.Client {
 	c.t.Helper()
 	conf.Addrs = c.addrs(first % len(c.nodes))

@@ -68,7 +68,7 @@ func (l *links) path(k link) *path {
 	return l.paths[k]
 }
 
-// sent returns the number of bytes that the streams between nodes have carried.
+// sent returns the total number of bytes that have been sent over TCP between the nodes.
 func (l *links) sent() (bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -32,12 +32,12 @@ type state struct {
 	lag     time.Duration // maximum delay of each stream segment and each packet
 }
 
-// links is the network between the nodes. Each node advertises the address of a
-// front, which forwards streams and packets to the node's real address. The
-// kernel's socket tables show which node a stream comes from.
+// links is the simulated network between the nodes. Each node advertises the address of a proxy
+// (see the type front), which forwards TCP connections and UDP packets to the node's real address.
+// The kernel's socket tables show which node opened a connection.
 //
-// A cut link drops packets. It holds back a stream's bytes and its close, as if
-// the sender's kernel kept retransmitting them.
+// A link that is cut drops UDP packets. It holds back TCP data, and the closing of a connection,
+// until the link is restored, as if the sender's kernel kept retransmitting.
 type links struct {
 	owner     func(from, to netip.AddrPort) int // finds the node that opened a TCP connection
 	geography geography
@@ -97,7 +97,7 @@ func (l *links) run() {
 	}
 }
 
-// close ends all streams and waits for the goroutines.
+// close closes all forwarded connections and waits for the forwarding goroutines to exit.
 func (l *links) close() {
 	l.mu.Lock()
 	l.closed = true
@@ -141,7 +141,7 @@ func (l *links) resetClients(node int) (broken int) {
 	return broken
 }
 
-// end closes a relay. The caller must hold mu.
+// end closes a forwarded connection. The caller must hold l.mu.
 func (l *links) end(r *relay) {
 	if r.closed {
 		return
@@ -163,7 +163,7 @@ func (l *links) accept(f *front) {
 	}
 }
 
-// relay forwards a stream in both directions until one side closes it.
+// relay forwards a TCP connection in both directions until one side closes it.
 func (l *links) relay(f *front, near net.Conn) {
 	began := time.Now()
 	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)
@@ -186,7 +186,7 @@ func (l *links) relay(f *front, near net.Conn) {
 	l.pump(r, link{r.from, r.to}, near, far)
 }
 
-// pump forwards one direction of a stream.
+// pump forwards one direction of a TCP connection, from src to dst.
 func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	p, room := l.path(k), 0
 	if p.delay > 0 {
@@ -209,8 +209,8 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	}
 }
 
-// pass waits until the link lets bytes through. It returns false if the relay
-// is closed first.
+// pass waits until link k lets data through. It returns false if the connection r is closed in the
+// meantime.
 func (l *links) pass(r *relay, k link) bool {
 	l.mu.Lock()
 	lag := l.states[k].lag

@@ -105,8 +105,8 @@ type load struct {
 	workers sync.WaitGroup
 
 	mu sync.Mutex
-	// ops holds the register operations. Those with an unknown outcome have the constant open as
-	// their end time.
+	// ops holds the operations on registers (keys of the kv object). If an operation's outcome is
+	// unknown, its end time is math.MaxInt64 (the constant "open").
 	ops    []porcupine.Operation
 	stales []porcupine.Operation // stale reads of registers
 	reads  map[client.Mode]int   // number of successful reads
@@ -184,7 +184,7 @@ func (w *worker) run() {
 	}
 }
 
-// told classifies and counts the outcome of a call.
+// told classifies the outcome of a call from the error that the client received, and counts it.
 func (w *worker) told(what string, err error) fate {
 	f, wrong := fateOf(err)
 	if wrong {
@@ -253,7 +253,8 @@ func (l *load) took(op porcupine.Operation) {
 	l.ops = append(l.ops, op)
 }
 
-// ask executes an operation on a register.
+// ask sends the cluster one operation on a register (a key of the kv object), and returns the
+// result.
 func (w *worker) ask(in input) (output, error) {
 	ctx := context.Background()
 	switch in.kind {
@@ -290,7 +291,7 @@ func nth(v []any, i int) string {
 	return s
 }
 
-// note adds a unique id to the ledger.
+// note adds a unique id to the ledger object, which counts how many times each id was added.
 func (w *worker) note(i int) {
 	a := add{id: fmt.Sprintf("%s-%d", w.name, i)}
 	v, err := w.cl.Call(context.Background(), "ledger", "add", a.id)

@@ -28,7 +28,8 @@ func newNemesis(c *cluster) *nemesis {
 	return &nemesis{c: c, began: time.Now(), counts: map[string]int{}}
 }
 
-// run executes all lanes concurrently and returns when all steps have finished.
+// run executes a plan, which has one list of steps for each lane (a group of related faults). The
+// lanes run concurrently. When all steps have finished, it ends any remaining faults.
 func (m *nemesis) run(plan [][]step) {
 	var lanes sync.WaitGroup
 	for _, steps := range plan {
@@ -43,8 +44,8 @@ func (m *nemesis) run(plan [][]step) {
 	m.heal()
 }
 
-// strike executes one step. If the target is down, it uses the next node
-// instead, so that every planned fault is injected.
+// strike injects the fault that s describes, and ends it after s.hold. If the target node is down,
+// it uses the next node instead, so that every planned fault is injected.
 func (m *nemesis) strike(s step) {
 	first := s.target
 	if first == leading {
@@ -115,7 +116,8 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	return m.network(s, at), true
 }
 
-// takeDown stops nodes and keeps them down until the step ends.
+// takeDown calls the function "end" to stop the given nodes, and keeps them from being restarted
+// until undo is called.
 func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
 		n.down.Store(true)
@@ -169,8 +171,9 @@ func (m *nemesis) clock(n *node, ahead time.Duration) (undo func(), ok bool) {
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// further returns a clock offset larger than all previous ones. The cluster's log clock never goes
-// back, so repeating an earlier offset would not advance it, and no sessions would expire.
+// further returns a clock offset larger than all previous ones. The time recorded in the Raft log
+// never goes backwards, so repeating an earlier offset would not advance it, and no client sessions
+// would expire.
 func (m *nemesis) further(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,13 +14,13 @@ import (
 // starts.
 const leading = -1
 
-// step is one fault in a plan. The fault starts after a pause of length gap, and lasts for the
-// duration hold.
+// step is one fault in a plan. Its field "gap" is the time to wait before injecting the fault, and
+// "hold" is how long the fault lasts.
 type step struct {
 	class  string
 	target int // a node index, or the constant leading
-	// other is a second node: the other end of a link, or the target if the step is aimed at the
-	// leader and there is none.
+	// other is the index of a second node. For a fault on a link, it is the link's other end. For a
+	// fault aimed at the leader, it is the fallback target if the cluster has no leader.
 	other     int
 	reject    bool // whether a cut link closes its connections
 	gap, hold time.Duration
@@ -49,9 +49,9 @@ var lanes = []lane{
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
-// These constants bound the durations of faults and of the gaps between them. A pause may exceed
-// the longest election timeout (1.2 s), and a partition may exceed the time that a client waits for
-// a node.
+// These constants bound the durations of faults and of the gaps between them. A node may be
+// suspended for longer than the longest election timeout (1.2 s), and a partition may last longer
+// than a client waits for a node.
 const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second
@@ -62,10 +62,10 @@ const (
 	clockMax = 2 * time.Hour
 )
 
-// plan returns the faults for a cluster of the given size. The seed alone
-// determines the steps, but not their exact timing or which node is then the
-// leader. Every class appears at least once, so the plan may take longer than
-// length.
+// plan returns the faults to inject into a cluster of the given size, as one list of steps for each
+// element of lanes. The seed determines the steps, but not their exact timing or which node is the
+// leader at that time. Every class of fault appears at least once, so the plan may take longer than
+// the requested length.
 func plan(seed uint64, nodes int, length time.Duration) [][]step {
 	all := make([][]step, len(lanes))
 	for i, lane := range lanes {

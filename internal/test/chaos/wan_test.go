@@ -27,8 +27,9 @@ type variant struct {
 	old     bool // one follower runs the older binary named by $WAN_OLD
 }
 
-// BenchmarkWAN measures three nodes behind links with delay and limited bandwidth, and
-// fails if a target is missed. Run it with -benchtime 1x: make wan.
+// BenchmarkWAN measures a cluster of three nodes whose links have added delay and limited
+// bandwidth. It fails if a measurement is outside its expected range. Run it with "make wan", which
+// passes -benchtime 1x.
 func BenchmarkWAN(b *testing.B) {
 	variants := []variant{{name: "equal"}, {name: "unequal", unequal: true}, {name: "key", key: true}}
 	if os.Getenv("WAN_OLD") != "" {
@@ -106,8 +107,8 @@ func (c *cluster) beside(node int, timeout time.Duration) *client.Client {
 	return cl
 }
 
-// target reports a benchmark metric, and fails the benchmark unless the value is between least and
-// most.
+// target reports a benchmark metric, and fails the benchmark if the value is outside the range
+// [least, most].
 func target(b *testing.B, unit string, value, least, most float64) {
 	b.Helper()
 	b.ReportMetric(value, unit)
@@ -116,9 +117,9 @@ func target(b *testing.B, unit string, value, least, most float64) {
 	}
 }
 
-// store makes one call of the given size while small calls run concurrently. It returns
-// the ratio of the bytes sent between the nodes to the minimum needed, the number of
-// elections, and the number of small calls that failed.
+// store makes one call of the given size while small calls run concurrently. It returns three
+// results: the bytes sent between the nodes divided by the minimum needed; the number of elections;
+// and the number of small calls that failed.
 func (c *cluster) store(size int, timeout time.Duration) (ratio float64, elections uint64, failed int) {
 	before, leader := c.awaitEqual(), c.leader()
 	large, small := c.beside(leader, timeout), c.beside(leader, timeout)
@@ -234,14 +235,16 @@ func failover(b *testing.B, c *cluster) {
 	target(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
 
-// oneShot measures the fastest `syncsh call` to a distant leader, excluding process startup.
+// oneShot counts the network round trips that one "syncsh call" command needs to reach a distant
+// leader and get its result. It uses the fastest of several runs, and subtracts the time for
+// process startup.
 func oneShot(b *testing.B, c *cluster) {
 	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.fronts[c.leader()].addr.String())
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
 	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
 	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
-	// With an older binary in the cluster, it may run machine version 1, where opening a session
-	// takes a commit and thus one more round trip.
+	// A cluster that includes an older binary may run state machine version 1. In that version,
+	// opening a session requires a Raft commit, and thus one more round trip.
 	if len(c.site.binaries) > 0 {
 		most = 6
 	}

@@ -124,8 +124,9 @@ func TestSelectTrials(t *testing.T) {
 	}
 }
 
-// After the regular rounds, a measurement whose results vary too much is repeated, with longer
-// runs, until it is steady. Steady measurements are not repeated.
+// A cell of the report is the measurement of one system under one workload. If a cell's results
+// vary too much after the regular rounds, it gets further, longer rounds until they are steady.
+// Cells that are already steady get no further rounds.
 func TestNoisyCellsGetMoreRounds(t *testing.T) {
 	calls := 0
 	run := func(_ context.Context, l load) (sample, error) {

@@ -56,8 +56,8 @@ type appSetup struct {
 	// commands start the server. ADDR is replaced by the server's address, and PORT by the port of
 	// Celery's message broker.
 	commands []string
-	// interrupts is true if requests run in a main thread or a greenlet, where they can be
-	// interrupted. The test then requires that some were.
+	// interrupts is true if the server handles requests in a main thread or a greenlet, where they
+	// can be interrupted. The test then requires that some requests were interrupted.
 	interrupts bool
 }
 
@@ -74,12 +74,14 @@ var appServers = []appSetup{
 	{"celery", []string{"redis-server --bind 127.0.0.1 --port PORT", celery, "gunicorn --bind ADDR --workers 2 --timeout 600 tasks"}, true},
 }
 
-// TestAppServers runs one application with the generated Python client under real application
-// servers, while their workers are recycled, requests are interrupted and the leader is killed.
+// TestAppServers runs an application that uses the generated Python client under real application
+// servers, such as Gunicorn. Meanwhile, the servers replace their worker processes, requests are
+// interrupted, and the cluster's leader is killed.
 //
-// The application checks its mirrors, its subscription and its lock in each request. The test
-// checks that nothing hangs, and that each acknowledged or submitted call is stored once. It
-// counts requests instead of seconds, so a busy host only makes it slower.
+// In each request, the application checks its mirrors (local copies of replicated state), its event
+// subscription and its lock. The test checks that nothing hangs, and that each acknowledged or
+// submitted call is stored exactly once. It runs for a fixed number of requests instead of a fixed
+// time, so a busy host only makes it slower.
 func TestAppServers(t *testing.T) {
 	if *appServersRun == "" {
 		t.Skip("needs gunicorn, gevent, uWSGI, Celery and Redis: make appservers")
@@ -222,7 +224,8 @@ func (s *appServer) fail(format string, args ...any) {
 	}
 }
 
-// load sends three requests at a time until enough returns true for the number served.
+// load sends requests, three at a time, until the function "enough" returns true for the number of
+// requests served.
 func (s *appServer) load(enough func(served int64) bool) {
 	by := time.Now().Add(3 * appHang)
 	var senders sync.WaitGroup
@@ -276,8 +279,8 @@ func (s *appServer) stop() {
 	}
 }
 
-// records reads the log file that the application writes, and returns the subject of each record of
-// the given kind.
+// records reads the log file that the application writes. It finds the lines whose first word is
+// the given kind, and returns the rest of each.
 func (s *appServer) records(kind string) (subjects []string) {
 	text, _ := os.ReadFile(filepath.Join(s.dir, s.name+".records"))
 	for line := range strings.Lines(string(text)) {

@@ -274,9 +274,9 @@ func TestAsyncAndMemory(t *testing.T) {
 	}
 }
 
-// comesBackAsAnother kills and restarts a node that has no disk. The node gets a new id, which
-// automatically replaces its old id as a voter. The member commands replace, remove and promote
-// must still succeed afterwards, although they have nothing left to do.
+// comesBackAsAnother kills and restarts a node that has no data directory. The node gets a new id,
+// which automatically replaces its old id as a voter. The commands "syncsh member replace",
+// "remove" and "promote" must still succeed afterwards, although they have nothing left to do.
 func (c *cluster) comesBackAsAnother(p *process) {
 	c.t.Helper()
 	old := ""

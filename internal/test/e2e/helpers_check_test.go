@@ -14,27 +14,47 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A record is a line that a driver or the test logs: "TIME KIND SUBJECT N TEXT".
+// A record is one line logged by a driver (a client program of TestHelpers) or by the test itself.
+// Its format is "TIME KIND SUBJECT N TEXT". The lists below give each KIND, followed by what its
+// SUBJECT, N and TEXT hold. A "-" marks an unused field.
 //
-//	ready                 the driver has subscribed
-//	enter LEASE TOKEN     work under a lock, office or job begins; for a job, TEXT is the attempt
-//	lost LEASE TOKEN      the holder was notified of the loss
-//	leave, finish, fail   likewise: work ends, before the release, ack or fail is sent
-//	event tick N          the Nth event has arrived
-//	mirror pair UP DOWN   a mirror of probe.pair was read
-//	own-write - N WRITTEN a mirror of the counter was read after a call that returned WRITTEN
-//	live pair UP DOWN     the live query probe:both was read
-//	changed pair UP       its callback was called
-//	visit USER N          a call of probe:visit for USER has returned N
-//	visit-failed USER     such a call has failed, and may have happened
-//	mine USER N NAME      the live query probe:mine of USER was read after that, and had these fields
-//	took WHAT MS          a call or a wait has ended
-//	outage, error WHAT    a helper has raised a transient error, or any other
-//	left - N              the driver is done, and has N threads or tasks left
-//	exit                  its process has ended
-//	put JOB, emit - N     logged by the test
-//	fault KIND MS         logged by the test, at the end of the fault
-//	starved cpu MS        logged by the test, for a driver that the host has kept waiting
+// A lease is a lock, an elected office or a job from the queue. Drivers log these records about
+// leases, where TOKEN is the fencing token:
+//
+//	enter LEASE TOKEN    the driver starts work under the lease; for a job, TEXT is the attempt number
+//	lost LEASE TOKEN     the driver was notified that it has lost the lease
+//	leave LEASE TOKEN    the driver has stopped working, and is about to release the lease
+//	finish LEASE TOKEN   the driver has completed a job, and is about to acknowledge it
+//	fail LEASE TOKEN     the driver is about to report that a job has failed
+//
+// Drivers log these records about the data that they receive. UP and DOWN are two counters of the
+// object "probe" whose sum must always be zero.
+//
+//	event tick N                  the Nth "tick" event has arrived
+//	mirror pair UP DOWN           the driver read the counters from a mirror
+//	live pair UP DOWN             the driver read the counters from the live query probe:both
+//	changed pair UP               the callback of that live query was called
+//	own-write counter N WRITTEN   counter:inc returned WRITTEN, and a mirror then showed N
+//	visit USER N                  a call of probe:visit on behalf of USER returned N
+//	visit-failed USER             such a call failed, but may have taken effect
+//	mine USER N NAME              USER's live query probe:mine then showed N visits by the user NAME
+//
+// Drivers log these records about their own progress, where WHAT names an operation:
+//
+//	ready          the driver has subscribed to events
+//	took WHAT MS   a call or a wait has ended after MS milliseconds
+//	outage WHAT    the operation failed with a transient error
+//	error WHAT     the operation failed with any other error
+//	left - N       the driver is done, and N of its threads or tasks are still running
+//
+// The test logs these records:
+//
+//	put JOB          it has added a job to the queue
+//	emit - N         it has emitted the Nth "tick" event
+//	fault KIND MS    a fault has just ended, after MS milliseconds
+//	starved cpu MS   a driver has been waiting for a CPU for MS milliseconds
+//	exit             a driver's process has ended
+//	left - N         N client connections are still open after the drivers have finished
 type record struct {
 	at                    time.Time
 	driver, kind, subject string
@@ -81,8 +101,8 @@ func (h *history) report(rule, driver, format string, args ...any) {
 
 const recordTime = "15:04:05.000"
 
-// of returns the records of the given kind. If driver is not empty, it returns only the records of
-// that driver.
+// The method "of" returns the records of the given kind. If driver is not empty, it returns only
+// the records that the client program of that name logged.
 func (h *history) of(kind, driver string) (out []record) {
 	for _, r := range h.records {
 		if r.kind == kind && (driver == "" || r.driver == driver) {
@@ -92,7 +112,8 @@ func (h *history) of(kind, driver string) (out []record) {
 	return out
 }
 
-// A tenure is the period during which one client held a lock, office or job with one fencing token.
+// A tenure is the period during which one client held a lease (a lock, an elected office or a job)
+// with one fencing token.
 type tenure struct {
 	enter record
 	// end is the first "lost", "leave", "finish" or "fail" record of the tenure. It is zero if
@@ -100,8 +121,8 @@ type tenure struct {
 	end record
 }
 
-// tenures returns, for each lock, office or job, the periods in which it was held, ordered by
-// fencing token.
+// tenures returns, for each lease (a lock, an elected office or a job), the periods in which it was
+// held, ordered by fencing token.
 func (h *history) tenures() map[string][]*tenure {
 	type key struct {
 		driver, lease string
@@ -164,8 +185,8 @@ func (h *history) check() []violation {
 	return h.violations
 }
 
-// A faultFinder reports whether a fault affected a driver during a period. An empty kind matches any
-// fault.
+// A faultFinder reports whether a fault of the given kind affected a driver (a client program)
+// during a period. An empty kind matches any fault.
 type faultFinder func(kind, driver string, from, to time.Time) bool
 
 func (h *history) checkHolders(lease string, tenures []*tenure, during faultFinder) {
@@ -217,9 +238,9 @@ func (h *history) checkEvents(driver string) {
 	}
 }
 
-// checkPair checks a driver's reads of the probe object's pair of counters: they must be
-// consistent, never go backwards, and not be too old. kind is "mirror" or "live", depending on how
-// the pair was read.
+// checkPair checks what a driver (a client program) read from the two counters of the object
+// "probe". Their sum must be zero, and a read must neither go back in time nor be too stale. kind
+// is "mirror" or "live", depending on whether the driver read a mirror or a live query.
 func (h *history) checkPair(kind, driver string, during faultFinder) {
 	// age is how old a value may be when it is logged: the staleness limit, plus some time for
 	// logging the read.

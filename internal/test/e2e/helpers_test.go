@@ -42,18 +42,27 @@ const (
 // users.
 var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 
-// TestHelpers runs the real clients against three nodes under faults, and checks the history
-// that they record against docs/GUARANTEES.md.
+// TestHelpers tests the client libraries' helpers for locks, elections, queues and the like. It
+// runs client programs against three nodes while injecting faults, and checks what the programs log
+// against docs/GUARANTEES.md.
 //
-// Each driver, testdata/clients/helpers.*, does all this at once through one client until the file
-// "stop" appears. It competes for the lock "shared", keeps "long-NAME" for as long as it can,
-// and takes "brief-NAME" again and again, staying after a slow acquisition. It waits a second
-// for the lock "taken", calls a counter, and calls an object that is sometimes migrating. It
-// consumes jobs, stopping its consumer often, and follows the topic "tick". Lua also campaigns;
-// the others read mirrors. Those in liveDrivers also read the live query probe:both, and act for
-// the users NAME-a and NAME-b, each of whom calls probe:visit and reads the live query probe:mine.
+// The programs, called drivers, are in testdata/clients/helpers.*. Each does all of the following
+// concurrently, through one client, until the file "stop" appears. NAME is the driver's name.
 //
-// The seed fixes the faults and the jobs, but not how the processes interleave.
+//   - It competes with the other drivers for the lock "shared".
+//   - It holds the lock "long-NAME" for as long as it can.
+//   - It repeatedly acquires the lock "brief-NAME". It releases the lock at once, unless acquiring
+//     it was slow, in which case it holds it for one TTL.
+//   - It waits one second for the lock "taken", which it must never get.
+//   - It calls a counter, and an object that is sometimes being migrated.
+//   - It consumes jobs from a queue, and often stops and restarts its consumer.
+//   - It receives the events of the topic "tick".
+//
+// The Lua drivers also campaign in an election, and the others read mirrors (local copies of
+// replicated state). The drivers in liveDrivers also read the live query probe:both. On behalf of
+// each of the users NAME-a and NAME-b, they call probe:visit and read the live query probe:mine.
+//
+// The seed determines the faults and the jobs, but not how the processes interleave.
 func TestHelpers(t *testing.T) {
 	if *helpersRounds == 0 {
 		t.Skip("takes a minute: make helpers")
@@ -256,9 +265,10 @@ func within(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// tick repeatedly emits the "tick" event, and takes each driver's private lock as soon as that lock
-// is free. It records a slow response as a fault, because the cluster is then not healthy, whether
-// or not the test is the cause.
+// tick repeatedly calls probe:tick, which emits the "tick" event. That method also briefly takes
+// any of the drivers' own locks ("long-NAME" and "brief-NAME") that has just become free. A slow
+// response is recorded as a fault, because it shows that the cluster is not healthy, even if the
+// test is not the cause.
 func (r *helperRun) tick(ctx context.Context) {
 	var locks []string
 	for _, name := range r.history.drivers {
@@ -275,17 +285,18 @@ func (r *helperRun) tick(ctx context.Context) {
 			r.noteFault("slow", began)
 		}
 		r.note(record{at: time.Now(), driver: "test", kind: "emit", n: n})
-		// The call held each of these locks at some unknown moment between began and now. Record
-		// the entry as late and the exit as early as possible, so that only a definite overlap is
-		// reported.
+		// The call held each of these locks at some unknown moment while it was in flight. Record
+		// the acquisition as late and the release as early as possible, so that the checks report
+		// only a definite overlap with another holder.
 		for lock, token := range tokens {
 			r.note(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}
 	}
 }
 
-// produce puts jobs into the queue. Some jobs take longer than their TTL, some fail once, and some
-// are so large that a session can't keep the response that contains them.
+// produce puts jobs into the queue. Some jobs take longer than their TTL, and some fail on their
+// first attempt. Some are so large that the cluster can't store the response that delivers them, so
+// it can't resend that response when a client retries.
 func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 	for n := 1; ctx.Err() == nil; n++ {
 		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
@@ -301,8 +312,8 @@ func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-// noteStalls records periods in which the host was too busy to run this process. The
-// drivers count as paused during them.
+// noteStalls records the periods in which the host was too busy to run this process. The checks
+// assume that the client programs (drivers) were also paused during those periods.
 func (r *helperRun) noteStalls(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()

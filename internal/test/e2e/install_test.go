@@ -152,7 +152,8 @@ func firstSession(t *testing.T, bin string) {
 	p := pageWithInstalled(t, "README.md", bin)
 	checked := false
 	for _, s := range parsePage(contents(t, "../../../README.md")) {
-		// A step without a command starts the next code block, so the first session is over.
+		// A step without a command marks the start of the next code block. Stop there if an earlier
+		// block's output has been checked.
 		if checked && s.command == "" {
 			break
 		}

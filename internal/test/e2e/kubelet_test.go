@@ -27,9 +27,10 @@ const (
 	podsMax     = 4
 )
 
-// kubelet replaces the node agent that a bare control plane lacks. It runs each pod as a
-// process in a chroot with the image's layout, and reports the result of its readiness probe.
-// Pod N has the address 127.0.0.(N+2), /etc/hosts replaces DNS, and a free port replaces 7400.
+// kubelet is a fake of the Kubernetes agent that runs pods, which the test's control plane lacks.
+// It runs each pod as a process in a chroot with the container image's layout, and reports the
+// result of the pod's readiness probe. Pod N has the address 127.0.0.(N+2). Names are resolved
+// through /etc/hosts instead of DNS, and a free port is used instead of 7400.
 type kubelet struct {
 	api   string
 	http  *http.Client

@@ -27,8 +27,8 @@ const (
 	manifest = "contrib/kubernetes/syncsh.yaml"
 )
 
-// kube is a Kubernetes control plane on loopback. The embedded cluster is used to run syncsh
-// commands against the pods.
+// kube is a Kubernetes control plane that listens on loopback. It embeds the type cluster only for
+// the methods that run syncsh commands against the pods.
 type kube struct {
 	*cluster
 	kubelet *kubelet
@@ -108,8 +108,8 @@ func (k *kube) awaitReady(want string) {
 	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
 }
 
-// stuckRollout runs rollout.sh until the script reports the given progress and a refused eviction,
-// and stuck returns true.
+// stuckRollout runs rollout.sh and expects it to get stuck. It waits until the script reports the
+// given progress and a refused eviction, and then until the function "stuck" returns true.
 func (k *kube) stuckRollout(progress string, stuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}

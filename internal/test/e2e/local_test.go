@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// Python and TypeScript programs check mirrors, futures and helpers against a LocalNode. Their
-// clients are generated from script files, without a running cluster.
+// Python and TypeScript programs test their client library against a LocalNode, the class that
+// starts a node for the program itself. Their clients are generated from Lua files, without a
+// running cluster.
 func TestClientsLocalNode(t *testing.T) {
 	runLocalPrograms(t, "local", "testdata/clients/local.lua", "counter", "queue")
 }

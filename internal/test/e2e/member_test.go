@@ -17,7 +17,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Three programs form a cluster with LocalNode, in each language, with and without a key.
+// Three instances of a program form a cluster, each running its own node through the client
+// library's class LocalNode. The test runs in Python and TypeScript, with and without a cluster
+// key.
 func TestClientsAreTheCluster(t *testing.T) {
 	needClients(t)
 	dir, commands := newCluster(t, 0).writeClients("member", "../../../scripts/counter.lua")

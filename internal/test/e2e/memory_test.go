@@ -36,8 +36,8 @@ var (
 
 const (
 	memoryCap = 512 << 20
-	// overload is the factor by which each load exceeds the limit of the memory holder (a part of
-	// the node's memory budget) that it targets.
+	// A node's memory budget is divided into parts called holders, each with its own limit.
+	// overload is how many times that limit the test tries to put into a holder.
 	overload = 10
 	// missed is how much data is written while a lagging node is down, as a multiple of the log's
 	// memory limit.
@@ -86,8 +86,9 @@ type strain struct {
 	open  []net.Conn                    // kept open until the phase ends
 }
 
-// loads maps the name of each memory holder to a function that tries to fill it with the given
-// number of bytes. The load for "log" also puts pressure on the holder "peers".
+// loads maps the name of each memory holder (a part of a node's memory budget) to a function that
+// tries to fill it with the given number of bytes. The function for "log" also puts pressure on the
+// holder "peers".
 var loads = map[string]func(s *strain, bytes int64){
 	"sessions": func(s *strain, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
@@ -95,7 +96,8 @@ var loads = map[string]func(s *strain, bytes int64){
 			c := s.native(s.leader().addr)
 			defer c.Close()
 			// Open sessions and abandon them. Each makes one call with the highest sequence number
-			// that its window allows, and acknowledges nothing.
+			// allowed, and never acknowledges a response, so the node has to keep as much as
+			// possible for the session.
 			for range 10 {
 				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
 					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
@@ -144,8 +146,8 @@ var loads = map[string]func(s *strain, bytes int64){
 		const size = 8 << 20
 		frame := requestFrame(wire.OpPropose, make([]byte, size))
 		body := fmt.Appendf(nil, "POST /v1/call/hog/ignore HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat(" ", size-1))
-		// Send a native and an HTTP request without their last byte, so that the node has to keep
-		// buffering both.
+		// Send one request in the native protocol and one over HTTP, each without its last byte, so
+		// that the node has to keep buffering both.
 		s.onEach(bytes/size/2, func(addr string) {
 			s.native(addr).Write(frame[:len(frame)-1])
 			s.socket(addr).Write(body)
@@ -197,8 +199,8 @@ var loads = map[string]func(s *strain, bytes int64){
 }
 
 // TestMemory starts three nodes with 512 MiB each and fills their state quota. It then overloads
-// each memory holder on its own, and finally all of them together. No node may die, and no
-// acknowledged call may be lost.
+// each part of their memory budget (each "holder") on its own, and finally all parts together. No
+// node may die, and no acknowledged call may be lost.
 func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
@@ -364,7 +366,8 @@ func (s *strain) phase(name string, run func()) {
 	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
 }
 
-// transient reports whether the named memory holder should be empty once a node has no clients.
+// transient reports whether the named part of a node's memory budget should be unused once the node
+// has no clients.
 func transient(holder string) bool {
 	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
 }
@@ -382,8 +385,8 @@ func (s *strain) counted(err error) {
 	}
 }
 
-// sample polls the nodes' status, and updates each memory holder's peak usage and its highest Shed
-// count.
+// sample fetches the nodes' status and updates s.peaks. For each part of the memory budget, it
+// keeps the highest usage and the highest count of refused or evicted items.
 func (s *strain) sample() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
@@ -405,8 +408,8 @@ func (s *strain) sample() {
 	}
 }
 
-// refused records that a memory holder refused a request. It is for holders whose refusals do not
-// appear in the node's status.
+// refused records that a request was refused because the named part of the memory budget was full.
+// It is needed for those parts whose refusals do not appear in the node's status.
 func (s *strain) refused(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -415,8 +418,8 @@ func (s *strain) refused(holder string) {
 	s.peaks[holder] = h
 }
 
-// awaitPressure waits until the named memory holder has shed load or is more than a quarter full,
-// which shows that the test's load has reached it.
+// awaitPressure waits until the test's load has reached the named part of the memory budget: that
+// is, until the part has refused or evicted something, or is more than a quarter full.
 func (s *strain) awaitPressure(name string) {
 	deadline := time.Now().Add(30 * time.Second)
 	s.await("pressure on "+name, func() bool {
@@ -521,8 +524,8 @@ func (s *strain) snapshot(p *process) error {
 	return err
 }
 
-// spread calls do n times on the given number of goroutines, stopping early if
-// a node dies.
+// spread calls the function "do" n times, spread over the given number of goroutines. It stops
+// early if a node dies.
 func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
@@ -536,7 +539,7 @@ func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
 	all.Wait()
 }
 
-// onEach calls do n times for each node, all at once.
+// onEach calls the function "do" n times with each node's address. All calls run concurrently.
 func (s *strain) onEach(n int64, do func(addr string)) {
 	nodes := int64(len(s.nodes))
 	s.spread(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })

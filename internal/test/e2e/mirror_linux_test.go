@@ -24,8 +24,8 @@ function T.replicated:fill(from, to) for i = from, to do self.rows["k" .. i] = "
 function T.replicated:set(k, v) self.rows[k] = v end
 `
 
-// startMirrored starts durable nodes with a table of the given number of rows. It returns the nodes
-// and one client for each, with the leader first.
+// startMirrored starts durable nodes whose state has a Lua table with the given number of rows. It
+// returns the nodes and one client for each, with the leader first.
 func startMirrored(b *testing.B, count, rows int) (nodes []*process, clients []*client.Client) {
 	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, count)
 	for _, addr := range addrs {
@@ -70,7 +70,8 @@ func percentile(times []time.Duration, p int) float64 {
 }
 
 // BenchmarkMirrorLatency compares a call's latency with the time until its effect is visible in
-// another client's mirror. Both times are measured from the start of the call.
+// another client's mirror (a local copy of replicated state). Both times are measured from the
+// start of the call.
 func BenchmarkMirrorLatency(b *testing.B) {
 	_, clients := startMirrored(b, 3, 0)
 	writer := clients[0]

@@ -19,24 +19,30 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A documentation page is executed as a reader would follow it: from top to bottom,
-// with each fenced block handled according to its kind.
+// The code in this file executes a Markdown document from top to bottom, as a reader would follow
+// it. The word after a code block's opening fence determines what is done with the block.
 //
-//	console, cluster   "$ " lines are typed into a shell that the whole page shares. The "> "
-//	                   lines after a command are typed at that command's prompt.
-//	console NAME       likewise, but in a terminal of that name. The command keeps running,
-//	                   and a later block of that name without a command continues it.
-//	repl               "> " lines are typed at the prompt of bin/syncsh.
-//	lua, python, ts    a block that begins with "-- FILE", "# FILE" or "// FILE" is saved
-//	                   under that name.
+// In a "console" or "cluster" block, lines that start with "$ " are typed into a shell that the
+// whole document shares. Lines that start with "> " are typed at the prompt of the preceding
+// command.
 //
-// All other lines are expected output. "..." matches anything within a line. A quoted
-// string also matches without its quotes, because a reader has a terminal and the test
-// has a pipe. Ports 7400 to 7405 are replaced by free ones. The commands cat and grep are
-// repeated until their output matches, since a background job may still be writing the
-// file. After commands that start nodes, the test waits for the nodes.
+// A "console NAME" block works the same way, but uses a separate terminal with that name. Its
+// command keeps running, so a later block with the same name and no command can continue it.
+//
+// In a "repl" block, lines that start with "> " are typed at the prompt of bin/syncsh.
+//
+// A "lua", "python" or "ts" block whose first line is a comment with a file name, such as "--
+// shop.lua", is saved as that file.
+//
+// All other lines are expected output, in which "..." matches any text within a line. A quoted
+// string also matches without its quotes, because syncsh prints the quotes only to a terminal and
+// the test uses a pipe.
+//
+// Ports 7400 to 7405 are replaced by free ones. The commands cat and grep are repeated until their
+// output matches, since a background job may still be writing the file. After commands that start
+// nodes, the test waits until the nodes have a leader.
 
-// step is an input to type, and the output that it must produce.
+// step is one command or input from a document's code block, and the output that it must produce.
 type step struct {
 	kind, name string // kind and name of the fenced block
 	line       int

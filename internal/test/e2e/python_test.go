@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The Python client can use live queries, act for users, and wait for locks and jobs, with a
-// login that may only call methods.
+// The Python client can use live queries, make calls on behalf of other users, and wait for locks
+// and jobs, even if its login has only the permission to call methods.
 func TestPythonLiveQueriesAndActing(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -87,8 +87,8 @@ func TestRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %v, want %d", method, got, err, want)
 		}
 	}
-	// batches calls a method repeatedly, passing it consecutive ranges of numbers, for as long as
-	// more returns true. It returns the last number that it passed.
+	// batches calls a method repeatedly, passing it consecutive ranges of numbers, while the
+	// function "more" returns true. It returns the last number that it passed.
 	batches := func(more func(from int) bool, method string, args ...any) (last int) {
 		var wg sync.WaitGroup
 		defer wg.Wait()

@@ -54,7 +54,8 @@ func startRelay(t *testing.T, node string) *relay {
 
 func (r *relay) addr() string { return r.Addr().String() }
 
-// forward copies data from one connection to the other, until either closes or pass returns false.
+// forward copies data from one connection to the other, until a connection closes or the function
+// "pass" returns false.
 func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 	defer to.Close()
 	defer from.Close()

@@ -62,8 +62,8 @@ func (c *cluster) copyKey(to string) {
 	}
 }
 
-// as runs a command with an additional environment variable, and returns its exit
-// code and combined output.
+// The method "as" runs a syncsh command with an additional environment variable, such as a user's
+// login. It returns the exit code and the combined output.
 func (c *cluster) as(env string, args ...string) (code int, out string) {
 	c.t.Helper()
 	cmd := exec.Command(binary, args...)
@@ -347,7 +347,7 @@ func (c *cluster) strangersCostLittle(t *testing.T) {
 	}
 }
 
-// memory returns the memory of the process in KiB.
+// memory returns the resident memory of the process in KiB.
 func (p *process) memory(t *testing.T) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))

@@ -37,8 +37,8 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		fmt.Fprintf(&want, `{"$key":%d,"$value":"x%0100d"}`+"\n", i, i)
 	}
 
-	// importWith pipes the rows into syncsh import, and calls midway after writing half of them. A
-	// pipe buffers little data, so the import is in progress at that point.
+	// importWith pipes the rows into syncsh import, and calls the function "midway" after writing
+	// half of them. A pipe buffers little data, so the import is in progress at that point.
 	importWith := func(midway func(*os.Process), args ...string) (string, error) {
 		cmd := c.command(append([]string{"import", "-c", c.connect(), "--timeout", patience.String(), "journal", "add", "-"}, args...)...)
 		var out strings.Builder

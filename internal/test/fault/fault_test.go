@@ -33,8 +33,8 @@ func content(t *testing.T, path string) []byte {
 	return b
 }
 
-// half creates a file with two synced sectors of 'a', and then overwrites both with 'b' without
-// syncing.
+// half sets up a file with unsynced changes: it writes and syncs two sectors of 'a', and then
+// overwrites both with 'b' without syncing.
 func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")

@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// These are the objects that the model test uses. The migration of bonus pays into accounts.
+// These are the objects that the model test uses: two prototypes, which scripts define, and four
+// instances of them. The migration of the object "bonus" pays money into the object "accounts".
 // Migrations run in name order, so the instances are named to sort both before and after their
 // prototypes.
 var (

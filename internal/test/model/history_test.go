@@ -56,8 +56,9 @@ func checkAt(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkBlame checks that blame reports exactly the log indexes at which a reader would have seen a
-// new value at a random path.
+// checkBlame checks Past.Blame, which finds the commands that changed a path in an object's state.
+// For a random path, it must return exactly the log indexes at which a reader would have seen a new
+// value.
 func checkBlame(r *run, p *past.Past) error {
 	random := r.random()
 	where := place{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
@@ -80,9 +81,10 @@ func checkBlame(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkRehearse rehearses a deploy over two ranges of the log that contain no real deploy. For the
-// longest such range, it deploys the scripts that were already in effect. For the first range,
-// which starts from the empty state, it deploys a stepwise migration that changes nothing.
+// checkRehearse checks Past.Rehearse, which replays past calls with different scripts to preview a
+// deploy. It uses two ranges of the log in which no scripts changed. The longest such range is
+// replayed with the scripts that were already in effect. The range at the start of the log is
+// replayed with a script whose stepwise migration changes nothing.
 func checkRehearse(r *run, p *past.Past) error {
 	var from, to, firstEnd, start raft.Index
 	for _, e := range r.entries[3:] {

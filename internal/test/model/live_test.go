@@ -21,8 +21,9 @@ func (q *liveQuery) Result(result []byte) { q.result = decodeResult(result) }
 func (q *liveQuery) Delayed([]byte)       {}
 func (q *liveQuery) Evicted()             { panic("a live query was evicted without a limit") }
 
-// checkLive starts live queries at random times. After each entry, each result must match a fresh
-// run of the query, unless a migration is hiding an object.
+// checkLive starts live queries at random times. After each log entry, the result of each live
+// query must match that of running the query again, unless its object is unavailable because of a
+// migration.
 func checkLive(r *run) error {
 	m, random := newMachine(), r.random()
 	live := luafsm.NewLive(luafsm.NewQuerier())

@@ -14,8 +14,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// checkRestore replays the log on a state machine that is often snapshotted and restored, and that
-// also executes dry runs and explains calls between entries. None of that may change the results.
+// checkRestore replays the log on a state machine that is often snapshotted and restored. Between
+// log entries, that state machine also serves dry runs and Explain queries. None of that may change
+// the results.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -75,8 +76,9 @@ func checkBatching(r *run) error {
 	return nil
 }
 
-// settle lifts the state quota, fixes the migration bug, and then ticks as a leader would until no
-// work is left. Migrations must finish even though a timer is always due.
+// settle brings the state machine to rest. It removes the state quota, fixes the bug that halts
+// migrations, and then applies tick commands as a leader would until no work is left. Migrations
+// must finish even though a timer is always due.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
@@ -106,9 +108,10 @@ func settle(r *recorder) error {
 	return nil
 }
 
-// checkTimers checks that timers fire at most once, in order, and between migration steps. It
-// returns the timers that must still fire without help from an operator or a deploy, keyed by the
-// index that set them.
+// checkTimers checks that timers fire at most once and in order, and that they fire between the
+// steps of a migration. It returns the timers that are still pending and must eventually fire
+// without an operator's help or a deploy. The map's keys are the log indexes at which the timers
+// were set, and its values are the timers' objects.
 func checkTimers(r *run) (waiting map[any]string, err error) {
 	waiting = map[any]string{}
 	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
@@ -156,7 +159,8 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 	return waiting, nil
 }
 
-// checkDraws checks that no two calls or migration steps generate the same UUID.
+// checkDraws checks the state machine's random numbers: no two calls or migration steps may
+// generate the same UUID.
 func checkDraws(r *run) error {
 	drawn := map[string]bool{}
 	for _, s := range r.steps[r.since:] {
@@ -173,9 +177,11 @@ func checkDraws(r *run) error {
 	return nil
 }
 
-// checkStepwise migrates some states of the run in two ways and compares the results: stepwise in a
-// single deploy, and with ordinary migrations, first of accounts and then of bonus. The stepwise
-// deploy may be rejected only if bonus pays into accounts during the deploy itself.
+// checkStepwise checks that a stepwise migration, which is spread over several log entries, gives
+// the same result as an ordinary one. It takes random states of the run and migrates the objects
+// "accounts" and "bonus" in two ways: with an ordinary deploy for each, and with one stepwise
+// deploy for both. The stepwise deploy may be rejected only if "bonus" pays into "accounts" within
+// the deploy's own log entry.
 func checkStepwise(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries[:len(r.entries)-1] {
@@ -234,8 +240,8 @@ func (p place) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// in returns the value at path p in the state after step s. The result "available" is false while
-// the object is being migrated.
+// The method "in" returns the value at path p in the state after step s. The result "available" is
+// false while the object is being migrated.
 func (p place) in(s step) (value any, available bool) {
 	read := s.objects[p.object]
 	return at(at(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded

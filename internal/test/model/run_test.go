@@ -12,13 +12,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// run is a log and the state machine's response to each command.
+// A run is one random test case: a Raft log, and the state machine's response to each command in
+// it.
 type run struct {
 	seed    uint64
 	entries []entry
 	steps   []step // by log index; steps[0] is the empty state
-	// since is the log index of the upgrade to the machine version under test. The checks ignore
-	// known bugs of earlier versions before this index.
+	// The field "since" is the log index at which the run upgrades to the state machine version
+	// under test. Before that index, the checks ignore known bugs of earlier versions.
 	since raft.Index
 }
 
@@ -52,8 +53,9 @@ type summary struct {
 	results   string
 }
 
-// generate creates and records the random run for a seed. A third of the runs begin at the previous
-// machine version and are upgraded partway, if possible while a migration is running.
+// generate creates and records the random run for a seed. A third of the runs begin with the
+// previous state machine version and are upgraded partway, if possible while a migration is
+// running.
 func generate(seed uint64, version int) *run {
 	const entries = 120
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), recorder: newRecorder(seed), sent: [][]byte{command.AppendTick(nil)}}

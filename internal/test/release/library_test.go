@@ -59,9 +59,10 @@ func (c *continued) pass(seconds int64) {
 	}
 }
 
-// The current built-in objects can be deployed over those of a past release within a small budget,
-// whatever the size of the state. They must keep working with the data that before.lua stored in
-// that release, both before and after the machine version is upgraded.
+// Deploying the current built-in objects over those of a past release must take little work,
+// whatever the size of the state. The objects must keep working with the data that the fixture
+// script before.lua stored under that release, both before and after the state machine version is
+// upgraded.
 func TestLibraryOverReleasedState(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

@@ -62,8 +62,9 @@ func unpack(t *testing.T, fixtures string) string {
 	}
 }
 
-// replay applies the log after m's index. It returns a line for each entry: the index, the
-// digest, the steps and bytes charged, and a checksum of the results.
+// replay applies the log entries that m has not applied yet. It returns a line for each entry, with
+// the entry's index, the state's digest, the execution cost that was charged (in steps and bytes),
+// and a checksum of the results.
 func replay(t *testing.T, log *persist.Past, m *luafsm.Machine) (trace []string) {
 	err := log.Entries(m.Index(), func(e raft.Entry, _ bool) error {
 		var results luafsm.Results
@@ -79,8 +80,8 @@ func replay(t *testing.T, log *persist.Past, m *luafsm.Machine) (trace []string)
 	return trace
 }
 
-// Replaying a release's log gives the recorded digests, charges and results, both from the start
-// and from its snapshot.
+// Replaying a past release's log must give the state digests, execution costs and results that the
+// release itself recorded, both from the start of the log and from the release's snapshot.
 func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		log := must(persist.OpenPast(unpack(t, fixtures), nil))

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// seedsThorough is the number of seeds that make thorough runs. Every counter in stats.go must be
-	// non-zero after that many.
+	// seedsThorough is the number of seeds that are run by "make thorough". After that many seeds,
+	// every counter in stats.go must be non-zero.
 	seedsThorough = 300
 	// A run of at least classSeeds seeds must inject each class of fault at least classMin times.
 	classMin   = 1000

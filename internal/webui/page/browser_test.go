@@ -78,8 +78,9 @@ func (b *browser) until(js string) {
 	b.await("Boolean(" + js + ")")
 }
 
-// notice makes the web page itself watch for a condition that may be true too briefly for the until
-// method to see. It returns a JavaScript expression that is true once the condition has occurred.
+// notice makes the web page itself watch for a condition, which may be true so briefly that polling
+// with b.until would miss it. It returns a JavaScript expression that is true once the condition
+// has occurred.
 func (b *browser) notice(js string) (noticed string) {
 	b.t.Helper()
 	noticed = fmt.Sprintf("window[%q]", js)

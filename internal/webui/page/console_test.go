@@ -142,8 +142,9 @@ func (r records) span() string {
 	return text
 }
 
-// The console can jump directly to any page of rows in a large table. The view of the enclosing
-// table shows only the large table's size, not its contents.
+// The console splits a large Lua table into pages of rows, and can jump directly to any of them.
+// When it shows the Lua table that contains the large one, it gives only the large table's size,
+// not its contents.
 func TestRecordsOfALargeTable(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -176,9 +177,9 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 }
 
-// In the console's table view, keys of different types look different, and each key can be followed
-// to its value. A large value is not sent to the browser in full, and does not reduce the number of
-// rows on a page.
+// When the console shows a Lua table, keys of different types look different, and the user can open
+// the value of any key. A large value is not sent to the browser in full, and does not reduce the
+// number of rows shown at once.
 func TestRecordsOfUnusualTables(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -224,8 +225,8 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	}
 }
 
-// Reviewing a deploy changes nothing. Confirming it does not overwrite another deploy that was
-// made after the review.
+// The console lets the user review a deploy before confirming it. The review changes nothing, and
+// confirming must not overwrite another deploy that was made after the review.
 func TestDeployMatchesReview(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -268,8 +269,8 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	}
 }
 
-// The console's completion works before any input has been run. When a web page stops sending
-// requests, the Lua code that it started must stop making writes.
+// The web console's Tab completion works before any input has been run. When the browser stops
+// sending requests, the Lua code that it started must stop making writes.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
 	e, err := repl.StartEmbedded(t.Context(), "", "test")

@@ -120,12 +120,12 @@ func TestSite(t *testing.T) {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
 	files := http.FileServer(http.Dir(dir))
-	for _, theme := range effort.Pick(nil, themes[:1], themes) { // TestVisit has the other theme
+	for _, theme := range effort.Pick(nil, themes[:1], themes) { // TestVisit covers the other theme
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				// Some web servers declare this file as gzip-encoded and others do not. Cover the
-				// first kind in the run with the dark theme.
+				// Some web servers send this file with "Content-Encoding: gzip" and others do not.
+				// To cover both, send the header only in the subtest for the dark theme.
 				if theme.dark && r.URL.Path == "/play.bin" {
 					w.Header().Set("Content-Encoding", "gzip")
 				}
@@ -140,8 +140,8 @@ func TestSite(t *testing.T) {
 	}
 }
 
-// whole fails the test if any text is clipped or covered, except for text that ends in
-// an ellipsis and is shown in full on hover.
+// whole checks that all text on the page is fully visible. It fails the test if any is clipped or
+// covered, except for text that ends in an ellipsis and is shown in full on hover.
 func (b *browser) whole() {
 	b.t.Helper()
 	cut := b.eval(`[...document.querySelectorAll("button, #say p, header *, .foot *, th, #legend li, #out pre, .label div")].filter(e => {
@@ -163,7 +163,7 @@ var themes = []struct {
 
 func TestVisit(t *testing.T) {
 	t.Parallel()
-	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) { // TestSite has the other theme
+	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) { // TestSite covers the other theme
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			b := openBrowser(t, start(t), theme.width, theme.height, theme.dark)
@@ -209,7 +209,7 @@ func TestWrite(t *testing.T) {
 	b.key("Enter", 13)
 	b.until(`document.querySelector("#out pre:last-child").textContent === "1"`)
 	b.until(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
-	calls := effort.Pick(500, 500, 3000) // would time out if every call were as slow as the first
+	calls := effort.Pick(500, 500, 3000) // enough calls to time out unless later ones are faster than the first
 	b.run(fmt.Sprintf("for i = 1, %d do counter:inc() end return counter.value", calls))
 	b.until(fmt.Sprintf(`document.querySelector("#out pre:last-child").textContent === "%d"`, calls))
 	b.clean()

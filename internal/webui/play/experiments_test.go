@@ -30,8 +30,8 @@ func (g *page) row(pattern string) {
 	}
 }
 
-// settled waits until all nodes are up, have applied the same index, and hold
-// the given value.
+// settled waits until all nodes are up, have applied the log up to the same index, and show the
+// given text as the state of their first object.
 func (g *page) settled(value string) {
 	g.t.Helper()
 	g.until("settled", func() bool {

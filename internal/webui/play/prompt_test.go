@@ -137,7 +137,7 @@ func TestBudget(t *testing.T) {
 		`table.concat({("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8)})`,
 		`coroutine.wrap(function() while true do end end)()`, `string.find(("a"):rep(1e5), (".-"):rep(50) .. "b")`,
 	}
-	if effort.Pick(false, false, true) { // each takes seconds to spend its budget
+	if effort.Pick(false, false, true) { // only in thorough runs: these inputs take seconds to reach a limit
 		inputs = append(inputs, `while true do pcall(error) end`, `local t = {} for i = 1, 1e12 do t[i] = i end`)
 	}
 	for _, input := range effort.Sample(inputs, 3, 1) {
