@@ -23,14 +23,17 @@ class _LiveQuery(_Mirror, typing.Generic[_T]):
     ) -> typing.Callable[[], None]:
         """Calls callback(value) when the result has changed, skipping to the latest if it is slow.
 
-        on_error(error) gets each new error of the query, and the error that ends the live query. By default they are logged.
-        They run as a mirror's callbacks do. Returns an unsubscribe function.
+        on_error(error) gets each new error of the query, and the error that ends the live query, unless you closed it.
+        By default they are logged. The callbacks run as a mirror's do. Returns an unsubscribe function.
         """
-        return super().on_change(callback, self._log if on_error is None else on_error)
+        return super().on_change(callback, on_error)
+
+    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object]:
+        report = self._log if on_error is None else on_error
+        return lambda error: None if error.code == "closed" else report(error)
 
     def _log(self, error: SyncshError) -> None:
-        if error.code != "closed":
-            logging.getLogger("syncsh").warning("the %s has failed: %s", self._subject.title, error)
+        logging.getLogger("syncsh").warning("the %s has failed: %s", self._subject.title, error)
 
     if typing.TYPE_CHECKING:  # the inherited members, with the type of the result
 

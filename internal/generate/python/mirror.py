@@ -19,6 +19,7 @@ from .stream import _Stream, _Subject
 from .threads import _in_thread, _running_loop
 from .values import SyncshError
 
+_REPEAT = 0.1  # seconds before a new `async for` raises an error again, so that a loop that retries it doesn't spin
 _RELOAD = 1.0  # the age from which a read reloads a mirror that has no threads, as in uWSGI's master
 
 
@@ -33,6 +34,7 @@ class _Mirror:
         self._streams: dict[int, _Stream] = {}  # by process, the latest last
         self._listeners: list[_Listener] = []
         self._loop: asyncio.AbstractEventLoop | None = None  # in which it was opened
+        self._raised: object = None  # the version whose error has last ended an `async for`
         _FORK_AWARE.add(self)
 
     @property
@@ -73,7 +75,10 @@ class _Mirror:
         loop = self._loop if self._copy().in_event_loop else None
         if loop is not None or inspect.iscoroutinefunction(callback) or inspect.iscoroutinefunction(on_error):
             loop = _running_loop() or loop
-        return self._listen(callback, on_error, loop, distinct=True)
+        return self._listen(callback, self._error_callback(on_error), loop, distinct=True)
+
+    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object] | None:
+        return on_error
 
     def close(self) -> None:
         self._stream().close()
@@ -213,6 +218,8 @@ class _Values:
 
         copy, cancel = self._mirror._copy(), self._mirror._listen(wake, wake, loop, distinct=False)
         try:
+            if copy.version is self._mirror._raised is not None and (copy.version is not self._seen or copy.error is not None):
+                await asyncio.sleep(_REPEAT)
             while not self._closed:
                 changed.clear()
                 if (version := copy.version) is self._seen and copy.error is None:
@@ -223,9 +230,10 @@ class _Values:
                     return value
                 except SyncshError as e:
                     if e.code == "closed":
+                        self._mirror._raised = version
                         break
                     if e.code != "stale":
-                        self._seen = version  # the error of a live query is raised once
+                        self._seen = self._mirror._raised = version  # the error of a live query is raised once
                         raise
                 await asyncio.sleep(0.1)
             raise StopAsyncIteration

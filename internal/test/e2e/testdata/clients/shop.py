@@ -200,6 +200,33 @@ def check_asyncio(app):
     asyncio.run(main())
 
 
+def check_retrying_a_failed_loop_lets_other_tasks_run(app):
+    async def main():
+        shop = AsyncShop(app)
+        await shop.show("broken")
+        async with app.live("shop", "window") as window:
+            repair = asyncio.ensure_future(shop.show("fixed"))
+            for _ in range(10_000):
+                with contextlib.suppress(SyncshError):
+                    async for value in window:
+                        assert value == "fixed"
+                        return await repair
+            raise AssertionError("the repair never ran")
+
+    asyncio.run(main())
+
+
+def check_closing_is_no_error(app):
+    async def main():
+        errors = []
+        async with app.live("shop", "who") as who:
+            who.on_change(print, errors.append)
+        await asyncio.sleep(0)  # a callback would have been scheduled by now
+        assert errors == []
+
+    asyncio.run(main())
+
+
 def check_a_forked_child_has_a_connection_of_its_own(app):
     shop, seen = Shop(app.acting_as("shop:forked")), queue.SimpleQueue()
     with shop.live.mine() as mine, shop.live.who() as who:
