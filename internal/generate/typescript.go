@@ -136,14 +136,14 @@ func (c *client) tsLiveQuery(kind container, m method) {
 			name += "_"
 		}
 		declared = append(declared, name+"?: _MirrorOptions")
-		options = append(options, "..."+name)
+		options = append(options, "..._liveOptions("+name+")")
 	}
 	options = append(options, fmt.Sprintf("returns: %d", m.returns()))
 	key := m.called
 	if key == "__proto__" { // as a plain key it would set the prototype
 		key = "[" + quoted(key) + "]"
 	}
-	fmt.Fprintf(c, "%s      %s: (%s): Promise<_Mirror<%s>> =>\n", tsDoc("      ", strings.TrimSpace(m.doc)), key, strings.Join(declared, ", "), c.tsResults(m))
+	fmt.Fprintf(c, "%s      %s: async (%s): Promise<_Mirror<%s>> =>\n", tsDoc("      ", strings.TrimSpace(m.doc)), key, strings.Join(declared, ", "), c.tsResults(m))
 	fmt.Fprintf(c, "        this.#cluster.live(this.#name, %s, [%s], { %s }),\n", quoted(m.name), joined(params, tsArgument), strings.Join(options, ", "))
 }
 

@@ -2,7 +2,7 @@
 import { _Result, _State } from "./content.js";
 import { _Dispatcher } from "./dispatcher.js";
 import { type _Answer, type _Call, type _Kind, _Lane } from "./lane.js";
-import { type _MirrorOptions, type _Source, _Mirror } from "./mirror.js";
+import { type _MirrorOptions, type _Source, _Mirror, _liveOptions } from "./mirror.js";
 import { type _Request, _Nodes } from "./nodes.js";
 import { type _Entries, allPages } from "./pages.js";
 import { _Store } from "./store.js";
@@ -110,6 +110,7 @@ export class Cluster {
    */
   async live<T = _Value>(object: string, method: string, args: _Value[] = [], options: _MirrorOptions & { returns?: number } = {}): Promise<_Mirror<T>> {
     if (!Array.isArray(args)) throw new globalThis.TypeError("the arguments of a live query must be an array");
+    _liveOptions(options);
     const path = `live/${encodeURIComponent(object)}/${encodeURIComponent(method)}?`;
     const request: _Request = { method: "POST", path, body: encode(args), acting: this.#acting };
     return this.#open({ object, request, content: new _Result(object, method, options.returns ?? 1) }, options);

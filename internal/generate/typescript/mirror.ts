@@ -17,6 +17,17 @@ export interface _MirrorOptions {
   maxStaleness?: number | null;
 }
 
+/** Returns the options of a live query, after checking them for callers without types. */
+export function _liveOptions<T extends _MirrorOptions>(options: T | undefined): T | undefined {
+  if (options === undefined) return options;
+  if (typeof options !== "object" || options === null || Array.isArray(options)) {
+    throw new globalThis.TypeError("a live query takes its query's arguments, then options such as { maxStaleness: 5000 }");
+  }
+  const unknown = Object.keys(options).find((name) => name !== "maxStaleness" && name !== "returns");
+  if (unknown !== undefined) throw new globalThis.TypeError(`a live query has no option "${unknown}"; it takes { maxStaleness }`);
+  return options;
+}
+
 /** What a mirror follows. */
 export interface _Source { object: string; request: _Request; content: _Content }
 

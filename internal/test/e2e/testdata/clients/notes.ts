@@ -62,6 +62,13 @@ async function reset(): Promise<void> {
   for (const name of ["", "a\n", "\ud800", "é".repeat(129)]) assert.throws(() => app.actingAs(name), RangeError);
 }
 
+{ // Plain JavaScript can pass anything as options.
+  for (const options of [1, "a", null, [], { max_staleness: 5000 }] as never[]) {
+    await assert.rejects(async () => new Notes(ann).live.mine(options), TypeError);
+    await assert.rejects(ann.live("notes", "mine", [], options), TypeError);
+  }
+}
+
 { // Each user sees their own rows, with the writes of any view. Only a changed result is reported.
   const [anns, bens] = await Promise.all([new Notes(ann).live.mine(patient), ben.live<string[]>("notes", "mine", [], patient)]);
   const second = await new Notes(ann).live.at(2, patient), reports = reportsOf(anns), snapshot = second.getSnapshot();
