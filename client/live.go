@@ -76,7 +76,9 @@ func (o WatchOptions) checkQuery() error {
 // prepareQuery completes the request for a live query.
 func (w *watch) prepareQuery() (err error) {
 	w.spec.Method, w.spec.Paged, w.spec.UntilDropped = w.o.Method, false, true
-	w.spec.Seen, w.spec.HasValue = w.o.From, w.o.HasValue
+	if w.o.UntilDropped {
+		w.spec.Seen, w.spec.HasValue = w.o.From, w.o.HasValue
+	}
 	w.spec.Args, err = EncodeArgs(w.o.Args...)
 	return err
 }

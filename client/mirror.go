@@ -46,6 +46,8 @@ type Mirror struct {
 	sync   WatchSync
 	cancel context.CancelFunc
 	done   chan struct{}
+	// refusal is the watch's field of that name. It may be read once done is closed.
+	refusal error
 
 	mu      sync.Mutex
 	tree    tree
@@ -84,7 +86,12 @@ func (c *Client) mirror(ctx context.Context, o WatchOptions, maxStaleness time.D
 	err := m.err
 	m.mu.Unlock()
 	if err == nil && ctx.Err() != nil {
-		err = withCause(ctx, errorf(CodeNoLeader, "the mirror was not loaded: %v", ctx.Err()), false)
+		m.Close()
+		why := errorf(CodeNoLeader, "the mirror was not loaded: %v", ctx.Err())
+		if m.refusal != nil {
+			why = errorf(CodeOverloaded, "%s", cause(m.refusal))
+		}
+		return nil, withCause(ctx, why, false)
 	}
 	if err != nil {
 		m.Close()
@@ -101,6 +108,7 @@ func (m *Mirror) follow(ctx context.Context, o WatchOptions) {
 	o.OnProgress = m.progressed
 	w := &watch{c: m.c, o: o, yield: m.received, shares: true}
 	err := w.start(ctx, nil)
+	m.refusal = w.refusal
 	switch {
 	case m.c.Closed():
 		err = errorf(CodeClosed, "the client is closed")

@@ -27,8 +27,8 @@ type WatchOptions struct {
 	Path   []any // keys below the object's state; empty for the whole state
 
 	// Method, if set, watches the result of this query of the object, called with Args. It
-	// requires only the permission to run the query, and implies UntilDropped. See
-	// [Client.Live].
+	// requires only the permission to run the query, and ends if the object is dropped.
+	// See [Client.Live].
 	Method string
 	Args   []any
 
@@ -137,7 +137,8 @@ var errStop = errors.New("stopped")
 //
 // The iterator ends without an error when ctx is done. Otherwise it yields CodeNotFound if
 // the object doesn't exist or the next events are no longer kept, or CodeNoLeader if no
-// node was usable for Timeout and OnOutage is nil. Each watch has its own connection, so a
+// node was usable for Timeout and OnOutage is nil. A query that can't start within Timeout,
+// as during a migration, yields CodeOverloaded. Each watch has its own connection, so a
 // slow consumer delays no other request.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
 	var start *Progress
@@ -221,6 +222,9 @@ type watch struct {
 
 	result []byte   // a live query's last result, encoded without its index
 	tooOld []string // addresses of the nodes that lack live queries
+	// refusal is the last reason that a node gave for not starting a live query yet, such as a
+	// migration. It says more than a timeout.
+	refusal error
 }
 
 func (w *watch) prepare() error {
@@ -276,9 +280,15 @@ func (w *watch) run(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil || errors.Is(err, errStop) || w.final(err) {
 			return err
 		}
+		if w.o.Method != "" && CodeOf(err) == CodeOverloaded {
+			w.refusal = err
+		}
 		if time.Since(w.since) >= w.o.Timeout {
 			if CodeOf(err) == CodeDenied {
 				return err
+			}
+			if w.refusal != nil && !w.began {
+				return w.refusal
 			}
 			outage := errorf(CodeNoLeader, "no node could serve the watch for %v: %s", w.o.Timeout, cause(err))
 			if errors.Is(err, ErrOtherCluster) {

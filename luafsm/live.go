@@ -157,6 +157,7 @@ func (l *Live) join(s *Subscription, key runKey) {
 	s.run, s.at, s.loaded = r, len(r.subscriptions), false
 	r.subscriptions = append(r.subscriptions, s)
 	if r.behind {
+		l.invalidate(r, r.index) // if the run has been delayed, repeat it so that s learns why
 		return
 	}
 	if res, _ := command.ParseResult(r.result); res.Index != uint64(l.at.index) { // s may have seen a later state

@@ -223,6 +223,7 @@ func (st *stream) start(ctx context.Context) (*watch.Watch, client.Result, error
 	ctx, cancel := st.o.within(ctx)
 	defer cancel()
 	by, _ := ctx.Deadline()
+	var refusal error // from the previous attempt
 	for backoff := (client.Backoff{}); ; {
 		w, err := st.a.server.node.Watch(st.a.user, st.spec, time.Until(by), st.out.interrupt)
 		if err != nil {
@@ -233,7 +234,11 @@ func (st *stream) start(ctx context.Context) (*watch.Watch, client.Result, error
 			return w, res, nil
 		}
 		w.Close()
+		if ctx.Err() != nil && refusal != nil { // it says more than the timeout of a last, short attempt
+			return nil, res, refusal
+		}
 		err = retryable(err)
+		refusal = err
 		if pause := backoff.Next(); !client.CodeOf(err).Repeatable() || time.Until(by) <= pause || !sleep(ctx, pause) {
 			return nil, res, err
 		}

@@ -1,0 +1,30 @@
+package luafsm
+
+import "testing"
+
+// A delayedClient counts the delays that are reported to a subscription.
+type delayedClient struct {
+	liveClient
+	delays int
+}
+
+func (c *delayedClient) Delayed([]byte) { c.delays++ }
+
+// A halted migration writes no entries, so nothing else would make the query run again.
+func TestEverySubscriberLearnsThatItsQueryIsDelayed(t *testing.T) {
+	r, l := newLiveBox(t)
+	r.deploy("box.lua", `local Box = object("box", {version = 2, stepwise = true})
+function Box.query:sold() return self.total end
+function Box:migrate(from, cursor) return (cursor or 0) + 1 end`)
+	if !r.m.Migrating("box") {
+		t.Fatal("the object is not migrating")
+	}
+	for i := range 2 {
+		c := new(delayedClient)
+		l.Subscribe("", "box", "sold", args(), c)
+		r.catchUp(l)
+		if c.delays != 1 || len(c.results) > 0 {
+			t.Errorf("subscriber %d got %d delays and %d results, want 1 and 0", i+1, c.delays, len(c.results))
+		}
+	}
+}
