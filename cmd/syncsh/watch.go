@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,14 +99,19 @@ func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, 
 }
 
 func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json bool, printing *sync.Mutex) error {
+	started := false
 	for e, err := range c.Watch(ctx, o) {
 		if errors.Is(err, client.ErrOtherCluster) { // its code is denied, but no permission is missing
 			return &client.Error{Code: client.CodeNotFound, Cause: err,
 				Message: "the watched cluster was replaced by another, as after a restore or the restart of a node without --data; start the watch again"}
 		}
+		if !started && o.Method != "" && client.CodeOf(err) == client.CodeNotFound {
+			return cmp.Or(suggestQuery(ctx, c, o), err)
+		}
 		if err != nil {
 			return err
 		}
+		started = true
 		printing.Lock()
 		if json {
 			err = printLines(o, e, api.WatchLines, printJSON)
@@ -118,6 +124,17 @@ func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json
 		}
 	}
 	return nil
+}
+
+// suggestQuery returns an error that suggests a name for a missing query or its object. It
+// returns nil if it can't tell which is missing.
+func suggestQuery(ctx context.Context, c *client.Client, o client.WatchOptions) error {
+	d, err := c.Describe(ctx)
+	if err != nil {
+		return nil
+	}
+	_, err = api.FindMethod(&d, o.Object, o.Method)
+	return err
 }
 
 func printLines[T any](o client.WatchOptions, e client.WatchEvent, of func(client.WatchOptions, client.WatchEvent) ([]T, error), print func(any) error) error {

@@ -23,9 +23,9 @@ func (p *Process) actingAs(name string) (*Process, error) {
 	}
 	switch c := p.cluster.(type) {
 	case *client.Client:
-		return &Process{p.process, c.As(name)}, nil
+		return &Process{process: p.process, cluster: c.As(name), acting: true}, nil
 	case Actor:
-		return &Process{p.process, c.ActingAs(name)}, nil
+		return &Process{process: p.process, cluster: c.ActingAs(name), acting: true}, nil
 	}
 	return nil, errors.New("acting for a user requires a running cluster")
 }
@@ -44,11 +44,37 @@ func (s *Session) luaActingAs(l *lua.LState) int {
 	return returnCall(l, f, Args(l, 3)...)
 }
 
+// A coroutineContext is the context of the task that last resumed a coroutine. It also holds the
+// coroutine's creator, for which a Lua thread has no other place.
+type coroutineContext struct {
+	context.Context
+	creator *Process
+}
+
+// enterCoroutine prepares to resume thread, which acts for the user that it was created for.
+// The caller must restore t.proc afterwards.
+//
+// In a spec, another client may resume it. Its requests are then that client's, which is
+// an error if either acts for a user.
+func (t *task) enterCoroutine(l, thread *lua.LState) {
+	c, ok := thread.Context().(coroutineContext)
+	switch {
+	case !ok: // a task's own thread
+		thread.SetContext(t.ctx)
+		return
+	case c.creator.process == t.proc.process:
+		t.proc = c.creator
+	case c.creator.acting || t.proc.acting:
+		l.RaiseError("can't resume another client's coroutine if either acts for a user")
+	}
+	thread.SetContext(coroutineContext{t.ctx, c.creator})
+}
+
 // Use sends the requests of later inputs to c, which must be a view of Config.Cluster or that
 // cluster itself. Running timers and watches are unaffected.
 func (s *Session) Use(ctx context.Context, c Cluster) error {
 	return s.do(ctx, func(*task) error {
-		s.main = &Process{s.main.process, c}
+		s.main = &Process{process: s.main.process, cluster: c}
 		return nil
 	})
 }

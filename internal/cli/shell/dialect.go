@@ -41,6 +41,9 @@ var basics = luastd.Basics(hostOf)
 // slow library function such as a pattern match.
 func (h host) Steps(n int) error {
 	ctx := h.Context()
+	if c, ok := ctx.(coroutineContext); ok {
+		ctx = c.Context
+	}
 	if m, ok := ctx.(metered); ok && m.spend(n) {
 		return ErrInstructions
 	}

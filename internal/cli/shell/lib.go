@@ -61,17 +61,26 @@ func setFunctions(l *lua.LState, t *lua.LTable, list luastd.Library) *lua.LTable
 
 // openCoroutines makes a coroutine use the context of the task that resumes it, rather than
 // that of its creator. A coroutine can then be resumed, and interrupted, in a later input.
+// It keeps acting for the user that it was created for.
 func openCoroutines(s *Session, l *lua.LState) {
 	lib := l.GetGlobal("coroutine").(*lua.LTable)
 	create, resume := lib.RawGetString("create"), lib.RawGetString("resume")
 	run := func(l *lua.LState, thread *lua.LState, firstArg int) int {
-		thread.SetContext(s.sched.current.ctx)
+		t := s.sched.current
+		defer func(was *Process) { t.proc = was }(t.proc)
+		t.enterCoroutine(l, thread)
 		return returnCall(l, resume, append([]lua.LValue{thread}, Args(l, firstArg)...)...)
 	}
-	lib.RawSetString("resume", l.NewFunction(func(l *lua.LState) int { return run(l, l.CheckThread(1), 2) }))
-	lib.RawSetString("wrap", l.NewFunction(func(l *lua.LState) int {
+	newThread := func(l *lua.LState) *lua.LState {
 		returnCall(l, create, l.CheckFunction(1))
 		thread := l.CheckThread(l.GetTop())
+		thread.SetContext(coroutineContext{s.sched.current.ctx, s.sched.current.proc})
+		return thread
+	}
+	lib.RawSetString("create", l.NewFunction(func(l *lua.LState) int { return Return(l, newThread(l)) }))
+	lib.RawSetString("resume", l.NewFunction(func(l *lua.LState) int { return run(l, l.CheckThread(1), 2) }))
+	lib.RawSetString("wrap", l.NewFunction(func(l *lua.LState) int {
+		thread := newThread(l)
 		l.Push(l.NewFunction(func(l *lua.LState) int {
 			n := run(l, thread, 1)
 			if ok := l.Get(-n); ok == lua.LFalse {
@@ -369,13 +378,13 @@ func (s *Session) handleIndex(l *lua.LState) int {
 	case name == "wait" && h.watch != nil && h.watch.fn == nil:
 		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "w:wait([seconds])"}, s.luaWait)))
 	case name == "value" && h.watch != nil && h.watch.fn == nil:
-		l.Push(h.watch.news.value)
+		l.Push(h.watch.value(l))
 	case name == "index" && h.watch != nil:
 		l.Push(lua.LNumber(h.watch.index))
 	case name == "lagged" && h.watch != nil:
 		l.Push(lua.LNumber(h.watch.lagged))
-	case name == "problem" && h.watch != nil && h.watch.problem != nil:
-		l.Push(s.errorObject(h.watch.problem))
+	case name == "problem" && h.watch != nil:
+		l.Push(h.watch.currentProblem(l))
 	case name == "await" && h.timer == nil && h.watch == nil:
 		l.Push(l.NewFunction(s.Checked(luastd.Usage{Call: "call:await()"}, s.luaAwait)))
 	default:
@@ -455,6 +464,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	}
 	s.send(h.proc.ctx, h.proc.cluster, op, mode, s.conf.Timeout, payload, func(r command.Result, err error) {
 		s.sched.post(func() {
+			h.proc.noteResult(op, r)
 			v, err := values(r, err)
 			s.answered(h, v, err, callback)
 		})

@@ -473,6 +473,7 @@ func (s *Session) request(l *lua.LState, op wire.Op, mode wire.Mode, payload []b
 		return command.Result{}, werr
 	}
 	s.sched.current.times.add(r.Times)
+	s.sched.current.proc.noteResult(op, r)
 	return r, err
 }
 

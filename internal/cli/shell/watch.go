@@ -93,6 +93,7 @@ type subscription struct {
 
 	problem *command.Error // the error that a live query currently raises
 	onError *lua.LFunction
+	live    *liveResult // set for a live query without a callback
 }
 
 // stop ends the watch. It must be called from a task or a scheduler event.
@@ -122,6 +123,11 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	if _, isWatcher := w.proc.cluster.(Watcher); !isInWorld && !isWatcher {
 		l.RaiseError("watch: this connection does not support watches")
 	}
+	if t.Method != "" && fn == nil {
+		query, err := client.EncodeQuery(t.Object, t.Method, t.Args...)
+		s.must(l, err)
+		w.live = &liveResult{query: query}
+	}
 	s.watches[w] = true
 	var err error
 	signals := t.signals != nil && w.proc.unreadable == t.Object
@@ -135,7 +141,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	}
 	if err != nil {
 		w.stop()
-		s.Raise(l, err)
+		s.Raise(l, s.explainMissing(l, t.WatchOptions, err))
 	}
 	return Return(l, s.newHandle(&handle{watch: w}))
 }
@@ -207,8 +213,11 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	if e.Kind == client.WatchResult {
 		w.problem = e.Err
 	}
+	if w.live != nil {
+		w.live.watched = e
+	}
 	if w.fn == nil {
-		w.index = e.Index
+		w.index = max(w.index, e.Index)
 		w.news.tell(e)
 		if e.Err == nil || w.onError == nil {
 			done()
@@ -230,7 +239,9 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 // For state changes, it invokes the callback once per change, passing the new value, the path
 // relative to the watched path, and the log index.
 func (w *subscription) call(t *task, e client.WatchEvent) error {
-	w.index = e.Index
+	if w.fn != nil {
+		w.index = e.Index
+	}
 	switch e.Kind {
 	case client.WatchLagged:
 		w.lagged++

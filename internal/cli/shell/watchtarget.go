@@ -197,10 +197,23 @@ func (s *Session) watchString(l *lua.LState, text string) (client.WatchOptions, 
 	if _, known := s.Object(name); err == nil && known {
 		return WatchPlace(text)
 	}
-	if strings.Contains(text, "(") {
+	if strings.Contains(text, "(") || s.namesQuery(l, text) {
 		s.Warn(l, fmt.Sprintf(`watch: %.64q is taken for a topic; a live query has the form "object:method(arguments)"`, text))
 	}
 	return client.WatchOptions{Topic: text}, nil
+}
+
+// namesQuery reports whether text is OBJECT:METHOD for an existing query.
+func (s *Session) namesQuery(l *lua.LState, text string) bool {
+	object, method, _ := strings.Cut(text, ":")
+	if !isName(object) || !isName(method) {
+		return false
+	}
+	if _, known := s.Object(object); !known && s.lookUp(l, object) != nil {
+		return false
+	}
+	m, err := s.findMethod(object, method)
+	return err == nil && m.Kind == command.QueryOnly
 }
 
 // watchTable interprets a table of options.

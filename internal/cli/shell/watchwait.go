@@ -69,10 +69,7 @@ func (n *news) tell(e client.WatchEvent) {
 		return
 	}
 	if e.Kind == client.WatchResult {
-		n.value = lua.LNil
-		if len(e.Values) > 0 {
-			n.value, _ = luaValue(e.Values[0])
-		}
+		n.value = firstValue(e)
 	}
 	for _, c := range api.EventChanges(e) {
 		if len(c.Path) == 0 {

@@ -7,7 +7,9 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // A World is a simulation that supplies a session's time and randomness. Its methods are
@@ -91,6 +93,7 @@ func (s *Session) luaRandom(l *lua.LState) int {
 type Process struct {
 	*process
 	cluster Cluster
+	acting  bool // it is a view from acting_as
 }
 
 // process is the state that a Process shares with its views, which act for a user.
@@ -101,6 +104,7 @@ type process struct {
 
 	changes  uint64             // number of asynchronous writes started
 	changing map[*handle]uint64 // asynchronous writes in flight, with their sequence numbers
+	written  uint64             // log index of the last write that has returned
 
 	// unreadable is the object whose watch was denied last. A helper that waits repeatedly
 	// then asks for signals at once, instead of filling the node's log with refusals.
@@ -110,7 +114,14 @@ type process struct {
 // NewProcess returns a process that sends its requests to c.
 func (s *Session) NewProcess(c Cluster) *Process {
 	ctx, cancel := context.WithCancel(s.ctx)
-	return &Process{&process{ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}, c}
+	return &Process{process: &process{ctx: ctx, cancel: cancel, changing: map[*handle]uint64{}}, cluster: c}
+}
+
+// noteResult records the result of a request, for the live queries that must reflect it.
+func (p *process) noteResult(op wire.Op, r command.Result) {
+	if op == wire.OpPropose || op == wire.OpDeploy {
+		p.written = max(p.written, r.Index)
+	}
 }
 
 // Kill cancels the process and resumes its waiting tasks in start order.
