@@ -34,9 +34,9 @@ func TestViewsShareTheConnection(t *testing.T) {
 	}
 }
 
-// Client.As returns a view of the client that acts for a user. If the node is too old for that, or
-// the user's name is invalid, the view's requests fail. They are never sent without the name, which
-// would make them run as the client's own login.
+// Client.As returns a view of the client that acts for a user. The view's requests must fail if the
+// node is too old for that, or if the user's name is invalid. Sending them without the name would
+// be wrong, because they would then run as the client's own login.
 func TestViewNeverRunsAsTheLogin(t *testing.T) {
 	for _, tc := range []struct {
 		version    int

@@ -475,8 +475,9 @@ func TestUnreachable(t *testing.T) {
 	wantCode(t, err, CodeBadArgument, "0 addresses")
 }
 
-// A call that times out while waiting for a connection had no effect. A client that
-// is closed while moving on to the next address stops trying to connect.
+// A client must stop trying to connect when it is closed, even if it is just moving on to the next
+// address. The test cancels the context to simulate the close, and repeats because the timing
+// varies.
 func TestClosedWhileConnecting(t *testing.T) {
 	for range 1000 {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -490,6 +491,7 @@ func TestClosedWhileConnecting(t *testing.T) {
 	}
 }
 
+// A call that times out while waiting for a connection had no effect, so it fails with no_leader.
 func TestNodeGone(t *testing.T) {
 	n := &wiretest.Node{}
 	addr := start(t, n, nil, echo)
@@ -815,8 +817,8 @@ func TestSilentConnection(t *testing.T) {
 	}
 }
 
-// If a retry times out, the request fails with the error from the previous attempt's
-// response.
+// The first attempt gets an error response, and the retry times out. The request must fail with the
+// error from that response, not with the timeout.
 func TestTimeoutReportsLastResponse(t *testing.T) {
 	var err error
 	// Repeat the test if necessary, because on a busy host even the first response may arrive after

@@ -92,8 +92,8 @@ func TestReturnToNearNode(t *testing.T) {
 }
 
 // With Config.OneShot, a client sends its call without waiting for its session to open. Until the
-// session is open, each attempt at the call is preceded by a request to open it. With machine
-// version 1, the client opens the session first, as usual.
+// session is open, it sends a request to open it before each attempt at the call. If the cluster
+// runs version 1 of the state machine, the client waits for the session as usual.
 func TestOneShot(t *testing.T) {
 	for machine, want := range map[int]string{
 		1: "describe open(0) call",

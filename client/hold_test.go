@@ -66,8 +66,8 @@ func TestCancelledHoldLeavesLockFree(t *testing.T) {
 	}
 }
 
-// While one call waits for a migration, more calls than fit in a session's
-// window can complete.
+// A call that waits for a migration must not block its session. The test makes more calls to
+// another object than fit in the session's window, and all of them must complete.
 func TestCallToMigratingObjectDelaysNoOther(t *testing.T) {
 	c, stop := connect("counter")
 	defer stop()

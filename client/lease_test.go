@@ -10,8 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A lease renewal succeeds even if the session's window is full of calls that get no response, and
-// even if the renewal's own first attempt gets no response.
+// A lease renewal must not wait for other calls. Here the session's window is full of calls that
+// get no response. The renewal's own first attempt gets no response either, but its retry must
+// succeed.
 func TestRenewalWaitsForNothing(t *testing.T) {
 	var m machine
 	var attempts atomic.Int32

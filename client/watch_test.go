@@ -24,8 +24,8 @@ func TestWatchAtSilentNode(t *testing.T) {
 	})
 }
 
-// A watch that a node refuses is retried. A not_found error applies to the whole
-// cluster, and ends the watch.
+// If a node refuses a watch, the client retries it. A not_found error ends the watch instead,
+// because every other node would give the same error.
 func TestWatchRefused(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -51,10 +51,10 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
-// A node's progress reports carry the time elapsed since it received the watch request. If that
-// request was slow to arrive, every report looks old to the client, so the client repeats the
-// request, with increasing pauses. It does not repeat the request if the reports are late only
-// because they were queued behind other messages.
+// Each progress report states how much time has passed since the node received the watch request.
+// If that request was slow to arrive, every report looks old to the client. The client then repeats
+// the request, with increasing pauses. It must not do so for reports that are late only because
+// they were queued behind other messages.
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name string

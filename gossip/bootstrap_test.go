@@ -68,9 +68,8 @@ func TestBootstrapOfThree(t *testing.T) {
 	if d := step(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
-	// A node has promised to bootstrap a cluster with two others. It does so as soon as one of them
-	// reports having bootstrapped, even if it has restarted in the meantime and the third node is
-	// gone.
+	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
+	// sees n3. It must still keep its promise, because n1 reports having bootstrapped that cluster.
 	again := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := step(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
@@ -312,8 +311,9 @@ func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken s
 			clusters[n.Meta.Cluster] = true
 		}
 	}
-	// Disjoint sets of nodes may each bootstrap a cluster. Only then may a node still be waiting,
-	// because it can't choose between the clusters.
+	// Disjoint sets of nodes may each bootstrap a cluster. A remaining node then can't choose
+	// between the clusters, and keeps waiting. With fewer than two clusters, no node may be
+	// waiting.
 	if waiting > 0 && len(clusters) < 2 {
 		w.fail("%d of %d nodes still wait, %d clusters", waiting, nodes, len(clusters))
 	}

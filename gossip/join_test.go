@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Two groups that don't know each other, as after a long partition, merge through one DNS name that
-// resolves to all their addresses.
+// Two groups of nodes don't know each other, as after a long partition. All nodes join through the
+// same DNS name. The groups must merge once that name resolves to all their addresses.
 func TestOneNameJoinsAll(t *testing.T) {
 	addrs := wiretest.Addrs(t, 4)
 	published := make(chan struct{})

@@ -43,8 +43,8 @@ func (s modelState) lastTerm() raft.Term {
 	return max(s.first, 1)
 }
 
-// behind returns the entries after a snapshot. As in §7 of the Raft paper, there are none if the
-// log does not contain the snapshot's last entry.
+// behind returns the log entries that follow the snapshot m. If the log does not contain the
+// snapshot's last entry, it returns none, because §7 of the Raft paper says to discard such a log.
 func (s modelState) behind(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
@@ -160,7 +160,8 @@ func (c *crashRun) recover() *Dir {
 	return d
 }
 
-// check looks for the recovered state among the allowed ones, and makes it the model's only state.
+// check verifies that the recovered state is one of those that the model allows. It then updates
+// the model to continue from that state.
 func (c *crashRun) check(rec *Recovered) {
 	var at raft.Index
 	if rec.Snapshot != nil {

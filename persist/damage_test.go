@@ -50,8 +50,9 @@ func buildDamaged(t *testing.T, compacted bool) *damaged {
 	return x
 }
 
-// check loads the log and expects either all entries or an error with a location. A flipped bit
-// after the last record looks like an interrupted write, and loses no entry.
+// check loads the corrupted log from c. The load must either return all entries, or fail with an
+// error that says where the corruption is. It can succeed because a flipped bit after the last
+// record looks like an interrupted write, which loses no entry.
 func (x *damaged) check(c *MemFS, what string) error {
 	o := x.opt
 	o.FS = c

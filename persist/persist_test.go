@@ -453,8 +453,8 @@ func TestMissingPieces(t *testing.T) {
 			c := m.Clone()
 			k.do(c)
 			_, _, err := openLoad(testOptions(c))
-			// This case expects no error, because opening the directory recreates the same
-			// identity.
+			// The case "identity is gone" expects no error, because opening the directory recreates
+			// the same identity.
 			if k.text == "" {
 				must(t, err)
 				return
@@ -536,9 +536,10 @@ func TestDamageBeforeNewestSnapshot(t *testing.T) {
 	}
 }
 
-// TestCorruptSnapshotAheadOfLog corrupts the newest snapshot after a crash between its
-// installation and the log's reset, so the log does not reach it. Its index was acknowledged, so
-// falling back to the older snapshot would silently lose data.
+// TestCorruptSnapshotAheadOfLog simulates a crash after a snapshot was installed but before the log
+// was reset. It then corrupts that snapshot, which the log can't rebuild. Loading must fail. The
+// snapshot's index was acknowledged, so falling back to the older snapshot would silently lose
+// data.
 func TestCorruptSnapshotAheadOfLog(t *testing.T) {
 	for name, at := range map[string]raft.SnapshotMeta{
 		"behind": {Index: 90, Term: 1}, "next": {Index: 61, Term: 1}, "conflicting": {Index: 50, Term: 2},

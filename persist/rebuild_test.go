@@ -43,7 +43,9 @@ func makeOld(t *testing.T, dir string) {
 	must(t, os.WriteFile(filepath.Join(dir, "async"), []byte("boot"), 0o600))
 }
 
-// checkNew checks that a directory belongs to the new member and has the old member's state.
+// checkNew checks that dir belongs to the new member and has the old member's state. The parameter
+// entries is the expected number of log entries. If config has members, it is the expected
+// configuration.
 func checkNew(t *testing.T, dir string, entries int, config raft.Configuration) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
@@ -118,9 +120,9 @@ func (f *opsFS) MkdirAll(path string) error {
 	return f.FS.MkdirAll(path)
 }
 
-// A recovery that is interrupted at any point leaves either the old member, or a directory that
-// can't be opened until a second recovery completes it. The result is a new member (scenario 57 in
-// docs/EVIDENCE.md).
+// The test interrupts Recover at each file operation in turn. Afterwards the directory must either
+// hold a complete member, old or new, or refuse to open. If the new member does not exist yet, a
+// second Recover must finish creating one (scenario 57 in docs/EVIDENCE.md).
 func TestRecoverStopsAnywhere(t *testing.T) {
 	stopped := 0
 	for fail := 1; ; fail++ {
@@ -171,8 +173,9 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 	}
 }
 
-// TestRestoreStopsAnywhere interrupts a restore at each operation. A node must not start empty on
-// what is left, because nobody would notice that the state is missing.
+// TestRestoreStopsAnywhere interrupts a restore at each file operation in turn. The incomplete
+// directory must refuse to open. Otherwise a node would start with an empty state, and nobody would
+// notice that the data is missing.
 func TestRestoreStopsAnywhere(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
 	makeOld(t, old)
@@ -295,8 +298,8 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 	}
 }
 
-// A corrupt snapshot stops a recovery exactly when it would stop a node: when the log does not
-// continue from an older snapshot.
+// Recover must treat a corrupt snapshot as a starting node does. If the log continues from an older
+// snapshot, both skip the corrupt one. Otherwise both fail.
 func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 	for _, older := range []bool{true, false} {
 		dir := t.TempDir()

@@ -136,8 +136,9 @@ func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	return m, d
 }
 
-// TestOlderSnapshotGivesSpace checks that, on a full disk, the log reuses the space of data that
-// only the older snapshot needs, even after a restart.
+// TestOlderSnapshotGivesSpace fills a disk that holds data which only the older of two snapshots
+// needs. The log must reuse that data's space and keep growing. This must also work after a
+// restart.
 func TestOlderSnapshotGivesSpace(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		m, d := keepsOlder(t, 60)
@@ -157,8 +158,8 @@ func TestOlderSnapshotGivesSpace(t *testing.T) {
 	}
 }
 
-// TestSnapshotGetsSpaceOfTheLog checks that a snapshot that fails for lack of space succeeds on
-// retry, using the space of data that only the older snapshot needs.
+// TestSnapshotGetsSpaceOfTheLog takes a snapshot on a full disk, which fails. Reserve must then
+// free the data that only the older snapshot needs, so that a retry succeeds.
 func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 	_, d := keepsOlder(t, 59)
 	_, err := d.CreateSnapshot(60, 1, testConfig)

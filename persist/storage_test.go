@@ -219,8 +219,9 @@ func TestStoragePrefixes(t *testing.T) {
 	}
 }
 
-// prefix runs a workload in which file operation number n fails, then simulates a crash and checks
-// the recovery. It returns the number of operations.
+// prefix runs the workload for seed, with all file operations failing from number n on. It then
+// simulates a crash, checks the recovery, and returns the number of operations. The parameter mode
+// selects how much unsynced data the crash loses, and torn varies the random choice of that data.
 func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
 	c := &crashRun{t: t, seed: seed, terms: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
 		again: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", n, mode, torn)}

@@ -92,9 +92,9 @@ func payloads() map[string][]byte {
 	}
 }
 
-// rarer returns the distance between the positions that a test tries. It returns the parameter step
-// normally, and the larger parameter short under `go test -short`, which is how the race detector
-// is run.
+// rarer returns the distance between the positions that a test tries. Normally that is its first
+// argument. Under `go test -short`, which is used with the race detector, it is the second and
+// larger one.
 func rarer(step, short int) int {
 	if testing.Short() {
 		return short

@@ -13,8 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// meet runs the handshake over a pipe. It returns the connection and the error of the dialing side
-// (d, derr) and of the accepting side (a, aerr).
+// meet runs the handshake over a pipe. One side calls Dial with the credentials in dial, and its
+// results are d and derr. The other side calls Accept with keys and find, and its results are a and
+// aerr.
 func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
 	t.Helper()
 	ours, theirs := net.Pipe()

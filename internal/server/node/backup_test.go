@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A backup taken under load contains every call acknowledged before it and no
-// call that was never sent, even though retention deletes its snapshot in the
-// meantime. A node restored from it has a new identity.
+// A backup is taken while clients make calls, and the node deletes the backup's snapshot during the
+// download. The backup must still contain every call that was acknowledged before it began, and no
+// call that was never sent. A node restored from it must have a new identity.
 func TestBackupUnderLoad(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Data: t.TempDir(), Single: true, SnapshotEntries: 20})
 	defer n.Kill()
@@ -141,8 +141,9 @@ func TestBackupsAreBounded(t *testing.T) {
 	}
 }
 
-// A node without a data directory holds its snapshots in memory. It drops an abandoned backup when
-// it takes the next snapshot, unless both fit in memory.
+// A node without a data directory holds its snapshots in memory, and an abandoned backup keeps its
+// snapshot alive. If that snapshot and the next one don't both fit in memory, the node must drop
+// the backup.
 func TestBackupsInMemoryAreBounded(t *testing.T) {
 	n, cl := solo(t, Config{Memory: 16 << 20})
 	random := make([]byte, n.budget.Snapshots*2/3)

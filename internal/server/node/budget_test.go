@@ -196,8 +196,9 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Change the number of rows again, because the first call above may have reached the follower
-	// before it was partitioned.
+	// Change the number of rows again, to a value that the follower can only learn from a snapshot.
+	// It may already have 21 rows, if the first call above reached it before the partition took
+	// effect.
 	fillRows(t, cl, 22)
 	for _, n := range nodes {
 		c := dial(t, n)

@@ -105,7 +105,8 @@ func request1(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// happens records the start and the end of one call in the call statistics c.
+// happens records a complete call in the call statistics c. The call starts at the time began,
+// lasts for the duration took, and ends with the given result.
 func happens(c *calls, object, method string, began, took time.Duration, result []byte) {
 	open := &openCalls{}
 	c.begin(open, c.arrive(nil, request1(7, object, method), began))
@@ -119,8 +120,8 @@ var (
 	none  = command.AppendError(nil, 9, command.CodeNotFound, "no such method", "", nil)
 )
 
-// The number of per-method counters is limited. Unknown names get no counter,
-// and an idle method's counter is reused.
+// The number of per-method counters is limited. To stay within the limit, a node creates no counter
+// for a method that does not exist, and reuses the counters of idle methods.
 func TestCallCountersAreBounded(t *testing.T) {
 	c := newCalls()
 	for i := range 2 * callKeysMax {

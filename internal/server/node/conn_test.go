@@ -95,9 +95,9 @@ func TestUnreadResponsesOfAllClients(t *testing.T) {
 	}
 }
 
-// Small responses are limited too. Over the node's limit, a client with more than
-// its share of unread responses is disconnected, and a client that keeps reading
-// is not.
+// The memory limit for unread responses also applies to small responses. When the node is over that
+// limit, it disconnects a client that holds more than its share. A client that keeps reading stays
+// connected.
 func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
 	n := budgeted(512 << 20)
 	small := make([]byte, largeBytes)

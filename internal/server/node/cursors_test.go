@@ -63,8 +63,9 @@ func TestCursors(t *testing.T) {
 		t.Errorf("%d cursors after Close", open())
 	}
 
-	// Inner loops that exit early leave their cursors open. Those cursors must evict each other,
-	// and not the cursor of the outer loop.
+	// Simulate nested loops over cursors, in which each inner loop exits early and leaves its
+	// cursor open. At the limit on cursors, the node must evict those abandoned ones and keep the
+	// outer loop's.
 	abandoned, _ := start()
 	outer, page := start()
 	it := outer.Iterate(first, page)

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A follower that has not yet applied a new permission must not respond with "denied", which
-// would end a live query for good.
+// A user has just been granted a permission, but a lagging follower has not applied the change yet.
+// That follower must not respond with "denied", because the error would end a live query for good.
 func TestLaggingNodeDoesNotDeny(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	var lagging atomic.Int32 // the number of the node whose applier is held up, from 1

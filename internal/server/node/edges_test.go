@@ -163,8 +163,8 @@ func TestInboxBytes(t *testing.T) {
 	}
 }
 
-// A client that floods a node with requests is slowed down to the pace of the main loop. Other
-// clients are not refused because of it.
+// A client that floods a node with requests is slowed down to the pace of the main loop. It
+// therefore can't fill the inbox, and other clients' requests are still accepted.
 func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	n, _ := solo(t, Config{})
 	flood, other := rawDial(t, n), rawDial(t, n)
@@ -224,8 +224,8 @@ func TestQueryBytesAreBounded(t *testing.T) {
 		waited, answered := n.readers.bytes.Load(), refused.Load()
 		flood.send(wire.Request{ID: i, Op: wire.OpQuery, Mode: wire.Stale, TimeoutMs: replica.TimeoutMaxMs,
 			Payload: command.AppendQuery(nil, "tally", "none", args)})
-		// Wait for each query before sending the next, because one batch from the inbox may exceed
-		// the limit.
+		// Wait until each query is queued or refused before sending the next. Otherwise several
+		// could arrive in one batch, and a batch may exceed the limit.
 		awaitThat(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
 		if b := n.readers.bytes.Load(); b > readBytesMax {
 			t.Errorf("%d bytes of queries wait", b)

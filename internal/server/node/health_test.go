@@ -162,8 +162,9 @@ func TestSnapshotFailedAlarm(t *testing.T) {
 	awaitAlarm(t, cl, "snapshot_failed", false)
 }
 
-// A voter that follows the leader but is still replaying its log is not ready, does not
-// count towards the failures tolerated, and eventually raises an alarm.
+// A restarted voter follows the leader but is still replaying its log. It must not report that it
+// is ready, and the status must not count it towards fault tolerance. If the replay takes too long,
+// the voter raises an alarm.
 func TestReplayingVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, _ := startThree(t, nil)

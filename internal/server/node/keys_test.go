@@ -309,8 +309,8 @@ func TestOpenClusterGetsAKey(t *testing.T) {
 	}
 }
 
-// A node on a copy of a data directory does not start while the original is
-// running, and the original is unaffected.
+// A second node is started on a copy of a running node's data directory. It must fail to start, and
+// must not disturb the original node.
 func TestCopyDoesNotStart(t *testing.T) {
 	var configs []Config
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
@@ -371,8 +371,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 	await(t, n)
 }
 
-// A single refusal as a duplicate does not stop a node. It stops only if the other members keep
-// refusing it.
+// Members refuse a node's connections if they take it for a duplicate of a running node. One such
+// refusal must not stop the node. It stops only if the refusals continue.
 func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
 	why := wire.Refusal{Reason: wire.RefusedDuplicate}
@@ -446,8 +446,8 @@ func TestRemovedMemberIsNotified(t *testing.T) {
 	awaitThat(t, "the member knows that it was removed", func() bool { return role() == "removed" })
 }
 
-// A member whose removal is not yet committed may still be needed, so no node refuses
-// it.
+// A member may still be needed until its removal is committed. Other nodes must therefore keep
+// accepting its connections until then.
 func TestRemovalThatIsNotCommitted(t *testing.T) {
 	var lost atomic.Uint64 // the id of a member whose messages are dropped
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {

@@ -50,7 +50,8 @@ func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.M
 	return m
 }
 
-// lateRequest delays the first request that mentions the object bank.
+// lateRequest is a connection that delays the first write containing "bank", the name of the
+// mirrored object.
 type lateRequest struct {
 	net.Conn
 	delay *atomic.Int64

@@ -335,8 +335,9 @@ func TestRefusedStarts(t *testing.T) {
 	}
 }
 
-// All nodes stop and restart in a different order with new addresses. The log still has the old
-// addresses, and gossip supplies the new ones (scenario 64 in docs/EVIDENCE.md).
+// All nodes stop, and then restart in a different order with new addresses. The log has only the
+// old addresses, so the nodes must find each other through gossip (scenario 64 in
+// docs/EVIDENCE.md).
 func TestNewAddresses(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -36,8 +36,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// lateFS makes reads finish out of order. A read at offset 0 blocks until as many other reads have
-// finished as the channel named others can hold.
+// lateFS makes reads finish out of order. A read at offset 0 blocks until cap(others) reads at
+// other offsets have finished.
 type lateFS struct {
 	persist.FS
 	others chan struct{}

@@ -56,9 +56,9 @@ function Pad.replicated:add(text) self.calls = self.calls + 1 return self.calls 
 function Pad.query:get() return self.calls end
 `
 
-// addOnce calls pad:add with a single attempt, whereas Client.Call would retry a refused call until
-// its timeout. If the call entered the log before the node noticed the full disk, it still waits
-// for space until the timeout.
+// addOnce calls pad:add without retrying. Client.Call would instead retry a refused call until its
+// timeout. Even addOnce can block until the timeout, because a call that is already in the log
+// waits for disk space.
 func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration) (int64, error) {
 	t.Helper()
 	args, err := client.EncodeArgs(text)
@@ -90,8 +90,8 @@ const heldTimeout = 3 * time.Second
 // tally counts the calls that were acknowledged, and those whose outcome is unknown.
 type tally struct{ acked, unknown int64 }
 
-// check verifies that calls, the number of calls that the object has executed, includes every
-// acknowledged call and at most all calls with an unknown outcome.
+// check verifies calls, which is the number of calls that the object has executed. It must be
+// between c.acked and c.acked+c.unknown.
 func (c *tally) check(t *testing.T, calls any) {
 	t.Helper()
 	if n, _ := calls.(int64); n < c.acked || n > c.acked+c.unknown {

@@ -29,9 +29,9 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 		name  string
 		cmd   []byte
 		count int
-		// These fields say whether the applier publishes a version of the state for readers before
-		// it applies the entry. The field alone is for a node without stale reads, and beside is
-		// for one that has just served a stale read.
+		// Both fields say whether the applier should publish a version of the state for readers
+		// before it applies the entry. The field "alone" applies to a node that has had no stale
+		// reads. The field "beside" applies to a node that has just served one.
 		alone, beside bool
 	}{
 		{"a call", call, 1, false, true},
@@ -55,8 +55,9 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 	}
 }
 
-// stalledNode returns a node whose applier has stopped before a call to counter:inc, and has
-// never had a stale read. resume lets it continue.
+// stalledNode returns a node that has never served a stale read. Its applier is blocked just before
+// a call to counter:inc, and continues when resume is called. The parameter instructions is the
+// instruction budget of a call.
 func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client, resume func()) {
 	var stall atomic.Bool
 	stalled, resumed := make(chan struct{}), make(chan struct{})

@@ -20,9 +20,8 @@ function T.replicated:fire(i) table.insert(self.fired, i) end
 function T.query:all() return self.fired end
 `
 
-// Timers that become due while there is no leader fire once and in order when
-// there is one again. This holds after killing the leader, and after killing all
-// nodes.
+// Some timers become due while the cluster has no leader. Once a new leader is elected, they must
+// fire in order, and each exactly once. The test first kills only the leader, and then all nodes.
 func TestTimersOutliveTheirLeader(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

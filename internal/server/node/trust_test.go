@@ -27,9 +27,9 @@ func mark(data string) string {
 	return string(b)
 }
 
-// The marker file that says the log may be incomplete survives a failed start and a kill, and a
-// clean stop removes it. A sole voter becomes leader despite the marker (scenario 56 in
-// docs/EVIDENCE.md).
+// With async durability, a node writes a marker file to record that its log may be incomplete. The
+// marker must survive a kill and a failed start, and only a clean stop removes it. A sole voter
+// must become leader despite the marker (scenario 56 in docs/EVIDENCE.md).
 func TestAsyncMark(t *testing.T) {
 	data := t.TempDir()
 	cfg := Config{Name: "solo", Single: true, Data: data, Durability: "async"}
@@ -64,8 +64,8 @@ func TestAsyncMark(t *testing.T) {
 	}
 }
 
-// In a cluster of several voters, a node whose log may be incomplete keeps the marker file that
-// says so, across restarts, until it has caught up.
+// A marker file records that a node's log may be incomplete. In a cluster of several voters, the
+// node must keep that file until it has caught up. Even a clean stop must not remove it earlier.
 func TestDistrustKeepsMark(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)

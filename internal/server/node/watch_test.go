@@ -112,8 +112,8 @@ func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// counts reads the watch's "inc" events or its changes of the counter, and checks that the values
-// count up to n without gaps.
+// counts reads the watch's "inc" events or its changes of the counter. It checks that the values
+// are from+1, from+2, and so on up to n.
 func (w *watcher) counts(from, n int64) {
 	index, lagged := uint64(0), 0
 	for v := from; v < n; {
@@ -311,8 +311,8 @@ func TestWatchPaths(t *testing.T) {
 	}
 }
 
-// A watcher that does not read delays no call, and is notified that it lagged.
-// A path watch then resumes with a new initial value, and an event watch where
+// A watcher that stops reading must not delay any call. When it reads again, it is notified that it
+// lagged. A path watch then resumes with a new initial value, whereas an event watch resumes where
 // it left off.
 func TestWatchLagged(t *testing.T) {
 	n, cl := solo(t, Config{})

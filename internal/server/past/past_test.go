@@ -202,9 +202,9 @@ func TestMoments(t *testing.T) {
 	}
 }
 
-// TestTimeSkippedByLogClock covers jumps of the log clock, caused by new leaders whose clocks were
-// sometimes ahead. A time that the clock skipped resolves to the last index before the jump,
-// wherever the segment boundaries are.
+// TestTimeSkippedByLogClock covers forward jumps of the log clock, which happen when a new leader's
+// clock is ahead. Looking up a time that the clock skipped must return the last index before the
+// jump. The result must not depend on where the log's segments begin.
 func TestTimeSkippedByLogClock(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -237,8 +237,8 @@ func pathOf(keys ...any) []byte {
 	return b
 }
 
-// TestGapInHistory covers a gap in the history. No state is returned for an index or time in
-// the gap, and both sides of it can still be queried.
+// TestGapInHistory deletes a segment from the middle of the history. Queries for an index or time
+// in the resulting gap must fail, but queries on either side of it must still work.
 func TestGapInHistory(t *testing.T) {
 	ctx := context.Background()
 	fs := persist.NewMemFS()

@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// While an older member prevents the machine version from rising, the leader rejects commands that
-// this member could not apply, and explains why.
+// Acting for a user requires machine version 4, but one member runs an older binary that keeps the
+// cluster from upgrading. The leader must reject the commands that need the new version, with an
+// error that names it.
 func TestActingBeforeTheUpgrade(t *testing.T) {
 	o := newOne(t, 3)
 	o.r.cfg.Runs = command.ActingSince

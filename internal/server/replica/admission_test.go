@@ -278,9 +278,9 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l.wantIdle()
 }
 
-// If a pipeline of calls takes longer than their timeout, the calls are still executed in order,
-// even though their retries arrive out of order. If the client does not retry, the remaining calls
-// are dropped.
+// A client pipelines so many calls that the later ones time out. If it retries them, they must
+// execute in their original order, although the retries arrive in reverse. If it does not retry
+// them, they are dropped.
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		l := newLoadedLeader(t)

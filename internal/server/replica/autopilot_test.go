@@ -145,7 +145,8 @@ func (c *trio) set(name string, value float64) {
 	c.do(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
 }
 
-// wantMembers advances time by some seconds, then checks the configuration and the setting "voters".
+// wantMembers advances time by the given number of seconds. It then checks that the committed
+// configuration prints as want, and that the cluster setting "voters" equals voters.
 func (c *trio) wantMembers(seconds int, want string, voters float64) {
 	c.t.Helper()
 	c.ticks(seconds * secondTicks)
@@ -232,8 +233,8 @@ func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
 	c.wantMembers(15, "voters=1 observers=2", 1)
 }
 
-// In a full cluster, a new node replaces the observer that has been down longest. If there is none,
-// the node is told why it can't join.
+// When a cluster has the maximum number of members, a new node replaces the observer that has been
+// down longest. If no observer is down, the node is told why it can't join.
 func TestFullCluster(t *testing.T) {
 	c := newTrio(t, 1, 127)
 	l := c.leader()

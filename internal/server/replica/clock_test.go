@@ -29,8 +29,9 @@ func (c *trio) clockAhead() int64 {
 	return c.leader().r.Applied().Clock - c.now
 }
 
-// If any one member's clock is wrong, the log clock is still right, whichever member leads: after
-// an election, a minute later, and after all nodes were down overnight.
+// One member's wall clock is wrong. The log clock must still be right, whether that member is the
+// leader or a follower. The test checks this after an election, a minute later, and after all nodes
+// were down overnight.
 func TestOneWrongClock(t *testing.T) {
 	for skew, alarm := range map[int64]string{yearMs: " is 365 days ahead", -yearMs: " is 365 days behind", 30_000: " is 30 s ahead"} {
 		for _, wrong := range []raft.ID{2, 3} {

@@ -191,8 +191,8 @@ func TestUndecided(t *testing.T) {
 	}
 }
 
-// TestMajorityIsRight checks that two of three members with the same wrong state count as right,
-// and that the third adopts their state.
+// TestMajorityIsRight corrupts two of three members in the same way. The majority decides which
+// state counts as correct, so the third member must adopt their state.
 func TestMajorityIsRight(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.ticks(2 * digestTicks)
@@ -206,8 +206,9 @@ func TestMajorityIsRight(t *testing.T) {
 	c.wantGet(1, wire.Linearizable, 1000)
 }
 
-// TestRestartDiverged checks that a snapshot of the wrong state does not bring that state back,
-// whether it was already on disk or still being written when the divergence was detected.
+// TestRestartDiverged covers a member that has taken a snapshot of its diverged state. That
+// snapshot must not keep the member from being repaired. In the first part, the snapshot is already
+// on disk when the divergence is detected. In the second, it is still being written.
 func TestRestartDiverged(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)

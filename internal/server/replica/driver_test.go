@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// voter is one of three members, which receives vote requests and whose disk can be full. It writes
-// nothing until the test tells it to.
+// voter is one member of a three-member cluster. The test sends it vote requests, and can fill its
+// disk. It writes nothing until the test tells it to.
 type voter struct {
 	t     *testing.T
 	disk  *persist.MemFS
@@ -104,8 +104,8 @@ func TestVoteIsSentWhenDurable(t *testing.T) {
 	v.want("behind both", 2, 3)
 }
 
-// A vote that can't be saved on a full disk is not sent. Once it is saved, the core is told that it
-// is durable.
+// A member must not send a vote that it could not save because its disk is full. Once there is
+// space again, it must respond to new vote requests as usual.
 func TestFullDiskHoldsBackVotes(t *testing.T) {
 	v := newVoter(t)
 	v.disk.SetSpace(0)

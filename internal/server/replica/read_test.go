@@ -78,8 +78,9 @@ func (o *reader) beat() {
 	o.heartbeats()
 }
 
-// With a lease, a read needs no heartbeat round. A process that was paused starts a round, even
-// though it has not seen a tick since (scenarios 32 and 72 in docs/EVIDENCE.md).
+// While the leader's lease is valid, a read needs no heartbeat round. The lease expires by the
+// clock, not by ticks. A leader that was paused past the expiry must therefore start a round,
+// although it has seen no tick (scenarios 32 and 72 in docs/EVIDENCE.md).
 func TestLeaseReads(t *testing.T) {
 	o := newReader(t)
 	o.lead()
@@ -216,8 +217,8 @@ func TestBoundedReads(t *testing.T) {
 	}
 }
 
-// A follower that lacks entries for a long time, as with a full disk, sends readers to another
-// member.
+// A follower may be unable to catch up for a long time, for example because its disk is full. It
+// then fails waiting reads with no_leader, so that their clients try another member.
 func TestReadAtLaggingFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})

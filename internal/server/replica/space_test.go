@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A follower with a full disk accepts no calls, but does accept the first entry of a leader's term,
-// without which that leader can't serve reads.
+// A follower with a full disk accepts no log entries that contain calls. It must still accept the
+// first entry of a leader's term, because the leader can't serve reads until that entry is
+// committed.
 func TestFullFollowerTakesANewTerm(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

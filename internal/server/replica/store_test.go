@@ -80,8 +80,9 @@ func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 	}
 }
 
-// TestVoteWithoutSpace checks that a vote held back by a full disk counts as durable only once it
-// is synced, even in async mode and whatever is saved after it.
+// TestVoteWithoutSpace saves a vote while the disk is full, so the write is held back. The vote
+// must not be reported as durable until it has been synced. This applies even in async mode, where
+// the saves that follow it need no sync.
 func TestVoteWithoutSpace(t *testing.T) {
 	vote := raft.HardState{Term: 3, Vote: 2}
 	for seed := range int64(20) {

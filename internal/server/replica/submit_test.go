@@ -439,8 +439,9 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	}
 }
 
-// A new leader adopts its wall clock if that is ahead, as after all nodes were down overnight.
-// Otherwise it continues from the last timestamp plus the time elapsed since.
+// If a new leader's wall clock is ahead of the log clock, the log clock jumps forward to it. That
+// happens when all nodes were down overnight. Otherwise the log clock continues from the last
+// timestamp, plus the time that has elapsed since.
 func TestNewLeadersClock(t *testing.T) {
 	const hour = 3_600_000
 	for _, c := range []struct {
@@ -617,8 +618,8 @@ func TestAsksToJoinWithoutALeader(t *testing.T) {
 	}
 }
 
-// Names are unique among responsive members, and a node that lost its data can replace its former
-// self.
+// A node can't join under the name of a member that still responds. If that member has stopped
+// responding, the node replaces it. This lets a node that lost its data rejoin under its old name.
 func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	o := newOne(t, 3)
 	o.lead()

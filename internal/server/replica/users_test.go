@@ -61,8 +61,9 @@ func TestHostIsNotifiedOfUsers(t *testing.T) {
 	want("started again", "[anna ben]", 4)
 }
 
-// TestCommandsHaveTheirUser checks that the log records who sent a call or deploy, through the
-// leader or another member, and that the state machine rejects what the user has no permission for.
+// TestCommandsHaveTheirUser sends calls and deploys both through the leader and through a follower.
+// The log must record which user sent each command. The state machine must reject a command if that
+// user lacks the permission for it.
 func TestCommandsHaveTheirUser(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	who := []command.Script{{Name: "who.lua", Source: `local Who = object "who"

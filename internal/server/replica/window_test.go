@@ -153,9 +153,9 @@ func (o *one) respond(requests ...*wire.Request) {
 	o.take()
 }
 
-// A follower rejects a call that would time out on its way over a slow link to the leader, even if
-// the forwarding window has room. It forwards other calls with the link's delay subtracted from
-// their timeout.
+// A follower has a slow link to the leader. It must reject a call that would time out on the way,
+// even if the forwarding window has room. It forwards other calls, but subtracts the link's delay
+// from their timeout.
 func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -187,8 +187,9 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	}
 }
 
-// A call that is close to its deadline does not wait for room in the forwarding window, because the
-// deadline could pass before the waiting calls are next checked.
+// If the forwarding window is full, a call that is close to its deadline is rejected at once
+// instead of being queued. Otherwise its deadline could pass before the follower next checks the
+// queue.
 func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()
@@ -215,8 +216,8 @@ func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	}
 }
 
-// A starved process gets only one tick per 200 ms. Its deadlines follow the clock, not the ticks,
-// so it rejects a queued call before the client gives up.
+// A process that is starved of CPU time gets only one tick per 200 ms. Its deadlines follow the
+// clock, not the ticks, so it still rejects a queued call before the client gives up.
 func TestDeadlinesSurviveLostTicks(t *testing.T) {
 	o := newOne(t, 3)
 	o.follow()

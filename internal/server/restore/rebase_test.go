@@ -11,9 +11,9 @@ func TestIndexesToSkip(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		taken time.Time
-		// A restore skips a range of log indexes. perSecond is the least amount by which that range
-		// must grow if the restore happens one second later, so that the new cluster's indexes stay
-		// ahead of those of a cluster that was restored earlier.
+		// A restore skips a range of log indexes. A later restore must skip more, so that its
+		// cluster's indexes stay ahead of those of a cluster that was restored earlier. perSecond
+		// is the minimum growth of the range per second of delay.
 		perSecond uint64
 	}{
 		{"fresh", now, 5e6},

@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// usersHost is a Host that has only users.
+// usersHost is a stub Host that only provides the list of users.
 type usersHost struct {
 	Host
 	users access.Users

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// If there are many instances, the server's catalog of objects omits some. The server then looks
-// those up individually, even for a user who may not read the prototype that they were created
-// from.
+// If there are many instances, the server's catalog of objects omits some. The server must then
+// look up an omitted instance when it is called. That must work even if the caller may not read the
+// instance's prototype.
 func TestUnlistedInstances(t *testing.T) {
 	s := secured(t)
 	owner, anna := s.user("owner", "deploy"), s.user("anna", "call:z*")

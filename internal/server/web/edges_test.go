@@ -327,8 +327,8 @@ func TestBurstOfConnections(t *testing.T) {
 	}
 }
 
-// An HTTP/2 connection can have many requests in flight, so only a few
-// unauthenticated ones are kept open.
+// The server keeps only a few unauthenticated HTTP/2 connections open, because each of them can
+// have many requests in flight.
 func TestUnauthenticatedHTTP2(t *testing.T) {
 	s := secured(t).user("anna", "call")
 	config := s.http.Transport.(*http.Transport).TLSClientConfig.Clone()
@@ -421,8 +421,9 @@ func TestRenewedCertificate(t *testing.T) {
 	}
 }
 
-// A node with active watches is partitioned until it needs a snapshot. If the watchers
-// reconnect as browsers do, they receive each event once and end with the right value.
+// A node with active watches is partitioned for so long that it needs a snapshot to catch up. The
+// watchers reconnect as browsers do. The topic watcher must receive each event once, and the path
+// watcher must end with the current value.
 func TestWatchAndSnapshot(t *testing.T) {
 	var cut atomic.Bool
 	compacts := node.Config{SnapshotEntries: 10}

@@ -128,9 +128,9 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 		sh.expectResult(2, `["string",0]`)
 		sh.expectResult(3, `[2]`)
 
-		// This deploy also swaps the parameters of minus. A query that kept its old argument
-		// positions would still return 2 and send no result, so the server must notice the deploy
-		// from a progress report.
+		// This deploy also swaps the parameters of minus, so the query's result must become -2.
+		// With the old argument positions the result would stay 2, and no new result would reveal
+		// the deploy. The server must therefore notice the deploy from a progress report.
 		redeploy("(a, b) return a - b", "(b, a) return b - a", "id string", "id number", "string[]", "table", `or ""] or {}`, `or ""] or {}, 1`)
 		sh.expectResult(1, `[{},1]`)
 		sh.expectResult(2, `["number",0]`)

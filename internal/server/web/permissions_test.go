@@ -343,9 +343,9 @@ func TestSingleMethods(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/call/board/mine", "")
 }
 
-// A lookup of a misspelt name that queries the cluster returns the other objects, as candidates for
-// "did you mean". A lookup that only misses the server's cache returns no candidates, because its
-// caller queries the cluster next.
+// The test looks up a misspelt object name twice. The first lookup queries the cluster, and returns
+// the other objects as candidates for "did you mean". The second is served from the cache and
+// returns no candidates. It needs none, because its caller would query the cluster next.
 func TestUncachedObjectHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}

@@ -188,8 +188,8 @@ func TestMirrorFollows(t *testing.T) {
 		s.expect(404, `/no object`, "GET /v1/mirror/nope", "")
 		s.expect(404, `/restored`, "GET /v1/mirror/shapes", "", "Last-Event-ID: "+id+"000")
 
-		// An idle mirror stays current, and is notified of a drop even though its path
-		// has no value.
+		// Mirror a path that has no value. The mirror must still get progress reports, and must be
+		// notified when the object is dropped.
 		quiet := s.records(ctx, "/v1/mirror/shapes/none?heartbeat=100ms", "Last-Event-ID: "+id)
 		for r, _ := quiet(); r.Elapsed < 150; {
 			r, _ = quiet()

@@ -123,8 +123,9 @@ func (s *site) ask(what, body string, heads ...string) (status int, text string)
 	return answer.StatusCode, strings.TrimSuffix(string(b), "\n")
 }
 
-// expect sends a request, and checks the response's status and body. If want starts with
-// a slash, the rest is a regular expression.
+// expect sends a request, where what is "METHOD PATH" and heads are the headers. It checks that the
+// response has the given status, and that its body equals want. If want starts with a slash, the
+// rest of it is a regular expression that the body must match.
 func (s *site) expect(status int, want, what, body string, heads ...string) {
 	s.t.Helper()
 	got, text := s.ask(what, body, heads...)
@@ -275,8 +276,9 @@ func TestNotReadyWhileLagging(t *testing.T) {
 	callUntil(http.StatusOK)
 }
 
-// A deploy can change which methods exist, their kinds and their parameter names. A
-// client that is unaware of the deploy must not end up calling the wrong one.
+// A deploy can change which methods exist, their kinds and their parameter names. The server must
+// use the new definitions for the next request, even though the request does not mention the
+// deploy.
 func TestDeploysAreNoticed(t *testing.T) {
 	s := newSite(t, node.Config{})
 	put := func(source string) {
@@ -472,8 +474,8 @@ func TestSlowReader(t *testing.T) {
 	}
 }
 
-// Cross-origin requests from a browser are refused, and so are foreign host names that
-// resolve to this host.
+// The server refuses cross-origin requests from a browser. It also refuses a request whose Host
+// header has an unknown name, because another site could make its own name resolve to this host.
 func TestCrossOriginRequests(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, what := range []string{"GET /v1/status", "POST /v1/call/counter/inc", "GET /livez"} {

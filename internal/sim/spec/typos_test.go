@@ -66,8 +66,9 @@ var clientExamples = map[string]string{
 	"ledger/load.lua":      `args = {"stop"} local n = 0 io.open = function() n = n + 1 return n == 3 end`,
 }
 
-// If any one name in an example's spec or client script is misspelt, the typo is reported or the
-// behaviour is unchanged. A script that catches the error reports it by printing it.
+// The test misspells one name at a time in the examples' specs and client scripts. Each typo must
+// either be reported or leave the behaviour unchanged. If a script catches the error and prints it,
+// that counts as reporting it.
 func TestTyposInExamples(t *testing.T) {
 	const root = "../../../"
 	read := func(path string) string {
