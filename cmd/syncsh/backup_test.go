@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A backup gets its final name even if the file system has no hard links, and never
-// replaces another file.
+// Giving a finished backup file its final name must work even on a file system without hard links.
+// It must never overwrite an existing file.
 func TestBackupFileNaming(t *testing.T) {
 	for name, link := range map[string]func(string, string) error{
 		"links":    os.Link,

@@ -19,8 +19,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// codeCmds returns the testscript commands that make syncsh exit with codes that a healthy cluster
-// never causes.
+// codeCmds returns testscript commands for testing the exit codes that syncsh never returns in
+// normal use, such as those for a timeout or a signal.
 //
 // "mute" starts a fake node that opens sessions but responds to no other request.
 //
@@ -45,8 +45,8 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 	}
 }
 
-// requestsMax is the capacity of the channel that the function mute returns, which receives one
-// value per request. No syncsh command sends this many requests before the test stops it.
+// requestsMax is the capacity of the channel on which the fake node reports each request (see
+// mute). It is large enough that the channel never fills during a test.
 const requestsMax = 1 << 12
 
 // sessionID is the id of every session opened by the fake node that mute starts.
@@ -120,8 +120,9 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// signalled starts a command and calls busy, which blocks until the command has got far enough to
-// be interrupted. It then sends the named signal and checks the command's exit code.
+// signalled runs a command, sends it the signal with the given name, and checks that it exits with
+// the given code. Before sending the signal, it calls the function "busy". That function must block
+// until the command is ready to be interrupted, and return false if it never is.
 func signalled(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
 	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
 	want, err := strconv.Atoi(code)

@@ -60,9 +60,9 @@ func TestDefinitionsAreComplete(t *testing.T) {
 		}
 	}
 	maps.DeleteFunc(defined, func(name string, _ bool) bool {
-		// Leave out two classes whose fields the Lua code in the constant listing can't enumerate.
-		// The fields of an HTTP response are checked by TestHTTP in package shell, and WatchOptions
-		// is a table that the script itself creates.
+		// Skip two classes whose fields this test can't enumerate. syncsh.Response is an HTTP
+		// response, and TestHTTP in package shell checks its fields. syncsh.WatchOptions is a table
+		// that the user's script creates, so syncsh has no value of that class to inspect.
 		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
 	})
 
@@ -160,9 +160,9 @@ end)`), 0o600); err != nil {
 	return r.Tests[0].Output
 }
 
-// The Lua language server must report no problems in the files that "syncsh init" writes. Nor may
-// it report any in the scripts of the built-in objects, when it checks them with the same type
-// definitions.
+// The Lua language server must report no problems in the files that "syncsh init" writes. Those
+// files include type definitions. The scripts of the built-in objects must also pass when they are
+// checked against these definitions.
 func TestLanguageServer(t *testing.T) {
 	program, err := exec.LookPath("lua-language-server")
 	if err != nil {

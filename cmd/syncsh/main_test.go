@@ -50,8 +50,9 @@ func (m tests) Run() int {
 	return m.M.Run()
 }
 
-// TestScripts runs the testscript files in testdata/script. Besides testscript's built-in commands,
-// they can use those of storageCmds, codeCmds and reportCmds, and the following.
+// TestScripts runs the testscript files in testdata/script. The scripts can use testscript's
+// built-in commands, and the commands defined by the functions storageCmds, codeCmds and
+// reportCmds. They can also use the commands below.
 //
 // "exits CODE COMMAND..." runs COMMAND, which must exit with CODE.
 //
@@ -229,9 +230,9 @@ func (c *testCluster) lie(*testscript.TestScript, []string) error {
 func (c *testCluster) start() error {
 	conf := node.Config{Name: "n1", Addr: c.addr, Data: c.dir, Single: true, Build: "test"}
 	n, err := node.Start(conf)
-	// Retry while the directory lock or the port is still in use. A child process that another
-	// script is starting holds copies of this process's file descriptors until it calls exec,
-	// including those of the node that was just killed.
+	// Retry while the directory lock or the port is still in use. A parallel test may be starting a
+	// child process, which holds copies of our file descriptors until it calls exec. Those copies
+	// can keep the killed node's lock and port in use for a moment.
 	held := func() bool { return errors.Is(err, persist.ErrLocked) || errors.Is(err, syscall.EADDRINUSE) }
 	for deadline := time.Now().Add(patience); held() && time.Now().Before(deadline); {
 		runtime.Gosched()

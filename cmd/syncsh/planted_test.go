@@ -328,8 +328,8 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	}
 }
 
-// syncsh status warns about a cluster that is healthy but is probably not set up as its operator
-// intended.
+// syncsh status must warn about a cluster whose setup is probably a mistake, even if the cluster is
+// healthy.
 func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	t.Parallel()
 	c, other := newPlantedCluster(t, 2, node.Config{}), newPlantedCluster(t, 1, node.Config{})
@@ -352,8 +352,9 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	warns(`durability: async on n2, fsync on n1`, c.addrs[0])
 }
 
-// A node without a data directory bootstraps a new cluster when it restarts. A watch by a client of
-// the old cluster must then fail with ErrOtherCluster, not with a permission error.
+// A node without a data directory bootstraps a new cluster when it restarts. A client may still be
+// watching the old cluster. Its watch must then fail with ErrOtherCluster, not with a permission
+// error.
 func TestWatchOfReplacedCluster(t *testing.T) {
 	t.Parallel()
 	c := newPlantedCluster(t, 1, node.Config{})

@@ -91,8 +91,8 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump: exitUsage,
 		syscall.ENOSPC:    exitFailed,
 		persist.ErrDead:   exitFailed,
-		// A permission error gives this exit code only once the node is running. During startup,
-		// the function startError chooses the exit code instead.
+		// A permission error maps to exitFailed here. During startup it is a usage error instead,
+		// but the function startError handles that case.
 		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
@@ -146,9 +146,9 @@ func TestFailedTimerIsLogged(t *testing.T) {
 // A call to a paused node times out with an unknown outcome.
 func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
 
-// inTime runs the function try, which tests what happens when a timeout expires. That function
-// returns false if the host was so slow that the timeout already expired during its setup. inTime
-// then runs it again with a longer timeout.
+// inTime runs a test of what happens when a timeout expires. The test is the function "try", which
+// receives the timeout to use. On a slow host, the timeout may expire too early, during the test's
+// setup. try then returns false, and inTime runs it again with a longer timeout.
 func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {

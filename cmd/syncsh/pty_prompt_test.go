@@ -106,8 +106,8 @@ func TestPromptRemembers(t *testing.T) {
 	p.enters(".history 2", "\n_ * 2\n_ + 5\n")
 	p.enters(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
 
-	// The REPL prints only the first rows of this table, which are narrow. .page must also show the
-	// rows from 90 on, which are wider than the terminal.
+	// The REPL truncates this table after its first rows, which are narrow. The REPL command .page
+	// must show the whole table, including rows 90 to 99, which are wider than the terminal.
 	p.enters("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
 	p.enters(".page", "\n99  "+strings.Repeat("x", 90))
 	p.leave(cmd)
@@ -136,9 +136,9 @@ func TestPromptEditsBlocks(t *testing.T) {
 	p.leave(cmd)
 }
 
-// This test connects the REPL to a separate cluster. A watch must survive an outage of that
-// cluster, and the REPL command .edit must not undo a deploy that was made while the editor was
-// open.
+// This test connects the REPL to a separate cluster and checks two things. First, a watch must
+// survive an outage of the cluster. Second, someone else may deploy a script while the REPL command
+// .edit has it open. The REPL must then not overwrite that deploy without asking.
 func TestPromptOnCluster(t *testing.T) {
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	price := func(n string) {

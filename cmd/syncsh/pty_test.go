@@ -91,8 +91,9 @@ func (p *person) count() int {
 
 var patience = wiretest.Patience
 
-// until blocks until the function ok accepts the output received so far. It calls ok with p.mu
-// held.
+// until blocks until the function "ok" returns true. It calls ok with p.mu held, each time more
+// output arrives. On a timeout or at the end of the output, it fails the test with the message that
+// complaint returns.
 func (p *person) until(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
@@ -414,9 +415,9 @@ func TestTerminalSuggestions(t *testing.T) {
 	p.leaves(cmd)
 }
 
-// TestTerminalTools checks three things: the output of .explain and .time; that a periodic .watch
-// redraws in place until Ctrl-C; and that Ctrl-D, typed while code is running, exits the REPL once
-// the code has finished.
+// TestTerminalTools checks three features of the REPL. The commands .explain and .time print the
+// expected output. A periodic .watch redraws in place until the user presses Ctrl-C. If the user
+// presses Ctrl-D while code is running, the REPL exits after the code has finished.
 func TestTerminalTools(t *testing.T) {
 	p, cmd := sit(t)
 	p.sees(prompt)
@@ -442,8 +443,8 @@ func TestTerminalTools(t *testing.T) {
 	p.types(".stop\r")
 	p.sees(prompt)
 
-	// When a deploy has a syntax error, the message quotes the line from the new file, not from the
-	// script of the same name that is already deployed.
+	// Deploy a file that has a syntax error and the same name as a deployed script. The error
+	// message must quote the line from the new file, not from the deployed script.
 	file := strings.TrimSuffix(cmd.Path, "/syncsh") + "/counter.lua"
 	source := "local Counter = object \"counter\"\nfunction Counter.replicated:inc(by)\n  self.n = = by\nend\n"
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
@@ -531,8 +532,9 @@ func TestTerminalEdits(t *testing.T) {
 	p.sees("\n11\n" + prompt)
 	p.leave(cmd)
 
-	// .edit also works on a new object and on a script that was loaded from a file. That
-	// file is updated too, unless it has changed in the meantime.
+	// .edit can also create a new object, or edit a script that was loaded from a file. In the
+	// second case it writes the changes back to the file, unless the file no longer matches the
+	// deployed script.
 	dir := t.TempDir()
 	editor, file := dir+"/editor", dir+"/tins.lua"
 	script = "#!/bin/sh\nsed -e 's/ \"stock/ \"goods/' -e 's/or 1/or 10/' \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n"
@@ -632,8 +634,9 @@ func TestTerminalEscapesUntrustedText(t *testing.T) {
 	}
 }
 
-// First a majority of the nodes fails, and later the node that the REPL is connected to. The REPL
-// must report the missing leader only once, and must continue with the remaining nodes.
+// The REPL must keep working through two failures. First, two of the three nodes are killed: the
+// REPL must report that it is waiting for an election, and later name the new leader. Then a node
+// is killed after the other two have restarted, and calls must still succeed.
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
 	p, cmd := sit(t, "dev")

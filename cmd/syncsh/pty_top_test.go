@@ -18,8 +18,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// frame waits until `syncsh top` has drawn a complete screen that ok accepts,
-// and discards the earlier output.
+// frame waits until `syncsh top` has drawn a complete screen for which ok returns true. It discards
+// the output up to that point. The parameter "what" describes the expected screen for the failure
+// message.
 func (p *person) frame(what string, ok func(lines []string) bool) {
 	p.t.Helper()
 	p.until(func() bool {
@@ -76,8 +77,9 @@ func (p *person) leaves(cmd *exec.Cmd) string {
 	return string(p.seen)
 }
 
-// nodesIn starts a cluster of n in-memory nodes inside the test process, with the objects counter
-// and kv.
+// nodesIn starts a cluster of n in-memory nodes inside the test process, and deploys the default
+// objects, such as counter and kv. If the function "change" is not nil, it can modify each node's
+// configuration first.
 func nodesIn(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
 	t.Helper()
 	for i := range n {
@@ -122,14 +124,14 @@ func dialNode(t *testing.T, n *node.Node) *client.Client {
 
 const leftScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
-// The screen of syncsh top is updated after calls, terminal resizes and node failures, even when no
-// node responds any more. On exit, top restores the terminal.
+// syncsh top must update its screen after method calls, terminal resizes and node failures. It must
+// keep running when all nodes are down, and must restore the terminal when it exits.
 func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := nodesIn(t, 3, nil)
 	cl := dialNode(t, nodes[0])
-	// call returns a screen predicate that also calls the method each time it is evaluated, so the
-	// call is repeated until the screen shows it.
+	// call returns a predicate on the screen's lines. As a side effect, the predicate calls the
+	// given method. Waiting on it therefore repeats the call until the screen shows the method.
 	call := func(method string) func([]string) bool {
 		return func(lines []string) bool {
 			cl.Call(context.Background(), "counter", method) // the error is ignored: some calls are meant to fail

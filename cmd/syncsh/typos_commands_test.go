@@ -42,9 +42,9 @@ func commandTypos(args []string) (mutants [][]string) {
 	return mutants
 }
 
-// Each command in the examples' READMEs must fail with a message if one of its words is misspelt.
-// The test also runs the correct commands that set up the objects, so that the typo is the only
-// possible cause of failure.
+// This test takes each command from the examples' READMEs and misspells one word at a time. The
+// misspelt command must fail with an error message. The commands that set up objects are also run
+// unchanged, so that a later command can fail only because of its typo.
 func TestTyposInExampleCommands(t *testing.T) {
 	readmes, err := filepath.Glob("../../examples/*/README.md")
 	if err != nil || len(readmes) == 0 {

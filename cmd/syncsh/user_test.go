@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// When syncsh prints a connection string for a user, it must list addresses that other hosts can
-// reach. If the address that the administrator connected to is one of those, it comes first.
+// The connection string that syncsh prints for a user must list addresses that other hosts can
+// reach. If the administrator connected through one of these addresses, that address is listed
+// first.
 func TestAddrsForOthers(t *testing.T) {
 	members := func(addrs ...string) (all []client.Member) {
 		for _, a := range addrs {

@@ -119,8 +119,9 @@ function Shop.query:list() end
 function Shop.query:search(kind, limit) end
 `
 
-// shadowsProgram uses the client generated from shadows. Each "type: ignore" comment asserts that
-// its line has that type error, because mypy --strict reports unused ignore comments.
+// shadowsProgram is a Python program that uses the client generated from the script "shadows". Each
+// line marked "type: ignore" must have the named type error. If it doesn't, mypy --strict fails
+// because the comment is unused.
 const shadowsProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):

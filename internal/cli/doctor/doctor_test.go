@@ -209,8 +209,9 @@ func TestPort(t *testing.T) {
 	}
 }
 
-// The advice for an alarm must name the conditions under which it is safe to follow. For example,
-// one intact node is not enough to wipe the other two: a majority must be intact.
+// The advice for an alarm must say when it is safe to follow. For example, the advice for
+// log_missing must mention a majority, because wiping a node is safe only if a majority of the
+// nodes is intact.
 func TestAdviceNamesItsConditions(t *testing.T) {
 	for alarm, want := range map[string]string{"log_missing": "a majority", "disk_full": "log_missing", "state_quota": "state_bytes"} {
 		found := alarms([]client.StatusNode{{Name: "n1", Alarms: []client.Alarm{{Name: alarm}}}})

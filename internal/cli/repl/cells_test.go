@@ -35,8 +35,9 @@ func (p *typist) key(r rune) {
 	}
 }
 
-// Moving over or deleting a pasted character takes one press of an arrow key or Backspace, however
-// many terminal cells the character occupies. Each pasted line starts at the left margin.
+// A pasted character may occupy several terminal cells. Even so, one press of an arrow key must
+// move over it, and one Backspace must delete it. The test also checks that each pasted line starts
+// at the left margin.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
 	p := &typist{}

@@ -154,8 +154,8 @@ func TestValidLuaRuns(t *testing.T) {
 	}
 }
 
-// Each script prints the same output when piped, when pasted and, if it is valid Lua,
-// when run as a file.
+// A script must print the same output whether it is piped into the REPL, pasted into it, or run as
+// a file. Cases marked notLua use syntax that only the REPL accepts, so they are not run as files.
 func TestScriptsAreLua(t *testing.T) {
 	for _, tc := range []struct {
 		script, want string

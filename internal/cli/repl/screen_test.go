@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// Output is written directly to the terminal unless a line is being edited. While one is, the write
-// waits until readline is ready to redraw the prompt, and then goes through readline.
+// Normally, output is written directly to the terminal. While the user is editing a line, output
+// must go through readline instead, so that the prompt is redrawn. The write blocks until readline
+// is ready for that.
 func TestScreen(t *testing.T) {
 	var above, plain strings.Builder
 	polls := 0

@@ -28,8 +28,9 @@ func TestManyInstances(t *testing.T) {
 	if err := s.Refresh(context.Background()); err != nil || len(s.Description().Objects) > listedMax+10 {
 		t.Fatalf("%d objects are listed, %v", len(s.Description().Objects), err)
 	}
-	// The catalog lists only the first listedMax instances by name, which leaves out p990 to p994.
-	// They must still be usable without fetching the whole list.
+	// The node's catalog of objects holds only the first listedMax instances in alphabetical order,
+	// so p990 to p994 are not in it. The shell must be able to use them without fetching the full
+	// list.
 	if got := input(`held, method = p990, p991.acquire return p992:acquire(), (p993:where()), await(p994.async:acquire())`); got != "true\n\"here\"\ntrue" || c.bytes.Load() > 2000 {
 		t.Errorf("unlisted instances: read %d bytes for %s", c.bytes.Load(), got)
 	}

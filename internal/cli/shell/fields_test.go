@@ -132,9 +132,9 @@ func TestTerminalShowsFirstPage(t *testing.T) {
 	}
 }
 
-// A loop over a large table reads it page by page from one version of the state. If the node no
-// longer has that version, the loop continues only if the entries that it has already seen are
-// unchanged.
+// A loop over a large Lua table fetches it page by page. Here the table changes during the loop,
+// and the node does not keep the old version. The loop must continue if the change affects only
+// rows that it has not read yet. If a row that it has read changes, it must fail.
 func TestLoopAfterVersionIsLost(t *testing.T) {
 	_, _, input := inventorySession(t, false, nil)
 	const loop = `n = 0 for i, row in pairs(inv.rows) do n, last = n + 1, row.who if i == 1 then inv:rename(%d, "new") end end return n, last`

@@ -29,9 +29,9 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A lease renewal bypasses the client session, so it may execute twice. Ordinary calls must
-// therefore never be sent as renewals, even if they are made by a later timer or by the callback
-// that reports a lost lock.
+// A lease renewal bypasses the client session, so it may execute twice. An ordinary call must
+// therefore never be sent as a renewal. Here a renewal finds that the lock was lost, which runs a
+// callback. The call that the callback makes must be sent as an ordinary call.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: withLibrary(t)}
 	out := shelltest.NewBuffer()

@@ -95,8 +95,8 @@ func TestReadAfterAsync(t *testing.T) {
 		}
 		answer()
 	}
-	// Respond to the read. It must have been sent although the asynchronous get is still
-	// unanswered, because a read waits only for earlier writes.
+	// Respond to the read. A read waits only for earlier writes, so the script must have sent it
+	// without waiting for the asynchronous get.
 	(<-f.Held)()
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -187,8 +187,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// A repeating timer keeps a script running until the timer is stopped. If the timer's function is
-// still waiting when the next tick is due, that tick is skipped.
+// A script does not exit while it has a repeating timer. If a tick is due before the timer's
+// previous callback has returned, that tick is skipped.
 func TestEvery(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	err := s.Run(context.Background(), "main.lua", `

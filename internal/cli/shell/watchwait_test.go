@@ -46,8 +46,9 @@ func (w *watched) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[cl
 	}
 }
 
-// A watch's wait method returns when an update arrives (before or during the wait), when the watch
-// is stopped, or at the timeout. If the cluster can't provide a watch, wait falls back to polling.
+// The Lua method wait blocks until a watch receives an update, the watch is stopped, or the timeout
+// expires. It returns at once if an update has already arrived. If the cluster can't provide a
+// watch, wait falls back to polling.
 func TestWatchWait(t *testing.T) {
 	w := &watched{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
@@ -84,8 +85,9 @@ func TestWatchWait(t *testing.T) {
 	}
 	run("n:wait(math.huge) print('still')", "still\n")
 
-	// When the connection's watch fails, the Lua method wait must still return. The Lua handle then
-	// has "blind" set, which means that it receives no more updates, but not "stopped".
+	// If the underlying watch fails, the Lua method wait must return instead of hanging. The
+	// watch's field "blind" must then be true, meaning that no more updates will arrive. Its field
+	// "stopped" must remain false.
 	run(`n = watch("kv.data")`, "")
 	<-w.asked
 	go func() { ended <- s.Input(ctx, "input", 1, "n:wait(1000) n:wait(1000) print(n.stopped, n.blind)") }()
@@ -109,8 +111,8 @@ func (c *counted) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload 
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
-// A client that waits for a job or a lock of a built-in object sends no requests while nothing
-// changes, and resumes when the job or lock becomes available.
+// A client waits for a job from a built-in queue, or for a built-in lock. It must not poll: it
+// sends no requests while it waits. It must still resume when the job or lock becomes available.
 func TestWaitingSendsNoRequests(t *testing.T) {
 	ctx := context.Background()
 	c := &counted{Client: withLibrary(t)}

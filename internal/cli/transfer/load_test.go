@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// tally is an object that sets its field "broken" unless it receives the rows 1, 2, 3... in order,
-// once each.
+// tally is an object that expects to receive the rows 1, 2, 3 and so on, in order and once each. If
+// it receives anything else, it sets its field "broken".
 const tally = `local T = object "tally"
 function T:init() self.n = 0 end
 function T.replicated:add(row)
@@ -88,8 +88,8 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// load imports rows 1 to 400, except that the row at the given line number is replaced by the given
-// text. It returns the Loader and the final state of the tally object.
+// load imports 400 numbered rows, starting at the position "from". If line is not 0, the row on
+// that line is replaced by text. It returns the Loader and the final state of the tally object.
 func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {

@@ -17,10 +17,11 @@ import (
 
 const module = "github.com/syncsh/syncsh"
 
-// allowed maps each package of this module to the packages of this module that it may import; "*"
-// allows all. A package that is not in the map is treated as its nearest parent directory that is,
-// both when it imports and when it is imported. Packages that resolve to the same key may import
-// each other. Tests may import anything.
+// allowed maps each package of this module to the other packages of this module that it may import.
+// "*" allows all of them. Tests may import anything.
+//
+// A package without an entry counts as part of its nearest parent directory that has one. Packages
+// that share an entry in this way may import each other.
 var allowed = map[string][]string{
 	"internal/server/backup/s3":    {"internal/server/backup", "internal/wire"},
 	"internal/cli/shell/shelltest": {"raft", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
@@ -290,8 +291,8 @@ func TestPersistHasOneFS(t *testing.T) {
 // bypasses the escaping of terminal control characters.
 var pastGuard = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
 
-// TestTextIsGuarded checks that commands escape their output, because it includes other users' names, values
-// and messages.
+// TestTextIsGuarded checks that the CLI prints only through tty.Stdout and tty.Stderr, which escape
+// terminal control characters. Its output includes text from other users, which can't be trusted.
 func TestTextIsGuarded(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.pkg != "cmd/syncsh" && s.pkg != "internal/cli/repl" {

@@ -191,7 +191,8 @@ func (p *prometheus) await(expr string, repeat func()) {
 	}
 }
 
-// scrape records one sample of each metric.
+// scrape records one sample of each metric from every node. If the function "alongside" is not nil,
+// it runs concurrently with the scrape.
 func (p *prometheus) scrape(alongside func()) {
 	texts := make([]string, len(p.c.nodes))
 	var all sync.WaitGroup

@@ -262,9 +262,9 @@ func report(s setup, m *nemesis, l *load, verdict porcupine.CheckResult, end *cl
 	return b.String()
 }
 
-// TestStaleReadsAreSeen checks that the linearizability checker rejects a
-// history in which stale reads from a partitioned node are recorded as
-// linearizable. A real linearizable read on that node gets no result.
+// TestStaleReadsAreSeen proves that the linearizability checker can fail. It isolates a node,
+// writes a new value to the others, and reads the old value from the isolated node. It records that
+// stale read as if it were linearizable, so the checker must reject the history.
 func TestStaleReadsAreSeen(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	s := c.awaitEqual()

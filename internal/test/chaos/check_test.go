@@ -119,9 +119,10 @@ func checkStale(stales, ops []porcupine.Operation) []string {
 	return wrong
 }
 
-// checkLedger compares the final ledger with the responses that the clients
-// received. An acknowledged id must appear once, a refused one never, and one
-// with an unknown outcome at most once. No other id may appear.
+// checkLedger compares the final state of the ledger object with the outcomes of the clients' calls
+// (adds). The map "times" says how often the ledger received each call's id. An acknowledged id
+// must appear once, a refused one never, and one with an unknown outcome at most once. No other id
+// may appear.
 func checkLedger(adds []add, total int64, times map[string]int64) []string {
 	var wrong []string
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
@@ -168,9 +169,9 @@ func checkLedger(adds []add, total int64, times map[string]int64) []string {
 	return wrong
 }
 
-// checkGrants reports fencing tokens that decrease or that two owners share. If a lock is requested
-// after an earlier grant was acknowledged, the new grant must have a higher token, or the same
-// token and the same owner.
+// checkGrants checks the fencing tokens of all lock acquisitions, and returns the violations. Two
+// owners must never get the same token. Tokens must also never decrease: once a token has been
+// acknowledged, a later request for that lock must not get a lower one.
 func checkGrants(grants []grant) []string {
 	var wrong []string
 	byName, owners := map[string][]grant{}, map[int64]grant{}

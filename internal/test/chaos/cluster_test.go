@@ -75,9 +75,9 @@ type site struct {
 	geography
 	key      bool
 	binaries map[int]string // paths of other syncsh binaries to run, by node index
-	// anonymous makes the proxies treat every connection as coming from a client. That avoids the
-	// costly search for the process that opened each connection, but links between nodes can then
-	// not be cut.
+	// If anonymous is true, the proxies treat every connection as coming from a client. They then
+	// skip the slow search for the process that opened it. The drawback is that the test can't cut
+	// links between nodes.
 	anonymous bool
 }
 
@@ -93,8 +93,8 @@ type cluster struct {
 	problems []string
 }
 
-// servicePort is the port of every node and of the proxy in front of it. Each of them has its own
-// address in 127.0.0.0/8, so no other process takes the port while a node is down.
+// servicePort is the port that all nodes and their proxies listen on. A fixed port is safe, because
+// each node and each proxy has its own address in 127.0.0.0/8.
 const servicePort = 7400
 
 // hosts counts the loopback networks (127.x.y.0/24) that have been allocated, so that each test
@@ -111,7 +111,8 @@ func network() [3]byte {
 	return [3]byte{127, 64 + byte(os.Getpid()%128), hosts.used}
 }
 
-// newCluster prepares and starts n nodes that form a cluster.
+// newCluster prepares and starts n nodes that form a cluster. The arguments in extra are added to
+// each node's command line.
 func newCluster(t *testing.T, n int, seed uint64, extra ...string) *cluster {
 	t.Helper()
 	return newClusterAt(t, site{}, n, seed, extra...)

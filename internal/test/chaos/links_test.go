@@ -36,8 +36,9 @@ type state struct {
 // (see the type front), which forwards TCP connections and UDP packets to the node's real address.
 // The kernel's socket tables show which node opened a connection.
 //
-// A link that is cut drops UDP packets. It holds back TCP data, and the closing of a connection,
-// until the link is restored, as if the sender's kernel kept retransmitting.
+// A link that is cut drops UDP packets. TCP data is not dropped but held back until the link is
+// restored, as if the sender's kernel kept retransmitting. If one side closes a connection, the
+// other side also learns of it only then.
 type links struct {
 	owner     func(from, to netip.AddrPort) int // finds the node that opened a TCP connection
 	geography geography
@@ -163,7 +164,8 @@ func (l *links) accept(f *front) {
 	}
 }
 
-// relay forwards a TCP connection in both directions until one side closes it.
+// relay forwards a TCP connection in both directions until one side closes it. The parameter "near"
+// is the connection that the proxy f has accepted.
 func (l *links) relay(f *front, near net.Conn) {
 	began := time.Now()
 	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)

@@ -78,7 +78,8 @@ func (m *nemesis) tell(format string, args ...any) {
 	m.story = append(m.story, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// inject starts a fault on a node and returns a function that ends it.
+// inject starts the fault s on the node whose index is "at". It returns a function that ends the
+// fault, and reports whether the fault could be injected.
 func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	n := m.c.nodes[at]
 	switch s.class {
@@ -116,8 +117,8 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	return m.network(s, at), true
 }
 
-// takeDown calls the function "end" to stop the given nodes, and keeps them from being restarted
-// until undo is called.
+// takeDown stops the given nodes by calling the function "end", which reports whether it succeeded.
+// The nodes stay down until the caller calls undo, which restarts them.
 func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
 		n.down.Store(true)
@@ -155,8 +156,8 @@ func (m *nemesis) blackout() bool {
 	return true
 }
 
-// disk sends a node a command that makes its disk fail. The returned undo function repairs the
-// disk, and restarts the node if the failure made it exit.
+// disk sends a node a command that makes its disk fail. Set "ending" if the failure may make the
+// node exit. The returned undo function repairs the disk, and restarts the node if necessary.
 func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bool) {
 	ok = n.command(command, ending)
 	return func() {
@@ -171,9 +172,9 @@ func (m *nemesis) clock(n *node, ahead time.Duration) (undo func(), ok bool) {
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// further returns a clock offset larger than all previous ones. The time recorded in the Raft log
-// never goes backwards, so repeating an earlier offset would not advance it, and no client sessions
-// would expire.
+// further returns a clock offset larger than all previous ones. A clock fault is meant to expire
+// client sessions by advancing the time in the Raft log. That time never goes backwards, so reusing
+// an earlier offset would have no effect.
 func (m *nemesis) further(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -49,9 +49,9 @@ var lanes = []lane{
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
-// These constants bound the durations of faults and of the gaps between them. A node may be
-// suspended for longer than the longest election timeout (1.2 s), and a partition may last longer
-// than a client waits for a node.
+// These constants bound the durations of faults and of the gaps between them. holdMax is
+// deliberately longer than the longest election timeout (1.2 s) and than the time a client waits
+// for one node. Faults can therefore trigger both elections and client failovers.
 const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second

@@ -253,8 +253,9 @@ func oneShot(b *testing.B, c *cluster) {
 	target(b, "round-trips", math.Round(trips), 2, most)
 }
 
-// A large call that takes longer than the base election timeout to cross a slow link must be sent
-// between the nodes only once. The test also checks that the nodes measure their round-trip times.
+// The link in this test is so slow that a large call takes longer than the base election timeout to
+// cross it. That must cause neither an election nor a retransmission of the call. The test also
+// checks that the nodes measure their round-trip times.
 func TestSlowLink(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 40 * time.Millisecond

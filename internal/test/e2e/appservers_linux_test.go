@@ -56,8 +56,9 @@ type appSetup struct {
 	// commands start the server. ADDR is replaced by the server's address, and PORT by the port of
 	// Celery's message broker.
 	commands []string
-	// interrupts is true if the server handles requests in a main thread or a greenlet, where they
-	// can be interrupted. The test then requires that some requests were interrupted.
+	// interrupts is true if this server's requests can be interrupted, which is possible only if
+	// they run in a main thread or a greenlet. The test then fails unless at least one request was
+	// interrupted.
 	interrupts bool
 }
 

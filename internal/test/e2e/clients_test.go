@@ -123,9 +123,9 @@ func needClients(t *testing.T) {
 	}
 }
 
-// TypeScript and Python programs increment one object while leaders are killed. The
-// final count equals the number of acknowledged calls, each event arrives once and in
-// order, and a watch of the value ends with the final count.
+// TypeScript and Python programs increment one counter while the test kills leaders. The final
+// count must equal the number of acknowledged calls. Each program must also receive every event
+// once and in order, and its watch of the counter must reach the final value.
 func TestClientsCountExactly(t *testing.T) {
 	needClients(t)
 	c := newCluster(t, 3)
@@ -168,8 +168,12 @@ func (c *cluster) awaitTally(n int) {
 	c.await("calls that go on", func() bool { return c.tally() > before+n })
 }
 
-// endTally stops the programs, and checks the tally object's final count and what the programs'
-// watches saw. sum is the number of calls that other clients made.
+// endTally tells the programs to stop incrementing the tally object, and checks that its count
+// equals the number of acknowledged calls. The parameter "sum" is the number of calls made by
+// clients other than these programs.
+//
+// It then increments the count once more. Each program watches the object's events and its value,
+// and must report both the last event and the new count.
 func (c *cluster) endTally(programs []*program, sum int) {
 	t := c.t
 	for _, p := range programs {

@@ -9,10 +9,12 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// Only n1 and n3 store an acknowledged call, because n2 is down. Both are then killed, and a bit
-// flips in the last record of n3's log. n3 must not discard that record as a write torn by the
-// crash, because n2 and n3 could then form a majority that lacks the call. Instead n3 refuses to
-// start, and the call is still there once n1 is back (scenarios 54 and 81 in docs/EVIDENCE.md).
+// While n2 is down, a call is acknowledged and stored on n1 and n3. Both are then killed, and the
+// test flips a bit in the last record of n3's log, which holds the call.
+//
+// n3 must not mistake the damaged record for an incomplete write and discard it. If it did, n2 and
+// n3 could form a majority that lacks the call. Instead, n3 must refuse to start, and the call must
+// still be there when n1 is back (scenarios 54 and 81 in docs/EVIDENCE.md).
 func TestDamagedTail(t *testing.T) {
 	c := newCluster(t, 3)
 	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]

@@ -157,8 +157,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 	}
 	c.await("the log to be compacted", func() bool {
-		// Keep writing to trigger further snapshots. If the leader still considered the killed node
-		// alive at its last snapshot, it keeps the entries that the node needs until the next one.
+		// Keep writing to trigger further snapshots. One may not be enough: while the leader still
+		// believes that the killed node is alive, it keeps the log entries that the node needs.
 		for range 20 {
 			if _, err := cl.Call(ctx, "kv", "set", "more", text); err != nil {
 				t.Fatal(err)

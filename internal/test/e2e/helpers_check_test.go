@@ -197,9 +197,8 @@ func (h *history) checkHolders(lease string, tenures []*tenure, during faultFind
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
-		// A client may lose a lease only because of a fault. Count only faults that lasted into the
-		// final TTL before the loss, and ignore those that ended before the client acquired the
-		// lease.
+		// A client may lose a lease only because of a fault. To explain the loss, the fault must
+		// have been active while the client held the lease, and at most one TTL before the loss.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
 		if t.end.kind == "lost" && !during("", t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)

@@ -265,10 +265,11 @@ func within(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// tick repeatedly calls probe:tick, which emits the "tick" event. That method also briefly takes
-// any of the drivers' own locks ("long-NAME" and "brief-NAME") that has just become free. A slow
-// response is recorded as a fault, because it shows that the cluster is not healthy, even if the
-// test is not the cause.
+// tick repeatedly calls probe:tick, which emits the "tick" event. That method also competes for the
+// drivers' own locks ("long-NAME" and "brief-NAME"): if one is free, it takes it briefly.
+//
+// A slow response is recorded as a fault. The test may not have caused it, but it shows that the
+// cluster was unhealthy at the time.
 func (r *helperRun) tick(ctx context.Context) {
 	var locks []string
 	for _, name := range r.history.drivers {
@@ -295,8 +296,8 @@ func (r *helperRun) tick(ctx context.Context) {
 }
 
 // produce puts jobs into the queue. Some jobs take longer than their TTL, and some fail on their
-// first attempt. Some are so large that the cluster can't store the response that delivers them, so
-// it can't resend that response when a client retries.
+// first attempt. Some are very large. The cluster does not store a response of that size, so a
+// client that loses the response can't get it back by retrying.
 func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 	for n := 1; ctx.Err() == nil; n++ {
 		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
@@ -324,8 +325,8 @@ func (r *helperRun) noteStalls(ctx context.Context) {
 }
 
 // noteStarvation records the periods in which a driver's main thread spent most of its time waiting
-// for a CPU, if Linux reports that. Measuring delays inside the driver would not work, because it
-// could not tell a busy host from a client that blocks its own thread.
+// for a CPU. It relies on Linux's scheduler statistics. The driver can't measure this itself: from
+// the inside, a busy host looks the same as a client library that blocks the thread.
 func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) {
 	var before time.Duration
 	for began := time.Now(); ctx.Err() == nil; began = time.Now() {

@@ -108,8 +108,9 @@ func (k *kube) awaitReady(want string) {
 	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
 }
 
-// stuckRollout runs rollout.sh and expects it to get stuck. It waits until the script reports the
-// given progress and a refused eviction, and then until the function "stuck" returns true.
+// stuckRollout runs rollout.sh and expects it to get stuck because Kubernetes refuses to evict a
+// pod. The parameter "progress" is the count of updated pods that the script must report at that
+// point. stuckRollout then waits until the function "stuck" returns true.
 func (k *kube) stuckRollout(progress string, stuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
@@ -141,8 +142,9 @@ func TestPlatformKubernetes(t *testing.T) {
 		kubectl create secret tls syncsh-tls --cert=tls.crt --key=tls.key
 		kubectl create secret generic syncsh-key --from-file=cluster.key
 		kubectl create secret generic syncsh-backup --from-literal=SYNCSH_BACKUP_TO=%s --from-literal=%s`, k.dir, backups, strings.Join(aws, " --from-literal=")))
-	// Manifests of earlier releases had no updateStrategy. Apply the manifest without it first, to
-	// check that the current one can be applied on top.
+	// Earlier releases shipped this manifest without an updateStrategy, and users must be able to
+	// upgrade from it. So apply the manifest without that field first, and then apply the current
+	// one over it.
 	k.sh("grep -v updateStrategy " + manifest + " | kubectl apply -f -; kubectl apply --validate=strict -f " + manifest)
 	k.awaitReady(allReady)
 	k.syncsh("deploy", "counter")

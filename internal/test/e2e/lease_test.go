@@ -11,9 +11,10 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A leader is paused by a signal while another node is elected and acknowledges a call. When the
-// old leader resumes, lease reads are waiting in its socket. It must not serve any of them from its
-// state, which lacks that call (scenario 32 in docs/EVIDENCE.md).
+// The test pauses the leader with SIGSTOP. The other nodes elect a new leader, which acknowledges a
+// write. The test then sends lease reads to the old leader and resumes it. Every read must reflect
+// the write, so the old leader must not answer from its own outdated state (scenario 32 in
+// docs/EVIDENCE.md).
 func TestLeaseOfAPausedLeader(t *testing.T) {
 	c := newCluster(t, 3, "--lease-reads")
 	c.startAll()

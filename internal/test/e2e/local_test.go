@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// Python and TypeScript programs test their client library against a LocalNode, the class that
-// starts a node for the program itself. Their clients are generated from Lua files, without a
-// running cluster.
+// This test runs a Python and a TypeScript program that each start their own node with the client
+// library's class LocalNode. The programs' clients are generated from Lua files, so no cluster
+// needs to be running beforehand.
 func TestClientsLocalNode(t *testing.T) {
 	runLocalPrograms(t, "local", "testdata/clients/local.lua", "counter", "queue")
 }

@@ -17,9 +17,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Three instances of a program form a cluster, each running its own node through the client
-// library's class LocalNode. The test runs in Python and TypeScript, with and without a cluster
-// key.
+// Three copies of a program form a cluster. Each copy starts its own node with the client library's
+// class LocalNode. The test runs in Python and TypeScript, with and without a cluster key.
 func TestClientsAreTheCluster(t *testing.T) {
 	needClients(t)
 	dir, commands := newCluster(t, 0).writeClients("member", "../../../scripts/counter.lua")
@@ -71,16 +70,16 @@ func (m *members) live() {
 		m.inc(programs[1])
 	}
 
-	// When a node dies, the program that owns it is notified, and its calls fail
-	// over.
+	// Kill the first program's node. The program must be notified, and its next call must succeed
+	// through another node.
 	if err := syscall.Kill(nodes[0], syscall.SIGKILL); err != nil {
 		m.t.Fatal(err)
 	}
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
 	m.inc(programs[0])
 
-	// A node stops when the program that owns it exits, even if that program's forked workers keep
-	// running. It also stops when the program closes it.
+	// Kill the second program. Its node must stop too, even if workers that the program forked are
+	// still running. Then check that a node also stops when its program closes it.
 	programs[1].kill()
 	m.await("the end of a killed owner's node", func() bool { return !listens(m.addrs[1]) })
 	for _, p := range []*program{programs[0], programs[2]} {

@@ -36,8 +36,8 @@ var (
 
 const (
 	memoryCap = 512 << 20
-	// A node's memory budget is divided into parts called holders, each with its own limit.
-	// overload is how many times that limit the test tries to put into a holder.
+	// A node's memory budget is divided into parts called holders, each with its own limit. The
+	// test tries to fill each holder to this multiple of its limit.
 	overload = 10
 	// missed is how much data is written while a lagging node is down, as a multiple of the log's
 	// memory limit.
@@ -70,8 +70,8 @@ function H.query:copy(n)
   return #t
 end`
 
-// A strain is a cluster under memory pressure. Its loads send ten times as much data as a memory
-// holder (a part of a node's memory budget) may keep, so the nodes are expected to refuse requests.
+// A strain is a test cluster under memory pressure. The test sends its nodes ten times as much data
+// as their memory limits allow, so they are expected to refuse some requests.
 type strain struct {
 	*cluster
 	ctx    context.Context // canceled when a node dies
@@ -95,9 +95,9 @@ var loads = map[string]func(s *strain, bytes int64){
 		s.spread(8, bytes/ringBytes/10, func(int64) {
 			c := s.native(s.leader().addr)
 			defer c.Close()
-			// Open sessions and abandon them. Each makes one call with the highest sequence number
-			// allowed, and never acknowledges a response, so the node has to keep as much as
-			// possible for the session.
+			// Open client sessions and abandon them, making each use as much of the node's memory
+			// as possible. To do that, each session makes one call with the highest sequence number
+			// allowed, and never acknowledges the response.
 			for range 10 {
 				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
 					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
@@ -418,8 +418,8 @@ func (s *strain) refused(holder string) {
 	s.peaks[holder] = h
 }
 
-// awaitPressure waits until the test's load has reached the named part of the memory budget: that
-// is, until the part has refused or evicted something, or is more than a quarter full.
+// awaitPressure waits until the named part of the memory budget is under pressure. A part is under
+// pressure if it has refused or evicted something, or is more than a quarter full.
 func (s *strain) awaitPressure(name string) {
 	deadline := time.Now().Add(30 * time.Second)
 	s.await("pressure on "+name, func() bool {
@@ -465,8 +465,9 @@ func (s *strain) randomize() {
 	})
 }
 
-// fallBehind keeps a node offline until the others have compacted the entries that
-// it needs.
+// fallBehind makes node p fall so far behind that it needs a snapshot. It calls "leave" to take p
+// offline, makes the other nodes extend and compact their logs, and calls "back" to bring p online
+// again.
 func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
 	leave()
 	loads["log"](s, missed*s.limits["log"])

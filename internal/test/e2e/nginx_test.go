@@ -154,8 +154,8 @@ func TestNginxConfiguration(t *testing.T) {
 		expect(204, "", "DELETE", "/v1/stream/"+id+"/1", "")
 	}
 
-	// A visitor can't act as someone else by sending a Syncsh-As header. nginx also refuses a login
-	// name that the node would decode to another visitor's name.
+	// A visitor must not be able to impersonate another. The first attempt sends a forged Syncsh-As
+	// header. A later one logs in as "a%6en", which the node would percent-decode to "ann".
 	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:bob")
 	user = "bob"
 	expect(401, "", "GET", "/v1/call/booking/mine", "")

@@ -160,8 +160,9 @@ func (x *terminal) typeLine(line string) {
 	}
 }
 
-// take waits until the given function finds what it is looking for in the unread output, and
-// removes that part from the output. On timeout it returns the output so far and false.
+// take consumes part of the unread output. It calls its argument whenever more output arrives,
+// until that function returns ok. The function splits the output into the part to return (taken)
+// and the part to leave unread (rest). On timeout, take returns all unread output and false.
 func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (string, bool) {
 	deadline := time.After(patience)
 	for {
@@ -348,8 +349,9 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// env returns the environment for a document's commands. It points clients at the first node,
-// unless the document itself shows how they find the node, for example with syncsh login.
+// env returns the environment for a document's commands. Normally it sets SYNCSH_CONNECT to the
+// first node. It leaves the variable empty for documents that show another way to choose the node,
+// such as syncsh login.
 func (p *page) env() []string {
 	connect := "SYNCSH_CONNECT=" + p.addrs[0]
 	if p.file == "docs/SECURITY.md" || p.file == "docs/HISTORY.md" {

@@ -9,10 +9,12 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// These are the objects that the model test uses: two prototypes, which scripts define, and four
-// instances of them. The migration of the object "bonus" pays money into the object "accounts".
-// Migrations run in name order, so the instances are named to sort both before and after their
-// prototypes.
+// These are the objects that the model test uses. The two prototypes are defined by scripts, and
+// each of the four instances is created from one of the prototypes.
+//
+// The migration of "bonus" pays money into "accounts", so the order of migrations matters. Objects
+// are migrated in alphabetical order. To cover both orders, "a1" and "a2" sort before the
+// prototypes, whereas "z1" and "z2" sort after them.
 var (
 	prototypes = []string{"accounts", "bonus"}
 	instances  = []string{"a1", "a2", "z1", "z2"}
@@ -149,8 +151,8 @@ func (c config) script() command.Script {
 		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
 }
 
-// money returns the module that migrations use to convert balances. Converting and then paying
-// gives a different balance than paying and then converting, so a wrong order shows in the state.
+// money returns the Lua module that migrations use to convert balances. The result depends on
+// whether a payment is made before or after the conversion, so the balances reveal a wrong order.
 // If bug is true, the conversion fails for some values.
 func money(bug bool) command.Script {
 	return command.Script{Name: "money.lua", Source: fmt.Sprintf(

@@ -56,9 +56,9 @@ func checkAt(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkBlame checks Past.Blame, which finds the commands that changed a path in an object's state.
-// For a random path, it must return exactly the log indexes at which a reader would have seen a new
-// value.
+// checkBlame checks Past.Blame, which finds the commands that changed the value at a path in an
+// object's state. It picks a random path. Blame must return exactly the log indexes at which that
+// value visibly changed.
 func checkBlame(r *run, p *past.Past) error {
 	random := r.random()
 	where := place{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
@@ -81,10 +81,10 @@ func checkBlame(r *run, p *past.Past) error {
 	return nil
 }
 
-// checkRehearse checks Past.Rehearse, which replays past calls with different scripts to preview a
-// deploy. It uses two ranges of the log in which no scripts changed. The longest such range is
-// replayed with the scripts that were already in effect. The range at the start of the log is
-// replayed with a script whose stepwise migration changes nothing.
+// checkRehearse checks Past.Rehearse, which previews a deploy by replaying past calls with the new
+// scripts. It picks two ranges of the log that contain no deploy, and rehearses scripts that should
+// not change any result. For the longest range, it uses the scripts that were deployed at the time.
+// For the range at the start of the log, it uses a new script version whose migration does nothing.
 func checkRehearse(r *run, p *past.Past) error {
 	var from, to, firstEnd, start raft.Index
 	for _, e := range r.entries[3:] {

@@ -21,9 +21,9 @@ func (q *liveQuery) Result(result []byte) { q.result = decodeResult(result) }
 func (q *liveQuery) Delayed([]byte)       {}
 func (q *liveQuery) Evicted()             { panic("a live query was evicted without a limit") }
 
-// checkLive starts live queries at random times. After each log entry, the result of each live
-// query must match that of running the query again, unless its object is unavailable because of a
-// migration.
+// checkLive starts live queries at random times. After each log entry, it runs each query again
+// from scratch, and the two results must match. It skips a query whose object is unavailable
+// because of a migration.
 func checkLive(r *run) error {
 	m, random := newMachine(), r.random()
 	live := luafsm.NewLive(luafsm.NewQuerier())

@@ -14,9 +14,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// checkRestore replays the log on a state machine that is often snapshotted and restored. Between
-// log entries, that state machine also serves dry runs and Explain queries. None of that may change
-// the results.
+// checkRestore replays the log on a second state machine, which must produce the same results as
+// the original run. Between log entries, it often snapshots and restores that state machine, and
+// sends it dry runs and Explain queries.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -35,9 +35,12 @@ func checkRestore(r *run) error {
 	return nil
 }
 
-// checkBatching replays the run with each command in a log entry of its own. While no migration is
-// running, the results must be the same. During a migration they may differ, because each extra
-// entry runs another migration step, but the guarantees must still hold.
+// checkBatching checks that it makes no difference whether commands share a log entry. It replays
+// the run with one command per entry, and expects the same results and state.
+//
+// Entries applied during a migration are left out of that comparison, because each extra entry
+// would run another migration step. A second replay splits those entries too, and checks only the
+// guarantees about timers and random numbers.
 func checkBatching(r *run) error {
 	m, split := newMachine(), newRecorder(r.seed)
 	for _, e := range r.entries {
@@ -76,9 +79,9 @@ func checkBatching(r *run) error {
 	return nil
 }
 
-// settle brings the state machine to rest. It removes the state quota, fixes the bug that halts
-// migrations, and then applies tick commands as a leader would until no work is left. Migrations
-// must finish even though a timer is always due.
+// settle makes the state machine finish all pending work. It removes the state quota and fixes the
+// bug that halts migrations. It then applies tick commands, as a leader would, until no work is
+// left. A timer that is always due must not keep migrations from finishing.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
@@ -108,10 +111,12 @@ func settle(r *recorder) error {
 	return nil
 }
 
-// checkTimers checks that timers fire at most once and in order, and that they fire between the
-// steps of a migration. It returns the timers that are still pending and must eventually fire
-// without an operator's help or a deploy. The map's keys are the log indexes at which the timers
-// were set, and its values are the timers' objects.
+// checkTimers checks that timers fire at most once and in order, and that a migration does not
+// starve them.
+//
+// It returns the pending timers that are expected to fire by themselves, without an operator's
+// action or a deploy. The map's key is the log index at which a timer was set, and the value is the
+// name of the timer's object.
 func checkTimers(r *run) (waiting map[any]string, err error) {
 	waiting = map[any]string{}
 	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
@@ -178,10 +183,11 @@ func checkDraws(r *run) error {
 }
 
 // checkStepwise checks that a stepwise migration, which is spread over several log entries, gives
-// the same result as an ordinary one. It takes random states of the run and migrates the objects
-// "accounts" and "bonus" in two ways: with an ordinary deploy for each, and with one stepwise
-// deploy for both. The stepwise deploy may be rejected only if "bonus" pays into "accounts" within
-// the deploy's own log entry.
+// the same result as an ordinary one. Starting from random states of the run, it migrates the
+// objects "accounts" and "bonus" in both ways and compares their rows.
+//
+// The stepwise deploy may be rejected in one case only: the migration of "bonus" pays into
+// "accounts" immediately, in the same log entry as the deploy.
 func checkStepwise(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries[:len(r.entries)-1] {

@@ -54,8 +54,8 @@ type summary struct {
 }
 
 // generate creates and records the random run for a seed. A third of the runs begin with the
-// previous state machine version and are upgraded partway, if possible while a migration is
-// running.
+// previous state machine version and are upgraded partway through. If possible, the upgrade happens
+// during a migration.
 func generate(seed uint64, version int) *run {
 	const entries = 120
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), recorder: newRecorder(seed), sent: [][]byte{command.AppendTick(nil)}}

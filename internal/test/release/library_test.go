@@ -59,10 +59,10 @@ func (c *continued) pass(seconds int64) {
 	}
 }
 
-// Deploying the current built-in objects over those of a past release must take little work,
-// whatever the size of the state. The objects must keep working with the data that the fixture
-// script before.lua stored under that release, both before and after the state machine version is
-// upgraded.
+// This test loads the state that a past release stored (see the fixture script before.lua), and
+// deploys the current built-in objects over it. The deploy must be cheap even though the state is
+// large, and the objects must still work with the old data. The test runs both with and without an
+// upgrade of the state machine version.
 func TestLibraryOverReleasedState(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

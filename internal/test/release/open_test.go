@@ -73,9 +73,12 @@ func TestNodeStarts(t *testing.T) {
 	})
 }
 
-// After an upgrade, a large call that a past release's limits allowed must still succeed on a node
-// with little memory, and the node must warn that those limits are too high. Releases with machine
-// version 3 or later are skipped, because their limits already depend on the node's memory.
+// Early releases allowed large calls regardless of a node's memory. This test upgrades such a
+// cluster on a node with little memory. A large call must still succeed, so that existing programs
+// keep working, but the node must warn that the limit is too high.
+//
+// Releases with machine version 3 or later are skipped, because their limits already depend on the
+// node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

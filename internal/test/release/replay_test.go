@@ -80,8 +80,9 @@ func replay(t *testing.T, log *persist.Past, m *luafsm.Machine) (trace []string)
 	return trace
 }
 
-// Replaying a past release's log must give the state digests, execution costs and results that the
-// release itself recorded, both from the start of the log and from the release's snapshot.
+// Each past release recorded the state digest, execution cost and results of every entry in its
+// log. Replaying that log with the current code must reproduce them. The test replays once from the
+// start of the log, and once from the release's snapshot.
 func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		log := must(persist.OpenPast(unpack(t, fixtures), nil))

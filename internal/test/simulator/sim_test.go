@@ -49,9 +49,10 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// With this seed, a paused leader commits the first entry of its term only after the next leader
-// has committed its own, and then changes the membership. That is legal, so the simulator must not
-// report it as a membership change made before the leader's first commit.
+// A leader may change the membership only after it has committed the first entry of its term. With
+// this seed, a leader is paused and commits that entry late, after its successor has committed its
+// own. The old leader then changes the membership. That is legal, so the simulator must not report
+// it.
 func TestLateCommitOfAPausedLeader(t *testing.T) {
 	const seed = 7295
 	if _, err := play(seed); err != nil {
@@ -76,8 +77,8 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	}
 }
 
-// A simulation that injects no faults, or that commits almost nothing, tests nothing. The simulator
-// must report it as a failure, whatever the simulated clients and operators do.
+// A simulation proves nothing if it injects no faults or commits almost no calls. The simulator
+// must therefore report such a run as a failure.
 func TestTrivialWorldsFail(t *testing.T) {
 	quiet := func(p *profile) {
 		p.CrashEvery, p.CutEvery, p.PauseEvery, p.JumpEvery, p.DiskEvery, p.FullEvery, p.DamageEvery, p.RivalEvery, p.TrapEvery = 0, 0, 0, 0, 0, 0, 0, 0, 0

@@ -142,9 +142,9 @@ func (r records) span() string {
 	return text
 }
 
-// The console splits a large Lua table into pages of rows, and can jump directly to any of them.
-// When it shows the Lua table that contains the large one, it gives only the large table's size,
-// not its contents.
+// The console splits a large Lua table into pages of rows, and can jump directly to any page. Where
+// the large table appears as a field of its parent, the console must show only its size, not its
+// contents.
 func TestRecordsOfALargeTable(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -177,9 +177,10 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 }
 
-// When the console shows a Lua table, keys of different types look different, and the user can open
-// the value of any key. A large value is not sent to the browser in full, and does not reduce the
-// number of rows shown at once.
+// This test covers the console's view of Lua tables with unusual keys and values. Keys of different
+// types, such as 5 and "5", must look different, and the user must be able to open each one. Large
+// values must be truncated, so that they neither inflate the response nor push rows onto the next
+// page.
 func TestRecordsOfUnusualTables(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -269,8 +270,9 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	}
 }
 
-// The web console's Tab completion works before any input has been run. When the browser stops
-// sending requests, the Lua code that it started must stop making writes.
+// This test checks two things about the web console. Tab completion must work before any input has
+// been run. And when the browser stops polling, the console must stop the timers and watches that
+// the user started, so that they don't keep writing unattended.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
 	e, err := repl.StartEmbedded(t.Context(), "", "test")

@@ -27,8 +27,8 @@ func (b *browser) press(id, text string) {
 	b.click(button)
 }
 
-// shows waits until the element with the given id is visible and contains text. In text, use tabs
-// to separate table cells and lines.
+// shows waits until the element with the given id is visible and contains the given text. In that
+// text, a tab matches the boundary between two table cells or two lines.
 func (b *browser) shows(id, text string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`$(%[1]q).checkVisibility() && $(%[1]q).innerText.replace(/[\t\n]+/g, "\t").includes(%[2]q)`, id, text))
@@ -42,7 +42,8 @@ func (b *browser) fill(id, text string) {
 	b.text(text)
 }
 
-// fits fails the test if a control is outside the window, or the page scrolls sideways.
+// fits fails the test if a control is outside the window, or the page scrolls sideways. The
+// parameter "picture" names the current view, for the error message and for a screenshot.
 func (b *browser) fits(picture string) {
 	b.t.Helper()
 	outside := b.eval(`[...document.querySelectorAll("header *, .bar > *, .bar button, input, #prompt, dialog")].filter(e => {

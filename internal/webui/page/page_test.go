@@ -215,8 +215,9 @@ func TestWrite(t *testing.T) {
 	b.clean()
 }
 
-// Changing the cluster's size starts a new cluster, but keeps the undeployed drafts in the editor.
-// A deploy that the old cluster never answered must not block new deploys.
+// Changing the cluster's size starts a new cluster. The editor must keep its undeployed drafts, and
+// the user must be able to deploy them to the new cluster. That must work even if a deploy to the
+// old cluster was still pending.
 func TestDrafts(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, start(t), 1280, 720, false)
@@ -253,8 +254,8 @@ func TestDrafts(t *testing.T) {
 	b.clean()
 }
 
-// The playground works with a user's own object, even if the object has no method without arguments
-// that the guided tour could suggest calling.
+// The playground's guided tour suggests calling a method that takes no arguments. The playground
+// must also work with a user's object that has no such method.
 func TestUserObject(t *testing.T) {
 	t.Parallel()
 	p, err := play.New([]command.Script{{Name: "tanks.lua", Source: "local Tanks = object 'tanks' function Tanks:init() self.left = 9 end function Tanks.replicated:destroy(n) self.left = self.left - n end"}}, 0)
