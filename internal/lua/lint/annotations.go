@@ -1,6 +1,9 @@
 package lint
 
 import (
+	"regexp"
+	"strings"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
@@ -31,4 +34,34 @@ func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding)
 		out = append(out, luafsm.Finding{File: f.Script, Line: f.Line, Col: f.Col, Text: f.Text})
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+var strictComment = regexp.MustCompile(`^\s*--+\s*@strict\b`)
+
+// strictComments reports "---@strict", which looks like the option strict but is only a comment.
+// It skips the scripts that do set the option.
+func strictComments(scripts []command.Script) (out []luafsm.Finding) {
+	for _, s := range scripts {
+		if !strings.Contains(s.Source, "@strict") || definesStrict(s) {
+			continue
+		}
+		for i, line := range strings.Split(strings.TrimPrefix(s.Source, "\ufeff"), "\n") {
+			if strictComment.MatchString(line) && len(out) < findingsMax {
+				out = append(out, luafsm.Finding{File: s.Name, Line: i + 1, Col: strings.IndexByte(line, '@') + 1,
+					Text: `@strict has no effect; write object("name", {strict = true})`})
+			}
+		}
+	}
+	return out
+}
+
+func definesStrict(s command.Script) bool {
+	if c := walked(s); c != nil {
+		for _, o := range c.objects {
+			if o.has("strict") {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -3,7 +3,9 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -112,6 +114,9 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 	if name == "after" {
 		c.timerArguments(e)
 	}
+	if (name == "random" || name == "math.random") && slices.ContainsFunc(e.Args, isFraction) {
+		c.ignore("random", e.Line(), name+": the fraction of a bound is ignored, and the result is an integer; scale "+name+"() instead")
+	}
 	var texts []string
 	for _, u := range c.usages(name) {
 		if texts = ignoredInput(u, e.Args); len(texts) == 0 {
@@ -209,4 +214,16 @@ func literalType(e ast.Expr) string {
 		return "function"
 	}
 	return ""
+}
+
+// isFraction reports whether e is a literal number that is not an integer.
+func isFraction(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.UnaryMinusOpExpr:
+		return isFraction(e.Expr)
+	case *ast.NumberExpr:
+		n, err := strconv.ParseFloat(e.Value, 64)
+		return err == nil && n != math.Trunc(n)
+	}
+	return false
 }

@@ -78,30 +78,32 @@ type pending struct {
 }
 
 type checker struct {
-	src      *luafsm.Source
-	objects  map[string]*checked
-	known    func(object string) bool
-	fn       *checkedFunc
-	vars     []*local // in scope, innermost last
-	declared int
-	assigned map[int]bool    // numbers of the variables that are reassigned
-	fields   map[string]bool // field names that any script assigns
-	pending  []pending
-	calls    []helperCall
-	effects  []helperCall                     // calls to emit, after and cancel
-	refs     map[*checkedFunc]map[*local]bool // the local functions that each function refers to
-	methods  []*checkedFunc
-	helpers  []*checkedFunc // local functions, ordered by where they end
-	findings []luafsm.Finding
-	ignored  []luafsm.Finding   // the warnings for Arguments
-	callees  map[callee]defined // for Arguments: the methods of all the scripts
-	requires []Require
-	reaching []reference // uses of globals, and of the members of objects
-	defined  []defined
-	seen     map[string]int  // occurrences of each identifier per line, for finding columns
-	dry      bool            // first pass: only collect definitions
-	applied  ast.Expr        // the callee of the innermost call
-	looked   map[string]bool // unavailable names that the script has tested for, keyed by their hint
+	src        *luafsm.Source
+	objects    map[string]*checked
+	known      func(object string) bool
+	fn         *checkedFunc
+	vars       []*local // in scope, innermost last
+	declared   int
+	assigned   map[int]bool    // numbers of the variables that are reassigned
+	fields     map[string]bool // field names that any script assigns
+	pending    []pending
+	calls      []helperCall
+	effects    []helperCall                     // calls to emit, after and cancel
+	refs       map[*checkedFunc]map[*local]bool // the local functions that each function refers to
+	methods    []*checkedFunc
+	helpers    []*checkedFunc // local functions, ordered by where they end
+	findings   []luafsm.Finding
+	ignored    []luafsm.Finding   // the warnings for Arguments
+	callees    map[callee]defined // for Arguments: the methods of all the scripts
+	requires   []Require
+	reaching   []reference // uses of globals, and of the members of objects
+	defined    []defined
+	bodies     map[ast.Expr]*checkedFunc // the function that a function expression or a helper's name denotes
+	forClients []pending                 // a module's uses of client-only globals
+	seen       map[string]int            // occurrences of each identifier per line, for finding columns
+	dry        bool                      // first pass: only collect definitions
+	applied    ast.Expr                  // the callee of the innermost call
+	looked     map[string]bool           // unavailable names that the script has tested for, keyed by their hint
 }
 
 const findingsMax = 100
@@ -116,6 +118,7 @@ func (c *checker) walk() {
 	c.fn = &checkedFunc{chunk: true}
 	c.vars, c.declared, c.seen, c.looked = nil, 0, map[string]int{}, map[string]bool{}
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}
+	c.bodies, c.forClients = map[ast.Expr]*checkedFunc{}, nil
 	c.block(c.src.Chunk)
 }
 

@@ -51,6 +51,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 			c.report(e.Value, e.Line(), "'%s' is an iterator created when the script was loaded, so it would keep its position between calls; call gmatch in the method", e.Value)
 		}
 		if l.body != nil {
+			c.bodies[e] = l.body
 			if c.refs[c.fn] == nil {
 				c.refs[c.fn] = map[*local]bool{}
 			}
@@ -59,7 +60,15 @@ func (c *checker) use(e *ast.IdentExpr) {
 		return
 	}
 	c.refer(e.Value, "", e.Line())
-	if luafsm.IsGlobal(e.Value) || c.objects[e.Value] != nil || c.known(e.Value) || c.forLocalMethods(e.Value) {
+	if luafsm.IsGlobal(e.Value) || c.objects[e.Value] != nil || c.known(e.Value) {
+		return
+	}
+	if c.forLocalMethods(e.Value) {
+		if c.applied == e {
+			f := c.spot(e.Value, e.Line())
+			f.Text = e.Value + ": not available in replicated code"
+			c.forClients = append(c.forClients, pending{fn: c.fn, f: f, runs: true})
+		}
 		return
 	}
 	if hint := missing(e.Value); hint != "" {

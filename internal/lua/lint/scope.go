@@ -15,6 +15,8 @@ type local struct {
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.
 	builtin string
+	// imported is set if the variable holds a module, or one of its fields.
+	imported moduleField
 	// These are set if the variable holds X.replicated or X.query:
 	methodsOf *checked
 	kind      command.MethodKind
@@ -31,6 +33,7 @@ type checkedFunc struct {
 	// literal is true for a function expression, as opposed to a function statement.
 	literal bool
 	inner   []*checkedFunc // nested functions
+	uses    []moduleField  // the fields of modules that it refers to
 }
 
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }

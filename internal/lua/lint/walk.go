@@ -96,7 +96,9 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	c.discardedOptions(s)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	builtins := make([]string, len(s.Names))
+	imported := make([]moduleField, len(s.Names))
 	for i := range min(len(s.Names), len(s.Exprs)) {
+		imported[i] = c.moduleFieldOf(s.Exprs[i])
 		builtins[i] = c.builtinName(s.Exprs[i])
 		held[i] = c.placeOf(s.Exprs[i])
 	}
@@ -104,6 +106,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		l := c.declare(n, 0)
 		l.holds = held[i]
 		l.builtin = builtins[i]
+		l.imported = imported[i]
 		if i < len(s.Exprs) {
 			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
@@ -124,6 +127,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 // if f is defined with a colon.
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	inner.outer = c.fn
+	c.bodies[f] = inner
 	c.fn.inner = append(c.fn.inner, inner)
 	if inner.method != 0 {
 		c.methods = append(c.methods, inner)
@@ -152,8 +156,10 @@ func (c *checker) exprs(l []ast.Expr) {
 func (c *checker) expr(e ast.Expr) {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
+		c.useModuleField(c.moduleFieldOf(e))
 		c.use(e)
 	case *ast.AttrGetExpr:
+		c.useModuleField(c.moduleFieldOf(e))
 		c.attr(e)
 	case *ast.TableExpr:
 		for _, f := range e.Fields {
@@ -208,6 +214,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.expr(e.Receiver)
 	c.note(e.Method, e.Line())
 	c.referToMember(e.Receiver, e.Method, e.Line())
+	c.useModuleField(c.moduleFieldOf(e.Receiver).field(e.Method))
 	c.methodCall(e)
 	c.methodArguments(e)
 	c.exprs(e.Args)

@@ -12,7 +12,7 @@ import (
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts), Arguments(scripts))
+	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts))
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and

@@ -113,3 +113,20 @@ func TestBuiltinScriptsHaveNoWarnings(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStrictAnnotation(t *testing.T) {
+	expectFindings(t, Warnings, "", map[string]string{
+		"---@strict":           "2:4: @strict has no effect",
+		"  -- @strict":         "2:6: @strict has no effect",
+		"-- not @strict today": "",
+	})
+	expectFindings(t, Warnings, "strict = true", map[string]string{"-- @strict": ""})
+}
+
+func TestFractionalRandomBounds(t *testing.T) {
+	expectFindings(t, Warnings, "", map[string]string{
+		"function S.replicated:m() return random(0.5, 1.5) end":     "2:34: random: the fraction of a bound is ignored",
+		"function S.replicated:m() return math.random(-0.5, 2) end": "2:39: math.random: the fraction of a bound is ignored",
+		"function S.replicated:m() return random(1.0, 1e3) end":     "",
+	})
+}

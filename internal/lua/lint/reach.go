@@ -1,0 +1,180 @@
+package lint
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// This file follows methods into the modules that they use.
+
+// A moduleField names a field of a module, or the module itself if name is empty.
+type moduleField struct{ script, name string }
+
+// field returns a field of the module m, or the zero value if m is not a module.
+func (m moduleField) field(name string) moduleField {
+	if m.script == "" || m.name != "" {
+		return moduleField{}
+	}
+	return moduleField{m.script, name}
+}
+
+// unavailableInModules reports calls such as os.time() in the functions of modules that
+// replicated code uses. Check accepts them, because a module may also serve clients. They are
+// only warnings, since the method may never take the branch that has the call.
+func unavailableInModules(scripts []command.Script) (out []luafsm.Finding) {
+	if !slices.ContainsFunc(scripts, IsModule) {
+		return nil
+	}
+	var all []*checker
+	exports := map[moduleField]*checkedFunc{}
+	refs := map[*checkedFunc]map[*local]bool{}
+	for _, s := range scripts {
+		if c := walked(s); c != nil {
+			all = append(all, c)
+			c.addExports(exports)
+			maps.Copy(refs, c.refs)
+		}
+	}
+	user := map[*checkedFunc]string{} // the first method that reaches each function
+	var visit func(f *checkedFunc, method string)
+	visit = func(f *checkedFunc, method string) {
+		if f == nil || user[f] != "" {
+			return
+		}
+		user[f] = method
+		for _, inner := range f.inner {
+			visit(inner, method)
+		}
+		for l := range refs[f] {
+			visit(l.body, method)
+		}
+		for _, field := range f.uses {
+			visit(exports[field], method)
+		}
+	}
+	for _, c := range all {
+		for _, m := range c.methods {
+			if m.method != command.Local {
+				visit(m, m.title())
+			}
+		}
+	}
+	for _, c := range all {
+		own := c.methodUse() // Check reports what the script's own methods use
+		for _, p := range slices.Concat(c.pending, c.forClients) {
+			if p.runs && user[p.fn] != "" && own[p.fn] == nil {
+				p.f.Text += fmt.Sprintf(" (%s uses this function)", user[p.fn])
+				out = append(out, p.f)
+			}
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// walked returns a checker that has made both passes over s, or nil if s does not parse.
+func walked(s command.Script) *checker {
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+	c.collect()
+	c.walk()
+	return c
+}
+
+// returned returns the expression of the script's final return statement, or nil.
+func (c *checker) returned() ast.Expr {
+	if n := len(c.src.Chunk); n > 0 {
+		if last, ok := c.src.Chunk[n-1].(*ast.ReturnStmt); ok && len(last.Exprs) == 1 {
+			return last.Exprs[0]
+		}
+	}
+	return nil
+}
+
+// isReturned reports whether the script ends by returning the variable with this name.
+func (c *checker) isReturned(name string) bool {
+	id, ok := c.returned().(*ast.IdentExpr)
+	return ok && id.Value == name
+}
+
+// addExports adds the functions that the script's top level puts in the table that it returns.
+func (c *checker) addExports(exports map[moduleField]*checkedFunc) {
+	add := func(key, value ast.Expr) {
+		if k, ok := key.(*ast.StringExpr); ok {
+			exports[moduleField{c.src.Name, k.Value}] = c.bodies[value]
+		}
+	}
+	addTable := func(e ast.Expr) {
+		if table, ok := e.(*ast.TableExpr); ok {
+			for _, f := range table.Fields {
+				add(f.Key, f.Value)
+			}
+		}
+	}
+	assign := func(target, value ast.Expr) {
+		if a, ok := target.(*ast.AttrGetExpr); ok {
+			if id, ok := a.Object.(*ast.IdentExpr); ok && c.isReturned(id.Value) {
+				add(a.Key, value)
+			}
+		}
+	}
+	for _, s := range c.src.Chunk {
+		switch s := s.(type) {
+		case *ast.LocalAssignStmt:
+			if len(s.Exprs) > 0 && c.isReturned(s.Names[0]) {
+				addTable(s.Exprs[0])
+			}
+		case *ast.AssignStmt:
+			assign(s.Lhs[0], s.Rhs[0])
+		case *ast.FuncDefStmt:
+			if s.Name.Func != nil {
+				assign(s.Name.Func, s.Func)
+			} else {
+				assign(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: &ast.StringExpr{Value: s.Name.Method}}, s.Func)
+			}
+		}
+	}
+	addTable(c.returned())
+}
+
+// moduleFieldOf returns the module or the module's field that e denotes, or the zero value.
+func (c *checker) moduleFieldOf(e ast.Expr) moduleField {
+	switch e := e.(type) {
+	case *ast.IdentExpr:
+		switch l := c.find(e.Value); {
+		case l == nil || c.assigned[l.n]:
+		case l.fn.chunk && c.isReturned(l.name):
+			return moduleField{script: c.src.Name}
+		default:
+			return l.imported
+		}
+	case *ast.AttrGetExpr:
+		if _, nested := e.Object.(*ast.AttrGetExpr); !nested {
+			if k, ok := e.Key.(*ast.StringExpr); ok {
+				return c.moduleFieldOf(e.Object).field(k.Value)
+			}
+		}
+	case *ast.FuncCallExpr:
+		if f, ok := e.Func.(*ast.IdentExpr); ok && f.Value == "require" && c.find(f.Value) == nil && len(e.Args) > 0 {
+			if module, ok := e.Args[0].(*ast.StringExpr); ok {
+				return moduleField{script: module.Value + ".lua"}
+			}
+		}
+	}
+	return moduleField{}
+}
+
+// useModuleField records that the current function refers to m, if m is a field.
+func (c *checker) useModuleField(m moduleField) {
+	if m.name != "" {
+		c.fn.uses = append(c.fn.uses, m)
+	}
+}
