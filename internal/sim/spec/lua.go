@@ -71,15 +71,15 @@ func (p *testRun) methods() map[string]lua.LGFunction {
 		"t:sleep(seconds)":                     p.sleep,
 		"t:followers()":                        p.followers,
 		"t:kill(node)":                         p.kill,
+		"t:restart(node)":                      p.restart,
 		"t:cut(node [, other])":                p.cutOff,
 		"t:client([name])":                     p.client,
 		"t:user(name, ...)":                    p.user,
 
-		"t:nodes()":       func(l *lua.LState) int { return shell.Return(l, list(p.world.Nodes())) },
-		"t:leader()":      func(l *lua.LState) int { return shell.Return(l, lua.LString(p.awaitLeader(l))) },
-		"t:restart(node)": func(l *lua.LState) int { return onNode(l, p.world.Restart) },
-		"t:heal()":        func(*lua.LState) int { p.world.Heal(); return 0 },
-		"t:calm()":        func(*lua.LState) int { p.world.Calm(); return 0 }, // stop injecting random faults
+		"t:nodes()":  func(l *lua.LState) int { return shell.Return(l, list(p.world.Nodes())) },
+		"t:leader()": func(l *lua.LState) int { return shell.Return(l, lua.LString(p.awaitLeader(l))) },
+		"t:heal()":   func(*lua.LState) int { p.world.Heal(); return 0 },
+		"t:calm()":   func(*lua.LState) int { p.world.Calm(); return 0 }, // stop injecting random faults
 	}
 }
 
@@ -170,6 +170,16 @@ func (p *testRun) followers(l *lua.LState) int {
 func onNode(l *lua.LState, f func(name string) error) int {
 	if err := f(l.CheckString(2)); err != nil {
 		l.ArgError(2, err.Error())
+	}
+	return 0
+}
+
+// restart implements t:restart(node).
+func (p *testRun) restart(l *lua.LState) int {
+	killed := p.world.Killed(l.CheckString(2))
+	onNode(l, p.world.Restart)
+	if !killed {
+		p.warn(l.Where(1) + " t:restart has no effect on a running node; call t:kill first")
 	}
 	return 0
 }

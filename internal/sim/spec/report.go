@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -175,6 +176,11 @@ func (c *Config) runFile(ctx context.Context, r *Report, jobs []*job) ([]Result,
 // result combines a test's outcomes, up to the first failure, and adds them to r's totals.
 func (c *Config) result(ctx context.Context, r *Report, j *job, seeds []uint64) Result {
 	res := Result{File: j.file.Path, Test: j.name, Passed: true, BuiltIn: j.file.BuiltIn}
+	for _, text := range j.file.Warnings { // only the first test that deploys a script shows them
+		if !slices.ContainsFunc(r.Tests, func(earlier Result) bool { return slices.Contains(earlier.Warnings, text) }) {
+			res.Warnings = addWarning(res.Warnings, text)
+		}
+	}
 	reason := ""
 	for i, seed := range seeds {
 		o := &j.outcomes[i]

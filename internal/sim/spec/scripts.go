@@ -54,6 +54,9 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {
 		return &shell.LuaError{Text: findings[0].String()}
 	}
+	for _, warning := range lint.Warnings(f.Scripts) {
+		f.Warnings = append(f.Warnings, warning.String())
+	}
 	return nil
 }
 

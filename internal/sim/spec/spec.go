@@ -42,11 +42,12 @@ var endings = []string{"_spec.lua", "_test.lua"}
 const specDir = "spec"
 
 type File struct {
-	Path    string
-	Given   []string // the command-line arguments that select this spec: its scripts, then its path
-	Source  string
-	Scripts []command.Script
-	BuiltIn []string // the built-in objects among Scripts that were not given
+	Path     string
+	Given    []string // the command-line arguments that select this spec: its scripts, then its path
+	Source   string
+	Scripts  []command.Script
+	BuiltIn  []string // the built-in objects among Scripts that were not given
+	Warnings []string // the linter's warnings about Scripts
 }
 
 // Load reads specs, scripts and directories of specs, and chooses each spec's scripts. If
