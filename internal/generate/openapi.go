@@ -113,8 +113,9 @@ func operationOf(object string, m command.Method, s signature.Signature, types s
 				"type":     "object",
 				"required": []string{"values", "index"},
 				"properties": Schema{
-					"values": values(s.Returns, types),
-					"index":  Schema{"type": "integer", "description": "log index of the call or, for a query, of the state it read"},
+					"values":   values(s.Returns, types),
+					"index":    Schema{"type": "integer", "description": "log index of the call or, for a query, of the state it read"},
+					"warnings": Schema{"type": "array", "items": Schema{"type": "string"}, "description": "parts of the request that had no effect; omitted if there are none"},
 				},
 			}}}},
 			"default": {"$ref": "#/components/responses/problem"},

@@ -141,7 +141,7 @@ func TestOpenAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`"/v1/call/lock/try_acquire"`, `"/v1/mirror/{object}":{"get"`, `"/v1/sync/{stream}":{"post"`, `"url":"http://127.0.0.1:7400"`, `"summary":"lock:acquire(name, owner, ttl, patience?)"`} {
+	for _, want := range []string{`"/v1/call/lock/try_acquire"`, `"warnings":{`, `"/v1/mirror/{object}":{"get"`, `"/v1/sync/{stream}":{"post"`, `"url":"http://127.0.0.1:7400"`, `"summary":"lock:acquire(name, owner, ttl, patience?)"`} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %s", want)
 		}

@@ -110,6 +110,27 @@ var runtimes = []struct {
 		want: "a\u2028b\u2029c",
 	},
 	{
+		name: "each warning is logged once, up to a limit",
+		ts: `const logged = [];
+console.warn = (text) => logged.push(text);
+for (let i = 0; i < 3; i++) await cluster.call("o", "m", []);
+console.log(logged.length, logged[0], logged[1], logged.at(-1))`,
+		py: `import logging
+logged = []
+logging.getLogger("syncsh").addFilter(lambda record: logged.append("syncsh: " + record.getMessage()))
+for _ in range(3):
+    cluster.call("o", "m")
+print(len(logged), logged[0], logged[1], logged[-1])`,
+		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+			warnings := `"same"`
+			for i := range 60 {
+				warnings += fmt.Sprintf(`,"w%d.%d"`, c.calls.Load(), i)
+			}
+			fmt.Fprintf(w, "{\"values\":[1],\"index\":1,\"warnings\":[%s,\"same\"]}\n", warnings)
+		},
+		want: "100 syncsh: same syncsh: w1.0 syncsh: w2.38; further warnings are not shown",
+	},
+	{
 		name: "watches at a node that says nothing",
 		ts:   `console.log(...(await Promise.all([1, 2, 3].map(() => cluster.events("t").next()))).map((e) => e.value.values[0]))`,
 		py:   `print(*pool.map(lambda _: next(cluster.events("t"))["values"][0], range(3)))`,

@@ -27,6 +27,18 @@ export interface _Call {
   end(answer: _Answer): void;
 }
 
+const _WARNINGS_MAX = 100; // different warnings that a process logs
+const _WARNING_LENGTH = 1000; // characters of each
+const _warned = new Set<string>();
+
+/** Logs a node's warning about a call, unless it has been logged before. */
+function _warnOnce(warning: string) {
+  const text = warning.slice(0, _WARNING_LENGTH);
+  if (_warned.has(text) || _warned.size >= _WARNINGS_MAX) return;
+  _warned.add(text);
+  console.warn(`syncsh: ${text}${_warned.size === _WARNINGS_MAX ? "; further warnings are not shown" : ""}`);
+}
+
 /** An upper bound of a call's size in a batch, in UTF-8. */
 export function bytes({ line }: _Call): number {
   return line.length * (/[\u0080-\uffff]/.test(line) ? 3 : 1) + 1;
@@ -112,6 +124,7 @@ export class _Lane {
           if (answer.values) c.end(answer);
           else if (retryable(answer)) failed.set(c, answer);
           else if (answer.code) fail(c, answer, false);
+          answer.warnings?.forEach(_warnOnce);
         }
       }
       if (calls.some((c) => !c.ended && !failed.has(c))) throw new Error("the response is incomplete");

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -104,10 +105,38 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	if err != nil {
 		return o.problemOf(command.ExecError(err))
 	}
+	a.lintChunk(r.Context(), j, e.source)
 	if e.dryRun {
 		return s.writePreview(w, res, o, j.warnings)
 	}
 	return s.writeResult(w, res, j)
+}
+
+// lintedMax limits the bytes of Lua that the linter parses for one request.
+const lintedMax = 64 << 10
+
+// lintChunk warns of the arguments and options that the cluster ignored in a chunk. If the
+// scripts of the objects that it names are unavailable or too large, it checks only the calls of
+// built-in functions.
+func (a *account) lintChunk(ctx context.Context, j *job, source string) {
+	room := lintedMax - len(source)
+	if room < 0 {
+		return
+	}
+	var called []command.Script
+	if strings.Contains(source, ":") {
+		if d, err := a.describeBy(ctx, j.by, &options{mode: client.Stale}, "", true); err == nil {
+			for _, s := range d.Scripts {
+				named := func(o command.Object) bool { return o.Script == s.Name && strings.Contains(source, o.Name) }
+				if len(s.Source) <= room && slices.ContainsFunc(d.Objects, named) {
+					called, room = append(called, s), room-len(s.Source)
+				}
+			}
+		}
+	}
+	for _, f := range lint.ChunkArguments(source, called) {
+		j.warn(fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Text))
+	}
 }
 
 // preview is the response to a dry run.

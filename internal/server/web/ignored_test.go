@@ -29,6 +29,9 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{200, `/"index":\d+}`, "POST /v1/call/counter/inc", `[1,null]`},
 		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1]}`},
 		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1],"dry_run":true}`},
+		{200, `/"warnings":\["exec:1: counter:inc: argument #2 is ignored`, "POST /v1/exec", `{"source":"return counter:inc(1, 2)"}`},
+		{200, `/"warnings":\["exec:1: now: argument #1`, "POST /v1/exec", `{"source":"return now(1)","dry_run":true}`},
+		{200, `/"index":\d+}`, "POST /v1/exec", `{"source":"return counter:get()","read_only":true}`},
 
 		{200, `/"report":\["vault.lua:2:4: warning: @private has no effect.*"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", private},
 		{200, `/"warnings":\["empty.lua:1:1: the script defines no object`, "PUT /v1/scripts/empty.lua", ""},
