@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
@@ -51,6 +52,11 @@ You can compare the printed digest with a running node's in 'syncsh status'.`,
 			bar.Clear()
 			if err != nil {
 				return err
+			}
+			if len(v.Snapshots) == 1 {
+				if why := backup.Misnamed(filepath.Base(found.location), uint64(v.Snapshots[0].Index)); why != "" {
+					v.Notes = append(v.Notes, fmt.Sprintf("%s %s; it was renamed or overwritten, and may not be the newest backup", found.location, why))
+				}
 			}
 			if found.others > 0 {
 				v.Notes = append(v.Notes, fmt.Sprintf("only the newest backup was checked; %s has %d more", args[0], found.others))

@@ -91,3 +91,12 @@ func Abandoned(files []File, cluster string, now time.Time) (doomed []string) {
 	}
 	return doomed
 }
+
+// Misnamed returns why a generated file name does not fit a backup of the state at index. It
+// returns "" if the name fits, or is not a generated one.
+func Misnamed(file string, index uint64) string {
+	if n, generated := parseName(file); generated && n.Index != index {
+		return fmt.Sprintf("holds the state at index %d, but its name says %d", index, n.Index)
+	}
+	return ""
+}

@@ -120,8 +120,8 @@ func checkStored(ctx context.Context, s Store, name string) error {
 		return err
 	}
 	defer r.Close()
-	if n, generated := parseName(name); generated && n.Index != uint64(r.Meta().Index) {
-		return fmt.Errorf("%s holds the state at index %d, not the one in its name", s.Location(name), r.Meta().Index)
+	if why := Misnamed(name, uint64(r.Meta().Index)); why != "" {
+		return fmt.Errorf("%s %s", s.Location(name), why)
 	}
 	_, err = io.Copy(io.Discard, r)
 	return err
