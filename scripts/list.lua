@@ -242,6 +242,9 @@ end
 ---@return nil
 function List.replicated:sort(descending)
   if descending then
+    if type(descending) == "string" and descending:lower():find("^asc") then
+      error("list:sort(descending): descending must be a boolean; leave it out to sort in ascending order", 0)
+    end
     table.sort(sequence(self), function(a, b) return a > b end)
   else
     table.sort(sequence(self))
