@@ -29,14 +29,14 @@ export interface _Call {
 
 const _WARNINGS_MAX = 100; // different warnings that a process logs
 const _WARNING_LENGTH = 1000; // characters of each
-const _warned = new Set<string>();
+const _warned: string[] = [];
 
 /** Logs a node's warning about a call, unless it has been logged before. */
 function _warnOnce(warning: string) {
   const text = warning.slice(0, _WARNING_LENGTH);
-  if (_warned.has(text) || _warned.size >= _WARNINGS_MAX) return;
-  _warned.add(text);
-  console.warn(`syncsh: ${text}${_warned.size === _WARNINGS_MAX ? "; further warnings are not shown" : ""}`);
+  if (_warned.includes(text) || _warned.length >= _WARNINGS_MAX) return;
+  _warned.push(text);
+  console.warn(`syncsh: ${text}${_warned.length === _WARNINGS_MAX ? "; further warnings are not shown" : ""}`);
 }
 
 /** An upper bound of a call's size in a batch, in UTF-8. */
