@@ -108,9 +108,9 @@ func TestRetryUnderAnotherName(t *testing.T) {
 	}
 }
 
-// A user's permissions can be changed without supplying new keys, and the user's login and sessions
-// then stay valid. The permissions determine which objects the user sees, so a client that has
-// cached the catalog of objects must get a new one.
+// A user's permissions can be changed without replacing the user's cryptographic keys. The user's
+// login and sessions then stay valid. However, the change must invalidate a client's cached catalog
+// of objects, because the permissions determine which objects the user sees.
 func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("who.lua", whoScript)

@@ -261,9 +261,10 @@ func newRigV3(t *testing.T) *rig {
 	return r
 }
 
-// Under machine version 3, the scripts built from the tables forms and misses must have the
-// results, charges and digests that were recorded with release 0.3. Their calls must still have the
-// same results after an upgrade and a restore from a snapshot.
+// This test builds scripts from the test tables "forms" and "misses" above, and runs them under
+// machine version 3. Their results, charges and digests must match those recorded with release 0.3,
+// so that its logs still replay. The results of their calls must also be unchanged after an upgrade
+// and a restore from a snapshot.
 func TestVersion3Annotations(t *testing.T) {
 	var b strings.Builder
 	try := func(source string, values int) {
@@ -302,8 +303,9 @@ func TestVersion3Annotations(t *testing.T) {
 	}
 }
 
-// A script's annotations are interpreted by the rules of the machine version under which it was
-// deployed, until its source changes.
+// The rules for type annotations differ between machine versions. After an upgrade, a script keeps
+// the rules of the version under which it was deployed. The new rules apply only once its source
+// changes.
 func TestAnnotationRulesFollowTheSource(t *testing.T) {
 	const old = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
 	// Machine version 3 does not enforce this module's quoted field name.

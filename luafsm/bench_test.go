@@ -16,8 +16,8 @@ import (
 
 const million = 1_000_000
 
-// setBatches returns log entries that together set a million 12-byte keys. Each entry has 1000
-// kv:set calls.
+// setBatches returns log entries that together set a million 12-byte keys to consecutive numbers,
+// starting at from. Each entry has 1000 kv:set calls.
 func setBatches(from int) (out [][]byte) {
 	const n = 1000
 	for i := 0; i < million; i += n {
@@ -30,8 +30,8 @@ func setBatches(from int) (out [][]byte) {
 	return out
 }
 
-// filledKV returns a state machine that maps a million 12-byte keys to numbers, batches that
-// overwrite them, and the memory used per key.
+// filledKV returns a rig whose kv object maps a million 12-byte keys to numbers. It also returns
+// log entries that overwrite all those keys, and the heap memory used per key.
 func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
 	b.Helper()
 	r = newRig(b)

@@ -30,7 +30,8 @@ func TestBrief(t *testing.T) {
 	}
 }
 
-// A version published in the middle of an entry includes exactly the calls up to its index.
+// One log entry can hold several calls, each with its own index. A version of the state that is
+// published between two of them must include the earlier calls and none of the later ones.
 func TestPublishPartial(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))

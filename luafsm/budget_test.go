@@ -167,7 +167,8 @@ var spenders = []spender{
 // longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
-// manyShared inserts the declarations of n local variables, and the list of their names, into body.
+// manyShared returns Lua code that uses n local variables. body is a format string with two verbs:
+// the first is replaced by the variables' declaration, and the second by the list of their names.
 func manyShared(n int, body string) string {
 	names := make([]string, n)
 	for i := range names {
@@ -185,8 +186,8 @@ const (
 	stepBytes  = 64 // bytes per step, in addition to the result and twice the charged bytes
 )
 
-// Every loop in spenders terminates and changes nothing but the log index. Its allocations are
-// bounded by what it was charged.
+// Every loop in spenders must terminate. A loop that is stopped by the budget must leave the state
+// unchanged. No loop may allocate much more memory than it was charged for.
 func TestSpendBudget(t *testing.T) {
 	for _, s := range effort.Sample(spenders, 24, 4) {
 		r, twin := newRig(t), newRig(t)

@@ -77,7 +77,8 @@ func longStrings(body string) string {
 	return `local a = ("x"):rep(16000) for i = 1, 20 do self[i] = a end ` + body
 }
 
-// chain prefixes body with code that gives t a metatable chain of 14 tables.
+// chain prefixes body with code that makes the variable t the head of a chain of 14 tables. Each
+// table is linked to the next by the metamethod named by event, such as "__index".
 func chain(event, body string) string {
 	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + event + " = t}) end " + body
 }
@@ -185,8 +186,9 @@ function T.replicated:cancel(id) return cancel(id) end`)
 	}
 }
 
-// In machine version 1, making a hole in a list moves all the items after it. Each of them is
-// charged before the write, and charged twice if the list is in the state.
+// In machine version 1, setting an item in the middle of a list to nil counts as moving every later
+// item. The call is charged for those moves before the write happens. The charge is doubled if the
+// list is part of the replicated state.
 func TestMovesAreCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'
@@ -261,8 +263,8 @@ function T.replicated:cancel(id) cancel(id) error("no") end`)
 	}
 }
 
-// A call that stores many new tables is charged for them before the state machine checks whether
-// they may enter the state.
+// When a call stores new tables in the state, the state machine has to validate each of them. That
+// work is charged in advance, so a call that stores too many tables exceeds its budget.
 func TestFreshTablesAreCharged(t *testing.T) {
 	r, twin := newRig(t), newRig(t)
 	for _, r := range []*rig{r, twin} {

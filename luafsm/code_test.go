@@ -73,7 +73,8 @@ func TestOverflowIsCheap(t *testing.T) {
 	}
 }
 
-// After a stack overflow, the state machine matches a restored one in results, charges and digests.
+// A Lua stack overflow must have no lasting effect. Afterwards, the state machine gives the same
+// results, charges and digests as a copy that was restored from a snapshot.
 func TestOverflowLeavesNoTrace(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", codeScript)
@@ -103,7 +104,8 @@ func TestOverflowLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// A deploy is charged for compilation before it compiles, and the amount of code is limited.
+// A deploy is charged for compiling its scripts before the compiler runs, so one deploy can't
+// compile an unlimited amount of code. The total size of all deployed scripts is limited as well.
 func TestDeployIsCharged(t *testing.T) {
 	r := newRig(t)
 	deploy := func(name, source string) (steps uint64) {

@@ -214,8 +214,8 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// A method called by a timer always sees that its deadline has passed, however now() + seconds was
-// rounded.
+// A script may compute a deadline as now() + seconds, and set a timer for the same delay. When the
+// timer fires, now() must have reached that deadline, regardless of floating-point rounding.
 func TestTimersNeverFireBeforeTheirTime(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -373,7 +373,8 @@ function T.query:get() return self.n or 0 end
 	r.expect("has happened", show(r.query(command.AppendQuery(nil, "t", "get", nil))), "1")
 }
 
-// A deploy can't add a method that a field of the state would hide.
+// A deploy is rejected if it adds a method with the same name as a field in the object's state,
+// because the field would hide the method.
 func TestDeployOfHiddenMethod(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -391,7 +392,8 @@ function T.replicated:val() return 2 end
 	r.expect("renamed", show(r.call("t", "val")), "2")
 }
 
-// Many consecutive definitions do not count as one large expression.
+// The size of an expression is limited. A script with hundreds of method definitions in a row must
+// not be mistaken for one oversized expression.
 func TestManyMethods(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("local X = object 'x'\n")
@@ -481,8 +483,8 @@ function T.replicated:spin() self:all() while true do end end
 	}
 }
 
-// TestNestedScriptTablesAreFrozen checks that a method can't modify a script's table that it reaches through
-// another table's values, keys or metatable.
+// The tables that a script creates at its top level are read-only for methods. That must also hold
+// for a nested table, whether it is a value, a key or the metatable of another table.
 func TestNestedScriptTablesAreFrozen(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

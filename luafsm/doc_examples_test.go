@@ -108,8 +108,9 @@ func (d *docRun) fail(line int, format string, args ...any) {
 	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// lua runs a Lua code block of the manual, or saves it for a later command to deploy. The last
-// parameter is the manual's text that follows the block.
+// lua runs a Lua code block of the manual, or saves it for a later command to deploy. The parameter
+// "note" is the line of text before the block, which may say why the block is not run. The
+// parameter "after" is the text that follows the block.
 func (d *docRun) lua(line int, block []string, note, after string) {
 	text := strings.Join(block, "\n")
 	switch {
@@ -275,7 +276,8 @@ func (d *docRun) command(line int, text string) []string {
 	return nil
 }
 
-// call calls a method with arguments in Lua notation.
+// call calls a method and returns its formatted results. list holds the arguments as Lua source,
+// separated by commas.
 func (d *docRun) call(object, method, list string) []string {
 	given := evalDoc(d.t, []string{"return " + list})
 	if given.Code != command.CodeOK {

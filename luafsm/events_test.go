@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// list formats events: number, index, topic and values.
+// list formats the flag complete, followed by each event's number, log index, topic and values.
 func list(events []Event, complete bool) string {
 	out := []string{fmt.Sprint(complete)}
 	for _, e := range events {

@@ -55,8 +55,9 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-// FuzzBatch checks that any entry yields one result per index, and that the state machine keeps
-// working and matches a copy that was restored before the entry.
+// FuzzBatch applies a log entry with arbitrary data. The entry must yield one result for each log
+// index that it occupies. Afterwards the state machine must still work. It must also agree with a
+// copy that was restored from a snapshot and then applied the same entry.
 func FuzzBatch(f *testing.F) {
 	counter := script(f, "counter.lua")
 	call := command.AppendCall(nil, 1, 2, "counter", "inc", args(1, nil, true, "x", 2.5))

@@ -372,8 +372,8 @@ func (g *generator) matches() {
 	g.vars[texts] = append(g.vars[texts], s)
 }
 
-// chunk generates top-level code, whose values methods capture. It runs when the script is loaded,
-// and again after every restore.
+// chunk generates a script's top-level code, which defines local variables for the methods to use.
+// That code runs when the script is loaded, and again after every restore.
 func (g *generator) chunk() {
 	g.line("local kept = %s", pick(g, "1", "2", "pcall(copy, {{{{{{{1}}}}}}})", "select('#', pcall(json.encode, {{{{{{1}}}}}}))", "#('x'):rep(5000)",
 		"pcall(now)", "pcall(random)", "#table.concat({1, 2, 3}, '-')", "('a b c'):gsub('%a', string.upper)", "tostring(math.sin(1))", "{('k=v'):match('(%w+)=(%w+)')}"))
@@ -503,8 +503,8 @@ func (g *generator) command(version *int) []byte {
 	return g.inSession(call)
 }
 
-// inSession wraps a call in the session. It usually gets the next sequence number, but sometimes an
-// earlier one or an unknown session.
+// inSession wraps a call so that it runs in the generator's session. The call usually gets the next
+// sequence number. Sometimes it gets an earlier number, or the ID of an unknown session.
 func (g *generator) inSession(call []byte) []byte {
 	serial, session := g.serial+1, g.session
 	switch g.IntN(10) {

@@ -65,8 +65,9 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 }
 
 // Machine version 3 added per-method permissions, object(self), strict objects and the replace
-// command. They must not work under version 2, so that older log entries replay unchanged. A script
-// and a permission that were stored under version 2 can use them after the upgrade.
+// command. These features must not work under version 2, so that older log entries replay
+// unchanged. After the upgrade they must take effect, even in a script or permission that was
+// stored before it.
 func TestExposureAcrossUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	source := `local A = object "a" function A.replicated:name() return object(self) end`

@@ -125,8 +125,9 @@ func TestHostileScripts(t *testing.T) {
 	}
 }
 
-// manyMethods is Lua source that ends the current method and defines many more. With that many,
-// Go's map lookup hashes a name instead of comparing it with each key.
+// manyMethods is Lua source that ends the current method and defines many more. This makes the Go
+// map of methods large enough that a lookup hashes the name. In a small map, Go would only compare
+// the name with each key.
 const manyMethods = ` end function T.query:a() end function T.query:b() end function T.query:c() end function T.query:d() end function T.query:e() end
 function T.query:f() end function T.query:g() end function T.query:h() end function T.query:i() end function T.query:j() `
 
@@ -134,9 +135,9 @@ function T.query:f() end function T.query:g() end function T.query:h() end funct
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
 // These constants limit the cost of a hostile script. The budget stops such a script quickly only
-// if all its work is charged, and uncharged work can be detected only by measuring CPU time. So
-// with the flag -timed, the tests also compare the script's CPU time with that of an empty infinite
-// loop, which runs until its budget is exhausted. The best of several attempts counts.
+// if all of its work is charged. Uncharged work shows up only as CPU time, so the tests measure
+// that too if the flag -timed is set. The baseline is an empty loop that runs until its budget is
+// exhausted. The fastest of several attempts counts.
 const (
 	hostileStepsMax = 1_200_000 // the steps of a call and its deploy together
 	hostileBytesMax = 256 << 20

@@ -17,8 +17,9 @@ function Early.replicated:ring() end
 function Late:init() self.value, self.timer = 0, after(2, "set", 5) end
 function Late.replicated:set(value) self.value = value end`
 
-// If the init method of object A uses object B, then B's init runs first, and only once. Under
-// machine version 3, B's init ran afterwards and overwrote what A's init had written.
+// If the init method of one object uses a second object, the second object's init must run first,
+// and only once. Machine version 3 ran it afterwards, which overwrote the first object's writes.
+// That behaviour is kept under version 3, so that old logs replay unchanged.
 func TestInitRunsBeforeFirstUse(t *testing.T) {
 	for version, want := range map[int]string{3: "nil 0", MachineVersion: "0 1000"} {
 		r := rigAt(t, version)

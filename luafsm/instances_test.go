@@ -50,8 +50,9 @@ func TestDeployReportFollowsPrototypes(t *testing.T) {
 	}
 }
 
-// A deploy checks the instances of every prototype that it changes, and skips only the instances
-// that it can't affect.
+// An instance is an object that shares the methods of another object, its prototype. A deploy that
+// changes a prototype must therefore check the instances too. Here the deploy must fail, because a
+// new method has the same name as a field of an instance.
 func TestDeployChecksInstancesOfChangedPrototype(t *testing.T) {
 	r := newRig(t)
 	const source = `local T = object "t" function T.replicated:mark() self.seen = true end `

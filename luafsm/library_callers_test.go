@@ -48,8 +48,10 @@ for i, kind in ipairs({Relay.replicated, Relay.query}) do
 end
 `
 
-// relayed runs a transcript, and returns all its output and the final state. The parameter "way"
-// selects how the relay object forwards each call. If it is empty, the calls are made directly.
+// relayed deploys the built-in script s and runs the given lines of its transcript. It returns all
+// the output, including the final state. The parameter "way" selects how the relay object forwards
+// each call; if it is empty, the calls are made directly. The name of each method that was called
+// is added to the map "called".
 func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
 	name := strings.TrimSuffix(s.Name, ".lua")
 	d := &docRun{t: t, rig: r}
@@ -76,8 +78,9 @@ func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string,
 	return out
 }
 
-// Every method of the built-in objects gives the same results, events, timers and state when
-// another object calls it, at each machine version.
+// It must not matter whether a built-in object's method is called by a client or by another object.
+// The results, events, timers and state must be the same in both cases, under every machine
+// version.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	for _, s := range effort.Sample(scripts.All(), 8, 2) {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -107,9 +110,10 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 	}
 }
 
-// The built-in objects issue identifiers, such as lock tokens and queue receipts. Two that are
-// issued in the same call must differ. They must also be at least the log index and stay exact,
-// even after a restore from a backup has made that index very large.
+// The built-in objects issue identifiers, such as lock tokens and queue receipts. An identifier is
+// never less than the log index, and is greater than one issued earlier in the same call. Restoring
+// a backup can make the log index very large. The test uses such an index, to check that rounding
+// does not make two identifiers equal.
 func TestLibraryIdentifiers(t *testing.T) {
 	r := newRig(t)
 	if res := r.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))[0]; res.Code != command.CodeOK {

@@ -117,7 +117,9 @@ o:forget(next(o.dead))
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
 )
 
-// charges fills a new object with n entries and returns the steps of each call.
+// charges deploys the built-in script s, and adds n entries to its object by running the Lua code
+// in fill once per entry. It then makes the given calls, and returns the steps that each was
+// charged.
 func charges(t *testing.T, s command.Script, fill string, calls []string, n int) (steps []int) {
 	const batch = 100
 	source := fmt.Sprintf(`local P, n = object "probe", %d
@@ -136,7 +138,8 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 	return steps
 }
 
-// Every method has its documented complexity, judged by its charges at two sizes.
+// Every method of the built-in objects must have its documented complexity. The test checks that by
+// comparing the steps that a call is charged on a small object and on a large one.
 func TestLibraryCosts(t *testing.T) {
 	// Some objects move or expire a bounded number of entries per call. Both sizes exceed those
 	// bounds, so that such work costs the same at either size.

@@ -18,7 +18,8 @@ func ints(from, to int) []byte {
 	return b
 }
 
-// many calls a method n times, with 1000 calls per log entry. All calls must succeed.
+// many calls a method n times, with 1000 calls per log entry. The function arg returns the
+// arguments of call number i. All calls must succeed.
 func (r *rig) many(n int, object, method string, arg func(i int) []any) {
 	r.t.Helper()
 	for at := 0; at < n; at += 1000 {
@@ -97,7 +98,8 @@ func TestLibraryAtItsLimits(t *testing.T) {
 	cheaper(950_000, "list", "sort", true)
 }
 
-// A ledger remembers a key for a day, however many other keys follow it.
+// The built-in ledger object uses a key to recognize a repeated payment. It must remember each key
+// for a day, however many other keys are used in that time.
 func TestLedgerKeepsKeysByAge(t *testing.T) {
 	if testing.Short() {
 		t.Skip("100,000 calls")
@@ -119,8 +121,8 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 	r.expect("after a day", known("k0")+known("one more")+show(r.query(command.AppendGet(nil, "ledger", args("keys_count")))), "falsefalse0")
 }
 
-// Updating a leaderboard costs about the same with many players as with few. A rank costs far less
-// than one step per player.
+// Updating a leaderboard costs about the same with many players as with few. Looking up a player's
+// rank must not scan all players, so it costs far less than one step per player.
 func TestLeaderboardCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
@@ -143,8 +145,8 @@ func TestLeaderboardCosts(t *testing.T) {
 	}
 }
 
-// A rate limiter rule that reaches its bucket limit does not affect other rules. The same holds for a service
-// in the registry.
+// When one rule of the rate limiter reaches its limit on buckets, the other rules keep working.
+// Likewise, when one service in the registry is full, the other services are unaffected.
 func TestLibraryLimitsAreSeparate(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("ratelimiter.lua", strings.Replace(script(t, "ratelimiter.lua"), "1000, 100000, 500000", "1000, 3, 15", 1))

@@ -23,9 +23,10 @@ type try struct {
 	want   string
 }
 
-// compareWith makes random calls and compares each result with a Go model's. The state machine is
-// periodically snapshotted and restored. At the end, no timer may remain once the object's
-// deadlines have passed.
+// compareWith makes random calls to a built-in object, and compares each result with that of a
+// model written in Go. newModel returns a function that generates the next call and its expected
+// result. The state machine is periodically restored from a snapshot. At the end, the test lets all
+// deadlines pass and checks that no timer remains.
 func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() try) {
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))

@@ -28,7 +28,8 @@ func (r *rig) read() string {
 	return show(r.query(command.AppendQuery(nil, "run", "read", args())))
 }
 
-// Each built-in object rearms a timer that fires before the stored deadline.
+// The built-in objects store a deadline and set a timer for it. If the timer fires before that
+// deadline, the object must set a new timer.
 func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	cases := map[string]struct{ write, ended string }{
 		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},
@@ -68,8 +69,8 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	}
 }
 
-// After a deadline has passed and before its timer fires, all queries of an object agree on what
-// has expired.
+// An entry expires at its deadline, but the timer that removes it may fire a little later. In
+// between, every query of the object must already treat the entry as gone.
 func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	for _, c := range []struct{ object, write, read, before, after string }{
 		{"registry", `registry:register("s", "a", 1, 60) registry:register("t", "a", 1, 60) registry:register("t", "b", 1, 90)`,
@@ -86,9 +87,9 @@ func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	}
 }
 
-// Built-in objects store a deadline and set a timer for it. After the clock is reset, the deadline
-// must still pass in the same millisecond in which the timer fires. The object has no second timer
-// to make up for a rounding error.
+// Built-in objects store a deadline and set a timer for it. Resetting the clock must keep the two
+// in step, to the millisecond. If a rounding error made the timer fire early, the object would have
+// no second timer to fall back on.
 func TestResetClockKeepsDeadlinesWithTheirTimers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 10 {

@@ -10,7 +10,9 @@ type delayedClient struct {
 
 func (c *delayedClient) Delayed([]byte) { c.delays++ }
 
-// A halted migration writes no entries, so nothing else would make the query run again.
+// A live query can't run while its object is being migrated. Each subscriber must be told of that
+// delay when it subscribes, even if it is not the query's first subscriber. The notice can't wait
+// for the next log entry, because a halted migration writes none.
 func TestEverySubscriberLearnsThatItsQueryIsDelayed(t *testing.T) {
 	r, l := newLiveBox(t)
 	r.deploy("box.lua", `local Box = object("box", {version = 2, stepwise = true})

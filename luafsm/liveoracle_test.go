@@ -18,9 +18,9 @@ import (
 
 var liveSeeds = flag.Int("live.seeds", 2, "number of histories in TestLiveQueriesAgainstReruns")
 
-// liveWorld is a script with a separate query for each way to read the state. They are separate
-// because, in a query that read the state in two ways, one correctly recorded read could hide that
-// the other was not recorded.
+// liveWorld is a script with a separate query for each way to read the state. A live query must
+// record every read, so that it runs again when the data changes. If one query read the state in
+// two ways, recording only one of them could be enough to pass the test.
 const liveWorld = `local W = object("w", {version = %d, stepwise = true})
 local edition = %d
 function W:init()
@@ -206,8 +206,9 @@ func (h *liveHistory) step(step int) {
 		h.clock += 700
 		h.m.SetQueryClock(h.clock)
 	}
-	// Vary the conditions. On some steps the live queries are told of the changes but get no
-	// version of the state to run on, and on some not all of the waiting queries get to run.
+	// Vary the conditions. On some steps, the live queries are told what changed but are not given
+	// a version of the state to run on. On some steps, only a few of the waiting queries get to
+	// run.
 	withVersion, runsAll := step%7 != 3, step%5 != 0
 	h.live.Advance(h.m.LiveStep(withVersion))
 	v := h.m.Publish()

@@ -273,7 +273,8 @@ func BenchmarkApplyInc(b *testing.B) {
 	}
 }
 
-// Results delivered one by one are the same as those collected for a whole entry.
+// The results of a log entry's commands can be passed to a callback one by one, or collected for
+// the whole entry. Both ways must give the same results.
 func TestResultsOneByOne(t *testing.T) {
 	a, b := newRig(t), newRig(t)
 	body := `return ("x"):rep(n)`
@@ -303,8 +304,9 @@ func TestResultsOneByOne(t *testing.T) {
 	}
 }
 
-// TestErrorDoesNotGrowTheStack checks that raising an error on a full stack does not grow the stack. A call
-// that overflows it must do so on every replica, whatever ran there before.
+// Raising an error while the Lua stack is full must not enlarge the stack. Otherwise the next call
+// would have more room on this replica than on one that was just restored. The call could then
+// overflow the stack on one replica and succeed on the other.
 func TestErrorDoesNotGrowTheStack(t *testing.T) {
 	for _, fault := range []string{`1 < nil`, `("x"):rep(3e9)`} {
 		calling := func(r *rig, n int) string {

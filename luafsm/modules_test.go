@@ -68,8 +68,9 @@ func TestCaughtModuleError(t *testing.T) {
 	}
 }
 
-// A script that was deployed under machine version 1, and that checks whether require exists, loads
-// in the same way under version 2.
+// Machine version 1 has no require function, so a script written for it may check whether require
+// exists before calling it. Such a script must still load under later versions, and behave the
+// same.
 func TestRequireBeforeVersion2(t *testing.T) {
 	const guarded = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
 local A = object "a" function A.replicated:has() return lpeg, ok end`

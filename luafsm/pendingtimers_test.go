@@ -9,8 +9,8 @@ import (
 )
 
 // Listing an object's timers page by page returns each timer once, in the order in which they are
-// due. One query examines only a limited number of timers, so the test also puts more than that
-// many timers of another object in between.
+// due. One query examines only a limited number of timers. To reach that limit, the test gives
+// another object thousands of timers, which are due between those of the listed object.
 func TestPendingTimersInPages(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

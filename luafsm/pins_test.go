@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A substring that outlives a call retains about its own length in memory, not the string that it was cut
-// from.
+// A substring that outlives a call must not keep the whole original string in memory. It may retain
+// only about its own length.
 func TestSubstringsDoNotRetainTheirSource(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")

@@ -44,8 +44,9 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 	}
 }
 
-// A Querier prefetches data for upcoming queries once per group, and only after a lookup in a large
-// table. It must tolerate malformed queries among them.
+// A Querier can look ahead at upcoming queries, to prefetch the data that they will read. It must
+// do that only after a lookup in a large table, and only once for each group of state.PrefetchMax
+// queries. The upcoming queries are not yet validated, so the test truncates most of them.
 func TestQueriesArePrefetchedInGroups(t *testing.T) {
 	v := largeTableRig(t).m.Publish()
 	defer v.Release()

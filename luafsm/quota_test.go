@@ -70,8 +70,9 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 func TestTimerOfFullStateSetsItselfAgain(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
-	// The timer increments its argument each time it fires, and encoding 128 takes one more byte
-	// than 127.
+	// A timer must be able to set itself again in a full state, even if the new timer is slightly
+	// larger. This timer increments its argument each time it fires. Starting at 126 makes it grow,
+	// because encoding 128 takes one more byte than 127.
 	r.call("hoard", "later", 126)
 	r.set("state_bytes", 1)
 	for range 4 {

@@ -18,8 +18,8 @@ function F.replicated:later(n) after(0, "fail", ("x"):rep(n)) end
 function F.replicated:fail() error("no") end
 function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) end return #t end`
 
-// smallRig returns a rig whose memory limits, which are fractions of the state quota, are at their
-// minimum.
+// smallRig returns a rig with the smallest possible memory limits. Those limits are fractions of
+// the state quota, so it sets that quota very low.
 func smallRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDeploy("flood.lua", flood)
@@ -27,8 +27,8 @@ func smallRig(t *testing.T) *rig {
 	return r
 }
 
-// atBound fails unless the named memory pool is at least half full, and has evicted something to
-// stay within its limit.
+// atBound checks that the named memory pool has been under pressure. The pool must be within its
+// limit, be at least half full, and have evicted something.
 func (r *rig) atBound(name string) {
 	r.t.Helper()
 	all := r.m.Memory().Holders

@@ -6,8 +6,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// TestRandomInQueries checks that a query gets the same random numbers from the same version on
-// every node, and different ones from another version.
+// The random numbers that a query gets depend on the version of the state that it reads. Every node
+// must give the same numbers for the same version. A different version must give different numbers.
 func TestRandomInQueries(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("dice.lua", `

@@ -28,8 +28,9 @@ func allocated(do func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// The cost per object is the same for many objects as for few, both in one deploy and in one entry.
-// If each object copied the list of the others, deploying 8,000 would take 8 s.
+// Deploying, creating or migrating objects must allocate about the same amount per object, whether
+// there are few objects or many. If the list of objects were copied for each one, the cost would be
+// quadratic, and deploying 8,000 objects would take 8 s.
 func TestManyObjectsAreLinear(t *testing.T) {
 	const few, many, slack = 200, 1900, 3
 	deployed := func(n int) uint64 {

@@ -161,9 +161,10 @@ text string nil `)
 	}
 }
 
-// walkScript has methods that list everything reachable from the values they hold: their object,
-// another object, the namespaces, arguments, iterators and errors. They try names on every
-// indexable value, and inspect metatables.
+// walkScript has methods that list everything they can reach from the values available to them.
+// Those values are their own object, another object, the namespaces, arguments, iterators and
+// errors. The methods index each value with a list of likely field names, and inspect its
+// metatable.
 const walkScript = `local T = object "t"
 object("u", "t")
 local kept = {1, {2}}

@@ -12,8 +12,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// BenchmarkApplyIncSession is BenchmarkApplyInc in a session, for a client that waits for each
-// response (window 1) or has several calls in flight.
+// BenchmarkApplyIncSession is like BenchmarkApplyInc, but makes the calls in a session. The window
+// is the number of calls that the client has in flight. A window of 0 means no session, as a
+// baseline.
 func BenchmarkApplyIncSession(b *testing.B) {
 	for _, window := range []uint64{0, 1, 16, 1000} {
 		b.Run(map[uint64]string{0: "none", 1: "window=1", 16: "window=16", 1000: "window=1000"}[window], func(b *testing.B) {
@@ -284,8 +285,8 @@ func TestSessionLargeResults(t *testing.T) {
 	r.expect("expired", bytes(), "0")
 }
 
-// Sessions are part of the state, so a state machine that was restored or that replayed the same
-// entries knows which calls were executed.
+// Sessions are part of the replicated state. A state machine must therefore know which calls were
+// already executed, whether it was restored from a snapshot or replayed the log.
 func TestSessionsInDumpAndReplay(t *testing.T) {
 	a, id := sessionRig(t)
 	b, _ := sessionRig(t)
@@ -317,7 +318,8 @@ func TestSessionsInDumpAndReplay(t *testing.T) {
 	}
 }
 
-// A dry run has no effect and is not recorded in the session, but it sees the session's earlier results.
+// A dry run of a command in a session changes nothing, so the real command can still use the same
+// sequence number. Once the real command has run, a dry run returns its cached result.
 func TestSessionDryRun(t *testing.T) {
 	r, id := sessionRig(t)
 	deploy := command.AppendIn(nil, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "v.lua", Source: "local V = object 'v'"}}), id, 1, 0)

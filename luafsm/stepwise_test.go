@@ -79,8 +79,8 @@ func TestStepwiseMigration(t *testing.T) {
 	if got := r.tryDeploy("inv.lua", inventory(3, 0)); !strings.Contains(got, "inv is being migrated to version 2") {
 		t.Errorf("a further version: %s", got)
 	}
-	// Nine migration steps are left. The number of entries varies, because one entry can finish an
-	// object and begin the next.
+	// Nine migration steps are left, and each takes about one log entry. The count is not exact,
+	// because one entry can finish migrating an object and start on the next.
 	if entries := r.settle(); entries < 8 || entries > 10 {
 		t.Errorf("%d entries", entries)
 	}

@@ -297,8 +297,9 @@ function T.query:ask() return caller() end`)
 	}
 }
 
-// A dry run does not reject an unknown user, because a new leader may dry-run a user's deploy
-// before it has applied the entry that added the user. Applying the deploy does reject it.
+// A dry run does not reject an unknown user. The reason is that a new leader may dry-run a user's
+// deploy before it has applied the entry that added the user. If the user really does not exist,
+// the deploy is rejected when it is applied.
 func TestDryRunOfUnknownUser(t *testing.T) {
 	r, _ := sessionRig(t)
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "u.lua", Source: `local U = object "u"`}})
@@ -351,8 +352,9 @@ func TestSessionsOfAUser(t *testing.T) {
 	}
 }
 
-// Earlier machine versions keep their error messages, and accept a permission that names no object.
-// A user with such a permission can still be loaded.
+// Old logs must replay unchanged, so earlier machine versions keep their own rules for users. They
+// return their original error messages, and accept a permission that matches no valid object name.
+// A user with such a permission must survive a restore from a snapshot.
 func TestUsersOfEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	for _, c := range []struct {

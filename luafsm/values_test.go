@@ -38,9 +38,9 @@ func TestJSONKeepsValues(t *testing.T) {
 	}
 }
 
-// An empty list and a map with the keys 1..n are ambiguous as Lua tables. They must be returned in
-// the form in which they were sent, even after a copy or a snapshot. Machine version 1 does not
-// remember the form, and infers it from the keys.
+// In Lua, an empty list looks the same as an empty map, and a list looks the same as a map with the
+// keys 1..n. Such a value must still be returned in the form in which it was sent, even after a
+// copy or a snapshot. Machine version 1 does not remember the form, and infers it from the keys.
 func TestTablesKeepTheirForm(t *testing.T) {
 	emptyList, emptyMap := codec.AppendArrayLen(nil, 0), codec.AppendMapLen(nil, 0)
 	list := codec.AppendBool(codec.AppendArrayLen(nil, 1), true)

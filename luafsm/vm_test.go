@@ -14,9 +14,10 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// In generated programs, calls and queries have the same results, errors and tracebacks as under
-// machine version 2, and cost no more steps or bytes. The comparison stops at the first call that
-// exceeds its budget under version 2.
+// Machine version 3 introduced a new Lua interpreter, which this test compares with that of version
+// 2. Calls and queries in generated programs must have the same results, errors and tracebacks, and
+// must cost no more steps or bytes. The comparison stops at the first call that exceeds its budget
+// under version 2.
 func TestVMAgreesOnGeneratedPrograms(t *testing.T) {
 	first, n := programs(t)
 	compared := 0

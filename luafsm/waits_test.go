@@ -128,8 +128,10 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
-// Once object a has migrated, its timers fire in order while object b is still migrating, even if
-// some of them were postponed under machine version 2.
+// Objects "a" and "b" are migrated together, and only "a" finishes. The first timer of "a" comes
+// due during the migration, so it is postponed. It must still fire before the second timer, without
+// waiting for "b". The test also starts under machine version 2, because a timer that was postponed
+// before an upgrade must keep its place too.
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)

@@ -75,8 +75,8 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	w.tryQuery(query, cold.query)
 }
 
-// tryQuery checks that Querier.Try either gives up or returns want, even for a query that is right
-// at Try's limit.
+// tryQuery runs a query through Querier.Try with several step limits, including limits at and just
+// below what the query needs. Each time, Try must either give up or return want.
 func (w *twins) tryQuery(query, want []byte) {
 	w.t.Helper()
 	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
@@ -112,8 +112,9 @@ func (w *twins) apply(query []byte, cmds ...[]byte) {
 	w.applyEntry(raft.Entry{Index: w.warm.m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: batch(w.clock, 7, cmds...)}, query)
 }
 
-// edgeScript defines an object that uses up n units of a limit and then calls the method or query
-// under test.
+// edgeScript defines an object that can run code close to a limit, such as the instruction budget
+// or the call depth. Its methods first use up n units of the limit, and then run the code under
+// test.
 const edgeScript = `local Edge = object "edge"
 local NOTHING, pad = {}, {}
 function pad.instructions(n, f)

@@ -136,8 +136,9 @@ func TestWatchPlaces(t *testing.T) {
 	r.expect("an object that goes", r.told(), "12 u[] gone")
 }
 
-// If several watches overlap, each still gets a call's changes together. The drop of an object is
-// reported first, even if the watched path has no value.
+// When several watches cover the same data, each watch gets all of a call's changes in a row, not
+// interleaved with those for other watches. When an object is dropped, the watch for the drop
+// itself is notified first. Watches on paths that had no value are not notified.
 func TestWatchOrder(t *testing.T) {
 	r := newWatchRig(t)
 	r.mustDeploy("u.lua", `local U = object "u"

@@ -16,8 +16,8 @@ var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
 // TestTranscripts runs the transcripts in testdata, which script a cluster step by step. A
 // transcript is a series of blocks separated by empty lines. Each block has commands, then a line
-// "----", then the expected output. Lines that start with # name the scenario under test. The
-// commands are documented on the methods command, control, cluster and message of the type play.
+// "----", then the expected output. Lines that start with # name the scenario under test. For the
+// available commands, see the doc comment of play.command.
 func TestTranscripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
@@ -130,9 +130,9 @@ func num(s string) uint64 {
 // command runs one line of a transcript. The first word is the command, and each argument is either
 // positional or of the form name=value.
 //
-// The commands "cluster", "settle" and "message" are described on the methods of the same names,
-// and those that simulate time, the network and the disk on the method control. The others are
-// listed here. N is a member's ID, and IDS is a comma-separated list of IDs.
+// The commands "cluster", "settle" and "message" are documented on the methods of the same names.
+// The commands that simulate time, the network and the disk are documented on play.control. The
+// others are listed here. N is a member's ID, and IDS is a comma-separated list of IDs.
 //
 //	propose N DATA [span=K]  Propose an entry on N that occupies K indexes (1 by default).
 //	config N add=IDS         Propose a configuration change on N that adds learners.

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// Three correct members receive arbitrary messages from a faulty one, built from real messages and
-// extreme values. None of them may panic, lose committed entries or fail to restart, and their
-// memory must stay bounded.
+// A faulty member sends forged messages to three correct members. The forgeries are built from real
+// messages and extreme values. No correct member may panic, lose committed entries, fail to restart
+// or use unbounded memory.
 func TestHostileMember(t *testing.T) {
 	first, n := uint64(1), 10**seedsFlag
 	if *seedFlag != 0 {
@@ -88,8 +88,8 @@ func (h *hostile) run() (err error) {
 				continue
 			}
 			v = h.victims[m.To-1]
-			// Ignore errors, because after a forged message even those of correct members may look
-			// invalid.
+			// Ignore the error. Once a member has accepted a forged message, it may reject even a
+			// correct member's messages as invalid.
 			_ = v.r.Step(m)
 		case x < 60:
 			v.r.Tick()
@@ -305,8 +305,9 @@ func (h *hostile) chunk(v *victim, m *Message) *SnapshotChunk {
 	return c
 }
 
-// Long sequences of forged messages, which the random test is too short to produce, have only a
-// bounded effect on a member.
+// A member's state must stay within bounds even after a long sequence of forged messages. This test
+// builds such sequences by hand, because the runs of TestHostileMember are too short to produce
+// them.
 func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	c := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: liar, Role: Voter}}}
 	start := func(term Term) *Raft {

@@ -135,8 +135,9 @@ func (w *world) live(a *actor) {
 	w.drain(a)
 }
 
-// depose makes the other members believe that the leader l is gone. Only their promises not to vote
-// while l's lease lasts keep them from electing a new leader too early.
+// depose makes the other members believe that the leader l is gone, so that they want to elect a
+// new one. Each of them has promised not to vote until l's lease has ended. Only that promise
+// prevents a new leader from being elected while l still serves reads.
 func (w *world) depose(l *actor) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil

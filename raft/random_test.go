@@ -137,7 +137,8 @@ func newWorld(seed uint64) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 7)), cut: map[[2]ID]bool{}, leaders: map[Term]ID{}, entries: map[entryKey]Entry{},
 		prevTerm: map[entryKey]Term{}, committed: map[Index]committedEntry{}, sometimes: map[string]int{}, faults: true, seed: seed}
 	voters := []int{1, 2, 3, 3, 3, 4, 5}[w.rng.IntN(7)]
-	// With every fourth seed, members may lose acknowledged entries, one member at a time.
+	// For every fourth seed, a crash may lose entries that the member had already acknowledged.
+	// This happens to only one member at a time.
 	lossy := seed%4 == 0
 	var c Configuration
 	for i := 1; i <= voters; i++ {
@@ -504,8 +505,9 @@ func (w *world) reconfigure() {
 	removed := l.r.configs[now].config.Removed
 	again := w.seed%2 == 0 && len(removed) > 0
 	if again {
-		// Simulate so many later removals that the removed ids are forgotten. Those members may
-		// then request votes, and can be added again.
+		// A configuration remembers only a limited number of removed IDs. Clear that list, as if
+		// many later removals had pushed these IDs out. The removed members may then request votes,
+		// and can be added again.
 		l.r.configs[now].config.Removed = nil
 		c = ConfigChange{Add: []Member{{ID: removed[w.rng.IntN(len(removed))], Role: Learner}}}
 	}

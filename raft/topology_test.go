@@ -39,8 +39,9 @@ func TestTopologies(t *testing.T) {
 	}
 }
 
-// settled simulates a cluster whose links are cut permanently, and checks that one of the members
-// listed in leads becomes the leader and remains so.
+// settled simulates a cluster of the given number of voters, in which the member "first" starts as
+// the leader. It then permanently cuts every connection for which the function link returns false.
+// One of the members in leads must become the leader and remain so.
 func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
 	t.Helper()
 	w := newWorld(seed)

@@ -129,7 +129,8 @@ func TestAnnotationsAreTrue(t *testing.T) {
 	}
 }
 
-// fit reports whether values match a signature. Trailing nil values may be omitted.
+// fit reports whether a method's arguments or results have the types declared in fields. Missing
+// values at the end are treated as nil.
 func fit(types signature.Types, fields []signature.Field, values []any) bool {
 	for len(values) < len(fields) {
 		values = append(values, nil)

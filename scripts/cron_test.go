@@ -158,8 +158,9 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 	}
 }
 
-// nextChange returns the next time at which the offset changes. It may return an earlier time,
-// and returns zero if the offset never changes again.
+// nextChange returns the first time after "at" at which the zone's UTC offset changes, or the zero
+// time if it never changes again. It searches only a year or two ahead. If it finds no change by
+// then, it returns the time at which it stopped.
 func nextChange(at time.Time) time.Time {
 	_, offset := at.Zone()
 	for next := at; ; {

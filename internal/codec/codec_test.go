@@ -469,8 +469,9 @@ func TestKindNames(t *testing.T) {
 	}
 }
 
-// For any input, decoding terminates without a panic, Skip and the typed methods agree on where a
-// value ends, and a re-encoded value is canonical.
+// FuzzDecoder checks three properties for any input. Decoding terminates without a panic. Skip and
+// the typed read methods agree on where a value ends. Encoding a decoded value again gives its
+// canonical form.
 func FuzzDecoder(f *testing.F) {
 	for seed := range uint64(12) {
 		f.Add(appendAny(nil, randomValue(rand.New(rand.NewPCG(seed, 3)), 2)))

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A Reader keeps its first error, and stops reading a list at that point. However many values the
-// list declares, the Reader does no work for those after the invalid one.
+// A Reader keeps its first error and reads nothing after it. Here a list declares 1000 values, but
+// its third value is invalid. The Reader must do no work for the remaining values.
 func TestReaderStopsAtFirstError(t *testing.T) {
 	b := AppendArrayLen(nil, 1000)
 	b = AppendString(AppendUints(b, 1, 2), "no number")

@@ -18,7 +18,8 @@ import (
 
 var twoArgs = codec.AppendString(codec.AppendInt(codec.AppendArrayLen(nil, 2), -7), "x")
 
-// commands has an encoded command of each kind, with the fields that follow its header.
+// commands lists an encoded command of each kind. In each case, head is the expected header, and
+// the function read decodes and checks the fields that follow the header.
 var commands = []struct {
 	name    string
 	encoded []byte
@@ -423,8 +424,9 @@ func TestCodeOutcomes(t *testing.T) {
 	said := map[string]Outcome{"false": Nothing, "null": Unknown, "true": Happened}
 	for c := CodeScript; c <= CodeMismatch; c++ {
 		outcome := c.Outcome()
-		// The table in the docs gives the outcome of the whole call, and an earlier attempt may
-		// have run before the session expired.
+		// For an expired session, the docs deliberately differ from Code.Outcome. Code.Outcome
+		// describes only the rejected attempt, which had no effect. The docs describe the whole
+		// call, whose outcome is unknown because an earlier attempt may have run.
 		if c == CodeSession {
 			outcome = Unknown
 		}
@@ -484,8 +486,8 @@ func TestDescriptionRoundTrips(t *testing.T) {
 	}
 }
 
-// Randomly corrupted input yields an error or a value, without a panic or allocations out of
-// proportion to its size.
+// Decoding randomly corrupted input may succeed or fail. Either way, it must not panic, or allocate
+// memory out of proportion to the size of the input.
 func TestFlippedBytes(t *testing.T) {
 	whole := [][]byte{AppendDescription(nil, description), AppendDeploy(nil, 1, 2, description.Scripts),
 		AppendError(nil, 1, CodeScript, "m", "t", twoArgs), AppendOK(nil, 1, twoArgs)}

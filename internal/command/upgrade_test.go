@@ -28,9 +28,9 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// AppendBy wraps a command with the user who sent it, and DecodeBy returns both again. Any other
-// input decodes as having no user. DecodeHead rejects a wrapped command, so that a client can't
-// send one to pose as another user.
+// AppendBy wraps a command together with the name of the user who sent it, and DecodeBy separates
+// the two again. For any other input, DecodeBy reports no user. A client must not be able to pose
+// as another user by wrapping a command itself, so DecodeHead rejects wrapped commands.
 func TestBy(t *testing.T) {
 	call := AppendCall(nil, 0, 0, "counter", "inc", nil)
 	b := AppendBy(nil, "anna", call)

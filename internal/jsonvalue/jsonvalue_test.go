@@ -94,7 +94,8 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// A character that needs a UTF-16 surrogate pair decodes to one character, whether or not it is escaped.
+// Some characters, such as emoji, are escaped in JSON as a UTF-16 surrogate pair. Such a pair must
+// decode to one character, the same as when the character is written literally.
 func TestParseText(t *testing.T) {
 	for text, want := range map[string]string{
 		`"\ud83d\ude00"`: "\U0001F600", `"\uD83D\uDE00\ud83d\ude00"`: "\U0001F600\U0001F600", "\"\U0001F600\"": "\U0001F600",

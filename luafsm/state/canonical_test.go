@@ -8,8 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Equal numbers, and all NaNs, have one representation in tables however they were produced. The
-// digest hashes their bits, so this keeps it equal to the snapshot's digest.
+// A table stores -0 as 0, and every NaN as the same bit pattern. This matters because the digest
+// hashes a number's bits. Without it, the digest of a state could differ from the digest of that
+// state's snapshot.
 func TestNumbersAreCanonical(t *testing.T) {
 	const canonical = 0x7ff8000000000000
 	for _, c := range []struct {

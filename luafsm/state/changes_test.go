@@ -163,8 +163,8 @@ func isTable(line string) bool {
 	return value[0] == '8' || value[0] == '9'
 }
 
-// randomWrites makes a few writes to random tables of the state, and reports whether any of them
-// shifted values.
+// randomWrites makes a few writes to random tables of the state. It reports whether any write
+// shifted the items of a list.
 func randomWrites(r *rand.Rand, s *Store) (inserts bool) {
 	tables := func() (all []*Table) {
 		var walk func(t *Table)

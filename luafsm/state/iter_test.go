@@ -136,8 +136,8 @@ func TestRefKeys(t *testing.T) {
 	}
 }
 
-// TestIterVisitsRemainingKeysOnce checks that a key that stays in the table is visited exactly once, whatever else changes
-// during the iteration.
+// The keys of a table may be added and removed while it is being iterated over. A key that stays in
+// the table throughout must still be visited exactly once.
 func TestIterVisitsRemainingKeysOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 3))

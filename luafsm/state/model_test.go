@@ -352,8 +352,9 @@ func (w *world) call() {
 	must(w.s.Commit())
 }
 
-// TestModel compares the effects of random calls with the model. Everything that must depend only
-// on the content is also compared with a store freshly built from the model.
+// TestModel applies random calls to both a store and the model, and compares the two. It also
+// builds a new store from the model. That store must have the same digest and snapshot, because
+// those must depend only on the content and not on the history of writes.
 func TestModel(t *testing.T) {
 	seeds := uint64(60)
 	if testing.Short() {
@@ -386,8 +387,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// checkContent compares the digest, snapshot, encoding and table headers with those of equal stores
-// that were built differently, and of a restored snapshot.
+// checkContent checks that the store's digest, snapshot, encoding and table headers don't depend on
+// its history. It compares them with those of two stores that have the same content: one built from
+// the model, and one restored from a snapshot.
 func (w *world) checkContent(t *testing.T, at string) {
 	t.Helper()
 	if got, want := w.s.Root().Size(), w.m.size(); got != want {

@@ -9,8 +9,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Store.Retained is close to the heap memory that old versions keep alive, however much is
-// overwritten meanwhile. It returns to zero once they are released.
+// Store.Retained estimates the heap memory that is kept alive only by old published versions. The
+// estimate must stay close to the real amount, however much data is overwritten. It must return to
+// zero once those versions are released.
 func TestRetained(t *testing.T) {
 	const rows = 1000
 	text := func(i int) lua.LValue { return lua.LString(strings.Repeat("x", 1000) + strconv.Itoa(i)) }
@@ -63,8 +64,8 @@ func TestRetained(t *testing.T) {
 	}
 }
 
-// A string that has moved within a list is still visible to an old version, so it counts as
-// retained.
+// Each string in a list is shifted toward the end and finally removed. An old published version can
+// still read the removed strings, so Store.Retained must count them even though they had moved.
 func TestRetainedAfterShifts(t *testing.T) {
 	const rows, size = 20, 10_000
 	s := NewStore()

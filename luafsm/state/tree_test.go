@@ -11,8 +11,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// grove is a small store for testing Commit's check that the state is a tree. Objects a and b each
-// have a table p, which contains a table q, and a list of two tables.
+// grove is a small store for testing Commit's check that the state is a tree. It holds two objects,
+// named "a" and "b". Each has a field "p" with a nested table "q", and a field "list" with two
+// tables.
 type grove struct {
 	*Store
 	a, b *Table
@@ -352,8 +353,9 @@ func isTree(t *Table, seen map[*Table]bool, depth int) bool {
 	return ok
 }
 
-// TestTreeRandom nests tables at random (old and new, inside and outside the state), and compares
-// the tree check with a walk of the whole state.
+// TestTreeRandom stores tables inside each other at random. It uses both old and new tables, inside
+// and outside the state. Commit must accept the result exactly when a walk of the whole state finds
+// that it is still a tree.
 func TestTreeRandom(t *testing.T) {
 	accepted, refused, seeds := 0, 0, 3000
 	if testing.Short() {

@@ -11,8 +11,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// TestVersionsConcurrent runs calls while concurrent readers repeatedly compare their versions with
-// the model as it was when each was published.
+// TestVersionsConcurrent runs calls on a store while other goroutines read its published versions.
+// Each reader checks repeatedly that its version still matches the model as of the time of
+// publication.
 func TestVersionsConcurrent(t *testing.T) {
 	for seed := range uint64(8) {
 		w := newWorld(seed)
@@ -115,7 +116,8 @@ func (l *large) set(k, v any) {
 	assignModel(l.m, k, v)
 }
 
-// phase does n writes that mostly grow or mostly shrink the table.
+// phase makes n random writes. If grow is true, most of them set a key. Otherwise most of them
+// delete one.
 func (l *large) phase(n int, grow bool) {
 	for range n {
 		var v any
@@ -254,8 +256,9 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// TestChurn checks that adding and deleting a million keys leaks nothing, even if a version is
-// published and released around every write and another is held throughout.
+// TestChurn checks that adding and deleting a million keys leaks no memory. Published versions keep
+// old data alive, so the test includes them. It holds one version throughout, and publishes and
+// releases another around every write.
 func TestChurn(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -298,9 +301,9 @@ func TestChurn(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// TestReplacedTablesAreFreed replaces tables that were modified while a published version was held.
-// The old tables must be freed within a few calls after that version is released, even if some
-// other version is held at all times.
+// TestReplacedTablesAreFreed modifies tables while a published version is held, and then replaces
+// them. After that version is released, the old tables must be freed within a few calls. That must
+// not depend on a moment at which no version is held, because a busy node may never have one.
 func TestReplacedTablesAreFreed(t *testing.T) {
 	const n, rounds = 1000, 60
 	for _, always := range []bool{false, true} {

@@ -73,8 +73,8 @@ var standard = strings.Fields(`assert error getmetatable ipairs next pairs pcall
 	setmetatable tonumber tostring type unpack xpcall math string utf8 bit32
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)
 
-// Every function that syncsh adds to replicated code has a usage string, and warns about extra
-// arguments unless it accepts any number.
+// The linter must have a usage string for every function that syncsh adds to Lua for replicated
+// code. It must also warn about a call with too many arguments, unless the function is variadic.
 func TestEveryFunctionChecksItsArguments(t *testing.T) {
 	callees := map[string]string{"object": "object"}
 	for _, name := range luafsm.Functions() {

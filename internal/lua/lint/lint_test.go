@@ -48,8 +48,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestLoadTimeFunctionsMayAssignLocals checks that a function that runs only during loading may change the
-// script's variables, but one that a method can reach may not.
+// A function that runs only while the script loads may assign to the script's local variables. A
+// function that a method can call may not.
 func TestLoadTimeFunctionsMayAssignLocals(t *testing.T) {
 	const build = `local total, names = 0, {}
 local function add(n) total = total + 1 names[total] = n end
@@ -81,8 +81,9 @@ local T = object "t"
 	}
 }
 
-// TestCheckAcceptsValidScripts checks that lint accepts code that only resembles the faults in testdata/check,
-// or that it can't prove wrong.
+// TestCheckAcceptsValidScripts checks that the linter reports no false positives. Some of these
+// scripts are correct but resemble the faulty ones in testdata/check. Others can't be proved wrong
+// without running them.
 func TestCheckAcceptsValidScripts(t *testing.T) {
 	const head = `local X = object "x"
 function X:init() self.n, self.t, self.list = 0, {}, {} end
@@ -93,8 +94,8 @@ object("y", "x")
 `
 	for _, src := range []string{
 		head + `function X.query:m(o) local s = self s = o s:inc() s.n = 1 end`,
-		// Libraries use these idioms to detect the Lua version, or define functions that are never
-		// called. The linter must accept both.
+		// The linter must accept two things that are common in libraries: idioms that detect the
+		// Lua version, and forbidden calls inside functions that the script never uses.
 		`local unpack, pack = table.unpack or unpack, table.pack local clock, load = os.clock, load or loadstring ` + head,
 		`local _ENV, old = nil, _VERSION == "Lua 5.1" and not rawlen if setfenv then setfenv(1, {}) end ` + head,
 		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + head + `function X.replicated:m() return lib end`,
@@ -289,8 +290,8 @@ func decode(b []byte) command.Result {
 	return r
 }
 
-// The function Annotations reports mistakes in type annotations. Check, which decides whether a
-// deploy is rejected, does not report them.
+// A mistake in a type annotation is reported by the function Annotations. It must not be reported
+// by Check, because any finding of Check would cause the deploy to be rejected.
 func TestAnnotations(t *testing.T) {
 	scripts := []command.Script{{Name: "t.lua", Source: `#!/usr/bin/env syncsh
 local T = object "t"

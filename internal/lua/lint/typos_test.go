@@ -24,8 +24,8 @@ func spellings(word string) []string {
 	}, func(typo string) bool { return typo == word || typo == "" })
 }
 
-// typos lists patterns that find the words to misspell. The word is the first group of each
-// pattern.
+// typos lists the kinds of typo to introduce. In each entry, the pattern's first group captures the
+// word to replace, and the function misspell returns the wrong spellings to try.
 var typos = []struct {
 	pattern  *regexp.Regexp
 	misspell func(string) []string
@@ -41,14 +41,14 @@ var typos = []struct {
 	{regexp.MustCompile(`function \w+\.(replicated|query):`), spellings},
 }
 
-// ofLocalMethod matches the remaining annotation lines and the definition of a local method, which
-// is one that is neither replicated nor a query. Such a method runs in the client, so its
-// annotations are not enforced.
+// ofLocalMethod matches text that starts at an annotation of a local method. A local method is one
+// that is neither replicated nor a query. It runs in the client, so its annotations are not
+// enforced.
 var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
 
 // TestTypos introduces typos into the annotations, options and special names of the example
-// scripts, and checks that each typo is reported. A typo in an annotation that a strict object
-// enforces must also fail the deploy.
+// scripts. Each typo must be reported. A strict object enforces its type annotations at run time,
+// so a typo in one of those must even fail the deploy.
 func TestTypos(t *testing.T) {
 	files, _ := filepath.Glob("../../../examples/*/*.lua")
 	more, _ := filepath.Glob("../../../examples/*/*/*.lua")

@@ -57,7 +57,7 @@ func plain() *Dialect {
 	}
 }
 
-// run returns what a script returns, or its error.
+// run compiles and runs the Lua source src, and returns its results or its error as text.
 func run(t *testing.T, src string, d *Dialect) string {
 	t.Helper()
 	stmts, err := parse.Parse(strings.NewReader(src), "t")

@@ -5,9 +5,10 @@ import (
 	"math/big"
 )
 
-// This file has slow reference functions, computed as series in big.Float. They generate the tables
-// and measure the error of math.go. refBits is far above the 53 bits of a float64, so a reference
-// value rounds correctly except at ties.
+// This file has slow, high-precision versions of the math functions, computed as series in
+// big.Float. The tests use them to generate tables.go and to measure the error of math.go. refBits
+// is their precision. It is far above the 53 bits of a float64, so a reference value rounds
+// correctly except at ties.
 
 const refBits = 320
 

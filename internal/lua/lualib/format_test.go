@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// texts supplies Format with string arguments.
+// texts is an argument list for Format that consists of strings.
 type texts []string
 
 func (a texts) String(i int) (string, error) {

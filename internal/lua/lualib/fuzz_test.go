@@ -83,7 +83,8 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-// both supplies Format with number and string arguments.
+// both is an argument list for Format in which any argument can be read as the number f or as the
+// string s.
 type both struct {
 	f float64
 	s string

@@ -23,9 +23,9 @@ func (h goldenHash) float(f float64) {
 	h.Write(b[:])
 }
 
-// TestGolden compares a hash of every function's result bits with the one in testdata. Running it
-// under an emulator shows that another architecture gives identical results. -update rewrites the
-// file.
+// TestGolden hashes the exact results of each math function and compares the hashes with those in
+// testdata. Run it under an emulator to check that another CPU architecture gives identical
+// results. The flag -update rewrites the file.
 func TestGolden(t *testing.T) {
 	var names []string
 	sums := map[string]string{}

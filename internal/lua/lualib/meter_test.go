@@ -9,7 +9,8 @@ import (
 
 var errBudget = errors.New("budget")
 
-// testMeter counts charges. A limit of 0 means unlimited.
+// testMeter is a Meter that adds up the steps and bytes charged to it. If maxSteps or maxBytes is
+// 0, that amount is unlimited.
 type testMeter struct {
 	steps, bytes       int
 	maxSteps, maxBytes int
@@ -31,7 +32,7 @@ func (m *testMeter) Bytes(n int) error {
 	return nil
 }
 
-// numbers supplies Format with numeric arguments.
+// numbers is an argument list for Format that consists of numbers.
 type numbers []float64
 
 func (a numbers) Number(i int) (float64, error) {

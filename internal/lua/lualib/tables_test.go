@@ -19,7 +19,8 @@ func split(x *big.Float) (hi, lo float64) {
 	return hi, lo
 }
 
-// TestTables recomputes the tables in tables.go; -update writes them.
+// TestTables recomputes the lookup tables and checks that tables.go matches them. With the flag
+// -update, it rewrites that file.
 func TestTables(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("package lualib\n\n// This file is written by go test -run TestTables -update.\n\n")

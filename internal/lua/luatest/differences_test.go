@@ -267,7 +267,8 @@ var differences = []difference{
 	},
 }
 
-// nils returns the results of type for n undefined names.
+// nils returns a list of n "nil" strings. That is the expected output of calling Lua's type
+// function on n undefined names.
 func nils(n int) string { return strings.TrimSuffix(strings.Repeat(`"nil", `, n), ", ") }
 
 const (
@@ -277,7 +278,8 @@ const (
 
 var updatePage = flag.Bool("update-page", false, "write the table of docs/LIBRARY.md")
 
-// TestDifferencesAreDocumented checks that docs/LIBRARY.md has exactly this list.
+// TestDifferencesAreDocumented checks that the table of differences from Lua in docs/LIBRARY.md
+// matches the list in this file.
 func TestDifferencesAreDocumented(t *testing.T) {
 	b, err := os.ReadFile(page)
 	if err != nil {

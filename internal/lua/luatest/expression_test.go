@@ -64,8 +64,9 @@ func (w *writer) number(depth int) string {
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
 
-// negative returns a negated expression. Its value may be -0, so the caller must add something to
-// it. If Lua 5.1 folded a -0 at compile time, every constant 0 in the function would become -0.
+// negative returns a negated variable or the constant -2. A negated variable may be -0, so the
+// caller must add something to the result. It never negates a constant 0, because Lua 5.1 could
+// then turn every constant 0 in the function into -0.
 func (w *writer) negative() string {
 	if v := w.some(number); v != "" {
 		return "-" + v
@@ -73,7 +74,8 @@ func (w *writer) negative() string {
 	return "-2"
 }
 
-// effect returns a statement that changes a variable as a side effect of an expression.
+// effect returns either "" or a statement that changes a numeric variable. Callers put it in the
+// body of a generated function, so that calling the function has a side effect.
 func (w *writer) effect() string {
 	if w.chance(2) {
 		return ""

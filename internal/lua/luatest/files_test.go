@@ -20,7 +20,8 @@ var luaFiles = []string{
 	"_glua-tests/coroutine.lua", "_glua-tests/goto.lua", "_glua-tests/table.lua",
 }
 
-// TestLuaFiles checks that Lua's own tests pass, except for the lines in the list of differences.
+// TestLuaFiles runs the files of Lua's own test suite. It skips the lines that depend on a known
+// difference from Lua, which differences_test.go lists.
 func TestLuaFiles(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
@@ -55,7 +56,9 @@ func TestLuaFiles(t *testing.T) {
 	}
 }
 
-// without blanks out the lines of a file that the list of differences excludes in the given environment.
+// without returns source, the text of the named file from Lua's test suite, with some lines blanked
+// out. Those are the lines that the list of known differences says to skip in the given
+// environment.
 func without(t *testing.T, source, name string, place where) string {
 	lines := strings.Split(source, "\n")
 	for _, d := range differences {

@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// libraryFile has expressions, each followed by an arrow and its result in Lua 5.1. -update writes
-// the results.
+// libraryFile lists Lua expressions, each followed by an arrow and its result in Lua 5.1. Running
+// the tests with -update rewrites those results.
 const libraryFile = "testdata/library.txt"
 
 const arrow = " --> "
 
-// expressionProgram returns a program that reports the values of an expression, or only that it
-// failed, because error messages are not compared.
+// expressionProgram returns a program that reports the values of the expression e. If e raises an
+// error, the program omits the message, because the tests don't compare error messages.
 func expressionProgram(e string) Program {
 	return Program{Lines: strings.Split(`local X = object "p"
 function X:init() end

@@ -75,8 +75,9 @@ local function try(f, ...)
 end
 `
 
-// utf8 and bit32 agree with the Lua versions that have them. The expected checksums come from those
-// interpreters, which are run too if installed.
+// The modules utf8 and bit32 must behave as they do in the later Lua versions that introduced them.
+// The expected checksums come from those versions' interpreters. If an interpreter is installed,
+// the test runs it as well.
 func TestModulesAgainstLua(t *testing.T) {
 	j := newJudge(t)
 	defer j.close()

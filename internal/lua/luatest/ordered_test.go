@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// orderedModel changes tables at random and compares table.range, table.size and next
-// with a sorted list of their keys.
+// orderedModel is a Lua program that changes tables at random. It checks the results of
+// table.range, table.size and next against a sorted list of each table's keys.
 const orderedModel = `local X = object "p"
 function X:init() end
 local ranks = {boolean = 1, number = 2, string = 3}

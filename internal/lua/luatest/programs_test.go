@@ -220,8 +220,8 @@ func statementEnd(lines []string, i int) int {
 // goesOn matches a line that continues the statement above it.
 var goesOn = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
 
-// sum returns a short hash of s. The file of expected results uses it for each program's source,
-// and to abbreviate long results.
+// sum returns a short hash of s. The file of expected results stores such hashes in place of each
+// program's source and of the end of a long result.
 
 func sum(s string) string {
 	h := fnv.New32a()

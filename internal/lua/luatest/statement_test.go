@@ -11,8 +11,9 @@ const (
 	showTimes = 10 // the same limit for a statement that writes output
 )
 
-// block generates up to n statements, followed by code that prints their variables, which exposes
-// any variable that was changed by mistake. The optional callbacks generate the end of the block.
+// block generates up to n statements, followed by code that prints the variables they declared. The
+// output exposes any variable that was changed by mistake. The optional callbacks in last generate
+// the end of the block.
 func (w *writer) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
@@ -128,8 +129,8 @@ func (w *writer) local() {
 	}
 }
 
-// bound generates code that keeps the value of variable v small, however often the program
-// increases it.
+// bound generates code that keeps the variable v small after the expression e has been assigned to
+// it. Without that code, a number or a string could grow without limit in a loop.
 func (w *writer) bound(k kind, v, e string) {
 	switch {
 	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.times > 1:
@@ -278,8 +279,8 @@ func (w *writer) leave() {
 			w.assign()
 		}
 		way := pick(w, ways...)
-		// Choose the results only now, so that they use the variables that are in scope after the
-		// assignment.
+		// Generate the return values only now, so that they can use the variables that are in scope
+		// after the assignment above.
 		if way == "return" {
 			way += " " + w.results()
 		}
@@ -434,8 +435,8 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	vars := []variable{{p, number, 0}, {q, whatever, 0}}
 	if gives == method {
 		vars[1].kind = text
-		// The replicated object's own methods also run as queries, which can't modify self. Only
-		// other methods get self as a variable.
+		// Let the generated code use self only in methods of ordinary tables. The methods of the
+		// replicated object also run as queries, in which a write to self would fail.
 		if !strings.HasPrefix(before, definition) {
 			vars = append(vars, variable{"self", record, 0})
 		}
@@ -485,8 +486,8 @@ func (w *writer) closure() {
 	}
 }
 
-// closures creates a table of functions or adds one to it. The function calls no others, which
-// avoids recursion.
+// closures generates code that creates a table of functions, or appends a function to an existing
+// table. To rule out recursion, such a function never calls the program's other functions.
 func (w *writer) closures() {
 	fs := w.some(functions)
 	if fs == "" || w.chance(4) {

@@ -8,7 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// An untrusted script can't make parsing annotations expensive, because inheritance is bounded.
+// A script that declares thousands of classes must not make parsing its annotations expensive. The
+// parser prevents that by limiting inheritance between classes.
 func TestManyClasses(t *testing.T) {
 	var b strings.Builder
 	for i := range 10_000 {

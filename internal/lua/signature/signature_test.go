@@ -189,8 +189,9 @@ func TestCyclicClassesAreDeterministic(t *testing.T) {
 	}
 }
 
-// A type name is resolved in the method's script and its modules. If they don't declare the name, a
-// declaration in other scripts is used, provided that all of those scripts agree.
+// A type name is first looked up in the method's script and in the modules that the script
+// requires. If it is not declared there, a declaration from another script is used. If the other
+// scripts declare it in conflicting ways, the type is "any".
 func TestScopes(t *testing.T) {
 	const entry = "---@class Entry\n---@field zip Zip\n\n"
 	d := &command.Description{Scripts: []command.Script{
