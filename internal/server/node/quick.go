@@ -25,6 +25,10 @@ const (
 // quickBytesMax is the size of the largest query that the applier runs.
 const quickBytesMax = 4 << 10
 
+// The applier sends its responses every quickFlush queries, so that a pipelining client's
+// next requests arrive while it runs the rest.
+const quickFlush = 128
+
 // quickReads runs short queries on the applier, between two entries. Their version is then
 // released before the next write, which therefore copies nothing.
 //
@@ -56,7 +60,9 @@ func (k *quickReads) answer(n *Node, v *luafsm.Version, queries []replica.Query)
 	}
 	for done < eligible && k.credit > 0 && k.try(n, v, &queries[done]) {
 		n.readers.ended(&queries[done])
-		done++
+		if done++; done%quickFlush == 0 {
+			n.flushReplies()
+		}
 	}
 	k.querier.Upcoming = nil
 	if done > 0 {
