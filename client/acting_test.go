@@ -14,7 +14,7 @@ func echoName(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answer
 
 func TestViewsShareTheConnection(t *testing.T) {
 	n := &wiretest.Node{}
-	c := dial(t, Config{Addrs: []string{start(t, n, nil, echoName)}})
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, n, nil, echoName)}})
 	c.As("closed").Close()
 	var callers sync.WaitGroup
 	for name, view := range map[string]*Client{"": c, "anna": c.As("anna"), "zoë": c.As("anna").As("zoë")} {
@@ -48,7 +48,7 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 		{wire.ActingSince, strings.Repeat("a", 257), "the limit is 256"},
 	} {
 		n := &wiretest.Node{Welcome: wire.Welcome{Version: tc.version}}
-		c := dial(t, Config{Addrs: []string{start(t, n, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		c := dial(t, Config{Addrs: []string{startFakeNode(t, n, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			if !strings.Contains(string(r.Payload), "plain") {
 				t.Errorf("as %q, the node received %q", tc.name, r.Payload)
 			}
@@ -84,7 +84,7 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 }
 
 func TestPermissionsAtAnOldLeader(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if strings.Contains(string(r.Payload), "as:*") {
 			return answerCode(b, r, CodeBadArgument, `right "as": want read, call, deploy or admin`)
 		}
@@ -99,7 +99,7 @@ func TestPermissionsAtAnOldLeader(t *testing.T) {
 }
 
 func TestSetPermissionsNeverRemovesTheUser(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echoName)}})
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, echoName)}})
 	if err := c.SetPermissions(t.Context(), "anna"); CodeOf(err) != CodeBadArgument {
 		t.Error(err)
 	}

@@ -23,10 +23,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// inTime runs try, which tests what happens when a timeout expires. If try returns false, the host
-// was too slow and the timeout expired during the setup, so inTime runs it again with twice the
-// timeout.
-func inTime(t *testing.T, try func(timeout time.Duration) bool) {
+// retryIfHostSlow runs try, which tests what happens when a timeout expires. If try returns false,
+// the host was too slow and the timeout expired during the setup, so retryIfHostSlow runs it again
+// with twice the timeout.
+func retryIfHostSlow(t *testing.T, try func(timeout time.Duration) bool) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; !try(timeout); timeout *= 2 {
 		if timeout > time.Minute {
@@ -37,9 +37,9 @@ func inTime(t *testing.T, try func(timeout time.Duration) bool) {
 
 type handler = func(c *wiretest.Conn, r wire.Request, b []byte) []byte
 
-// start runs a fake node and returns its address. The node responds to status requests and to
-// requests that open a session, and passes all other requests to h.
-func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
+// startFakeNode runs a fake node and returns its address. The node responds to status requests and
+// to requests that open a session, and passes all other requests to h.
+func startFakeNode(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
 	t.Helper()
 	if n.Welcome.Cluster == "" {
 		n.Welcome.Cluster = "c1"
@@ -48,7 +48,7 @@ func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, status)
 		}
-		if opens(r) {
+		if opensSession(r) {
 			return answerOK(b, r, 1)
 		}
 		return h(c, r, b)
@@ -62,8 +62,8 @@ func start(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string
 	return addr
 }
 
-// opens reports whether a request opens a session.
-func opens(r wire.Request) bool { return bytes.Equal(r.Payload, command.AppendOpen(nil)) }
+// opensSession reports whether a request opens a session.
+func opensSession(r wire.Request) bool { return bytes.Equal(r.Payload, command.AppendOpen(nil)) }
 
 func answerStatus(b []byte, r wire.Request, s *NodeStatus) []byte {
 	if s == nil {
@@ -136,7 +136,7 @@ func echo(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 }
 
 func TestCall(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echo)}})
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, echo)}})
 	v, err := c.Call(context.Background(), "counter", "inc", 5, "x", nil, true, 1.5)
 	if err != nil || fmt.Sprint(v) != "[counter inc 5 x <nil> true 1.5]" {
 		t.Fatalf("%v, %v", v, err)
@@ -146,7 +146,7 @@ func TestCall(t *testing.T) {
 }
 
 func TestScriptError(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 9, CodeScript, "no", "a.lua:3", codec.AppendInt(nil, 4)))
 	})}})
 	_, err := c.Call(context.Background(), "a", "b")
@@ -160,7 +160,7 @@ func TestScriptError(t *testing.T) {
 func TestResponsesOutOfOrder(t *testing.T) {
 	var held []wire.Request // used only by the connection's goroutine
 	n := &wiretest.Node{}
-	addr := start(t, n, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	addr := startFakeNode(t, n, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		held = append(held, r)
 		if len(held) < 50 {
 			return b
@@ -192,7 +192,7 @@ func TestResponsesOutOfOrder(t *testing.T) {
 // The asynchronous API keeps many calls in flight. Each callback issues the
 // next call.
 func TestPipelining(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, echo)}})
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, echo)}})
 	const total, inFlight = 5000, 64
 	payload := command.AppendCall(nil, 0, 0, "o", "m", nil)
 	// Once the first calls have been issued, only the client's reader goroutine uses these
@@ -229,7 +229,7 @@ func TestPipelining(t *testing.T) {
 // A request that was sent outside a session and got no response is not retried.
 func TestConnectionLostIsUnknown(t *testing.T) {
 	var calls atomic.Int32
-	addr := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	addr := startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		calls.Add(1)
 		c.Close()
 		return b
@@ -245,11 +245,11 @@ func TestConnectionLostIsUnknown(t *testing.T) {
 
 // A query is retried on another node.
 func TestQueryFailsOver(t *testing.T) {
-	a := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	a := startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		c.Close()
 		return b
 	})
-	b := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "here") })
+	b := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "here") })
 	c := dialFirst(t, Config{Addrs: []string{a, b}})
 	v, err := c.Query(context.Background(), "o", "q")
 	if err != nil || v[0] != "here" {
@@ -260,13 +260,13 @@ func TestQueryFailsOver(t *testing.T) {
 	}
 }
 
-// blocked is a connection whose writes can be made to fail after some bytes.
-type blocked struct {
+// failingWriteConn is a connection whose writes can be made to fail after some bytes.
+type failingWriteConn struct {
 	net.Conn
 	left *atomic.Int64 // number of bytes until writes fail
 }
 
-func (b blocked) Write(p []byte) (int, error) {
+func (b failingWriteConn) Write(p []byte) (int, error) {
 	if n := b.left.Load(); int64(len(p)) > n {
 		_, _ = b.Conn.Write(p[:n])
 		b.left.Store(0)
@@ -280,7 +280,7 @@ func (b blocked) Write(p []byte) (int, error) {
 // is resent on the next connection.
 func TestUnwrittenCallIsSentAgain(t *testing.T) {
 	var calls atomic.Int32
-	addr := start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	addr := startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		calls.Add(1)
 		return echo(c, r, b)
 	})
@@ -291,7 +291,7 @@ func TestUnwrittenCallIsSentAgain(t *testing.T) {
 		if first && err == nil {
 			first = false
 			left.Store(1 << 30)
-			return blocked{nc, left}, nil
+			return failingWriteConn{nc, left}, nil
 		}
 		return nc, err
 	}})
@@ -310,9 +310,9 @@ func TestUnwrittenCallIsSentAgain(t *testing.T) {
 
 func TestTimeout(t *testing.T) {
 	silent := func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte { return b }
-	addr := start(t, &wiretest.Node{}, nil, silent)
+	addr := startFakeNode(t, &wiretest.Node{}, nil, silent)
 	var c *Client
-	inTime(t, func(timeout time.Duration) bool {
+	retryIfHostSlow(t, func(timeout time.Duration) bool {
 		c = dial(t, Config{Addrs: []string{addr}, Timeout: timeout})
 		_, err := c.Call(context.Background(), "o", "m")
 		// The timeout expired before a session was open, so retry with a longer timeout.
@@ -335,7 +335,7 @@ func TestTimeout(t *testing.T) {
 
 func TestCancel(t *testing.T) {
 	arrived := make(chan struct{})
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte {
 		close(arrived)
 		return b
 	})}})
@@ -351,7 +351,7 @@ func TestCancel(t *testing.T) {
 // The late response to an abandoned call is not delivered to the next call.
 func TestLateResponse(t *testing.T) {
 	var first *wire.Request
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case first == nil:
 			first = &r
@@ -376,10 +376,10 @@ func TestLateResponse(t *testing.T) {
 // no_leader means that the call had no effect, so it is retried on another
 // node.
 func TestNoLeaderFailsOver(t *testing.T) {
-	a := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	a := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return answerCode(b, r, CodeNoLeader, "no leader")
 	})
-	b := start(t, &wiretest.Node{}, nil, echo)
+	b := startFakeNode(t, &wiretest.Node{}, nil, echo)
 	c := dialFirst(t, Config{Addrs: []string{a, b}})
 	if _, err := c.Call(context.Background(), "o", "m"); err != nil {
 		t.Fatal(err)
@@ -389,11 +389,11 @@ func TestNoLeaderFailsOver(t *testing.T) {
 func TestRetriesEnd(t *testing.T) {
 	for _, code := range []Code{CodeNoLeader, CodeOverloaded, CodeClosed} {
 		var calls atomic.Int32
-		addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		addr := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			calls.Add(1)
 			return answerCode(b, r, code, "not now")
 		})
-		inTime(t, func(timeout time.Duration) bool {
+		retryIfHostSlow(t, func(timeout time.Duration) bool {
 			calls.Store(0)
 			c := dial(t, Config{Addrs: []string{addr}, Timeout: timeout})
 			_, err := c.Call(context.Background(), "o", "m")
@@ -406,9 +406,9 @@ func TestRetriesEnd(t *testing.T) {
 // learned from a node's status.
 func TestLearnedAddress(t *testing.T) {
 	one := func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, 1) }
-	b := start(t, &wiretest.Node{}, nil, one)
+	b := startFakeNode(t, &wiretest.Node{}, nil, one)
 	n := &wiretest.Node{}
-	a := start(t, n, &NodeStatus{Members: []Member{{Name: "n2", Addr: b}}}, one)
+	a := startFakeNode(t, n, &NodeStatus{Members: []Member{{Name: "n2", Addr: b}}}, one)
 	c := dial(t, Config{Addrs: []string{a}})
 	if _, err := c.NodeStatus(context.Background()); err != nil {
 		t.Fatal(err)
@@ -422,13 +422,13 @@ func TestLearnedAddress(t *testing.T) {
 	}
 }
 
-// hanging is a connection to a node that never responds.
-type hanging struct {
+// hangingConn is a connection to a node that never responds.
+type hangingConn struct {
 	net.Conn
 	closed func()
 }
 
-func (h hanging) Close() error {
+func (h hangingConn) Close() error {
 	h.closed()
 	return h.Conn.Close()
 }
@@ -436,7 +436,7 @@ func (h hanging) Close() error {
 // A node that hangs does not block the client, which tries the next address before
 // the first one times out.
 func TestFirstAddressHangs(t *testing.T) {
-	good := start(t, &wiretest.Node{}, nil, echo)
+	good := startFakeNode(t, &wiretest.Node{}, nil, echo)
 	var mu sync.Mutex
 	var seen []string
 	note := func(what string) {
@@ -451,7 +451,7 @@ func TestFirstAddressHangs(t *testing.T) {
 		}
 		mine, theirs := net.Pipe()
 		go io.Copy(io.Discard, theirs) // discards the client's requests until the pipe is closed
-		return hanging{mine, sync.OnceFunc(func() { note("given up") })}, nil
+		return hangingConn{mine, sync.OnceFunc(func() { note("given up") })}, nil
 	}})
 	if _, addr := c.connected(); addr != good {
 		t.Errorf("connected to %q", addr)
@@ -494,9 +494,9 @@ func TestClosedWhileConnecting(t *testing.T) {
 // A call that times out while waiting for a connection had no effect, so it fails with no_leader.
 func TestNodeGone(t *testing.T) {
 	n := &wiretest.Node{}
-	addr := start(t, n, nil, echo)
+	addr := startFakeNode(t, n, nil, echo)
 	var c *Client
-	inTime(t, func(timeout time.Duration) bool {
+	retryIfHostSlow(t, func(timeout time.Duration) bool {
 		c = dial(t, Config{Addrs: []string{addr}, Timeout: timeout})
 		_, err := c.Call(context.Background(), "o", "m")
 		return err == nil
@@ -516,7 +516,7 @@ func TestNodeGone(t *testing.T) {
 // The client reconnects to a node that has restarted.
 func TestReconnect(t *testing.T) {
 	n := &wiretest.Node{}
-	addr := start(t, n, nil, echo)
+	addr := startFakeNode(t, n, nil, echo)
 	c := dial(t, Config{Addrs: []string{addr}})
 	n.Stop()
 	again := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -535,10 +535,10 @@ func TestReconnect(t *testing.T) {
 }
 
 func TestRefused(t *testing.T) {
-	addr := start(t, &wiretest.Node{Refuse: "this node is of another cluster"}, nil, echo)
+	addr := startFakeNode(t, &wiretest.Node{Refuse: "this node is of another cluster"}, nil, echo)
 	_, err := Dial(context.Background(), Config{Addrs: []string{addr}})
 	wantCode(t, err, CodeDenied, "refused by "+addr+": this node is of another cluster")
-	addr = start(t, &wiretest.Node{Welcome: wire.Welcome{Version: 9}}, nil, echo)
+	addr = startFakeNode(t, &wiretest.Node{Welcome: wire.Welcome{Version: 9}}, nil, echo)
 	_, err = Dial(context.Background(), Config{Addrs: []string{addr}})
 	wantCode(t, err, CodeDenied, "local protocol 4-7, remote 9: no protocol version in common")
 }
@@ -566,8 +566,8 @@ func TestNotSyncsh(t *testing.T) {
 // An address that was taken over by another cluster is not used.
 func TestOtherCluster(t *testing.T) {
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: "aa"}}
-	a := start(t, n, nil, echo)
-	b := start(t, &wiretest.Node{Welcome: wire.Welcome{Cluster: "bb"}}, nil, echo)
+	a := startFakeNode(t, n, nil, echo)
+	b := startFakeNode(t, &wiretest.Node{Welcome: wire.Welcome{Cluster: "bb"}}, nil, echo)
 	c := dialFirst(t, Config{Addrs: []string{a, b}, Timeout: 100 * time.Millisecond})
 	n.Stop()
 	for {
@@ -591,7 +591,7 @@ func TestBadResponseBreaksConnection(t *testing.T) {
 		"refused":  wire.AppendRefuse(nil, wire.Refusal{Text: "go away"}),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, _ wire.Request, b []byte) []byte {
+			c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, _ wire.Request, b []byte) []byte {
 				return append(b, body...)
 			})}})
 			err := c.TransferLeadership(context.Background(), "")
@@ -602,7 +602,7 @@ func TestBadResponseBreaksConnection(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	arrived := make(chan struct{})
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte {
 		close(arrived)
 		return b
 	})}})
@@ -622,7 +622,7 @@ func TestClose(t *testing.T) {
 }
 
 func TestTooMuch(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte { return b })}})
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte { return b })}})
 	ended := make(chan error, inFlightMax+2)
 	done := func(_ command.Result, err error) { ended <- err }
 	c.Do(wire.OpPropose, Linearizable, 0, make([]byte, payloadBytesMax+1), done)
@@ -635,7 +635,7 @@ func TestTooMuch(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	var last wire.Request
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		last = r
 		switch {
 		case r.Op == wire.OpDeploy || r.Op == wire.OpCheck:
@@ -679,7 +679,7 @@ func TestCommands(t *testing.T) {
 
 func TestMembers(t *testing.T) {
 	var got []string
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		got = append(got, fmt.Sprintf("%d %x", r.Op, r.Payload))
 		return answerOK(b, r)
 	})}})
@@ -709,7 +709,7 @@ func TestStatus(t *testing.T) {
 	n1, n2 := &wiretest.Node{}, &wiretest.Node{}
 	s1 := &NodeStatus{Cluster: "c1", Name: "n1", ID: "id-n1", Role: "follower", Term: 7, Leader: "n2", Commit: 118, Applied: 110, Version: "v"}
 	s2 := &NodeStatus{Cluster: "c1", Name: "n2", ID: "id-n2", Role: "leader", Term: 7, Leader: "n2", Commit: 120, Applied: 120, Digest: "d", DigestIndex: 120}
-	a1, a2 := start(t, n1, s1, echo), start(t, n2, s2, echo)
+	a1, a2 := startFakeNode(t, n1, s1, echo), startFakeNode(t, n2, s2, echo)
 	s1.Members = []Member{member("n3", gone, "voter"), member("n1", a1, "voter"), member("n2", a2, "voter"), member("o", gone, "observer")}
 	c := dial(t, Config{Addrs: []string{a1}})
 	s, err := c.Status(context.Background())
@@ -788,7 +788,7 @@ func BenchmarkCall(b *testing.B) {
 func TestSilentConnection(t *testing.T) {
 	n := &wiretest.Node{}
 	var calls atomic.Int32
-	c := dial(t, Config{Addrs: []string{start(t, n, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, n, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if calls.Add(1) == 2 {
 			return b
 		}
@@ -825,7 +825,7 @@ func TestTimeoutReportsLastResponse(t *testing.T) {
 	// the timeout.
 	for range 10 {
 		asked := 0
-		addr := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		addr := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			if asked++; asked == 1 {
 				return answerCode(b, r, CodeNoLeader, "the first answer")
 			}

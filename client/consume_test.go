@@ -49,8 +49,9 @@ func (c trappedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// trapped returns a second client of c's node, whose connections have a trap that calls spring.
-func trapped(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
+// newTrappedClient returns a second client of c's node, whose connections have a trap that calls
+// spring.
+func newTrappedClient(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
 	status, err := c.NodeStatus(t.Context())
 	check(err)
 	tr := &trap{marker: marker, spring: spring}
@@ -72,9 +73,9 @@ func call(t *testing.T, c *client.Client, object, method string, args ...any) []
 	return values
 }
 
-// eachQueue runs a test twice: with the built-in queue object, and with a queue that has only the
-// methods of earlier releases.
-func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
+// forEachQueue runs a test twice: with the built-in queue object, and with a queue that has only
+// the methods of earlier releases.
+func forEachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprint("old=", old), func(t *testing.T) {
 			c, stop := connect()
@@ -91,7 +92,7 @@ func eachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)
 }
 
 func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
-	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+	forEachQueue(t, func(t *testing.T, c *client.Client, old bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
 		marker, ttl, tries := "reserve_once", time.Hour, 1
 		// The old queue has no reserve_once, so the job is delivered again only when its lost
@@ -101,7 +102,7 @@ func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		consumer := trapped(t, c, marker, func() error { return errors.New("connection reset") })
+		consumer := newTrappedClient(t, c, marker, func() error { return errors.New("connection reset") })
 		got := 0
 		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: ttl}, func(_ context.Context, job client.Job) error {
 			got = job.Tries
@@ -115,12 +116,12 @@ func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 }
 
 func TestCancelledConsumerGivesJobBack(t *testing.T) {
-	eachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+	forEachQueue(t, func(t *testing.T, c *client.Client, old bool) {
 		call(t, c, "queue", "configure", map[string]int{"tries": 1})
 		call(t, c, "queue", "put", "invoice")
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		consumer := trapped(t, c, "reserve", func() error { cancel(); return nil })
+		consumer := newTrappedClient(t, c, "reserve", func() error { cancel(); return nil })
 		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: time.Hour}, func(context.Context, client.Job) error {
 			t.Error("a job was started after the cancellation")
 			return nil

@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// delayed returns a dialer that first waits for the delay of the given address.
-func delayed(delay func(addr string) time.Duration) func(context.Context, string) (net.Conn, error) {
+// delayedDialer returns a dialer that first waits for the delay of the given address.
+func delayedDialer(delay func(addr string) time.Duration) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		select {
 		case <-time.After(delay(addr)):
@@ -32,13 +32,13 @@ func TestNearNodeIsPreferred(t *testing.T) {
 	// Start so many nodes that a client that tried them one by one would reach the last one too
 	// late.
 	for range 12 {
-		addrs = append(addrs, start(t, &wiretest.Node{}, nil, echo))
+		addrs = append(addrs, startFakeNode(t, &wiretest.Node{}, nil, echo))
 	}
 	near := addrs[len(addrs)-1]
 	// Make several attempts, because a busy host may delay the near node more than the test delays
 	// the distant ones.
 	for range 10 {
-		c := dial(t, Config{Addrs: addrs, Dial: delayed(func(addr string) time.Duration {
+		c := dial(t, Config{Addrs: addrs, Dial: delayedDialer(func(addr string) time.Duration {
 			if addr == near {
 				return 0
 			}
@@ -52,13 +52,13 @@ func TestNearNodeIsPreferred(t *testing.T) {
 }
 
 func TestReturnToNearNode(t *testing.T) {
-	leaderless := start(t, &wiretest.Node{}, &NodeStatus{}, echo)
-	near := start(t, &wiretest.Node{}, &NodeStatus{Leader: "n1"}, echo)
-	far := start(t, &wiretest.Node{}, &NodeStatus{Leader: "n1"}, echo)
+	leaderless := startFakeNode(t, &wiretest.Node{}, &NodeStatus{}, echo)
+	near := startFakeNode(t, &wiretest.Node{}, &NodeStatus{Leader: "n1"}, echo)
+	far := startFakeNode(t, &wiretest.Node{}, &NodeStatus{Leader: "n1"}, echo)
 	var up atomic.Value
 	var dials atomic.Int64
 	up.Store("")
-	c := dial(t, Config{Addrs: []string{leaderless, near, far}, Dial: delayed(func(addr string) time.Duration {
+	c := dial(t, Config{Addrs: []string{leaderless, near, far}, Dial: delayedDialer(func(addr string) time.Duration {
 		switch addr {
 		case far:
 			return 6 * headStart

@@ -20,8 +20,8 @@ func TestRenewalWaitsForNothing(t *testing.T) {
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, nil)
 		}
-		if opens(r) {
-			return wire.AppendReply(b, r.ID, m.run(r.Payload))
+		if opensSession(r) {
+			return wire.AppendReply(b, r.ID, m.execute(r.Payload))
 		}
 		if h, _, _ := command.Split(r.Payload); !h.In && attempts.Add(1) > 1 {
 			return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, nil))

@@ -36,7 +36,7 @@ type liveCounts struct{ starts, stops, syncs, singleSyncs int }
 func startLiveNode(t *testing.T, version int) *liveNode {
 	n := &liveNode{index: 7, value: "red", watches: map[liveWatch]wire.Watch{}}
 	n.Welcome.Version = version
-	n.addr = start(t, &n.Node, nil, n.handle)
+	n.addr = startFakeNode(t, &n.Node, nil, n.handle)
 	return n
 }
 
@@ -152,7 +152,7 @@ func wantValue(t *testing.T, m *Mirror, want any) {
 	}
 }
 
-func write(t *testing.T, c *Client) {
+func mustWrite(t *testing.T, c *Client) {
 	t.Helper()
 	if _, err := c.Call(t.Context(), "o", "set"); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func TestLiveResults(t *testing.T) {
 	changed = l.Changed()
 	n.end("o", wire.EndReplaced)
 	n.await(t, liveCounts{starts: 2})
-	write(t, c)
+	mustWrite(t, c)
 	wantValue(t, l.Mirror, "blue")
 	select {
 	case <-changed:
@@ -234,7 +234,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 
 	n.Drop()
 	n.await(t, liveCounts{starts: 22, stops: 1})
-	write(t, c)
+	mustWrite(t, c)
 	if got := n.Accepted(); got != 4 {
 		t.Errorf("%d connections after both were lost, want 4", got)
 	}
@@ -275,7 +275,7 @@ func TestSyncsAreShared(t *testing.T) {
 	for range 20 {
 		all = append(all, openLive(t, c, "o"))
 	}
-	write(t, c)
+	mustWrite(t, c)
 	readAll()
 	n.await(t, liveCounts{starts: 20, syncs: 1})
 
@@ -283,7 +283,7 @@ func TestSyncsAreShared(t *testing.T) {
 	for len(all) < many {
 		all = append(all, openLive(t, c, "o"))
 	}
-	write(t, c)
+	mustWrite(t, c)
 	wantValue(t, all[0].Mirror, "red")
 	n.await(t, liveCounts{starts: many, syncs: 1, singleSyncs: 1})
 	readAll()
@@ -301,7 +301,7 @@ func TestLiveAtOlderNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, c)
+		mustWrite(t, c)
 		wantValue(t, m, "red")
 	}
 	if got := old.Accepted(); got != 3 {

@@ -30,7 +30,7 @@ type order struct {
 
 type item struct{ Price float32 }
 
-func decoded(t *testing.T, v any) []any {
+func mustRoundTrip(t *testing.T, v any) []any {
 	t.Helper()
 	b, err := EncodeArgs(v)
 	if err != nil {
@@ -52,7 +52,7 @@ func TestStructs(t *testing.T) {
 		"at": "2030-01-02T03:04:05Z", "ID": float64(1 << 63), "items": []any{map[string]any{"Price": 1.5}}, "stock": map[any]any{int64(1): int64(2)},
 		"ttl": 1.5, "Sum": "\x01\x02", "Next": map[string]any{"ID": int64(0), "items": []any{}, "ttl": int64(0), "grace": int64(60), "Sum": "\x00\x00"},
 	}
-	values := decoded(t, in)
+	values := mustRoundTrip(t, in)
 	if !reflect.DeepEqual(values[0], want) {
 		t.Errorf("got %v, want %v", values[0], want)
 	}
@@ -75,7 +75,7 @@ func TestNilCollectionsInStructs(t *testing.T) {
 		OptionalMap  map[string]int `syncsh:",omitempty"`
 	}
 	want := map[string]any{"List": []any{}, "Map": map[string]any{}}
-	if got := decoded(t, in)[0]; !reflect.DeepEqual(got, want) {
+	if got := mustRoundTrip(t, in)[0]; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
@@ -83,12 +83,12 @@ func TestNilCollectionsInStructs(t *testing.T) {
 func TestScan(t *testing.T) {
 	type user struct{ UserID int }
 	for _, c := range []struct{ in, want any }{
-		{2, 2.0}, {2.0, int8(2)}, {nil, 0}, {nil, (*int)(nil)}, {0, new(0)}, {"a", []byte("a")}, {"a", named("a")}, {true, new(true)},
+		{2, 2.0}, {2.0, int8(2)}, {nil, 0}, {nil, (*int)(nil)}, {0, new(0)}, {"a", []byte("a")}, {"a", namedString("a")}, {true, new(true)},
 		{map[string]any{}, []int{}}, {[]int{}, map[string]int{}}, {[]int{}, user{}}, {[]int{7}, map[int]int{1: 7}}, {map[int]int{1: 7}, [1]int{7}},
 		{map[string]any{"user_id": 7, "other": 1}, user{7}}, {map[string]any{"user_id": 7, "UserID": 8}, user{8}},
 	} {
 		dst := reflect.New(reflect.TypeOf(c.want))
-		if err := Scan(decoded(t, c.in), dst.Interface()); err != nil || !reflect.DeepEqual(dst.Elem().Interface(), c.want) {
+		if err := Scan(mustRoundTrip(t, c.in), dst.Interface()); err != nil || !reflect.DeepEqual(dst.Elem().Interface(), c.want) {
 			t.Errorf("%#v: got %#v, %v, want %#v", c.in, dst.Elem(), err, c.want)
 		}
 	}
@@ -101,7 +101,7 @@ func TestScan(t *testing.T) {
 		{map[int]int{2: 1}, new([]int), "not 1..n"}, {[]int{1}, new([2]int), "1 entries"}, {[]int{1}, new(user), "1 entries"},
 		{[]any{map[string]any{"user_id": "x"}}, new([]user), "result 1: [1]: user_id: "},
 	} {
-		if err := Scan(decoded(t, c.in), c.dst); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := Scan(mustRoundTrip(t, c.in), c.dst); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%#v into %T: got %v, want %q", c.in, c.dst, err, c.want)
 		}
 	}

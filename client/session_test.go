@@ -28,8 +28,8 @@ type machine struct {
 	tries    []string // each command received, as "session/sequence number/acknowledged number"
 }
 
-// run executes a command and returns its encoded result.
-func (m *machine) run(payload []byte) []byte {
+// execute runs a command and returns its encoded result.
+func (m *machine) execute(payload []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d := codec.NewDecoder(payload)
@@ -76,15 +76,15 @@ func (m *machine) log() string {
 	return fmt.Sprint(m.tries)
 }
 
-// node starts a fake node that executes requests on the shared state machine. The spoil function
-// may withhold or replace a response. It is not called for requests that open a session.
-func (m *machine) node(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
+// startNode starts a fake node that executes requests on the shared state machine. The spoil
+// function may withhold or replace a response. It is not called for requests that open a session.
+func (m *machine) startNode(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, nil)
 		}
-		result := m.run(r.Payload)
-		if spoil != nil && !opens(r) {
+		result := m.execute(r.Payload)
+		if spoil != nil && !opensSession(r) {
 			if result = spoil(c, r, result); result == nil {
 				return b
 			}
@@ -99,14 +99,14 @@ func (m *machine) node(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request
 	return addr
 }
 
-func failing(code Code) []byte { return command.AppendError(nil, 0, code, "not now", "", nil) }
+func errorResult(code Code) []byte { return command.AppendError(nil, 0, code, "not now", "", nil) }
 
 // The first response is lost or leaves the outcome unknown. The call is
 // retried, on the other node if that may help, and executes exactly once.
 func TestLostResponseIsRetried(t *testing.T) {
 	for name, spoil := range map[string]func(c *wiretest.Conn) []byte{
 		"connection lost": func(c *wiretest.Conn) []byte { c.Close(); return nil },
-		"timeout":         func(*wiretest.Conn) []byte { return failing(CodeTimeout) },
+		"timeout":         func(*wiretest.Conn) []byte { return errorResult(CodeTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := new(machine)
@@ -118,11 +118,11 @@ func TestLostResponseIsRetried(t *testing.T) {
 				// The second attempt gets no_leader, which does not tell the client whether the
 				// first attempt was executed.
 				case 3:
-					return failing(CodeNoLeader)
+					return errorResult(CodeNoLeader)
 				}
 				return result
 			}
-			c := dial(t, Config{Addrs: []string{m.node(t, lossy), m.node(t, lossy)}})
+			c := dial(t, Config{Addrs: []string{m.startNode(t, lossy), m.startNode(t, lossy)}})
 			for i := range 4 {
 				v, err := c.Call(context.Background(), "o", "m")
 				if err != nil || v[0] != int64(i+1) {
@@ -141,11 +141,11 @@ func TestLostResponseIsRetried(t *testing.T) {
 func TestDeniedAfterALostResponse(t *testing.T) {
 	m := new(machine)
 	var calls atomic.Int32
-	c := dial(t, Config{Addrs: []string{m.node(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
+	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
 		if calls.Add(1) == 1 {
-			return failing(CodeTimeout)
+			return errorResult(CodeTimeout)
 		}
-		return failing(CodeDenied)
+		return errorResult(CodeDenied)
 	})}})
 	for _, want := range []Code{CodeTimeout, CodeDenied} {
 		var e *Error
@@ -168,7 +168,7 @@ func TestSilentAttempt(t *testing.T) {
 		}
 		return result
 	}
-	c := dial(t, Config{Addrs: []string{m.node(t, silent), m.node(t, silent)}})
+	c := dial(t, Config{Addrs: []string{m.startNode(t, silent), m.startNode(t, silent)}})
 	end := make(chan outcome, 1)
 	c.Do(wire.OpPropose, Linearizable, 0, command.AppendCall(nil, 0, 0, "o", "m", nil), func(r command.Result, err error) { end <- outcome{r, err} })
 	<-arrived
@@ -188,7 +188,7 @@ func TestSilentAttempt(t *testing.T) {
 func TestSessionExpired(t *testing.T) {
 	m := new(machine)
 	lose := new(atomic.Bool)
-	c := dial(t, Config{Addrs: []string{m.node(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
+	c := dial(t, Config{Addrs: []string{m.startNode(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
 		if lose.Swap(false) {
 			m.expire()
 			c.Close()
@@ -221,7 +221,7 @@ func TestSessionExpired(t *testing.T) {
 // unknown.
 func TestSessionNeverAccepted(t *testing.T) {
 	m := new(machine)
-	c := dial(t, Config{Addrs: []string{m.node(t, func(*wiretest.Conn, wire.Request, []byte) []byte { return failing(command.CodeSession) })}})
+	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte { return errorResult(command.CodeSession) })}})
 	_, err := c.Call(context.Background(), "o", "m")
 	wantCode(t, err, CodeSession, "not now")
 }
@@ -234,13 +234,13 @@ func TestSessionOpening(t *testing.T) {
 		switch {
 		case r.Op == wire.OpStatus:
 			return answerStatus(b, r, nil)
-		case opens(r) && asked.Add(1) == 1:
-			return wire.AppendReply(b, r.ID, failing(CodeNoLeader))
-		case opens(r) && asked.Load() == 2:
+		case opensSession(r) && asked.Add(1) == 1:
+			return wire.AppendReply(b, r.ID, errorResult(CodeNoLeader))
+		case opensSession(r) && asked.Load() == 2:
 			c.Close()
 			return b
 		}
-		return wire.AppendReply(b, r.ID, m.run(r.Payload))
+		return wire.AppendReply(b, r.ID, m.execute(r.Payload))
 	}}
 	addr, err := n.Start()
 	if err != nil {
@@ -285,7 +285,7 @@ func TestSessionWindow(t *testing.T) {
 		return b
 	}
 	conns := make(chan *wiretest.Conn, 1)
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		select {
 		case conns <- c:
 		default:
@@ -356,12 +356,12 @@ func TestSessionFloor(t *testing.T) {
 func TestCloseInSession(t *testing.T) {
 	m := new(machine)
 	tried := make(chan struct{}, 100)
-	c := dial(t, Config{Addrs: []string{m.node(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
+	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
 		select {
 		case tried <- struct{}{}:
 		default:
 		}
-		return failing(CodeTimeout)
+		return errorResult(CodeTimeout)
 	})}})
 	ended := make(chan error, 10)
 	for range cap(ended) {
@@ -410,7 +410,7 @@ func TestLongRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer first.Stop()
-			other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
+			other := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
 			c := dialFirst(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
 			// Dial sends a status request of its own. This second one completes only after it.
 			if _, err := c.NodeStatus(context.Background()); err != nil {

@@ -76,7 +76,7 @@ func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 func TestStatusThroughANonMember(t *testing.T) {
 	serve := func(name, role, leader string) (*NodeStatus, Member) {
 		s := &NodeStatus{Cluster: "c1", Name: name, ID: "id-" + name, Role: role, Term: 7, Leader: leader}
-		s.Addr = start(t, &wiretest.Node{}, s, echo)
+		s.Addr = startFakeNode(t, &wiretest.Node{}, s, echo)
 		return s, Member{Name: name, ID: s.ID, Addr: s.Addr, Role: "voter"}
 	}
 	leader, n1 := serve("n1", "leader", "n1")

@@ -12,13 +12,13 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-type named string
-type octets []byte
+type namedString string
+type namedBytes []byte
 
 func TestValues(t *testing.T) {
 	seven := 7
 	for _, c := range []struct{ in, want any }{
-		{nil, nil}, {true, true}, {"x", "x"}, {[]byte("x\xff"), "x\xff"}, {octets("ab"), "ab"}, {[2]byte{'a', 'b'}, "ab"}, {named("n"), "n"},
+		{nil, nil}, {true, true}, {"x", "x"}, {[]byte("x\xff"), "x\xff"}, {namedBytes("ab"), "ab"}, {[2]byte{'a', 'b'}, "ab"}, {namedString("n"), "n"},
 		{5, int64(5)}, {int8(-5), int64(-5)}, {uint64(1) << 53, int64(1) << 53}, {uint8(200), int64(200)}, {float32(0.5), 0.5},
 		{2.0, int64(2)}, {1.5, 1.5}, {math.Inf(1), math.Inf(1)}, {math.Copysign(0, -1), int64(0)}, {int64(math.MinInt64), int64(math.MinInt64)},
 		{uint64(1) << 63, float64(1 << 63)},

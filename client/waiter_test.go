@@ -17,7 +17,7 @@ import (
 // waits for a lock or a job then polls frequently, however long its configured interval is.
 func TestWaiterPollsAtOlderNode(t *testing.T) {
 	old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.LiveSince - 1}}
-	c := dial(t, Config{Addrs: []string{start(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if spec, _ := wire.DecodeWatch(r.Payload); spec.Signals {
 			t.Error("the node was sent an option that it would reject")
 		}
@@ -41,7 +41,7 @@ func TestHoldWakesOnSignals(t *testing.T) {
 	var watcher atomic.Pointer[subscriber]
 	var checks, acquires atomic.Uint64
 	const others = 3 // how often the lock goes to another owner before this client gets it
-	c := dial(t, Config{Timeout: wiretest.Patience, Addrs: []string{start(t, &wiretest.Node{}, nil, func(conn *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Timeout: wiretest.Patience, Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(conn *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case r.Op == wire.OpWatch:
 			spec, _ := wire.DecodeWatch(r.Payload)

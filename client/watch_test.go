@@ -13,10 +13,10 @@ import (
 
 // If a node accepts the connection but never responds, the watch moves to another node.
 func TestWatchAtSilentNode(t *testing.T) {
-	silent := start(t, &wiretest.Node{}, nil, func(*wiretest.Conn, wire.Request, []byte) []byte { return nil })
-	other := start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") })
+	silent := startFakeNode(t, &wiretest.Node{}, nil, func(*wiretest.Conn, wire.Request, []byte) []byte { return nil })
+	other := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") })
 	c := dialFirst(t, Config{Addrs: []string{silent, other}, Timeout: wiretest.Patience})
-	inTime(t, func(more time.Duration) bool {
+	retryIfHostSlow(t, func(more time.Duration) bool {
 		for e, err := range c.Watch(context.Background(), WatchOptions{Object: "o", Timeout: 2*tryMin + more}) {
 			return err == nil && e.Value == "red"
 		}
@@ -28,7 +28,7 @@ func TestWatchAtSilentNode(t *testing.T) {
 // because every other node would give the same error.
 func TestWatchRefused(t *testing.T) {
 	var asked atomic.Int32
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch asked.Add(1) {
 		case 1:
 			return wire.AppendRefuse(b, wire.Refusal{Text: "not now"})
@@ -91,7 +91,7 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 // the attempts, so it also passes on a slow host.
 func TestWatchBacksOff(t *testing.T) {
 	var asked atomic.Int32
-	c := dial(t, Config{Addrs: []string{start(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		asked.Add(1)
 		return answerCode(b, r, CodeNoLeader, "no leader is known")
 	})}})

@@ -10,14 +10,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-func fresh(id raft.ID, expect int) Member {
+func newMember(id raft.ID, expect int) Member {
 	name := fmt.Sprintf("n%d", id)
 	return Member{Name: name, Alive: true, Meta: Meta{ID: id, Addr: name + ":7400", Expect: expect}}
 }
 
-// step makes one bootstrap decision for member m, and updates m with the metadata that the decision
-// publishes.
-func step(b *Bootstrap, m *Member, seen []Member) Decision {
+// bootstrapStep makes one bootstrap decision for member m, and updates m with the metadata that the
+// decision publishes.
+func bootstrapStep(b *Bootstrap, m *Member, seen []Member) Decision {
 	d := b.Decide(m.Name, m.Meta, seen)
 	if d.Kind == Publish {
 		m.Meta.Generation, m.Meta.Promise, m.Meta.View = d.State.Generation, d.State.Promise, d.View
@@ -26,11 +26,11 @@ func step(b *Bootstrap, m *Member, seen []Member) Decision {
 }
 
 func TestBootstrapOfOne(t *testing.T) {
-	m, b := fresh(1, 1), NewBootstrap(BootstrapState{})
+	m, b := newMember(1, 1), NewBootstrap(BootstrapState{})
 	var kinds []DecisionKind
 	var last Decision
 	for range 3 {
-		last = step(b, &m, nil)
+		last = bootstrapStep(b, &m, nil)
 		kinds = append(kinds, last.Kind)
 	}
 	if !reflect.DeepEqual(kinds, []DecisionKind{Publish, Publish, Found}) {
@@ -42,18 +42,18 @@ func TestBootstrapOfOne(t *testing.T) {
 }
 
 func TestBootstrapOfThree(t *testing.T) {
-	ms := []Member{fresh(3, 3), fresh(1, 3), fresh(2, 3), fresh(4, 3)}
+	ms := []Member{newMember(3, 3), newMember(1, 3), newMember(2, 3), newMember(4, 3)}
 	var bs []*Bootstrap
 	for range ms {
 		bs = append(bs, NewBootstrap(BootstrapState{}))
 	}
-	if d := step(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, found 2: n1 n3" {
+	if d := bootstrapStep(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, found 2: n1 n3" {
 		t.Fatalf("got %+v", d)
 	}
 	var last [4]Decision
 	for range 4 {
 		for i := range ms {
-			last[i] = step(bs[i], &ms[i], append([]Member(nil), ms...))
+			last[i] = bootstrapStep(bs[i], &ms[i], append([]Member(nil), ms...))
 		}
 	}
 	for i := range 3 {
@@ -65,17 +65,17 @@ func TestBootstrapOfThree(t *testing.T) {
 		t.Errorf("n4: %+v", last[3])
 	}
 	ms[0].Meta.Cluster, ms[0].Meta.HasData = last[0].Cluster, true
-	if d := step(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
+	if d := bootstrapStep(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
 	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
 	// sees n3. It must still keep its promise, because n1 reports having bootstrapped that cluster.
 	again := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
-	if d := step(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
+	if d := bootstrapStep(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
 		t.Fatalf("restarted: %+v", d)
 	}
-	if d := step(again, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
+	if d := bootstrapStep(again, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
 		t.Errorf("restarted: %+v", d)
 	}
 }
@@ -89,16 +89,16 @@ func TestBootstrapWaits(t *testing.T) {
 		seen  []Member
 		words string
 	}{
-		{"does not found", fresh(1, 0), []Member{fresh(2, 2)}, "no cluster to join (nodes seen: n2); to bootstrap a cluster, set --expect "},
-		{"nobody", fresh(1, 0), nil, "seen: none"},
-		{"observer", with(fresh(1, 2), func(m *Member) { m.Meta.Observer = true }), []Member{fresh(2, 2), fresh(3, 2)}, "no cluster to join (nodes seen: n2 n3)"},
-		{"another expect", fresh(1, 2), []Member{fresh(2, 3)}, "found 1: n1"},
-		{"gone", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Alive = false })}, "found 1: n1"},
-		{"has data", fresh(1, 2), []Member{with(fresh(2, 2), func(m *Member) { m.Meta.HasData = true })}, "found 1: n1"},
-		{"copies", fresh(1, 2), []Member{fresh(2, 2), with(fresh(2, 2), func(m *Member) { m.Name = "n3" })}, "n2 n3 have the same id"},
-		{"two clusters", fresh(1, 2), []Member{
-			with(fresh(2, 2), func(m *Member) { m.Meta.Cluster = c1 }),
-			with(fresh(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
+		{"does not found", newMember(1, 0), []Member{newMember(2, 2)}, "no cluster to join (nodes seen: n2); to bootstrap a cluster, set --expect "},
+		{"nobody", newMember(1, 0), nil, "seen: none"},
+		{"observer", with(newMember(1, 2), func(m *Member) { m.Meta.Observer = true }), []Member{newMember(2, 2), newMember(3, 2)}, "no cluster to join (nodes seen: n2 n3)"},
+		{"another expect", newMember(1, 2), []Member{newMember(2, 3)}, "found 1: n1"},
+		{"gone", newMember(1, 2), []Member{with(newMember(2, 2), func(m *Member) { m.Alive = false })}, "found 1: n1"},
+		{"has data", newMember(1, 2), []Member{with(newMember(2, 2), func(m *Member) { m.Meta.HasData = true })}, "found 1: n1"},
+		{"copies", newMember(1, 2), []Member{newMember(2, 2), with(newMember(2, 2), func(m *Member) { m.Name = "n3" })}, "n2 n3 have the same id"},
+		{"two clusters", newMember(1, 2), []Member{
+			with(newMember(2, 2), func(m *Member) { m.Meta.Cluster = c1 }),
+			with(newMember(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
 		}, "members of both"},
 	} {
 		if d := NewBootstrap(BootstrapState{}).Decide(c.self.Name, c.self.Meta, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
@@ -108,7 +108,7 @@ func TestBootstrapWaits(t *testing.T) {
 }
 
 func TestBootstrapStateRoundTrip(t *testing.T) {
-	for _, s := range []BootstrapState{{}, {Generation: 7}, {Generation: 1, Promise: strings.Repeat("a", 32), Config: configuration([]Member{fresh(1, 2), fresh(2, 2)})}} {
+	for _, s := range []BootstrapState{{}, {Generation: 7}, {Generation: 1, Promise: strings.Repeat("a", 32), Config: configuration([]Member{newMember(1, 2), newMember(2, 2)})}} {
 		b := s.Encode()
 		if got, err := DecodeState(b); err != nil || !reflect.DeepEqual(got, s) {
 			t.Errorf("got %+v, %v, want %+v", got, err, s)
@@ -150,7 +150,7 @@ func newWorld(t *testing.T, seed uint64, nodes, expect int) *world {
 	w := &world{t: t, rng: rand.New(rand.NewPCG(seed, 1)), expect: expect}
 	ids := w.rng.Perm(nodes)
 	for i := range nodes {
-		w.nodes = append(w.nodes, &simNode{Member: fresh(raft.ID(ids[i]+1), expect), heard: map[int]int{}, lost: map[int]bool{}})
+		w.nodes = append(w.nodes, &simNode{Member: newMember(raft.ID(ids[i]+1), expect), heard: map[int]int{}, lost: map[int]bool{}})
 	}
 	return w
 }
@@ -166,8 +166,8 @@ func (w *world) boot(n *simNode) {
 	n.history = append(n.history, n.Meta)
 }
 
-// sees returns what node i knows about the others.
-func (w *world) sees(i int) []Member {
+// viewOf returns what node i knows about the others.
+func (w *world) viewOf(i int) []Member {
 	var list []Member
 	for j, n := range w.nodes {
 		heard := w.nodes[i].heard[j]
@@ -190,7 +190,7 @@ func (w *world) decide(i int, crash bool) {
 	if n.founded != nil || n.joined != "" {
 		return
 	}
-	d := n.boot.Decide(n.Name, n.Meta, w.sees(i))
+	d := n.boot.Decide(n.Name, n.Meta, w.viewOf(i))
 	switch d.Kind {
 	case Publish:
 		if d.Store {
@@ -209,18 +209,18 @@ func (w *world) decide(i int, crash bool) {
 		n.founded = &d
 		n.Meta.Cluster, n.Meta.HasData = d.Cluster, true
 		n.history = append(n.history, n.Meta)
-		w.check(n)
+		w.checkCluster(n)
 	case Join:
 		n.joined = d.Cluster
 		n.Meta.Cluster, n.Meta.HasData = d.Cluster, true
 		n.history = append(n.history, n.Meta)
-		w.check(n)
+		w.checkCluster(n)
 	}
 }
 
-// check compares the cluster that node n has just entered with the clusters that other nodes have
-// bootstrapped.
-func (w *world) check(n *simNode) {
+// checkCluster compares the cluster that node n has just entered with the clusters that other nodes
+// have bootstrapped.
+func (w *world) checkCluster(n *simNode) {
 	for _, o := range w.nodes {
 		if o.founded == nil {
 			continue
@@ -247,8 +247,9 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// chaos simulates the given number of random events, such as updates, lost contacts and restarts.
-func (w *world) chaos(steps int) {
+// runRandomEvents simulates the given number of random events, such as updates, lost contacts and
+// restarts.
+func (w *world) runRandomEvents(steps int) {
 	// Each seed has its own mix of updates, losses and restarts.
 	news := 3 + w.rng.IntN(10)
 	lose := news + w.rng.IntN(4)
@@ -278,8 +279,8 @@ func (w *world) chaos(steps int) {
 	}
 }
 
-// calm delivers all updates until every node belongs to a cluster.
-func (w *world) calm() {
+// converge delivers all updates until every node belongs to a cluster.
+func (w *world) converge() {
 	for _, n := range w.nodes {
 		if !n.started {
 			w.boot(n)
@@ -296,12 +297,12 @@ func (w *world) calm() {
 	}
 }
 
-// run simulates one seed and returns the violation, if any.
-func run(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken string, revoked int) {
+// runSeed simulates one seed and returns the violation, if any.
+func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken string, revoked int) {
 	w := newWorld(t, seed, nodes, expect)
 	w.forgetful = forgetful
-	w.chaos(200 + w.rng.IntN(600))
-	w.calm()
+	w.runRandomEvents(200 + w.rng.IntN(600))
+	w.converge()
 	clusters := map[string]bool{}
 	waiting := 0
 	for _, n := range w.nodes {
@@ -340,7 +341,7 @@ func TestBootstrapSimulation(t *testing.T) {
 				seeds = simSeedsMost
 			}
 			for seed := range seeds {
-				broken, r := run(t, seed, expect+extra, expect, false)
+				broken, r := runSeed(t, seed, expect+extra, expect, false)
 				if broken != "" {
 					t.Fatalf("seed %d, %d nodes, expect %d: %s", seed, expect+extra, expect, broken)
 				}
@@ -357,7 +358,7 @@ func TestBootstrapSimulation(t *testing.T) {
 // restart.
 func TestBootstrapSimulationDetectsMutant(t *testing.T) {
 	for seed := range uint64(4 * simSeedsMost) {
-		if broken, _ := run(t, seed, 3, 2, true); strings.Contains(broken, " founded ") {
+		if broken, _ := runSeed(t, seed, 3, 2, true); strings.Contains(broken, " founded ") {
 			t.Logf("seed %d: %s", seed, broken)
 			return
 		}

@@ -49,15 +49,15 @@ type peer struct {
 	changes chan struct{} // capacity 1; signals a change since the last check
 }
 
-// bound is a gossip Config, plus the addresses and keys that startPeer needs to bind the node's
-// port.
-type bound struct {
+// peerConfig is a gossip Config, plus the addresses and keys that startPeer needs to bind the
+// node's port.
+type peerConfig struct {
 	Config
 	Bind, Advertise string
 	Keys            secure.Keys
 }
 
-func (b bound) start() (*Gossip, error) {
+func (b peerConfig) start() (*Gossip, error) {
 	var err error
 	if b.Port, err = Listen(b.Bind, b.Advertise); err != nil {
 		return nil, err
@@ -70,10 +70,10 @@ func (b bound) start() (*Gossip, error) {
 }
 
 // startPeer starts a node on loopback.
-func startPeer(t *testing.T, name string, change func(*bound)) *peer {
+func startPeer(t *testing.T, name string, change func(*peerConfig)) *peer {
 	t.Helper()
 	p := &peer{log: &logBuffer{}, changes: make(chan struct{}, 1)}
-	cfg := bound{Bind: wiretest.Addrs(t, 1)[0], Config: Config{
+	cfg := peerConfig{Bind: wiretest.Addrs(t, 1)[0], Config: Config{
 		Name:   name,
 		Meta:   Meta{ID: raft.ID(name[len(name)-1]), Expect: 3},
 		Logger: slog.New(slog.NewTextHandler(p.log, nil)),
@@ -150,13 +150,13 @@ func (p *peer) accept(ln net.Listener) {
 	}
 }
 
-func joining(addrs ...string) func(*bound) {
-	return func(c *bound) { c.Join = addrs }
+func withJoin(addrs ...string) func(*peerConfig) {
+	return func(c *peerConfig) { c.Join = addrs }
 }
 
-// until waits until the function holds returns true. It calls the function whenever p reports a
+// awaitPeer waits until the function holds returns true. It calls the function whenever p reports a
 // change, and every 20 ms.
-func until(t *testing.T, p *peer, what string, holds func() bool) {
+func awaitPeer(t *testing.T, p *peer, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.After(wiretest.Patience)
 	for !holds() {
@@ -171,8 +171,8 @@ func until(t *testing.T, p *peer, what string, holds func() bool) {
 	}
 }
 
-// alive returns the names of the members that p considers alive.
-func (p *peer) alive() string {
+// aliveNames returns the names of the members that p considers alive.
+func (p *peer) aliveNames() string {
 	var list []Member
 	for _, m := range p.Members() {
 		if m.Alive {
@@ -182,9 +182,9 @@ func (p *peer) alive() string {
 	return names(list)
 }
 
-// leaks reports goroutines that outlive the test, except for memberlist's, which sleep until their
-// interval ends after a shutdown.
-func leaks(t *testing.T) {
+// checkGoroutineLeaks reports goroutines that outlive the test, except for memberlist's, which
+// sleep until their interval ends after a shutdown.
+func checkGoroutineLeaks(t *testing.T) {
 	t.Helper()
 	opt := goleak.IgnoreCurrent()
 	t.Cleanup(func() {
@@ -197,13 +197,13 @@ func leaks(t *testing.T) {
 }
 
 func TestThreeFindEachOther(t *testing.T) {
-	leaks(t)
+	checkGoroutineLeaks(t)
 	n1 := startPeer(t, "n1", nil)
-	n2 := startPeer(t, "n2", joining(n1.addr))
-	n3 := startPeer(t, "n3", joining(n1.addr))
+	n2 := startPeer(t, "n2", withJoin(n1.addr))
+	n3 := startPeer(t, "n3", withJoin(n1.addr))
 	all := []*peer{n1, n2, n3}
 	for _, p := range all {
-		until(t, p, "three members", func() bool { return p.alive() == "n1 n2 n3" })
+		awaitPeer(t, p, "three members", func() bool { return p.aliveNames() == "n1 n2 n3" })
 	}
 	for i, m := range n3.Members() {
 		if m.Name != all[i].name || m.Meta.Addr != all[i].addr || m.gossipAddr != all[i].addr || m.Meta.ID != raft.ID('1'+i) {
@@ -220,7 +220,7 @@ func TestThreeFindEachOther(t *testing.T) {
 		t.Error("a node does not see its own change at once")
 	}
 	for _, p := range all {
-		until(t, p, "changed metadata", func() bool { return p.Members()[1].Meta == meta })
+		awaitPeer(t, p, "changed metadata", func() bool { return p.Members()[1].Meta == meta })
 	}
 	meta.Role = strings.Repeat("x", roleBytesMax+1)
 	if err := n2.SetMeta(meta); !errors.Is(err, errBadMeta) {
@@ -230,11 +230,11 @@ func TestThreeFindEachOther(t *testing.T) {
 	if err := n3.Close(); err != nil { // as if killed: no peer is notified
 		t.Fatal(err)
 	}
-	until(t, n1, "n3 is gone", func() bool { return n1.alive() == "n1 n2" })
+	awaitPeer(t, n1, "n3 is gone", func() bool { return n1.aliveNames() == "n1 n2" })
 	if err := n2.Leave(5 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	until(t, n1, "n2 is gone", func() bool { return n1.alive() == "n1" })
+	awaitPeer(t, n1, "n2 is gone", func() bool { return n1.aliveNames() == "n1" })
 	if got := len(n1.Members()); got != 3 {
 		t.Errorf("%d members, want those that are gone too", got)
 	}
@@ -249,51 +249,51 @@ func TestThreeFindEachOther(t *testing.T) {
 // A join address is retried until its node is up. A node's own address in the join list is
 // harmless.
 func TestJoinIsRetried(t *testing.T) {
-	leaks(t)
+	checkGoroutineLeaks(t)
 	late := wiretest.Addrs(t, 1)[0]
-	n1 := startPeer(t, "n1", func(c *bound) { c.Join = []string{c.Bind, late} })
-	until(t, n1, "a failed try is logged", func() bool { return n1.log.has("retrying") })
+	n1 := startPeer(t, "n1", func(c *peerConfig) { c.Join = []string{c.Bind, late} })
+	awaitPeer(t, n1, "a failed try is logged", func() bool { return n1.log.has("retrying") })
 	if !n1.log.has(`err="failed to join `) {
 		t.Error("the log does not say in one line why nobody was reached")
 	}
-	startPeer(t, "n2", func(c *bound) { c.Bind = late })
-	until(t, n1, "n2 is found", func() bool { return n1.alive() == "n1 n2" })
+	startPeer(t, "n2", func(c *peerConfig) { c.Bind = late })
+	awaitPeer(t, n1, "n2 is found", func() bool { return n1.aliveNames() == "n1 n2" })
 }
 
-func cluster(c byte) string { return strings.Repeat(string(c), 32) }
+func testClusterID(c byte) string { return strings.Repeat(string(c), 32) }
 
 func TestAnotherClusterIsRefused(t *testing.T) {
-	leaks(t)
-	in := func(cluster string, join ...string) func(*bound) {
-		return func(c *bound) { c.Meta.Cluster, c.Join = cluster, join }
+	checkGoroutineLeaks(t)
+	in := func(cluster string, join ...string) func(*peerConfig) {
+		return func(c *peerConfig) { c.Meta.Cluster, c.Join = cluster, join }
 	}
-	n1 := startPeer(t, "n1", in(cluster('a')))
-	n2 := startPeer(t, "n2", in(cluster('b'), n1.addr))
+	n1 := startPeer(t, "n1", in(testClusterID('a')))
+	n2 := startPeer(t, "n2", in(testClusterID('b'), n1.addr))
 	n3 := startPeer(t, "n3", in("", n1.addr, n2.addr)) // n3 has no cluster, and contacts both n1 and n2
 	for _, p := range []*peer{n1, n2} {
-		until(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node from another cluster") })
-		if !p.log.has(cluster('a')) || !p.log.has(cluster('b')) {
+		awaitPeer(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node from another cluster") })
+		if !p.log.has(testClusterID('a')) || !p.log.has(testClusterID('b')) {
 			t.Error("the line does not name both clusters")
 		}
 	}
-	until(t, n3, "n3 meets both", func() bool { return n3.alive() == "n1 n2 n3" })
-	until(t, n1, "n3 is let in", func() bool { return n1.alive() == "n1 n3" })
-	if got := n2.alive(); strings.Contains(got, "n1") {
+	awaitPeer(t, n3, "n3 meets both", func() bool { return n3.aliveNames() == "n1 n2 n3" })
+	awaitPeer(t, n1, "n3 is let in", func() bool { return n1.aliveNames() == "n1 n3" })
+	if got := n2.aliveNames(); strings.Contains(got, "n1") {
 		t.Errorf("n2 sees %s", got)
 	}
 	meta := n3.Meta()
-	meta.Cluster = cluster('a')
+	meta.Cluster = testClusterID('a')
 	if err := n3.SetMeta(meta); err != nil {
 		t.Fatal(err)
 	}
-	if got := n3.alive(); got != "n1 n3" {
+	if got := n3.aliveNames(); got != "n1 n3" {
 		t.Errorf("after it joined a cluster n3 still sees %s", got)
 	}
 }
 
 // Members of another cluster are rejected even if a third node reports them.
 func TestStrangersAreNotAdmitted(t *testing.T) {
-	g := &Gossip{name: "n1", log: newNotices(slog.New(slog.DiscardHandler)), members: map[string]Member{}, meta: Meta{ID: 1, Addr: "x:1", Cluster: cluster('a')}}
+	g := &Gossip{name: "n1", log: newNotices(slog.New(slog.DiscardHandler)), members: map[string]Member{}, meta: Meta{ID: 1, Addr: "x:1", Cluster: testClusterID('a')}}
 	node := func(name, cluster string) *memberlist.Node {
 		meta, err := Meta{ID: 2, Addr: "x:2", Cluster: cluster}.encode()
 		if err != nil {
@@ -302,7 +302,7 @@ func TestStrangersAreNotAdmitted(t *testing.T) {
 		return &memberlist.Node{Name: name, Meta: meta}
 	}
 	var wrong *foreignError
-	if err := (delegate{g}).NotifyAlive(node("n2", cluster('b'))); !errors.As(err, &wrong) {
+	if err := (delegate{g}).NotifyAlive(node("n2", testClusterID('b'))); !errors.As(err, &wrong) {
 		t.Errorf("another cluster: got %v", err)
 	}
 	if err := (delegate{g}).NotifyAlive(&memberlist.Node{Name: "n2", Meta: []byte("lies")}); !errors.Is(err, errBadMeta) {
@@ -324,9 +324,9 @@ func TestStrangersAreNotAdmitted(t *testing.T) {
 }
 
 func TestKeysMustMatch(t *testing.T) {
-	leaks(t)
-	key := func(k secure.Keys, join ...string) func(*bound) {
-		return func(c *bound) { c.Keys, c.Join = k, join }
+	checkGoroutineLeaks(t)
+	key := func(k secure.Keys, join ...string) func(*peerConfig) {
+		return func(c *peerConfig) { c.Keys, c.Join = k, join }
 	}
 	right, wrong := secure.Keys{secure.NewKey()}, secure.Keys{secure.NewKey()}
 	n1 := startPeer(t, "n1", key(right))
@@ -337,30 +337,30 @@ func TestKeysMustMatch(t *testing.T) {
 	defer packet.Close()
 	// Send the unencrypted packet before n2 starts. n1 does not log such packets from an address
 	// that also sends encrypted ones.
-	until(t, n1, "a packet without a key is logged", func() bool {
+	awaitPeer(t, n1, "a packet without a key is logged", func() bool {
 		packet.Write([]byte("let me in")) // the error is ignored, because the next line checks for arrival
 		return n1.log.has("not encrypted with a known cluster key")
 	})
 	n2 := startPeer(t, "n2", key(right, n1.addr))
 	n3 := startPeer(t, "n3", key(wrong, n1.addr))
 	n4 := startPeer(t, "n4", key(nil, n1.addr))
-	until(t, n1, "n2 is let in", func() bool { return n1.alive() == "n1 n2" })
-	until(t, n3, "a wrong key is logged", func() bool { return n3.log.has("has another key") })
-	until(t, n4, "no key is logged", func() bool { return n4.log.has("cannot reach join address") })
-	until(t, n2, "n2 sees n1", func() bool { return n2.alive() == "n1 n2" })
-	if n3.alive() != "n3" || n4.alive() != "n4" || n1.alive() != "n1 n2" {
-		t.Errorf("n1 sees %s, n3 %s, n4 %s", n1.alive(), n3.alive(), n4.alive())
+	awaitPeer(t, n1, "n2 is let in", func() bool { return n1.aliveNames() == "n1 n2" })
+	awaitPeer(t, n3, "a wrong key is logged", func() bool { return n3.log.has("has another key") })
+	awaitPeer(t, n4, "no key is logged", func() bool { return n4.log.has("cannot reach join address") })
+	awaitPeer(t, n2, "n2 sees n1", func() bool { return n2.aliveNames() == "n1 n2" })
+	if n3.aliveNames() != "n3" || n4.aliveNames() != "n4" || n1.aliveNames() != "n1 n2" {
+		t.Errorf("n1 sees %s, n3 %s, n4 %s", n1.aliveNames(), n3.aliveNames(), n4.aliveNames())
 	}
 }
 
 func TestNamesMustBeUnique(t *testing.T) {
-	leaks(t)
+	checkGoroutineLeaks(t)
 	n1 := startPeer(t, "n1", nil)
-	n2 := startPeer(t, "n2", joining(n1.addr))
-	until(t, n1, "n2 is let in", func() bool { return n1.alive() == "n1 n2" })
-	other := startPeer(t, "n2", func(c *bound) { c.Join, c.Meta.ID = []string{n1.addr}, 99 })
-	until(t, n1, "n1 logs the conflict", func() bool { return n1.log.has("two nodes have the same name") })
-	until(t, other, "the newcomer logs the conflict", func() bool { return other.log.has("another node has this node's name") })
+	n2 := startPeer(t, "n2", withJoin(n1.addr))
+	awaitPeer(t, n1, "n2 is let in", func() bool { return n1.aliveNames() == "n1 n2" })
+	other := startPeer(t, "n2", func(c *peerConfig) { c.Join, c.Meta.ID = []string{n1.addr}, 99 })
+	awaitPeer(t, n1, "n1 logs the conflict", func() bool { return n1.log.has("two nodes have the same name") })
+	awaitPeer(t, other, "the newcomer logs the conflict", func() bool { return other.log.has("another node has this node's name") })
 	if got := n1.Members()[1]; got.gossipAddr != n2.addr {
 		t.Errorf("n1 has the newcomer as n2: %+v", got)
 	}
@@ -368,17 +368,17 @@ func TestNamesMustBeUnique(t *testing.T) {
 
 func TestStartRefuses(t *testing.T) {
 	addr := wiretest.Addrs(t, 1)[0]
-	good := func() bound { return bound{Config: Config{Name: "n1", Meta: Meta{ID: 1}}, Bind: addr} }
+	good := func() peerConfig { return peerConfig{Config: Config{Name: "n1", Meta: Meta{ID: 1}}, Bind: addr} }
 	for name, c := range map[string]struct {
-		change func(*bound)
+		change func(*peerConfig)
 		want   error
 	}{
-		"no name":        {func(c *bound) { c.Name = "" }, ErrBadConfig},
-		"escape in name": {func(c *bound) { c.Name = "n\n1" }, ErrBadConfig},
-		"port 0":         {func(c *bound) { c.Bind = "127.0.0.1:0" }, ErrBadConfig},
-		"no port":        {func(c *bound) { c.Bind = "127.0.0.1" }, ErrBadConfig},
-		"no id":          {func(c *bound) { c.Meta.ID = 0 }, errBadMeta},
-		"advertises all": {func(c *bound) { c.Advertise = "0.0.0.0:7400" }, ErrBadConfig},
+		"no name":        {func(c *peerConfig) { c.Name = "" }, ErrBadConfig},
+		"escape in name": {func(c *peerConfig) { c.Name = "n\n1" }, ErrBadConfig},
+		"port 0":         {func(c *peerConfig) { c.Bind = "127.0.0.1:0" }, ErrBadConfig},
+		"no port":        {func(c *peerConfig) { c.Bind = "127.0.0.1" }, ErrBadConfig},
+		"no id":          {func(c *peerConfig) { c.Meta.ID = 0 }, errBadMeta},
+		"advertises all": {func(c *peerConfig) { c.Advertise = "0.0.0.0:7400" }, ErrBadConfig},
 	} {
 		cfg := good()
 		c.change(&cfg)
@@ -444,18 +444,18 @@ func TestStreamsAreBounded(t *testing.T) {
 // A member is detected as dead even if its address is taken over by a node that has the same name
 // but belongs to another cluster. The member can later return at that address.
 func TestNamesakeOfAnotherCluster(t *testing.T) {
-	of := func(cluster string, join ...string) func(*bound) {
-		return func(c *bound) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }
+	of := func(cluster string, join ...string) func(*peerConfig) {
+		return func(c *peerConfig) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }
 	}
 	n1 := startPeer(t, "n1", of("a"))
 	addr := wiretest.Addrs(t, 1)[0]
 	for _, step := range []struct {
-		config func(*bound)
+		config func(*peerConfig)
 		alive  string
 	}{{of("a", n1.addr), "n1 n2"}, {of("b"), "n1"}, {of("a", n1.addr), "n1 n2"}} {
 		t.Run(step.alive, func(t *testing.T) {
-			startPeer(t, "n2", func(c *bound) { step.config(c); c.Bind = addr })
-			until(t, n1, step.alive, func() bool { return n1.alive() == step.alive })
+			startPeer(t, "n2", func(c *peerConfig) { step.config(c); c.Bind = addr })
+			awaitPeer(t, n1, step.alive, func() bool { return n1.aliveNames() == step.alive })
 		})
 	}
 }

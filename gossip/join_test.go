@@ -16,7 +16,7 @@ func TestOneNameJoinsAll(t *testing.T) {
 	published := make(chan struct{})
 	var peers []*peer
 	for i, name := range []string{"n1", "n2", "n3", "n4"} {
-		peers = append(peers, startPeer(t, name, func(c *bound) {
+		peers = append(peers, startPeer(t, name, func(c *peerConfig) {
 			c.Bind, c.Join = addrs[i], []string{"all:7400"}
 			c.resolve = func(context.Context, string) (found []netip.AddrPort, _ error) {
 				visible := addrs[i/2*2:][:2]
@@ -35,7 +35,7 @@ func TestOneNameJoinsAll(t *testing.T) {
 	see := func(count int) {
 		t.Helper()
 		for _, p := range peers {
-			until(t, p, "members", func() bool { return len(p.Members()) == count })
+			awaitPeer(t, p, "members", func() bool { return len(p.Members()) == count })
 		}
 	}
 	see(2)

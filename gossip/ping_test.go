@@ -10,10 +10,10 @@ import (
 
 // A ping with the right name and key gets a response, and does not change the member list.
 func TestPing(t *testing.T) {
-	leaks(t)
+	checkGoroutineLeaks(t)
 	key := secure.Keys{secure.NewKey()}
 	open := startPeer(t, "n1", nil)
-	locked := startPeer(t, "n2", func(c *bound) { c.Keys = key })
+	locked := startPeer(t, "n2", func(c *peerConfig) { c.Keys = key })
 	ping := func(p *peer, name string, key secure.Keys, timeout time.Duration) error {
 		_, err := Ping(t.Context(), name, p.addr, key, timeout)
 		return err
@@ -34,7 +34,7 @@ func TestPing(t *testing.T) {
 			t.Errorf("%v, want %v", err, ErrNoAnswer)
 		}
 	}
-	if names := open.alive() + " " + locked.alive(); names != "n1 n2" {
+	if names := open.aliveNames() + " " + locked.aliveNames(); names != "n1 n2" {
 		t.Errorf("members: %s", names)
 	}
 	if open.log.has("ping-") || locked.log.has("ping-") {

@@ -84,7 +84,7 @@ func BenchmarkOpen(b *testing.B) {
 func BenchmarkSnapshot(b *testing.B) {
 	d := benchDir(b, Options{Sync: true})
 	defer d.Close()
-	body := content(16 << 20)
+	body := mixedContent(16 << 20)
 	b.SetBytes(int64(len(body)))
 	for i := raft.Index(1); b.Loop(); i++ {
 		writeSnapshot(b, d, i, body)

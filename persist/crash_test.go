@@ -43,9 +43,9 @@ func (s modelState) lastTerm() raft.Term {
 	return max(s.first, 1)
 }
 
-// behind returns the log entries that follow the snapshot m. If the log does not contain the
+// entriesAfter returns the log entries that follow the snapshot m. If the log does not contain the
 // snapshot's last entry, it returns none, because §7 of the Raft paper says to discard such a log.
-func (s modelState) behind(m *raft.SnapshotMeta) []raft.Entry {
+func (s modelState) entriesAfter(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
 	}
@@ -60,7 +60,7 @@ func (s modelState) behind(m *raft.SnapshotMeta) []raft.Entry {
 	return nil
 }
 
-func (m *model) now() modelState { return m.states[len(m.states)-1] }
+func (m *model) current() modelState { return m.states[len(m.states)-1] }
 
 // crashRun drives one directory through cycles of work and crashes.
 type crashRun struct {
@@ -186,7 +186,7 @@ func (c *crashRun) check(rec *Recovered) {
 	}
 	for i := len(c.m.states) - 1; i >= c.m.acked; i-- {
 		s := c.m.states[i]
-		if s.term != rec.HardState.Term || s.vote != rec.HardState.Vote || !sameEntries(s.behind(rec.Snapshot), rec.Entries) {
+		if s.term != rec.HardState.Term || s.vote != rec.HardState.Vote || !sameEntries(s.entriesAfter(rec.Snapshot), rec.Entries) {
 			continue
 		}
 		if i > c.m.acked {
@@ -209,7 +209,7 @@ func (c *crashRun) check(rec *Recovered) {
 		return
 	}
 	c.fail("recovered term %d vote %d snapshot %d torn %v: %s\nlast state: %+v: %s\nacked: %s", rec.HardState.Term, rec.HardState.Vote, at, rec.Torn,
-		brief(rec.Entries), c.m.now().term, brief(c.m.now().entries), brief(c.m.states[c.m.acked].entries))
+		formatEntries(rec.Entries), c.m.current().term, formatEntries(c.m.current().entries), formatEntries(c.m.states[c.m.acked].entries))
 }
 
 // work runs random operations until the fault occurs or a limit is reached.
@@ -240,20 +240,20 @@ func (c *crashRun) step(d *Dir) error {
 		return c.append(d, c.save())
 	case k < 16:
 		if err := d.Sync(); err != nil {
-			return c.waits(err)
+			return c.ignoreDiskFull(err)
 		}
 		c.m.acked = len(c.m.states) - 1
 	case k < 18:
 		if err := d.Flush(); err != nil {
-			return c.waits(err)
+			return c.ignoreDiskFull(err)
 		}
 		if !c.opt.Sync {
 			c.m.acked = len(c.m.states) - 1
 		}
 	case k < 19:
-		return c.waits(c.snapshot(d))
+		return c.ignoreDiskFull(c.snapshot(d))
 	case k < 20:
-		return c.waits(c.install(d))
+		return c.ignoreDiskFull(c.install(d))
 	case k < 21:
 		c.fs.SetSpace(int64(c.r.Intn(6000)))
 	default:
@@ -263,9 +263,9 @@ func (c *crashRun) step(d *Dir) error {
 	return nil
 }
 
-// waits returns nil if err only reports a full disk, so that the run can continue. It returns any
-// other error unchanged.
-func (c *crashRun) waits(err error) error {
+// ignoreDiskFull returns nil if err only reports a full disk, so that the run can continue. It
+// returns any other error unchanged.
+func (c *crashRun) ignoreDiskFull(err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		c.seen["no space"]++
 		return nil
@@ -278,7 +278,7 @@ func (c *crashRun) waits(err error) error {
 }
 
 func (c *crashRun) append(d *Dir, s raft.Save) error {
-	n := c.m.now()
+	n := c.m.current()
 	if s.HardState != nil {
 		n.term, n.vote = s.HardState.Term, s.HardState.Vote
 	}
@@ -302,7 +302,7 @@ func (c *crashRun) append(d *Dir, s raft.Save) error {
 
 // save generates a Save that a Raft might produce next.
 func (c *crashRun) save() raft.Save {
-	n := c.m.now()
+	n := c.m.current()
 	var s raft.Save
 	if c.r.Intn(3) == 0 {
 		s.HardState = &raft.HardState{Term: n.term + raft.Term(c.r.Intn(2)), Vote: raft.ID(c.r.Intn(4)), Commit: n.end()}
@@ -336,7 +336,7 @@ func (c *crashRun) newTerm() raft.Term {
 
 // snapshot takes a snapshot at some entry and compacts the log.
 func (c *crashRun) snapshot(d *Dir) error {
-	n := c.m.now()
+	n := c.m.current()
 	i := len(n.entries) - 1
 	for i >= 0 && n.entries[i].Index > c.m.snap && c.r.Intn(3) > 0 {
 		i--
@@ -352,7 +352,7 @@ func (c *crashRun) snapshot(d *Dir) error {
 
 // install installs a snapshot from a leader that is ahead or has a different history.
 func (c *crashRun) install(d *Dir) error {
-	n := c.m.now()
+	n := c.m.current()
 	index := n.end() + 1 + raft.Index(c.r.Intn(5))
 	return c.store(d, index, c.newTerm(), func(m raft.SnapshotMeta) error {
 		return c.append(d, raft.Save{Reset: &m})

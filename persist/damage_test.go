@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// damaged is a small log to be corrupted. Every record in it was synced.
-type damaged struct {
+// damagedLog is a small log to be corrupted. Every record in it was synced.
+type damagedLog struct {
 	fs      *MemFS
 	opt     Options
 	entries []raft.Entry // the log's entries, one per record
@@ -20,10 +20,10 @@ type damaged struct {
 	at      []int64 // offsets of the records in the last file
 }
 
-// buildDamaged builds a log of several segments. If compacted is set, the log starts after a
+// buildDamagedLog builds a log of several segments. If compacted is set, the log starts after a
 // snapshot.
-func buildDamaged(t *testing.T, compacted bool) *damaged {
-	x := &damaged{fs: NewMemFS()}
+func buildDamagedLog(t *testing.T, compacted bool) *damagedLog {
+	x := &damagedLog{fs: NewMemFS()}
 	x.opt = testOptions(x.fs)
 	d, _ := mustOpen(t, x.opt)
 	from, to := raft.Index(1), raft.Index(29)
@@ -53,7 +53,7 @@ func buildDamaged(t *testing.T, compacted bool) *damaged {
 // check loads the corrupted log from c. The load must either return all entries, or fail with an
 // error that says where the corruption is. It can succeed because a flipped bit after the last
 // record looks like an interrupted write, which loses no entry.
-func (x *damaged) check(c *MemFS, what string) error {
+func (x *damagedLog) check(c *MemFS, what string) error {
 	o := x.opt
 	o.FS = c
 	d, rec, err := openLoad(o)
@@ -79,8 +79,9 @@ func (x *damaged) check(c *MemFS, what string) error {
 	return nil
 }
 
-// each calls f for every file of the log, with its contents and a copy of the file system to corrupt.
-func (x *damaged) each(t *testing.T, f func(c *MemFS, path string, b []byte)) {
+// forEachFile calls f for every file of the log, with its contents and a copy of the file system to
+// corrupt.
+func (x *damagedLog) forEachFile(t *testing.T, f func(c *MemFS, path string, b []byte)) {
 	base := x.fs.Clone()
 	for _, name := range x.files {
 		path := filepath.Join(testPath, name)
@@ -92,9 +93,9 @@ func (x *damaged) each(t *testing.T, f func(c *MemFS, path string, b []byte)) {
 
 var everything = flag.Bool("everything", false, "damage every bit and byte: half a minute instead of some seconds")
 
-// step is the distance between corrupted bits or bytes. It is coprime to 8, so every bit position
-// in a byte is covered.
-func step() int {
+// corruptionStep is the distance between corrupted bits or bytes. It is coprime to 8, so every bit
+// position in a byte is covered.
+func corruptionStep() int {
 	switch {
 	case *everything:
 		return 1
@@ -107,9 +108,9 @@ func step() int {
 func TestFlipEveryBit(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
-			x := buildDamaged(t, compacted)
-			x.each(t, func(c *MemFS, path string, b []byte) {
-				for bit := 0; bit < len(b)*8; bit += step() {
+			x := buildDamagedLog(t, compacted)
+			x.forEachFile(t, func(c *MemFS, path string, b []byte) {
+				for bit := 0; bit < len(b)*8; bit += corruptionStep() {
 					must(t, c.FlipBit(path, int64(bit)))
 					if err := x.check(c, fmt.Sprintf("%s byte %d bit %d", path, bit/8, bit%8)); err != nil {
 						t.Fatal(err)
@@ -139,9 +140,9 @@ func (m *MemFS) restore(from *MemFS) {
 
 func TestCutEveryByte(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		x := buildDamaged(t, compacted)
-		x.each(t, func(c *MemFS, path string, b []byte) {
-			for n := 0; n < len(b); n += step() {
+		x := buildDamagedLog(t, compacted)
+		x.forEachFile(t, func(c *MemFS, path string, b []byte) {
+			for n := 0; n < len(b); n += corruptionStep() {
 				c.WriteFile(path, b[:n])
 				o := x.opt
 				o.FS = c
@@ -158,7 +159,7 @@ func TestCutEveryByte(t *testing.T) {
 // write, called a torn tail (scenario 78 in docs/EVIDENCE.md).
 func TestZeroedRecords(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		x := buildDamaged(t, compacted)
+		x := buildDamagedLog(t, compacted)
 		path := filepath.Join(testPath, x.files[len(x.files)-1])
 		b, err := x.fs.ReadFile(path)
 		must(t, err)
@@ -198,7 +199,7 @@ func TestZeroedRecords(t *testing.T) {
 		_, rec, err = openLoad(o)
 		must(t, err)
 		if rec.Torn != nil || rec.Entries[len(rec.Entries)-1].Term != 2 {
-			t.Fatalf("after the repair: torn %v, %s", rec.Torn, brief(rec.Entries))
+			t.Fatalf("after the repair: torn %v, %s", rec.Torn, formatEntries(rec.Entries))
 		}
 	}
 }
@@ -231,7 +232,7 @@ func TestFirstRecord(t *testing.T) {
 // TestMisplaced checks that a record is invalid at another offset of its segment, or at the same
 // offset of another segment (scenario 79 in docs/EVIDENCE.md).
 func TestMisplaced(t *testing.T) {
-	x := buildDamaged(t, false)
+	x := buildDamagedLog(t, false)
 	path := filepath.Join(testPath, x.files[len(x.files)-1])
 	b, err := x.fs.ReadFile(path)
 	must(t, err)

@@ -14,25 +14,25 @@ import (
 // The files in this test are built only from the tables in docs/FORMATS.md, without any function or
 // constant of this package. If the test fails, the tables or the code are wrong.
 
-type bytesOf []byte
+type byteBuilder []byte
 
-func (b *bytesOf) u32(v uint32)    { *b = binary.LittleEndian.AppendUint32(*b, v) }
-func (b *bytesOf) u64(v uint64)    { *b = binary.LittleEndian.AppendUint64(*b, v) }
-func (b *bytesOf) raw(p ...byte)   { *b = append(*b, p...) }
-func (b *bytesOf) text(s string)   { *b = append(*b, s...) }
-func (b *bytesOf) sum(from int)    { b.u32(crc32c((*b)[from:])) }
-func crc32c(b []byte) uint32       { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
-func (b *bytesOf) str(s string)    { b.raw(0xa0 | byte(len(s))); b.text(s) } // a MessagePack fixstr
-func (b *bytesOf) str8(s string)   { b.raw(0xd9, byte(len(s))); b.text(s) }
-func (b *bytesOf) uint64(v uint64) { b.raw(0xcf); *b = binary.BigEndian.AppendUint64(*b, v) }
+func (b *byteBuilder) u32(v uint32)    { *b = binary.LittleEndian.AppendUint32(*b, v) }
+func (b *byteBuilder) u64(v uint64)    { *b = binary.LittleEndian.AppendUint64(*b, v) }
+func (b *byteBuilder) raw(p ...byte)   { *b = append(*b, p...) }
+func (b *byteBuilder) text(s string)   { *b = append(*b, s...) }
+func (b *byteBuilder) sum(from int)    { b.u32(crc32c((*b)[from:])) }
+func crc32c(b []byte) uint32           { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+func (b *byteBuilder) str(s string)    { b.raw(0xa0 | byte(len(s))); b.text(s) } // a MessagePack fixstr
+func (b *byteBuilder) str8(s string)   { b.raw(0xd9, byte(len(s))); b.text(s) }
+func (b *byteBuilder) uint64(v uint64) { b.raw(0xcf); *b = binary.BigEndian.AppendUint64(*b, v) }
 
 const (
 	handNode    = 0x1122334455667788
 	handCluster = "0123456789abcdef0123456789abcdef"
 )
 
-func handIdentity() []byte {
-	var p, b bytesOf
+func handEncodedIdentity() []byte {
+	var p, b byteBuilder
 	p.raw(0x94) // a MessagePack array of four fields
 	p.uint64(handNode)
 	p.str("n1")
@@ -46,9 +46,9 @@ func handIdentity() []byte {
 	return b
 }
 
-// handSegment returns segment 1, which is 4096 bytes long and has one record per payload.
-func handSegment(payloads ...[]byte) []byte {
-	var b bytesOf
+// handEncodedSegment returns segment 1, which is 4096 bytes long and has one record per payload.
+func handEncodedSegment(payloads ...[]byte) []byte {
+	var b byteBuilder
 	b.text("SYNCSHWL")
 	b.u32(1) // format version
 	b.u32(1) // flags: everything earlier was synced
@@ -62,11 +62,11 @@ func handSegment(payloads ...[]byte) []byte {
 	prev, synced := binary.LittleEndian.Uint32(b[60:]), uint64(64)
 	for _, p := range payloads {
 		at := uint64(len(b))
-		var of, head bytesOf
+		var of, head byteBuilder
 		of.u64(handNode)
 		of.u64(1)
 		of.u64(at)
-		var rest bytesOf
+		var rest byteBuilder
 		rest.raw(p...)
 		for len(rest)%8 != 7 {
 			rest.raw(0)
@@ -91,8 +91,8 @@ func handSegment(payloads ...[]byte) []byte {
 	return append(b, make([]byte, 4096-len(b))...)
 }
 
-func handSnapshot() []byte {
-	var p, b bytesOf
+func handEncodedSnapshot() []byte {
+	var p, b byteBuilder
 	p.raw(0x95, 5, 2)     // index 5, term 2
 	p.raw(0x91, 0x94)     // a list of one member, which has four fields
 	p.uint64(handNode)    // the member's id
@@ -107,7 +107,7 @@ func handSnapshot() []byte {
 	b.sum(0)              // checksum of the header
 	blocks := [][]byte{[]byte("the "), []byte("state")}
 	block := func(number uint64, kind uint32, data []byte, content int) {
-		var of, head bytesOf
+		var of, head byteBuilder
 		head.u32(kind)
 		head.u32(uint32(len(data)))
 		head.u32(uint32(content))
@@ -121,7 +121,7 @@ func handSnapshot() []byte {
 	for i, data := range blocks {
 		block(uint64(i), 2, data, len(data)) // kind 2 is an uncompressed block
 	}
-	var end bytesOf
+	var end byteBuilder
 	end.u64(2)
 	end.u64(9)
 	block(2, 3, end, 0)
@@ -132,9 +132,9 @@ func handSnapshot() []byte {
 // contents that the tables specify.
 func TestFormatTables(t *testing.T) {
 	m := NewMemFS()
-	m.WriteFile(filepath.Join(testPath, "identity"), handIdentity())
-	m.WriteFile(filepath.Join(testPath, "snapshot-00000000000000000005-00000000000000000002.snap"), handSnapshot())
-	m.WriteFile(filepath.Join(testPath, "000001.wal"), handSegment(
+	m.WriteFile(filepath.Join(testPath, "identity"), handEncodedIdentity())
+	m.WriteFile(filepath.Join(testPath, "snapshot-00000000000000000005-00000000000000000002.snap"), handEncodedSnapshot())
+	m.WriteFile(filepath.Join(testPath, "000001.wal"), handEncodedSegment(
 		// The first record starts the segment at index 0, with an empty hard state.
 		[]byte{0x93, 5, 0, 0, 0x94, 1, 0, 0, 0},
 		// The second sets the hard state, resets the log to index 5, and appends one entry that

@@ -91,12 +91,12 @@ func FuzzLog(f *testing.F) {
 		}
 		must(t, d.Close())
 		if !sameEntries(contents.Entries, loaded.Entries) {
-			t.Fatalf("Load found %s, but Inspect found %s", brief(loaded.Entries), brief(contents.Entries))
+			t.Fatalf("Load found %s, but Inspect found %s", formatEntries(loaded.Entries), formatEntries(contents.Entries))
 		}
 		var last raft.Entry
 		for _, e := range loaded.Entries {
 			if e.First() != last.Index+1 || e.Term < last.Term {
-				t.Fatalf("the entries are out of order: %s", brief(loaded.Entries))
+				t.Fatalf("the entries are out of order: %s", formatEntries(loaded.Entries))
 			}
 			last = e
 		}

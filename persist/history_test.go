@@ -13,15 +13,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// keeper simulates a member: it appends 100-byte entries and takes snapshots.
-type keeper struct {
+// historyMember simulates a member: it appends 100-byte entries and takes snapshots.
+type historyMember struct {
 	t    *testing.T
 	fs   FS
 	d    *Dir
 	last raft.Index
 }
 
-func keep100(t *testing.T, fs FS, o Options) *keeper {
+func newHistoryMember(t *testing.T, fs FS, o Options) *historyMember {
 	t.Helper()
 	o.FS, o.SegmentBytes, o.Sync = fs, 4096, true
 	d, err := Open("n", o)
@@ -36,7 +36,7 @@ func keep100(t *testing.T, fs FS, o Options) *keeper {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &keeper{t: t, fs: fs, d: d}
+	k := &historyMember{t: t, fs: fs, d: d}
 	if rec.Snapshot != nil {
 		k.last = rec.Snapshot.Index
 	}
@@ -46,7 +46,7 @@ func keep100(t *testing.T, fs FS, o Options) *keeper {
 	return k
 }
 
-func (k *keeper) entries(n int) {
+func (k *historyMember) entries(n int) {
 	k.t.Helper()
 	for range n {
 		k.last++
@@ -62,7 +62,7 @@ func (k *keeper) entries(n int) {
 }
 
 // snapshot takes a snapshot of about size bytes and compacts the log.
-func (k *keeper) snapshot(size int) {
+func (k *historyMember) snapshot(size int) {
 	k.t.Helper()
 	w, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
 	if err != nil {
@@ -87,9 +87,9 @@ func (k *keeper) snapshot(size int) {
 	}
 }
 
-// reads checks that all entries after the given index can be read from the log and its history. It
-// returns the available snapshots.
-func (k *keeper) reads(after raft.Index) []raft.SnapshotMeta {
+// checkReadable checks that all entries after the given index can be read from the log and its
+// history. It returns the available snapshots.
+func (k *historyMember) checkReadable(after raft.Index) []raft.SnapshotMeta {
 	k.t.Helper()
 	p, err := OpenPast("n", k.fs)
 	if err != nil {
@@ -109,19 +109,19 @@ func (k *keeper) reads(after raft.Index) []raft.SnapshotMeta {
 }
 
 func TestHistoryKeepsAll(t *testing.T) {
-	k := keep100(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)
 	}
-	if s := k.reads(0); len(s) != 10 {
+	if s := k.checkReadable(0); len(s) != 10 {
 		t.Errorf("%d snapshots of 10: all are smaller than the log between them", len(s))
 	}
 	k.d.Close()
 	// Reopen the directory without the History option. The existing history is kept but no longer
 	// extended, which leaves a gap.
-	k = keep100(t, k.fs, Options{})
-	k.reads(0)
+	k = newHistoryMember(t, k.fs, Options{})
+	k.checkReadable(0)
 	for range 3 {
 		k.entries(100)
 		k.snapshot(100)
@@ -146,12 +146,12 @@ func TestHistoryKeepsAll(t *testing.T) {
 }
 
 func TestHistoryThinsSnapshots(t *testing.T) {
-	k := keep100(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 20 {
 		k.entries(50) // about 8 KB of log
 		k.snapshot(20_000)
 	}
-	snapshots := k.reads(0)
+	snapshots := k.checkReadable(0)
 	kept, log := 0, int(snapshots[len(snapshots)-3].Index)*160
 	for _, s := range snapshots[:len(snapshots)-2] {
 		kept += int(s.Bytes)
@@ -167,7 +167,7 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 	for _, c := range []struct{ before, restart int }{{10, 0}, {10, 1}, {10, 2}, {10, 3}, {0, 1}, {300, 1}} {
 		t.Run(fmt.Sprintf("%d entries before, restart behind snapshot %d", c.before, c.restart), func(t *testing.T) {
 			o := Options{History: History{Bytes: 1 << 30}}
-			k := keep100(t, NewMemFS(), o)
+			k := newHistoryMember(t, NewMemFS(), o)
 			k.entries(c.before)
 			k.last = 5000
 			k.snapshot(100_000) // stands in for a snapshot received from another member
@@ -178,10 +178,10 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 				k.snapshot(100_000)
 				if i+1 == c.restart {
 					must(t, k.d.Close())
-					k = keep100(t, k.fs, o)
+					k = newHistoryMember(t, k.fs, o)
 				}
 			}
-			if s := k.reads(5000); s[0].Index != 5000 || len(s) != 1+snapshotsKept {
+			if s := k.checkReadable(5000); s[0].Index != 5000 || len(s) != 1+snapshotsKept {
 				t.Errorf("%d snapshots, the first is at %d: only one at 5000 leads to what is behind it", len(s), s[0].Index)
 			}
 			p, err := OpenPast("n", k.fs)
@@ -199,7 +199,7 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 }
 
 // size returns the total size of the history's files.
-func (k *keeper) size() (n int64) {
+func (k *historyMember) size() (n int64) {
 	names, _ := k.fs.List("n/" + HistoryDir)
 	for _, name := range names {
 		f, err := k.fs.Open("n/" + HistoryDir + "/" + name)
@@ -213,7 +213,7 @@ func (k *keeper) size() (n int64) {
 }
 
 func TestHistoryHasBounds(t *testing.T) {
-	k := keep100(t, NewMemFS(), Options{History: History{Bytes: 50_000}})
+	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 50_000}})
 	for range 20 {
 		k.entries(100)
 		k.snapshot(100)
@@ -221,8 +221,8 @@ func TestHistoryHasBounds(t *testing.T) {
 	if n := k.size(); n > 50_000+20_000 || n < 20_000 {
 		t.Errorf("%d bytes of history", n)
 	}
-	s := k.reads(k.last - 300)
-	k.reads(s[0].Index) // the log is complete from the first snapshot on
+	s := k.checkReadable(k.last - 300)
+	k.checkReadable(s[0].Index) // the log is complete from the first snapshot on
 }
 
 // datedFS fakes the modification times of snapshots from their indexes. Its hour field is the
@@ -260,7 +260,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%+v of %d bytes", c.keep, c.snapshot), func(t *testing.T) {
 			fs := datedFS{NewMemFS(), new(raft.Index), hour}
-			k := keep100(t, fs, Options{History: c.keep})
+			k := newHistoryMember(t, fs, Options{History: c.keep})
 			least, most, bytes := 1000, 0, int64(0)
 			for i := range 110 {
 				k.entries(hour)
@@ -278,7 +278,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 				hours := int(k.last-from) / hour
 				least, most, bytes = min(least, hours), max(most, hours), max(bytes, k.size())
 			}
-			k.reads(k.reads(k.last - 1)[0].Index)
+			k.checkReadable(k.checkReadable(k.last - 1)[0].Index)
 			if least < c.least || most > c.most || bytes > c.bytes {
 				t.Errorf("%d to %d hours can be asked, want %d to %d; up to %d bytes, want %d", least, most, c.least, c.most, bytes, c.bytes)
 			}
@@ -289,7 +289,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 // TestHistoryIsRemovedWhileRead checks that a reader is told to retry if the history is removed during the
 // read.
 func TestHistoryIsRemovedWhileRead(t *testing.T) {
-	k := keep100(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)
@@ -308,16 +308,16 @@ func TestHistoryIsRemovedWhileRead(t *testing.T) {
 
 func TestHistoryExpiresByAge(t *testing.T) {
 	t.Chdir(t.TempDir())
-	k := keep100(t, OSFS(), Options{History: History{Age: time.Hour}})
+	k := newHistoryMember(t, OSFS(), Options{History: History{Age: time.Hour}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)
 	}
-	k.reads(0)
+	k.checkReadable(0)
 	k.d.opt.History.Age = time.Nanosecond
 	k.entries(100)
 	k.snapshot(100)
-	if s := k.reads(k.last - 50); len(s) > snapshotsKept+1 {
+	if s := k.checkReadable(k.last - 50); len(s) > snapshotsKept+1 {
 		t.Errorf("%d snapshots although all are too old", len(s))
 	}
 }
@@ -325,7 +325,7 @@ func TestHistoryExpiresByAge(t *testing.T) {
 // TestHistoryBeginsWithASnapshot checks that the first snapshot is kept however large it is,
 // because later states can't be rebuilt without it.
 func TestHistoryBeginsWithASnapshot(t *testing.T) {
-	k := keep100(t, NewMemFS(), Options{})
+	k := newHistoryMember(t, NewMemFS(), Options{})
 	more := func() {
 		for range 4 {
 			k.entries(20) // about 3 KB of log
@@ -334,9 +334,9 @@ func TestHistoryBeginsWithASnapshot(t *testing.T) {
 	}
 	more()
 	k.d.Close()
-	k = keep100(t, k.fs, Options{History: History{Bytes: 1 << 30}})
+	k = newHistoryMember(t, k.fs, Options{History: History{Bytes: 1 << 30}})
 	more()
-	if s := k.reads(80); s[0].Index != 60 {
+	if s := k.checkReadable(80); s[0].Index != 60 {
 		t.Errorf("the history begins at %d, the older snapshot was at 60 when it was turned on", s[0].Index)
 	}
 }
@@ -344,7 +344,7 @@ func TestHistoryBeginsWithASnapshot(t *testing.T) {
 // TestFullDiskTakesFromHistory checks that history files are deleted to make room for the log on a full disk.
 func TestFullDiskTakesFromHistory(t *testing.T) {
 	fs := NewMemFS()
-	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)
@@ -361,7 +361,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	if after := k.size(); after >= before+50_000 {
 		t.Errorf("history of %d bytes, %d before the disk was full", after, before)
 	}
-	if s := k.reads(k.last - 100); len(s) < 2 {
+	if s := k.checkReadable(k.last - 100); len(s) < 2 {
 		t.Errorf("%d snapshots", len(s))
 	}
 }
@@ -370,7 +370,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 // history as with a short one.
 func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	fs := NewMemFS()
-	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	opened := func() (n int) {
 		fs.SetFault(func(_ int, op Op, path string) (int, error) {
 			if op == OpOpen && strings.Contains(path, HistoryDir) {
@@ -398,7 +398,7 @@ func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 // or is not a directory.
 func TestHistoryMayBeDeleted(t *testing.T) {
 	fs := NewMemFS()
-	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)
@@ -407,7 +407,7 @@ func TestHistoryMayBeDeleted(t *testing.T) {
 		fs.mu.Unlock()
 	}
 	k.entries(50)
-	k.reads(k.last - 50)
+	k.checkReadable(k.last - 50)
 	fs.SetFault(func(_ int, op Op, path string) (int, error) {
 		if strings.Contains(path, HistoryDir) {
 			return 0, io.ErrUnexpectedEOF
@@ -420,14 +420,14 @@ func TestHistoryMayBeDeleted(t *testing.T) {
 	}
 	fs.SetFault(nil)
 	k.entries(50)
-	k.reads(k.last - 50)
+	k.checkReadable(k.last - 50)
 }
 
 // TestHistoryThatCantBeRemoved checks that a full disk is reported as usual if history files can't
 // be deleted, and that the error names the file.
 func TestHistoryThatCantBeRemoved(t *testing.T) {
 	fs := NewMemFS()
-	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
 		k.entries(100)
 		k.snapshot(100)

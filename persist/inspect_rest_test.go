@@ -16,7 +16,7 @@ import (
 // even if the next segment is missing.
 func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	fs := NewMemFS()
-	k := keep100(t, fs, Options{History: History{Bytes: 1 << 30}})
+	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 5 {
 		k.entries(30)
 		k.snapshot(64)

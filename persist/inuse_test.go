@@ -50,7 +50,7 @@ func TestFileInUse(t *testing.T) {
 			grow()
 			grow()
 			if _, rec := mustOpen(t, testOptions(m.Clone())); rec.Entries[len(rec.Entries)-1].Index != last {
-				t.Errorf("%s is held: a restart finds %s", held, brief(rec.Entries))
+				t.Errorf("%s is held: a restart finds %s", held, formatEntries(rec.Entries))
 			}
 			fs.held = ""
 			grow()

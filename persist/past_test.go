@@ -14,7 +14,7 @@ import (
 // record is the end, because a running node may still be writing it.
 func TestPastReportsCorruptionInNewestSegment(t *testing.T) {
 	t.Chdir(t.TempDir())
-	k := keep100(t, OSFS(), Options{})
+	k := newHistoryMember(t, OSFS(), Options{})
 	k.entries(5)
 	k.d.Close()
 	name := filepath.Join("n", segmentName(1))

@@ -98,7 +98,7 @@ func sameEntries(a, b []raft.Entry) bool {
 	return true
 }
 
-func brief(entries []raft.Entry) string {
+func formatEntries(entries []raft.Entry) string {
 	var b strings.Builder
 	for _, e := range entries {
 		fmt.Fprintf(&b, "%d@%d ", e.Index, e.Term)
@@ -164,7 +164,7 @@ func TestAppendReopen(t *testing.T) {
 	d, rec = mustOpen(t, testOptions(m))
 	want := []raft.Entry{entry(1, 1, 10), entry(2, 1, 10), entry(3, 3, 10), span}
 	if !sameEntries(rec.Entries, want) || rec.HardState != hs || rec.Torn != nil {
-		t.Fatalf("recovered %s %+v torn %v", brief(rec.Entries), rec.HardState, rec.Torn)
+		t.Fatalf("recovered %s %+v torn %v", formatEntries(rec.Entries), rec.HardState, rec.Torn)
 	}
 	must(t, d.Append(save(entry(9, 4, 5000)))) // an entry that is larger than a segment
 	must(t, d.Append(save(entry(10, 4, 5))))
@@ -172,7 +172,7 @@ func TestAppendReopen(t *testing.T) {
 	must(t, d.Close())
 	_, rec = mustOpen(t, testOptions(m))
 	if !sameEntries(rec.Entries, append(want, entry(9, 4, 5000), entry(10, 4, 5))) {
-		t.Fatalf("recovered %s", brief(rec.Entries))
+		t.Fatalf("recovered %s", formatEntries(rec.Entries))
 	}
 }
 
@@ -355,7 +355,7 @@ func TestCompactReopen(t *testing.T) {
 		t.Fatalf("hard state %+v did not survive", rec.HardState)
 	}
 	if rec.Torn != nil || !rec.Snapshot.SameFile(&meta) || len(rec.Entries) != 80 || rec.Entries[0].Index != 41 || !sameEntries(rec.Entries[79:], []raft.Entry{entry(120, 1, 300)}) {
-		t.Fatalf("torn %v, %s", rec.Torn, brief(rec.Entries))
+		t.Fatalf("torn %v, %s", rec.Torn, formatEntries(rec.Entries))
 	}
 }
 
@@ -374,7 +374,7 @@ func TestReset(t *testing.T) {
 	must(t, d.Close())
 	_, rec := mustOpen(t, testOptions(m))
 	if !sameEntries(rec.Entries, []raft.Entry{entry(51, 2, 10)}) || len(rec.Notes) != 0 {
-		t.Fatalf("%s %v", brief(rec.Entries), rec.Notes)
+		t.Fatalf("%s %v", formatEntries(rec.Entries), rec.Notes)
 	}
 }
 
@@ -398,7 +398,7 @@ func TestLogDoesNotLeadToSnapshot(t *testing.T) {
 			must(t, d.Close())
 			d, rec := mustOpen(t, testOptions(m))
 			if len(rec.Entries) != c.want || rec.HardState.Commit != c.index {
-				t.Fatalf("%s, commit %d", brief(rec.Entries), rec.HardState.Commit)
+				t.Fatalf("%s, commit %d", formatEntries(rec.Entries), rec.HardState.Commit)
 			}
 			next := c.index + 1 + raft.Index(c.want)
 			must(t, d.Append(save(entry(next, 3, 10))))
@@ -406,7 +406,7 @@ func TestLogDoesNotLeadToSnapshot(t *testing.T) {
 			must(t, d.Close())
 			_, rec = mustOpen(t, testOptions(m))
 			if len(rec.Entries) != c.want+1 || rec.Entries[c.want].Index != next {
-				t.Fatalf("after reopening %s", brief(rec.Entries))
+				t.Fatalf("after reopening %s", formatEntries(rec.Entries))
 			}
 		})
 	}
@@ -492,7 +492,7 @@ func TestOlderSnapshot(t *testing.T) {
 	must(t, m.FlipBit(filepath.Join(testPath, snapshotName(second)), 8*100))
 	d, rec := mustOpen(t, testOptions(m))
 	if !rec.Snapshot.SameFile(&first) || len(rec.Entries) != 40 || len(rec.Notes) != 1 {
-		t.Fatalf("%v %s %v", rec.Snapshot, brief(rec.Entries), rec.Notes)
+		t.Fatalf("%v %s %v", rec.Snapshot, formatEntries(rec.Entries), rec.Notes)
 	}
 	wantErr(t, d.Compact(40), errNoSnapshot)
 	snapshot(t, d, 50, 1)
@@ -521,11 +521,11 @@ func TestDamageBeforeNewestSnapshot(t *testing.T) {
 			c, err := Inspect(testPath, InspectOptions{FS: m, Deep: true})
 			must(t, err)
 			if len(c.Damage) != 1 || !strings.Contains(c.Damage[0].Error(), before[2]) || len(c.Stops()) != 0 || len(c.Entries) != 20 || c.Read != ReadAll {
-				t.Errorf("Inspect finds %v, of which %v stop a start, and %s", c.Damage, c.Stops(), brief(c.Entries))
+				t.Errorf("Inspect finds %v, of which %v stop a start, and %s", c.Damage, c.Stops(), formatEntries(c.Entries))
 			}
 			d, rec := mustOpen(t, testOptions(m))
 			if !rec.Snapshot.SameFile(&newest) || len(rec.Entries) != 20 {
-				t.Fatalf("%v %s", rec.Snapshot, brief(rec.Entries))
+				t.Fatalf("%v %s", rec.Snapshot, formatEntries(rec.Entries))
 			}
 			snapshot(t, d, 100, 1)
 			must(t, d.Compact(100))
@@ -695,7 +695,7 @@ func TestOSFS(t *testing.T) {
 	rec, err := d.Load()
 	must(t, err)
 	if len(rec.Entries) != 60 || rec.Torn != nil || rec.Snapshot.Index != 90 {
-		t.Fatalf("%s torn %v", brief(rec.Entries), rec.Torn)
+		t.Fatalf("%s torn %v", formatEntries(rec.Entries), rec.Torn)
 	}
 	f, err := OSFS().Create(filepath.Join(path, "x"))
 	must(t, err)

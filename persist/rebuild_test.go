@@ -19,9 +19,9 @@ const (
 var oldConfig = raft.Configuration{Members: []raft.Member{
 	{ID: 1, Role: raft.Voter, Name: "a"}, {ID: 2, Role: raft.Voter, Name: "b"}, {ID: 3, Role: raft.Voter, Name: "c"}}}
 
-// makeOld creates a directory for member 1 with a snapshot at index 10, entries 11 to 20, and
-// commit index 15.
-func makeOld(t *testing.T, dir string) {
+// makeOldMemberDir creates a directory for member 1 with a snapshot at index 10, entries 11 to 20,
+// and commit index 15.
+func makeOldMemberDir(t *testing.T, dir string) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
 	must(t, err)
@@ -43,10 +43,10 @@ func makeOld(t *testing.T, dir string) {
 	must(t, os.WriteFile(filepath.Join(dir, "async"), []byte("boot"), 0o600))
 }
 
-// checkNew checks that dir belongs to the new member and has the old member's state. The parameter
-// entries is the expected number of log entries. If config has members, it is the expected
-// configuration.
-func checkNew(t *testing.T, dir string, entries int, config raft.Configuration) {
+// checkRebuiltDir checks that dir belongs to the new member and has the old member's state. The
+// parameter entries is the expected number of log entries. If config has members, it is the
+// expected configuration.
+func checkRebuiltDir(t *testing.T, dir string, entries int, config raft.Configuration) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
 	must(t, err)
@@ -127,11 +127,11 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 	stopped := 0
 	for fail := 1; ; fail++ {
 		dir := filepath.Join(t.TempDir(), "d")
-		makeOld(t, dir)
+		makeOldMemberDir(t, dir)
 		f := &opsFS{FS: OSFS(), fail: fail}
 		_, err := Recover(dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: f})
 		if err == nil {
-			checkNew(t, dir, 11, raft.Configuration{})
+			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 			break
 		}
 		if !errors.Is(err, errStopped) {
@@ -151,14 +151,14 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		}
 		// The new member already exists, so the recovery was interrupted only while cleaning up.
 		if id == 8 {
-			checkNew(t, dir, 11, raft.Configuration{})
+			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 			continue
 		}
 		replaced, err := Recover(dir, raft.Member{ID: 9, Role: raft.Voter, Name: "a"}, newCluster, Options{})
 		if err != nil {
 			t.Fatalf("stopped at operation %d, and then: %v", fail, err)
 		}
-		checkNew(t, dir, 11, raft.Configuration{})
+		checkRebuiltDir(t, dir, 11, raft.Configuration{})
 		for _, name := range []string{"identity", "async", "000001.wal"} {
 			if _, err := os.Stat(filepath.Join(replaced, name)); err != nil {
 				t.Fatalf("stopped at operation %d: the old %s is not kept: %v", fail, name, err)
@@ -178,7 +178,7 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 // notice that the data is missing.
 func TestRestoreStopsAnywhere(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
-	makeOld(t, old)
+	makeOldMemberDir(t, old)
 	file := filepath.Join(old, snapshotName(raft.SnapshotMeta{Index: 10, Term: 2}))
 	// Start at the third operation, because the first two only create directories.
 	for fail := 3; ; fail++ {
@@ -189,7 +189,7 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 		}
 		// The identity file exists, so the restore was interrupted only while cleaning up.
 		if _, err := os.Stat(filepath.Join(dir, IdentityFile)); err == nil {
-			checkNew(t, dir, 0, raft.Configuration{})
+			checkRebuiltDir(t, dir, 0, raft.Configuration{})
 			continue
 		}
 		_, err = Open(dir, Options{})
@@ -204,7 +204,7 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 // in docs/EVIDENCE.md).
 func TestRestoreIsNew(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "old")
-	makeOld(t, old)
+	makeOldMemberDir(t, old)
 	file := filepath.Join(old, snapshotName(raft.SnapshotMeta{Index: 10, Term: 2}))
 	self := raft.Member{ID: 8, Role: raft.Voter, Name: "a", Addr: "x:1"}
 	dir := filepath.Join(t.TempDir(), "new")
@@ -212,7 +212,7 @@ func TestRestoreIsNew(t *testing.T) {
 	if err != nil || meta.Index != 10 {
 		t.Fatal(meta, err)
 	}
-	checkNew(t, dir, 0, raft.Configuration{Members: []raft.Member{self}})
+	checkRebuiltDir(t, dir, 0, raft.Configuration{Members: []raft.Member{self}})
 	if _, err := Restore(file, dir, self, newCluster, Options{}); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("into a directory that is there: %v", err)
 	}
@@ -221,7 +221,7 @@ func TestRestoreIsNew(t *testing.T) {
 // Whichever byte is corrupted, Inspect reaches the same verdict as Load, and modifies nothing.
 func TestInspectAgreesWithLoad(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
-	makeOld(t, dir)
+	makeOldMemberDir(t, dir)
 	c, err := Inspect(dir, InspectOptions{Deep: true})
 	must(t, err)
 	if len(c.Damage) > 0 || c.HardState.Commit != 15 || len(c.Entries) != 10 || c.LastIndex() != 20 {
@@ -303,7 +303,7 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 	for _, older := range []bool{true, false} {
 		dir := t.TempDir()
-		makeOld(t, dir)
+		makeOldMemberDir(t, dir)
 		name := snapshotName(raft.SnapshotMeta{Index: 10, Term: 2})
 		good, err := os.ReadFile(filepath.Join(dir, name))
 		must(t, err)
@@ -316,7 +316,7 @@ func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 		_, err = Recover(dir, raft.Member{ID: 9, Role: raft.Voter, Name: "a"}, newCluster, Options{})
 		if older {
 			must(t, err)
-			checkNew(t, dir, 11, raft.Configuration{})
+			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 		} else if !errors.Is(err, ErrDamage) {
 			t.Fatalf("recovered from a log without its snapshot: %v", err)
 		}

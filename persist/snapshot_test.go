@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// content returns a mix of compressible and incompressible data.
-func content(n int) []byte {
+// mixedContent returns a mix of compressible and incompressible data.
+func mixedContent(n int) []byte {
 	b := make([]byte, n)
 	r := rand.New(rand.NewSource(int64(n)))
 	r.Read(b[n/2:])
@@ -60,11 +60,11 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 1, snapshotBlockBytes, snapshotBlockBytes + 1, 5*snapshotBlockBytes + 77} {
 		m := NewMemFS()
 		d, _ := mustOpen(t, testOptions(m))
-		meta := writeSnapshot(t, d, 9, content(n))
-		if !bytes.Equal(readSnapshot(t, d, meta), content(n)) {
+		meta := writeSnapshot(t, d, 9, mixedContent(n))
+		if !bytes.Equal(readSnapshot(t, d, meta), mixedContent(n)) {
 			t.Fatalf("%d bytes came back differently", n)
 		}
-		again := writeSnapshot(t, d, 9, content(n))
+		again := writeSnapshot(t, d, 9, mixedContent(n))
 		if !reflect.DeepEqual(meta, again) {
 			t.Fatalf("equal content, %v and %v", meta, again)
 		}
@@ -83,7 +83,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 // the snapshot appears only once it is complete (scenarios 48 and 49 in docs/EVIDENCE.md).
 func TestSnapshotTransfer(t *testing.T) {
 	from, _ := mustOpen(t, testOptions(NewMemFS()))
-	body := content(700000)
+	body := mixedContent(700000)
 	meta := writeSnapshot(t, from, 30, body)
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -114,7 +114,7 @@ func TestSnapshotTransfer(t *testing.T) {
 
 func TestSnapshotReceiveRefuses(t *testing.T) {
 	from, _ := mustOpen(t, testOptions(NewMemFS()))
-	meta := writeSnapshot(t, from, 30, content(5000))
+	meta := writeSnapshot(t, from, 30, mixedContent(5000))
 	raw := make([]byte, meta.Bytes)
 	_, err := from.ReadRaw(meta, 0, raw)
 	must(t, err)
@@ -207,7 +207,7 @@ func TestSnapshotsKept(t *testing.T) {
 	d, _ := mustOpen(t, testOptions(m))
 	var metas []raft.SnapshotMeta
 	for i := raft.Index(1); i <= 4; i++ {
-		metas = append(metas, writeSnapshot(t, d, i*10, content(2000)))
+		metas = append(metas, writeSnapshot(t, d, i*10, mixedContent(2000)))
 	}
 	if n := files(t, m, snapshotSuffix); len(n) != 2 || n[0] != snapshotName(metas[2]) || n[1] != snapshotName(metas[3]) {
 		t.Fatalf("kept %v", n)
@@ -225,7 +225,7 @@ func TestSnapshotsKept(t *testing.T) {
 	must(t, err)
 	writeSnapshot(t, d, 50, nil)
 	b, err := io.ReadAll(r)
-	if err != nil || !bytes.Equal(b, content(2000)) {
+	if err != nil || !bytes.Equal(b, mixedContent(2000)) {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	must(t, r.Close())
@@ -236,12 +236,12 @@ func TestSnapshotsKept(t *testing.T) {
 func TestSentSnapshotStays(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
-	sent := writeSnapshot(t, d, 10, content(2000))
+	sent := writeSnapshot(t, d, 10, mixedContent(2000))
 	part := make([]byte, 10)
 	for i := raft.Index(2); i <= 6; i++ {
 		_, err := d.ReadRaw(sent, uint64(i), part)
 		must(t, err)
-		writeSnapshot(t, d, i*10, content(2000))
+		writeSnapshot(t, d, i*10, mixedContent(2000))
 	}
 	if n := files(t, m, snapshotSuffix); len(n) != snapshotsKept+1 || n[0] != snapshotName(sent) {
 		t.Fatalf("kept %v", n)
@@ -249,7 +249,7 @@ func TestSentSnapshotStays(t *testing.T) {
 	if i := d.olderSnapshot(); i != 50 {
 		t.Fatalf("the log is kept from %d on: who gets the snapshot needs none", i)
 	}
-	writeSnapshot(t, d, 70, content(2000))
+	writeSnapshot(t, d, 70, mixedContent(2000))
 	if n := files(t, m, snapshotSuffix); len(n) != snapshotsKept {
 		t.Fatalf("kept %v", n)
 	}
@@ -262,7 +262,7 @@ func TestSnapshotFails(t *testing.T) {
 	for n := 1; ; n++ {
 		m := NewMemFS()
 		d, _ := mustOpen(t, testOptions(m))
-		first := writeSnapshot(t, d, 10, content(100))
+		first := writeSnapshot(t, d, 10, mixedContent(100))
 		m.SetFault(func(i int, _ Op, _ string) (int, error) {
 			if i == n {
 				return 3, syscall.EIO
@@ -272,7 +272,7 @@ func TestSnapshotFails(t *testing.T) {
 		w, err := d.CreateSnapshot(20, 1, testConfig)
 		var meta raft.SnapshotMeta
 		if err == nil {
-			_, _ = w.Write(content(400000))
+			_, _ = w.Write(mixedContent(400000))
 			meta, err = w.Finish()
 		}
 		ops := m.Ops()
@@ -282,10 +282,10 @@ func TestSnapshotFails(t *testing.T) {
 			if !errors.Is(err, syscall.EIO) {
 				t.Fatalf("operation %d: %v", n, err)
 			}
-			if got := readSnapshot(t, d, first); !bytes.Equal(got, content(100)) {
+			if got := readSnapshot(t, d, first); !bytes.Equal(got, mixedContent(100)) {
 				t.Fatalf("operation %d: the first snapshot is not what it was", n)
 			}
-		} else if !bytes.Equal(readSnapshot(t, d, meta), content(400000)) {
+		} else if !bytes.Equal(readSnapshot(t, d, meta), mixedContent(400000)) {
 			t.Fatalf("operation %d: not what was written", n)
 		}
 		must(t, d.Append(raft.Save{Reset: &first}))

@@ -51,7 +51,7 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	must(t, d.Close())
 	_, rec := mustOpen(t, testOptions(m))
 	if len(rec.Entries) != 15 || rec.Torn != nil {
-		t.Fatalf("%s torn %v", brief(rec.Entries), rec.Torn)
+		t.Fatalf("%s torn %v", formatEntries(rec.Entries), rec.Torn)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestNoSpaceHolds(t *testing.T) {
 			between := m.Clone()
 			_, rec := mustOpen(t, testOptions(between))
 			if n := len(rec.Entries); rec.Torn != nil || rec.Entries[n-1].Index != last {
-				t.Fatalf("a process in between finds %s, torn %v; durable was %d", brief(rec.Entries), rec.Torn, last)
+				t.Fatalf("a process in between finds %s, torn %v; durable was %d", formatEntries(rec.Entries), rec.Torn, last)
 			}
 
 			m.SetSpace(4096) // room for one segment, which is not enough for the held entries
@@ -97,7 +97,7 @@ func TestNoSpaceHolds(t *testing.T) {
 			_, rec = mustOpen(t, testOptions(m))
 			n := len(rec.Entries)
 			if rec.Torn != nil || rec.Entries[n-1].Index != held+30 || rec.Entries[0].Index != from {
-				t.Fatalf("%s torn %v", brief(rec.Entries), rec.Torn)
+				t.Fatalf("%s torn %v", formatEntries(rec.Entries), rec.Torn)
 			}
 		})
 	}
@@ -118,13 +118,13 @@ func TestCompactionGivesSpace(t *testing.T) {
 	must(t, d.Close())
 	_, rec := mustOpen(t, testOptions(m))
 	if n := len(rec.Entries); rec.Torn != nil || rec.Entries[n-1].Index != held {
-		t.Fatalf("durable to %d, held %d, found %s", last, held, brief(rec.Entries))
+		t.Fatalf("durable to %d, held %d, found %s", last, held, formatEntries(rec.Entries))
 	}
 }
 
-// keepsOlder returns a directory on a full disk. It has two snapshots, and log segments that only
-// the older snapshot needs.
-func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
+// newFullDirWithOlderSnapshot returns a directory on a full disk. It has two snapshots, and log
+// segments that only the older snapshot needs.
+func newFullDirWithOlderSnapshot(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 	t.Helper()
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -141,7 +141,7 @@ func keepsOlder(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
 // restart.
 func TestOlderSnapshotGivesSpace(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		m, d := keepsOlder(t, 60)
+		m, d := newFullDirWithOlderSnapshot(t, 60)
 		if restart {
 			must(t, d.Close())
 			d, _ = mustOpen(t, testOptions(m))
@@ -153,7 +153,7 @@ func TestOlderSnapshotGivesSpace(t *testing.T) {
 		must(t, d.Close())
 		_, rec := mustOpen(t, testOptions(m))
 		if n := len(rec.Entries); rec.Torn != nil || rec.Snapshot.Index != 60 || rec.Entries[n-1].Index != held {
-			t.Fatalf("held %d, found %s", held, brief(rec.Entries))
+			t.Fatalf("held %d, found %s", held, formatEntries(rec.Entries))
 		}
 	}
 }
@@ -161,7 +161,7 @@ func TestOlderSnapshotGivesSpace(t *testing.T) {
 // TestSnapshotGetsSpaceOfTheLog takes a snapshot on a full disk, which fails. Reserve must then
 // free the data that only the older snapshot needs, so that a retry succeeds.
 func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
-	_, d := keepsOlder(t, 59)
+	_, d := newFullDirWithOlderSnapshot(t, 59)
 	_, err := d.CreateSnapshot(60, 1, testConfig)
 	wantErr(t, err, syscall.ENOSPC)
 	must(t, d.Reserve())
@@ -171,7 +171,7 @@ func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 // TestFullDiskThatRemovesNothing covers file systems that need free space to delete a file. The log
 // stays usable and resumes as soon as it can.
 func TestFullDiskThatRemovesNothing(t *testing.T) {
-	m, d := keepsOlder(t, 60)
+	m, d := newFullDirWithOlderSnapshot(t, 60)
 	tryFill(t, d, 61)
 	m.SetFault(func(_ int, o Op, _ string) (int, error) {
 		if o == OpRemove {

@@ -82,7 +82,7 @@ func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 	defer d.Close()
 	n := len(rec.Entries)
 	if n > len(x.entries) || !sameEntries(rec.Entries, x.entries[:n]) {
-		return "", n, fmt.Errorf("invented: %s", brief(rec.Entries))
+		return "", n, fmt.Errorf("invented: %s", formatEntries(rec.Entries))
 	}
 	if n > 0 && rec.HardState.Term != raft.Term(rec.Entries[n-1].Index) {
 		return "", n, fmt.Errorf("hard state %+v behind entry %d", rec.HardState, rec.Entries[n-1].Index)
@@ -106,8 +106,8 @@ func stride() int {
 	return 101
 }
 
-// shards distributes the positions 0 to n-1 over parallel subtests.
-func shards(t *testing.T, n int, each func(t *testing.T, places func(visit func(i int)))) {
+// runSharded distributes the positions 0 to n-1 over parallel subtests.
+func runSharded(t *testing.T, n int, each func(t *testing.T, places func(visit func(i int)))) {
 	const count = 8
 	t.Run("shards", func(t *testing.T) {
 		for s := range count {
@@ -129,7 +129,7 @@ func shards(t *testing.T, n int, each func(t *testing.T, places func(visit func(
 func TestStorageFlips(t *testing.T) {
 	x := buildFullLog(t)
 	counts := newTally(t, "bits flipped")
-	shards(t, fullLogBytes*8, func(t *testing.T, places func(func(int))) {
+	runSharded(t, fullLogBytes*8, func(t *testing.T, places func(func(int))) {
 		c := x.fs.Clone()
 		places(func(bit int) {
 			must(t, c.FlipBit(x.path, int64(bit)))
@@ -160,7 +160,7 @@ func TestStorageFlips(t *testing.T) {
 func TestStorageCuts(t *testing.T) {
 	x := buildFullLog(t)
 	counts, zeroed := newTally(t, "file cut at byte"), newTally(t, "zeros from byte on")
-	shards(t, fullLogBytes, func(t *testing.T, places func(func(int))) {
+	runSharded(t, fullLogBytes, func(t *testing.T, places func(func(int))) {
 		c := x.fs.Clone()
 		places(func(n int) {
 			c.WriteFile(x.path, x.bytes[:n])
@@ -202,7 +202,7 @@ func TestStoragePrefixes(t *testing.T) {
 	for seed := int64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprintf("workload %d", seed), func(t *testing.T) {
 			t.Parallel()
-			ops := prefix(t, seed, 1<<30, lossNone, 0)
+			ops := runCrashAtOperation(t, seed, 1<<30, lossNone, 0)
 			for n := 1; n <= ops && !t.Failed(); n += step {
 				for mode := lossNone; mode <= lossSome; mode++ {
 					again := 1
@@ -210,7 +210,7 @@ func TestStoragePrefixes(t *testing.T) {
 						again = torn
 					}
 					for i := range again {
-						prefix(t, seed, n, mode, int64(i))
+						runCrashAtOperation(t, seed, n, mode, int64(i))
 						counts.add([]string{"kept", "dropped", "torn"}[mode])
 					}
 				}
@@ -219,10 +219,11 @@ func TestStoragePrefixes(t *testing.T) {
 	}
 }
 
-// prefix runs the workload for seed, with all file operations failing from number n on. It then
-// simulates a crash, checks the recovery, and returns the number of operations. The parameter mode
-// selects how much unsynced data the crash loses, and torn varies the random choice of that data.
-func prefix(t *testing.T, seed int64, n, mode int, torn int64) int {
+// runCrashAtOperation runs the workload for seed, with all file operations failing from number n
+// on. It then simulates a crash, checks the recovery, and returns the number of operations. The
+// parameter mode selects how much unsynced data the crash loses, and torn varies the random choice
+// of that data.
+func runCrashAtOperation(t *testing.T, seed int64, n, mode int, torn int64) int {
 	c := &crashRun{t: t, seed: seed, terms: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
 		again: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", n, mode, torn)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: true}

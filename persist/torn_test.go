@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tail is a one-segment log whose last record is under test.
-type tail struct {
+// tailLog is a one-segment log whose last record is under test.
+type tailLog struct {
 	fs   *MemFS
 	opt  Options
 	path string
@@ -22,11 +22,11 @@ type tail struct {
 	next raft.Index // index of the entry in that record
 }
 
-// buildTail builds a log whose last record holds an entry with data. The record starts shift*8
+// buildTailLog builds a log whose last record holds an entry with data. The record starts shift*8
 // bytes after its earliest possible offset.
-func buildTail(t testing.TB, shift int, data []byte) *tail {
+func buildTailLog(t testing.TB, shift int, data []byte) *tailLog {
 	t.Helper()
-	x := &tail{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), next: 2}
+	x := &tailLog{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), next: 2}
 	x.opt = Options{FS: x.fs, SegmentBytes: 16 << 10, Sync: true}
 	d, _ := mustOpen(t, x.opt)
 	must(t, d.Append(save(entry(1, 1, 8+8*shift))))
@@ -42,8 +42,8 @@ func buildTail(t testing.TB, shift int, data []byte) *tail {
 	return x
 }
 
-// parts returns the ranges of the last record that a disk writes atomically.
-func (x *tail) parts() (out [][2]int64) {
+// atomicRanges returns the ranges of the last record that a disk writes atomically.
+func (x *tailLog) atomicRanges() (out [][2]int64) {
 	for at := x.at; at < x.end; {
 		next := min((at/sectorBytes+1)*sectorBytes, x.end)
 		out = append(out, [2]int64{at, next})
@@ -53,7 +53,7 @@ func (x *tail) parts() (out [][2]int64) {
 }
 
 // load reads a segment with these bytes and returns how many entries it has.
-func (x *tail) load(b []byte) (entries int, torn *Torn, err error) {
+func (x *tailLog) load(b []byte) (entries int, torn *Torn, err error) {
 	o := x.opt
 	c := x.fs.Clone()
 	c.WriteFile(x.path, b)
@@ -75,9 +75,9 @@ func (x *tail) load(b []byte) (entries int, torn *Torn, err error) {
 	return len(rec.Entries), rec.Torn, nil
 }
 
-// payloads returns test data for the last record: without zeros, with trailing zeros, with zero
+// tailPayloads returns test data for the last record: without zeros, with trailing zeros, with zero
 // sectors in the middle, all zeros, and small.
-func payloads() map[string][]byte {
+func tailPayloads() map[string][]byte {
 	some := []byte(strings.Repeat("data", 500))
 	zeros := make([]byte, 2000)
 	return map[string][]byte{
@@ -92,10 +92,10 @@ func payloads() map[string][]byte {
 	}
 }
 
-// rarer returns the distance between the positions that a test tries. Normally that is its first
-// argument. Under `go test -short`, which is used with the race detector, it is the second and
-// larger one.
-func rarer(step, short int) int {
+// stepOrShort returns the distance between the positions that a test tries. Normally that is its
+// first argument. Under `go test -short`, which is used with the race detector, it is the second
+// and larger one.
+func stepOrShort(step, short int) int {
 	if testing.Short() {
 		return short
 	}
@@ -106,10 +106,10 @@ func rarer(step, short int) int {
 // all its bytes from some offset on. Loading must discard that record (scenario 54 in
 // docs/EVIDENCE.md).
 func TestTornTail(t *testing.T) {
-	for name, data := range payloads() {
+	for name, data := range tailPayloads() {
 		t.Run(name, func(t *testing.T) {
-			for shift := 0; shift < 64; shift += rarer(1, 13) {
-				x := buildTail(t, shift, data)
+			for shift := 0; shift < 64; shift += stepOrShort(1, 13) {
+				x := buildTailLog(t, shift, data)
 				torn := func(b []byte, what string) {
 					t.Helper()
 					if string(b) == string(x.b) {
@@ -120,7 +120,7 @@ func TestTornTail(t *testing.T) {
 						t.Fatalf("shift %d: %s: %d entries, torn %v, %v", shift, what, n, cut, err)
 					}
 				}
-				parts := x.parts()
+				parts := x.atomicRanges()
 				for kept := range 1 << len(parts) {
 					b := append([]byte(nil), x.b...)
 					for i, p := range parts {
@@ -147,17 +147,17 @@ func TestTornTail(t *testing.T) {
 // record was fully written and may have been acknowledged, so this is corruption, not a torn write
 // (scenario 54 in docs/EVIDENCE.md).
 func TestDamagedTail(t *testing.T) {
-	for name, data := range payloads() {
+	for name, data := range tailPayloads() {
 		t.Run(name, func(t *testing.T) {
-			for shift := 0; shift < 64; shift += rarer(9, 31) {
-				x := buildTail(t, shift, data)
+			for shift := 0; shift < 64; shift += stepOrShort(9, 31) {
+				x := buildTailLog(t, shift, data)
 				apart := int64(1)
 				if len(data) > 100 {
 					apart = 41
 				}
 				// Flip every bit in the record's header and in its last bytes, and a sample of the
 				// bits in between.
-				for bit := x.at * 8; bit < x.end*8; bit += int64(rarer(1, 5)) {
+				for bit := x.at * 8; bit < x.end*8; bit += int64(stepOrShort(1, 5)) {
 					if at := bit / 8; at > x.at+40 && at < x.end-16 && bit%apart != 0 {
 						continue
 					}
@@ -177,9 +177,9 @@ func TestDamagedTail(t *testing.T) {
 // TestWipeInterrupted interrupts the removal of a torn tail at every operation and byte, with and
 // without a power failure. The next start must always succeed.
 func TestWipeInterrupted(t *testing.T) {
-	for shift := 0; shift < 64; shift += rarer(7, 31) {
-		x := buildTail(t, shift, payloads()["letters"])
-		parts := x.parts()
+	for shift := 0; shift < 64; shift += stepOrShort(7, 31) {
+		x := buildTailLog(t, shift, tailPayloads()["letters"])
+		parts := x.atomicRanges()
 		torn := append([]byte(nil), x.b...)
 		clear(torn[parts[1][0]:parts[1][1]])
 		for op, ended := 1, false; !ended; op++ {
@@ -218,7 +218,7 @@ func TestWipeInterrupted(t *testing.T) {
 // TestZerosCounted checks that a record's header counts its all-zero sectors. Without the count, a
 // flipped bit in such a record would look like a torn write.
 func TestZerosCounted(t *testing.T) {
-	x := buildTail(t, 0, make([]byte, 2000))
+	x := buildTailLog(t, 0, make([]byte, 2000))
 	h, _, ok := parseRecordHead(x.b, place{node: testNode, segment: 1, offset: x.at})
 	if !ok || h.zeros != 3 {
 		t.Fatalf("head %+v, good %v", h, ok)

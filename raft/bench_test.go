@@ -2,19 +2,19 @@ package raft
 
 import "testing"
 
-// bench is a cluster that runs in one process, and whose disk writes complete instantly.
-type bench struct {
+// benchCluster is a cluster that runs in one process, and whose disk writes complete instantly.
+type benchCluster struct {
 	members []*Raft
 	applied Index
 	queue   []Message
 }
 
-func newBench(b *testing.B, voters int) *bench {
+func newBenchCluster(b *testing.B, voters int) *benchCluster {
 	var c Configuration
 	for i := 1; i <= voters; i++ {
 		c.Members = append(c.Members, Member{ID: ID(i), Role: Voter})
 	}
-	w := &bench{}
+	w := &benchCluster{}
 	for i := 1; i <= voters; i++ {
 		r, err := New(Config{ID: ID(i)}, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(c)}})
 		if err != nil {
@@ -30,7 +30,7 @@ func newBench(b *testing.B, voters int) *bench {
 }
 
 // settle executes all Outputs and delivers all messages until none are left.
-func (w *bench) settle() {
+func (w *benchCluster) settle() {
 	for busy := true; busy; {
 		busy = false
 		for i, r := range w.members {
@@ -62,7 +62,7 @@ func (w *bench) settle() {
 // and occasional compaction.
 func BenchmarkReplicate(b *testing.B) {
 	const span, batch = 64, 16
-	w := newBench(b, 3)
+	w := newBenchCluster(b, 3)
 	data := make([]byte, span*32)
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -86,7 +86,7 @@ func BenchmarkReplicate(b *testing.B) {
 
 // BenchmarkOneByOne commits one entry of one call at a time.
 func BenchmarkOneByOne(b *testing.B) {
-	w := newBench(b, 3)
+	w := newBenchCluster(b, 3)
 	data := make([]byte, 32)
 	b.ReportAllocs()
 	b.ResetTimer()

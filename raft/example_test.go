@@ -15,8 +15,8 @@ type host struct {
 	read    raft.ReadState
 }
 
-// carryOut executes the Raft's Outputs and returns the messages to send.
-func (h *host) carryOut() (leave []raft.Message) {
+// processOutputs executes the Raft's Outputs and returns the messages to send.
+func (h *host) processOutputs() (leave []raft.Message) {
 	for h.HasOutput() {
 		out := h.Output()
 		if !out.Save.Empty() {
@@ -55,14 +55,14 @@ func Example() {
 	var network []raft.Message
 	run := func() {
 		for _, m := range founders.Members {
-			network = append(network, hosts[m.ID].carryOut()...)
+			network = append(network, hosts[m.ID].processOutputs()...)
 		}
 		for len(network) > 0 {
 			m := network[0]
 			if err := hosts[m.To].Step(m); err != nil {
 				panic(err)
 			}
-			network = append(network[1:], hosts[m.To].carryOut()...)
+			network = append(network[1:], hosts[m.To].processOutputs()...)
 		}
 	}
 	tick := func() {

@@ -17,7 +17,7 @@ var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 // TestTranscripts runs the transcripts in testdata, which script a cluster step by step. A
 // transcript is a series of blocks separated by empty lines. Each block has commands, then a line
 // "----", then the expected output. Lines that start with # name the scenario under test. For the
-// available commands, see the doc comment of play.command.
+// available commands, see the doc comment of transcriptCluster.runCommand.
 func TestTranscripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	if len(files) == 0 {
@@ -29,7 +29,7 @@ func TestTranscripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := transcript(string(b))
+			got := runTranscript(string(b))
 			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
@@ -47,17 +47,17 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// transcript runs the commands in a file and returns the file's text with their actual output.
-func transcript(file string) string {
+// runTranscript runs the commands in a file and returns the file's text with their actual output.
+func runTranscript(file string) string {
 	var b strings.Builder
-	p := &play{}
+	p := &transcriptCluster{}
 	for _, block := range strings.Split(strings.TrimRight(file, "\n"), "\n\n") {
 		commands, _, _ := strings.Cut(block, "\n----")
 		b.WriteString(commands + "\n")
 		played := false
 		for _, line := range strings.Split(commands, "\n") {
 			if line != "" && !strings.HasPrefix(line, "#") {
-				p.safely(line)
+				p.runRecovering(line)
 				played = true
 			}
 		}
@@ -70,17 +70,18 @@ func transcript(file string) string {
 	return b.String()
 }
 
-// play is a simulated cluster in which nothing happens unless a command in a transcript causes it.
-type play struct {
+// transcriptCluster is a simulated cluster in which nothing happens unless a command in a
+// transcript causes it.
+type transcriptCluster struct {
 	out     strings.Builder
-	members map[ID]*player
+	members map[ID]*transcriptMember
 	ids     []ID
 	net     []Message
 	cfg     Config
 	boots   uint64 // counts the starts of members, so that each start gets a different seed
 }
 
-type player struct {
+type transcriptMember struct {
 	id      ID
 	r       *Raft
 	disk    diskImage
@@ -94,23 +95,25 @@ type player struct {
 	term    Term
 }
 
-func (p *play) printf(format string, args ...any) { fmt.Fprintf(&p.out, format+"\n", args...) }
+func (p *transcriptCluster) printf(format string, args ...any) {
+	fmt.Fprintf(&p.out, format+"\n", args...)
+}
 
-// safely runs one line of a transcript. If Raft panics because an invariant is violated, safely
+// runRecovering runs one line of a transcript. If Raft panics because an invariant is violated, it
 // records the panic in the transcript's output.
-func (p *play) safely(line string) {
+func (p *transcriptCluster) runRecovering(line string) {
 	defer func() {
 		if x := recover(); x != nil {
 			p.printf("panic: %v", x)
 		}
 	}()
-	p.command(line)
+	p.runCommand(line)
 	for _, id := range p.ids {
 		p.drain(p.members[id])
 	}
 }
 
-func ids(s string) (out []ID) {
+func parseIDs(s string) (out []ID) {
 	for _, f := range strings.Split(s, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
 			out = append(out, ID(n))
@@ -119,7 +122,7 @@ func ids(s string) (out []ID) {
 	return out
 }
 
-func num(s string) uint64 {
+func parseNumber(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
 		panic("not a number: " + s)
@@ -127,12 +130,13 @@ func num(s string) uint64 {
 	return n
 }
 
-// command runs one line of a transcript. The first word is the command, and each argument is either
-// positional or of the form name=value.
+// runCommand runs one line of a transcript. The first word is the command, and each argument is
+// either positional or of the form name=value.
 //
-// The commands "cluster", "settle" and "message" are documented on the methods of the same names.
-// The commands that simulate time, the network and the disk are documented on play.control. The
-// others are listed here. N is a member's ID, and IDS is a comma-separated list of IDs.
+// The commands "cluster", "settle" and "message" are documented on startCluster, settle and
+// deliverMessage. The commands that simulate time, the network and the disk are documented on
+// runControl. The others are listed here. N is a member's ID, and IDS is a comma-separated list of
+// IDs.
 //
 //	propose N DATA [span=K]  Propose an entry on N that occupies K indexes (1 by default).
 //	config N add=IDS         Propose a configuration change on N that adds learners.
@@ -148,7 +152,7 @@ func num(s string) uint64 {
 //	restart N untrusted      Restart N, and tell it that it may have lost entries.
 //	snapshot N               Take a snapshot on N and compact its log.
 //	install N [fail]         Install the snapshot that N has received, or fail to install it.
-func (p *play) command(line string) {
+func (p *transcriptCluster) runCommand(line string) {
 	words := strings.Fields(line)
 	arg := map[string]string{}
 	pos := []string{}
@@ -162,18 +166,18 @@ func (p *play) command(line string) {
 	}
 	switch words[0] {
 	case "cluster":
-		p.cluster(arg)
+		p.startCluster(arg)
 		return
 	case "settle":
 		p.settle()
 		return
 	case "message":
-		p.message(pos, arg)
+		p.deliverMessage(pos, arg)
 		return
 	}
-	a := p.members[ID(num(pos[0]))]
+	a := p.members[ID(parseNumber(pos[0]))]
 	rest := pos[1:]
-	if p.control(words[0], a, rest) {
+	if p.runControl(words[0], a, rest) {
 		return
 	}
 	var err error
@@ -181,21 +185,21 @@ func (p *play) command(line string) {
 	case "propose":
 		span := uint64(1)
 		if s := arg["span"]; s != "" {
-			span = num(s)
+			span = parseNumber(s)
 		}
 		_, _, _, err = a.r.Propose([]byte(rest[0]), uint32(span))
 	case "config":
 		var c ConfigChange
-		for _, id := range ids(arg["add"]) {
+		for _, id := range parseIDs(arg["add"]) {
 			c.Add = append(c.Add, Member{ID: id, Role: Learner})
 		}
-		for _, id := range ids(arg["observe"]) {
+		for _, id := range parseIDs(arg["observe"]) {
 			c.Add = append(c.Add, Member{ID: id, Role: Observer})
 		}
-		for _, id := range ids(arg["vote"]) {
+		for _, id := range parseIDs(arg["vote"]) {
 			c.Add = append(c.Add, Member{ID: id, Role: Voter})
 		}
-		c.Promote, c.Remove = ids(arg["promote"]), ids(arg["remove"])
+		c.Promote, c.Remove = parseIDs(arg["promote"]), parseIDs(arg["remove"])
 		_, _, err = a.r.ProposeConfig(c)
 	case "read":
 		for n := len(rest); n >= 0; n-- { // the command "read 1 again" requests two reads at once
@@ -204,11 +208,11 @@ func (p *play) command(line string) {
 	case "lease":
 		p.printf("%d asks for read %d, a lease will do", a.id, a.r.ReadByLease()-a.base)
 	case "transfer":
-		err = a.r.Transfer(ID(num(rest[0])))
+		err = a.r.Transfer(ID(parseNumber(rest[0])))
 	case "lost":
-		a.r.LostPeer(ID(num(rest[0])))
+		a.r.LostPeer(ID(parseNumber(rest[0])))
 	case "restart":
-		for k := 0; arg["lose"] != "" && k < int(num(arg["lose"])); k++ {
+		for k := 0; arg["lose"] != "" && k < int(parseNumber(arg["lose"])); k++ {
 			a.disk.entries = a.disk.entries[:len(a.disk.entries)-1]
 		}
 		p.boot(a, slices.Contains(rest, "untrusted"))
@@ -232,8 +236,8 @@ func (p *play) command(line string) {
 	}
 }
 
-// control runs the transcript commands that simulate time, the network and the disk, and those that
-// inspect a member. It reports whether it recognized the command. N is a member's ID.
+// runControl runs the transcript commands that simulate time, the network and the disk, and those
+// that inspect a member. It reports whether it recognized the command. N is a member's ID.
 //
 //	campaign N          Make N's election timer expire.
 //	tick N [K]          Advance N by K ticks (1 by default).
@@ -248,10 +252,10 @@ func (p *play) command(line string) {
 //	refetch N           Tell N that its state is corrupt, so that it requests a snapshot.
 //	status N            Print N's status.
 //	log N               Print N's log entries.
-func (p *play) control(word string, a *player, rest []string) bool {
+func (p *transcriptCluster) runControl(word string, a *transcriptMember, rest []string) bool {
 	count := func(most int) int {
 		if len(rest) > 0 {
-			return int(num(rest[0]))
+			return int(parseNumber(rest[0]))
 		}
 		return most
 	}
@@ -290,7 +294,7 @@ func (p *play) control(word string, a *player, rest []string) bool {
 		}
 	case "time":
 		for _, ms := range rest {
-			a.r.SetTime(num(ms))
+			a.r.SetTime(parseNumber(ms))
 		}
 	case "round-trip":
 		a.r.SetRoundTrip(count(0))
@@ -322,26 +326,27 @@ func (p *play) control(word string, a *player, rest []string) bool {
 	return true
 }
 
-// cluster implements the transcript command "cluster", which starts a new cluster. For example:
+// startCluster implements the transcript command "cluster", which starts a new cluster. For
+// example:
 //
 //	cluster voters=1,2,3 learners=4 append-bytes=100
 //
 // The arguments voters, learners, observers, outgoing and removed list the IDs in the initial
 // configuration. The argument fresh lists members that start with an empty disk. The remaining
 // arguments override the Config fields that they are mapped to below.
-func (p *play) cluster(arg map[string]string) {
+func (p *transcriptCluster) startCluster(arg map[string]string) {
 	p.out.Reset()
-	p.members, p.ids, p.net, p.boots = map[ID]*player{}, nil, nil, 0
+	p.members, p.ids, p.net, p.boots = map[ID]*transcriptMember{}, nil, nil, 0
 	p.cfg = Config{CompactKeepEntries: 1, CompactKeepBytes: 1, CompactHoldBytes: 1, SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2}
 	for k, to := range map[string]*uint64{"append-bytes": &p.cfg.AppendBytesMax, "uncommitted-bytes": &p.cfg.UncommittedBytesMax,
 		"entry-bytes": &p.cfg.EntryBytesMax, "inflight-bytes": &p.cfg.InflightBytesMax, "hold-bytes": &p.cfg.CompactHoldBytes, "promise": &p.cfg.PromiseMs, "lease": &p.cfg.LeaseMs} {
 		if arg[k] != "" {
-			*to = num(arg[k])
+			*to = parseNumber(arg[k])
 		}
 	}
 	for k, to := range map[string]*int{"inflight": &p.cfg.InflightMessagesMax, "heartbeat": &p.cfg.HeartbeatTicks} {
 		if arg[k] != "" {
-			*to = int(num(arg[k]))
+			*to = int(parseNumber(arg[k]))
 		}
 	}
 	var c Configuration
@@ -349,19 +354,19 @@ func (p *play) cluster(arg map[string]string) {
 		name string
 		role Role
 	}{{"voters", Voter}, {"learners", Learner}, {"observers", Observer}} {
-		for _, id := range ids(arg[part.name]) {
+		for _, id := range parseIDs(arg[part.name]) {
 			c.Members = append(c.Members, Member{ID: id, Role: part.role})
 		}
 	}
 	slices.SortFunc(c.Members, func(a, b Member) int { return int(a.ID) - int(b.ID) })
-	c.Outgoing = ids(arg["outgoing"])
-	c.Removed = ids(arg["removed"])
+	c.Outgoing = parseIDs(arg["outgoing"])
+	c.Removed = parseIDs(arg["removed"])
 	for _, m := range c.Members {
-		a := &player{id: m.ID, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(c)}}}
+		a := &transcriptMember{id: m.ID, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(c)}}}
 		p.members[m.ID] = a
 	}
-	for _, id := range ids(arg["fresh"]) {
-		p.members[id] = &player{id: id}
+	for _, id := range parseIDs(arg["fresh"]) {
+		p.members[id] = &transcriptMember{id: id}
 	}
 	for id := range p.members {
 		p.ids = append(p.ids, id)
@@ -372,7 +377,7 @@ func (p *play) cluster(arg map[string]string) {
 	}
 }
 
-func (p *play) boot(a *player, untrusted bool) {
+func (p *transcriptCluster) boot(a *transcriptMember, untrusted bool) {
 	cfg := p.cfg
 	p.boots++
 	cfg.ID, cfg.Seed = a.id, p.boots
@@ -385,7 +390,7 @@ func (p *play) boot(a *player, untrusted bool) {
 	a.state, a.term = Follower, r.Term()
 }
 
-func (p *play) step(m Message) {
+func (p *transcriptCluster) step(m Message) {
 	a := p.members[m.To]
 	if err := a.r.Step(m); err != nil {
 		p.printf("%d: %v", a.id, err)
@@ -393,7 +398,7 @@ func (p *play) step(m Message) {
 	p.drain(a)
 }
 
-func (p *play) store(a *player) {
+func (p *transcriptCluster) store(a *transcriptMember) {
 	for _, s := range a.saves {
 		a.disk.write(s)
 		a.written = s.LSN
@@ -412,7 +417,7 @@ func (p *play) store(a *player) {
 
 // settle implements the transcript command "settle". It delivers messages until none are left, and
 // prints only the final state of each member.
-func (p *play) settle() {
+func (p *transcriptCluster) settle() {
 	said := p.out.Len()
 	for range 1000 {
 		for _, id := range p.ids {
@@ -435,7 +440,7 @@ func (p *play) settle() {
 }
 
 // drain executes a member's Outputs and prints them.
-func (p *play) drain(a *player) {
+func (p *transcriptCluster) drain(a *transcriptMember) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
 		if a.r.State() != a.state || a.r.Term() != a.term {
@@ -502,7 +507,7 @@ func (p *play) drain(a *player) {
 
 // release sends the member's waiting messages, except those that depend on a save that is not yet
 // durable.
-func (p *play) release(a *player) {
+func (p *transcriptCluster) release(a *transcriptMember) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
 			return false
@@ -530,8 +535,8 @@ func describeSave(s Save) string {
 	return b.String()
 }
 
-// message implements the transcript command "message", which builds a message and delivers it at
-// once. For example:
+// deliverMessage implements the transcript command "message", which builds a message and delivers
+// it at once. For example:
 //
 //	message Append from=1 to=2 term=2 log=1/1 commit=1 entry=2/2/1/a
 //
@@ -539,29 +544,29 @@ func describeSave(s Save) string {
 // and sent set the Message fields of the same names, and the words "reject" and "transfer" set
 // those flags. The values of log and hint have the form index/term. Each entry argument adds one
 // entry, given as index/term/span/data.
-func (p *play) message(pos []string, arg map[string]string) {
+func (p *transcriptCluster) deliverMessage(pos []string, arg map[string]string) {
 	m := Message{Kind: MessageKind(slices.Index(kindNames[:], pos[0]))}
 	m.Reject, m.Transfer = slices.Contains(pos, "reject"), slices.Contains(pos, "transfer")
 	pair := func(s string) (uint64, uint64, []string) {
 		f := strings.Split(s, "/")
-		return num(f[0]), num(f[1]), f[2:]
+		return parseNumber(f[0]), parseNumber(f[1]), f[2:]
 	}
 	for k, v := range arg {
 		switch k {
 		case "from":
-			m.From = ID(num(v))
+			m.From = ID(parseNumber(v))
 		case "to":
-			m.To = ID(num(v))
+			m.To = ID(parseNumber(v))
 		case "term":
-			m.Term = Term(num(v))
+			m.Term = Term(parseNumber(v))
 		case "commit":
-			m.Commit = Index(num(v))
+			m.Commit = Index(parseNumber(v))
 		case "round":
-			m.Round = num(v)
+			m.Round = parseNumber(v)
 		case "stream":
-			m.Stream = num(v)
+			m.Stream = parseNumber(v)
 		case "sent":
-			m.Sent = num(v)
+			m.Sent = parseNumber(v)
 		case "log":
 			i, t, _ := pair(v)
 			m.LogIndex, m.LogTerm = Index(i), Term(t)
@@ -571,12 +576,12 @@ func (p *play) message(pos []string, arg map[string]string) {
 		case "chunk": // the value has the form index/term/offset/length
 			i, t, f := pair(v)
 			m.Snapshot = &SnapshotChunk{Meta: SnapshotMeta{Index: Index(i), Term: Term(t), Bytes: 40, Config: Configuration{Members: []Member{{ID: 1, Role: Voter}}}},
-				Offset: num(f[0]), Length: uint32(num(f[1]))}
+				Offset: parseNumber(f[0]), Length: uint32(parseNumber(f[1]))}
 			m.Snapshot.Data = make([]byte, m.Snapshot.Length)
 		case "entry":
 			for _, e := range strings.Split(v, ";") {
 				i, t, f := pair(e)
-				m.Entries = append(m.Entries, Entry{Index: Index(i), Term: Term(t), Span: uint32(num(f[0])), Kind: EntryBatch, Data: []byte(f[1])})
+				m.Entries = append(m.Entries, Entry{Index: Index(i), Term: Term(t), Span: uint32(parseNumber(f[0])), Kind: EntryBatch, Data: []byte(f[1])})
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func TestHostileMember(t *testing.T) {
 	}
 	kinds, committed := map[AlarmKind]int{}, 0
 	for seed := first; seed < first+uint64(n); seed++ {
-		h := &hostile{rng: rand.New(rand.NewPCG(seed, 3)), alarms: kinds}
+		h := &hostileCluster{rng: rand.New(rand.NewPCG(seed, 3)), alarms: kinds}
 		if err := h.run(); err != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestHostileMember -seed %d", seed, err, seed)
 		}
@@ -44,15 +44,15 @@ const (
 	hostileBytes = 40_000
 )
 
-type hostile struct {
+type hostileCluster struct {
 	rng     *rand.Rand
-	victims []*victim
+	victims []*hostileMember
 	net     []Message
 	seen    []Message // real messages, from which forged ones are derived
 	alarms  map[AlarmKind]int
 }
 
-type victim struct {
+type hostileMember struct {
 	id        ID
 	r         *Raft
 	disk      diskImage
@@ -61,7 +61,7 @@ type victim struct {
 	install   *SnapshotMeta
 }
 
-func (h *hostile) run() (err error) {
+func (h *hostileCluster) run() (err error) {
 	defer func() {
 		if x := recover(); x != nil {
 			err = fmt.Errorf("panic: %v\n%s", x, debug.Stack())
@@ -72,7 +72,7 @@ func (h *hostile) run() (err error) {
 		c.Members = append(c.Members, Member{ID: id, Role: Voter})
 	}
 	for id := ID(1); id < liar; id++ {
-		v := &victim{id: id, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(c)}}}
+		v := &hostileMember{id: id, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(c)}}}
 		h.victims = append(h.victims, v)
 		if err := h.boot(v); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (h *hostile) run() (err error) {
 			}
 		default:
 			for range 1 + h.rng.IntN(4) {
-				_ = v.r.Step(h.lie(v))
+				_ = v.r.Step(h.forgeMessage(v))
 			}
 		}
 		if err := h.drain(v); err != nil {
@@ -118,7 +118,7 @@ func (h *hostile) run() (err error) {
 	return nil
 }
 
-func (h *hostile) boot(v *victim) error {
+func (h *hostileCluster) boot(v *hostileMember) error {
 	r, err := New(Config{ID: v.id, Seed: h.rng.Uint64(), UncommittedBytesMax: 8000, EntryBytesMax: 4000, CompactKeepEntries: 2, SnapshotChunkBytes: 16,
 		PromiseMs: 200, LeaseMs: 100}, Initial{HardState: v.disk.hs, Snapshot: v.disk.snapshot, Entries: v.disk.entries, Applied: v.disk.snapshot.Index})
 	if err != nil {
@@ -129,14 +129,14 @@ func (h *hostile) boot(v *victim) error {
 	return h.drain(v)
 }
 
-func (h *hostile) compact(v *victim) {
+func (h *hostileCluster) compact(v *hostileMember) {
 	if c, term, ok := v.r.ConfigAt(v.applied); ok && v.install == nil && v.applied > v.disk.snapshot.Index {
 		v.disk.snapshot = SnapshotMeta{Index: v.applied, Term: term, Config: c, Bytes: 40}
 		v.r.Compact(v.disk.snapshot)
 	}
 }
 
-func (h *hostile) finish(v *victim) error {
+func (h *hostileCluster) finish(v *hostileMember) error {
 	meta := *v.install
 	v.install = nil
 	switch h.rng.IntN(4) {
@@ -152,7 +152,7 @@ func (h *hostile) finish(v *victim) error {
 	return nil
 }
 
-func (h *hostile) drain(v *victim) error {
+func (h *hostileCluster) drain(v *hostileMember) error {
 	for v.r.HasOutput() {
 		commit := v.r.commit
 		out := v.r.Output()
@@ -198,8 +198,8 @@ func (h *hostile) drain(v *victim) error {
 	return nil
 }
 
-// number returns either a random value close to its argument, or an extreme value.
-func (h *hostile) number(near uint64) uint64 {
+// nearOrExtreme returns either a random value close to its argument, or an extreme value.
+func (h *hostileCluster) nearOrExtreme(near uint64) uint64 {
 	switch h.rng.IntN(12) {
 	case 0:
 		return pick(h.rng, 0, 1, math.MaxUint64, math.MaxUint64-1, 1<<63, 1<<62, 1<<32, math.MaxUint32)
@@ -213,8 +213,8 @@ func (h *hostile) number(near uint64) uint64 {
 
 func pick(rng *rand.Rand, values ...uint64) uint64 { return values[rng.IntN(len(values))] }
 
-// lie forges a message to a member, by mutating a real message or from scratch.
-func (h *hostile) lie(v *victim) Message {
+// forgeMessage forges a message to a member, by mutating a real message or from scratch.
+func (h *hostileCluster) forgeMessage(v *hostileMember) Message {
 	r := v.r
 	m := Message{Kind: MessageKind(1 + h.rng.IntN(int(MsgTimeoutNow))), Term: r.term, LogIndex: r.log.last(), LogTerm: r.log.lastTerm(), Commit: r.commit}
 	if len(h.seen) > 0 && h.rng.IntN(3) > 0 {
@@ -226,11 +226,11 @@ func (h *hostile) lie(v *victim) Message {
 		m.From = ID(h.rng.IntN(7))
 	}
 	if h.rng.IntN(4) == 0 {
-		m.Term = Term(h.number(uint64(r.term)))
+		m.Term = Term(h.nearOrExtreme(uint64(r.term)))
 	}
 	for _, to := range []*uint64{(*uint64)(&m.LogIndex), (*uint64)(&m.LogTerm), (*uint64)(&m.Commit), (*uint64)(&m.Hint), (*uint64)(&m.HintTerm), &m.Stream, &m.Round, &m.Sent} {
 		if h.rng.IntN(3) == 0 {
-			*to = h.number(pick(h.rng, *to, uint64(r.log.last()), uint64(r.commit), uint64(r.log.base), uint64(r.term)))
+			*to = h.nearOrExtreme(pick(h.rng, *to, uint64(r.log.last()), uint64(r.commit), uint64(r.log.base), uint64(r.term)))
 		}
 	}
 	if p := r.progressOf(liar); p != nil && h.rng.IntN(2) == 0 {
@@ -250,7 +250,7 @@ func (h *hostile) lie(v *victim) Message {
 	return m
 }
 
-func (h *hostile) entries(m *Message) (out []Entry) {
+func (h *hostileCluster) entries(m *Message) (out []Entry) {
 	// Half of the time, make the term plausible so that the message is not rejected at once.
 	if h.rng.IntN(2) == 0 {
 		m.LogTerm = min(max(m.LogTerm, 1), m.Term)
@@ -259,7 +259,7 @@ func (h *hostile) entries(m *Message) (out []Entry) {
 	for range h.rng.IntN(6) {
 		span := uint32(1 + h.rng.IntN(3))
 		if h.rng.IntN(20) == 0 {
-			span = uint32(h.number(spanMax))
+			span = uint32(h.nearOrExtreme(spanMax))
 		}
 		term = min(m.Term, term+Term(h.rng.IntN(2)))
 		at += Index(span)
@@ -272,7 +272,7 @@ func (h *hostile) entries(m *Message) (out []Entry) {
 	return out
 }
 
-func (h *hostile) config() (c Configuration) {
+func (h *hostileCluster) config() (c Configuration) {
 	for id := ID(1); id < 8; id++ {
 		switch h.rng.IntN(5) {
 		case 0, 1:
@@ -286,7 +286,7 @@ func (h *hostile) config() (c Configuration) {
 	return c
 }
 
-func (h *hostile) chunk(v *victim, m *Message) *SnapshotChunk {
+func (h *hostileCluster) chunk(v *hostileMember, m *Message) *SnapshotChunk {
 	c := &SnapshotChunk{Meta: SnapshotMeta{Bytes: 40, Config: h.config()}}
 	if m.Snapshot != nil && h.rng.IntN(2) == 0 {
 		*c = *m.Snapshot
@@ -294,11 +294,11 @@ func (h *hostile) chunk(v *victim, m *Message) *SnapshotChunk {
 	if v.r.incoming.meta.Index != 0 && h.rng.IntN(2) == 0 {
 		c.Meta, c.Offset = v.r.incoming.meta, v.r.incoming.next
 	} else {
-		c.Meta.Index = Index(h.number(pick(h.rng, uint64(v.r.commit), uint64(v.r.log.last()), uint64(v.r.log.base), uint64(v.r.snapshot.Index))))
-		c.Meta.Term = Term(h.number(uint64(v.r.log.lastTerm())))
+		c.Meta.Index = Index(h.nearOrExtreme(pick(h.rng, uint64(v.r.commit), uint64(v.r.log.last()), uint64(v.r.log.base), uint64(v.r.snapshot.Index))))
+		c.Meta.Term = Term(h.nearOrExtreme(uint64(v.r.log.lastTerm())))
 	}
 	if h.rng.IntN(5) == 0 {
-		c.Meta.Bytes, c.Offset = h.number(c.Meta.Bytes), h.number(c.Offset)
+		c.Meta.Bytes, c.Offset = h.nearOrExtreme(c.Meta.Bytes), h.nearOrExtreme(c.Offset)
 	}
 	c.Length = uint32(min(c.Meta.Bytes-min(c.Meta.Bytes, c.Offset), uint64(pick(h.rng, 0, 16, 40))))
 	c.Data = slices.Repeat([]byte{7}, int(c.Length))

@@ -48,7 +48,7 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-func (a *actor) clock(w *world) uint64 { return uint64(float64(w.ms-a.started) * a.speed) }
+func (a *simMember) clock(w *world) uint64 { return uint64(float64(w.ms-a.started) * a.speed) }
 
 func (w *world) runLeases() (err error) {
 	defer func() {
@@ -63,12 +63,12 @@ func (w *world) runLeases() (err error) {
 	}
 	for range leaseSeconds * 1000 {
 		w.step++
-		w.millisecond()
+		w.advanceMillisecond()
 	}
 	return nil
 }
 
-func (w *world) millisecond() {
+func (w *world) advanceMillisecond() {
 	w.ms++
 	net := w.net
 	w.net = nil
@@ -83,7 +83,7 @@ func (w *world) millisecond() {
 	}
 	for _, a := range w.actors {
 		if a.asleep <= w.ms {
-			w.live(a)
+			w.advanceMember(a)
 		}
 	}
 	l := w.leader()
@@ -104,8 +104,8 @@ func (w *world) millisecond() {
 	}
 }
 
-// live advances a member by one millisecond.
-func (w *world) live(a *actor) {
+// advanceMember advances a member by one millisecond.
+func (w *world) advanceMember(a *simMember) {
 	before := a.r.time / leaseTickMs
 	a.r.SetTime(a.clock(w))
 	if a.r.time/leaseTickMs > before {
@@ -138,7 +138,7 @@ func (w *world) live(a *actor) {
 // depose makes the other members believe that the leader l is gone, so that they want to elect a
 // new one. Each of them has promised not to vote until l's lease has ended. Only that promise
 // prevents a new leader from being elected while l still serves reads.
-func (w *world) depose(l *actor) {
+func (w *world) depose(l *simMember) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil
 	if handsOver {

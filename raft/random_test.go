@@ -81,7 +81,7 @@ func (d *diskImage) dropTo(i Index) {
 	}
 }
 
-type actor struct {
+type simMember struct {
 	id      ID
 	r       *Raft
 	disk    diskImage
@@ -115,7 +115,7 @@ type entryKey struct {
 
 type world struct {
 	rng       *rand.Rand
-	actors    []*actor
+	actors    []*simMember
 	net       []Message
 	cut       map[[2]ID]bool
 	leaders   map[Term]ID
@@ -145,7 +145,7 @@ func newWorld(seed uint64) *world {
 		c.Members = append(c.Members, Member{ID: ID(i), Role: Voter})
 	}
 	for i := 1; i <= voters+3; i++ {
-		a := &actor{id: ID(i), bytes: map[Index][]byte{}, lossy: lossy}
+		a := &simMember{id: ID(i), bytes: map[Index][]byte{}, lossy: lossy}
 		if i <= voters {
 			a.disk.hs = HardState{Term: 1, Commit: 1}
 			a.disk.entries = []Entry{Bootstrap(c)}
@@ -168,7 +168,7 @@ type failure struct{ error }
 
 func (w *world) fail(format string, args ...any) { panic(failure{fmt.Errorf(format, args...)}) }
 
-func (w *world) boot(a *actor, untrusted bool) {
+func (w *world) boot(a *simMember, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
 		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
 	a.started = w.ms
@@ -210,16 +210,16 @@ func (w *world) run(n int) (err error) {
 	}()
 	for range n {
 		w.step++
-		w.event()
+		w.randomEvent()
 	}
 	w.heal()
 	return nil
 }
 
-func (w *world) any() *actor { return w.actors[w.rng.IntN(len(w.actors))] }
+func (w *world) randomMember() *simMember { return w.actors[w.rng.IntN(len(w.actors))] }
 
-func (w *world) event() {
-	a := w.any()
+func (w *world) randomEvent() {
+	a := w.randomMember()
 	// With every third seed, occasionally force elections.
 	if w.seed%3 == 0 && w.rng.IntN(40) == 0 {
 		w.campaignTogether()
@@ -243,28 +243,28 @@ func (w *world) event() {
 		id := a.r.Read()
 		a.reads[id] = w.top
 	case x < 950:
-		if b := w.unsaved(); b != nil && w.rng.IntN(2) == 0 {
+		if b := w.unsavedMember(); b != nil && w.rng.IntN(2) == 0 {
 			a = b
 		}
 		w.crash(a)
 	case x < 962:
 		w.snapshot(a)
 	case x < 970:
-		if a.r.Transfer(w.any().id) == nil {
+		if a.r.Transfer(w.randomMember().id) == nil {
 			w.sometimes["transfer"]++
 		}
 	case x < 974:
-		a.r.LostPeer(w.any().id)
+		a.r.LostPeer(w.randomMember().id)
 	case x < 978:
 		w.campaignTogether()
 	case x < 979:
-		if a.install == nil && a.applied > 0 && !slices.ContainsFunc(w.actors, outOfOrder) {
+		if a.install == nil && a.applied > 0 && !slices.ContainsFunc(w.actors, isDamaged) {
 			w.sometimes["refetch"]++
 			w.log("%d refetches from %d on", a.id, a.applied)
 			a.r.Refetch()
 		}
 	case x < 985:
-		k := [2]ID{a.id, w.any().id}
+		k := [2]ID{a.id, w.randomMember().id}
 		w.cut[k] = !w.cut[k]
 	case x < 988:
 		clear(w.cut)
@@ -274,16 +274,17 @@ func (w *world) event() {
 	if a.install != nil && w.rng.IntN(3) == 0 {
 		w.finishInstall(a)
 	}
-	w.serveWish(a)
+	w.snapshotIfRequested(a)
 	w.drain(a)
 }
 
-// outOfOrder reports whether a member is damaged: either its state is corrupt, or it may have lost
+// isDamaged reports whether a member is damaged: either its state is corrupt, or it may have lost
 // log entries. The simulation damages only one member at a time, so that the others can repair it.
-func outOfOrder(a *actor) bool { return a.r.Refetching() || a.r.distrust.active }
+func isDamaged(a *simMember) bool { return a.r.Refetching() || a.r.distrust.active }
 
-// serveWish makes the given member take a snapshot, if one of its followers is waiting for one.
-func (w *world) serveWish(a *actor) {
+// snapshotIfRequested makes the given member take a snapshot, if one of its followers is waiting
+// for one.
+func (w *world) snapshotIfRequested(a *simMember) {
 	if i := a.r.SnapshotWanted(); i != 0 && a.applied >= i {
 		w.snapshot(a)
 	}
@@ -294,7 +295,7 @@ func (w *world) serveWish(a *actor) {
 // so terms change quickly. Raft must be safe without either of those precautions.
 func (w *world) campaignTogether() {
 	for range 1 + w.rng.IntN(2) {
-		if a := w.any(); a.r.State() != Leader && a.r.mayCampaign() {
+		if a := w.randomMember(); a.r.State() != Leader && a.r.mayCampaign() {
 			// Sometimes cut the link to the leader first, so that it does not learn of the
 			// election.
 			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 {
@@ -306,8 +307,8 @@ func (w *world) campaignTogether() {
 	}
 }
 
-// unsaved returns a member whose term or vote is not durable.
-func (w *world) unsaved() *actor {
+// unsavedMember returns a member whose term or vote is not durable.
+func (w *world) unsavedMember() *simMember {
 	for _, a := range w.actors {
 		if a.r.termLSN > a.written {
 			return a
@@ -347,7 +348,7 @@ func (w *world) deliver(m Message) {
 }
 
 // writeSome makes a few of the member's pending saves durable, and sometimes reports that to Raft.
-func (w *world) writeSome(a *actor) {
+func (w *world) writeSome(a *simMember) {
 	for n := w.rng.IntN(3); n >= 0 && len(a.saves) > 0; n-- {
 		a.disk.write(a.saves[0])
 		a.written = a.saves[0].LSN
@@ -360,7 +361,7 @@ func (w *world) writeSome(a *actor) {
 }
 
 // release sends the messages whose Save is durable.
-func (w *world) release(a *actor) {
+func (w *world) release(a *simMember) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
 			return false
@@ -374,7 +375,7 @@ func (w *world) release(a *actor) {
 	}
 }
 
-func (w *world) propose(a *actor) {
+func (w *world) propose(a *simMember) {
 	if w.rng.IntN(3) > 0 {
 		if l := w.leader(); l != nil {
 			a = l
@@ -394,7 +395,7 @@ func (w *world) propose(a *actor) {
 }
 
 // leader returns the leader of the highest term.
-func (w *world) leader() (l *actor) {
+func (w *world) leader() (l *simMember) {
 	for _, a := range w.actors {
 		if a.r.State() == Leader && (l == nil || a.r.Term() > l.r.Term()) {
 			l = a
@@ -403,9 +404,9 @@ func (w *world) leader() (l *actor) {
 	return l
 }
 
-func (w *world) crash(a *actor) {
+func (w *world) crash(a *simMember) {
 	untrusted := a.r.distrust.active
-	if a.lossy && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.actors, outOfOrder) &&
+	if a.lossy && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.actors, isDamaged) &&
 		!a.r.config().config.OnlyVoter(a.id) && len(a.disk.entries) > 0 {
 		// The member loses some entries that it had reported as durable. It keeps its vote, which
 		// is synced in every durability mode.
@@ -424,7 +425,7 @@ func (w *world) crash(a *actor) {
 	w.boot(a, untrusted)
 }
 
-func (w *world) snapshot(a *actor) {
+func (w *world) snapshot(a *simMember) {
 	if a.install != nil || a.applied <= a.disk.snapshot.Index || a.r.Refetching() {
 		return
 	}
@@ -441,7 +442,7 @@ func (w *world) snapshot(a *actor) {
 	w.sometimes["compacted"]++
 }
 
-func (w *world) keepFile(a *actor, meta SnapshotMeta, file []byte) {
+func (w *world) keepFile(a *simMember, meta SnapshotMeta, file []byte) {
 	a.disk.snapshot, a.disk.file = meta, file
 	a.files = append(a.files, meta)
 	a.bytes[meta.Index] = file
@@ -451,7 +452,7 @@ func (w *world) keepFile(a *actor, meta SnapshotMeta, file []byte) {
 	}
 }
 
-func (w *world) finishInstall(a *actor) {
+func (w *world) finishInstall(a *simMember) {
 	meta := *a.install
 	a.install = nil
 	if w.faults && w.rng.IntN(5) == 0 {
@@ -487,7 +488,7 @@ func (w *world) reconfigure() {
 	if l == nil {
 		return
 	}
-	id := func() ID { return w.any().id }
+	id := func() ID { return w.randomMember().id }
 	var c ConfigChange
 	for n := w.rng.IntN(2); n >= 0; n-- {
 		switch w.rng.IntN(4) {
@@ -527,7 +528,7 @@ func (w *world) reconfigure() {
 }
 
 // drain executes a member's Outputs and checks their invariants.
-func (w *world) drain(a *actor) {
+func (w *world) drain(a *simMember) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
 		for _, n := range out.Notes {
@@ -541,7 +542,7 @@ func (w *world) drain(a *actor) {
 		}
 		w.save(a, out.Save)
 		for _, m := range out.Messages {
-			if m.Kind == MsgSnapshot && !w.fill(a, &m) {
+			if m.Kind == MsgSnapshot && !w.fillChunk(a, &m) {
 				continue
 			}
 			a.waiting = append(a.waiting, m)
@@ -592,7 +593,7 @@ func (w *world) drain(a *actor) {
 	}
 }
 
-func (w *world) save(a *actor, s Save) {
+func (w *world) save(a *simMember, s Save) {
 	if s.Empty() {
 		return
 	}
@@ -621,7 +622,7 @@ func (w *world) save(a *actor, s Save) {
 	a.saves = append(a.saves, s)
 }
 
-func (w *world) fill(a *actor, m *Message) bool {
+func (w *world) fillChunk(a *simMember, m *Message) bool {
 	c := *m.Snapshot
 	if c.Length == 0 {
 		return true
@@ -635,7 +636,7 @@ func (w *world) fill(a *actor, m *Message) bool {
 	return true
 }
 
-func (w *world) apply(a *actor, entries []Entry) {
+func (w *world) apply(a *simMember, entries []Entry) {
 	for _, e := range entries {
 		if e.First() != a.applied+1 {
 			w.fail("%d applies %v after %d", a.id, e, a.applied)
@@ -662,7 +663,7 @@ func (w *world) apply(a *actor, entries []Entry) {
 }
 
 // check verifies the invariants that must hold after every event.
-func (w *world) check(a *actor) {
+func (w *world) check(a *simMember) {
 	r := a.r
 	if r.commit < a.commit {
 		w.fail("%d's commit fell from %d to %d", a.id, a.commit, r.commit)
@@ -709,10 +710,10 @@ func (w *world) heal() {
 			w.ms += 3
 			a.r.SetTime(a.clock(w))
 			a.r.Tick()
-			w.serveWish(a)
+			w.snapshotIfRequested(a)
 			// A leader whose state is corrupt must transfer leadership before it can be repaired.
 			if a.r.Refetching() && a.r.State() == Leader {
-				_ = a.r.Transfer(w.any().id)
+				_ = a.r.Transfer(w.randomMember().id)
 			}
 			w.drain(a)
 		}

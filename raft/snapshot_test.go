@@ -43,10 +43,10 @@ func TestCompactedWaitsForTheDisk(t *testing.T) {
 // because the older snapshot's file may be corrupt. It does so even if it still has all the log
 // entries that follow the older snapshot (scenario 77 in docs/EVIDENCE.md).
 func TestStuckTransfer(t *testing.T) {
-	p := &play{}
+	p := &transcriptCluster{}
 	play := func(lines ...string) {
 		for _, line := range lines {
-			p.safely(line)
+			p.runRecovering(line)
 		}
 	}
 	play("cluster voters=1,2,3 hold-bytes=100", "campaign 1", "settle", "propose 1 a", "propose 1 b", "drop 3", "settle", "snapshot 1", "lost 1 3",

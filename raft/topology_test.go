@@ -33,16 +33,16 @@ func TestTopologies(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(20) {
-				settled(t, seed, c.voters, c.first, c.link, c.leads)
+				simulateTopology(t, seed, c.voters, c.first, c.link, c.leads)
 			}
 		})
 	}
 }
 
-// settled simulates a cluster of the given number of voters, in which the member "first" starts as
-// the leader. It then permanently cuts every connection for which the function link returns false.
-// One of the members in leads must become the leader and remain so.
-func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
+// simulateTopology simulates a cluster of the given number of voters, in which the member "first"
+// starts as the leader. It then permanently cuts every connection for which the function link
+// returns false. One of the members in leads must become the leader and remain so.
+func simulateTopology(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
 	t.Helper()
 	w := newWorld(seed)
 	w.faults = false
@@ -52,7 +52,7 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	}
 	w.actors = nil
 	for i := range voters {
-		w.actors = append(w.actors, &actor{id: ID(i + 1)})
+		w.actors = append(w.actors, &simMember{id: ID(i + 1)})
 	}
 	clear(w.committed)
 	clear(w.leaders)
@@ -60,11 +60,11 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	clear(w.prevTerm)
 	w.top, w.net = 0, nil
 	for _, a := range w.actors {
-		*a = actor{id: a.id, bytes: map[Index][]byte{}, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(config)}}}
+		*a = simMember{id: a.id, bytes: map[Index][]byte{}, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(config)}}}
 		w.boot(a, false)
 	}
 	w.actors[first-1].r.campaign()
-	w.turns(1)
+	w.runTicks(1)
 	if l := w.leader(); l == nil || l.id != first {
 		t.Fatalf("seed %d: %d does not lead at the start", seed, first)
 	}
@@ -73,7 +73,7 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 			w.cut[[2]ID{a.id, b.id}] = !link(a.id, b.id)
 		}
 	}
-	w.turns(300)
+	w.runTicks(300)
 	l := w.leader()
 	if l == nil || !slices.Contains(leads, l.id) {
 		t.Fatalf("seed %d: after 300 ticks the leader is not one of %v: %+v", seed, leads, l)
@@ -81,7 +81,7 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	term, commit := l.r.Term(), l.r.Commit()
 	for range 10 {
 		w.propose(l)
-		w.turns(30)
+		w.runTicks(30)
 	}
 	if now := w.leader(); now != l || l.r.Term() != term {
 		t.Errorf("seed %d: %d led term %d, now %d leads term %d", seed, l.id, term, now.id, now.r.Term())
@@ -91,14 +91,14 @@ func settled(t *testing.T, seed uint64, voters int, first ID, link func(from, to
 	}
 }
 
-// turns advances the simulation by n ticks, and delivers all messages after each tick.
-func (w *world) turns(n int) {
+// runTicks advances the simulation by n ticks, and delivers all messages after each tick.
+func (w *world) runTicks(n int) {
 	for range n {
 		for _, i := range w.rng.Perm(len(w.actors)) {
 			a := w.actors[i]
 			a.r.Tick()
 			w.drain(a)
-			for len(w.net) > 0 || slices.ContainsFunc(w.actors, func(a *actor) bool { return len(a.saves) > 0 }) {
+			for len(w.net) > 0 || slices.ContainsFunc(w.actors, func(a *simMember) bool { return len(a.saves) > 0 }) {
 				for _, a := range w.actors {
 					for len(a.saves) > 0 {
 						w.writeSome(a)

@@ -13,10 +13,10 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// meet runs the handshake over a pipe. One side calls Dial with the credentials in dial, and its
-// results are d and derr. The other side calls Accept with keys and find, and its results are a and
-// aerr.
-func meet(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
+// runHandshake runs the handshake over a pipe. One side calls Dial with the credentials in dial,
+// and its results are d and derr. The other side calls Accept with keys and find, and its results
+// are a and aerr.
+func runHandshake(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
 	t.Helper()
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
@@ -50,7 +50,7 @@ func TestKeys(t *testing.T) {
 		{"another key", Keys{one}, Keys{two}, WrongKey},
 		{"two others", Keys{one, three}, Keys{two}, WrongKey},
 	} {
-		d, a, derr, aerr := meet(t, Credentials{Keys: c.dial}, c.accept, nil)
+		d, a, derr, aerr := runHandshake(t, Credentials{Keys: c.dial}, c.accept, nil)
 		if !errors.Is(derr, c.err) || !errors.Is(aerr, c.err) {
 			t.Errorf("%s: dial %v, accept %v, want %v", c.what, derr, aerr, c.err)
 		}
@@ -64,7 +64,7 @@ func TestKeys(t *testing.T) {
 	}
 	// Holds reports whether a connection authenticated with any of the given keys. Nodes use it to
 	// close the connections that depend on a removed key.
-	d, a, _, _ := meet(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
+	d, a, _, _ := runHandshake(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
 	if !a.Holds(Keys{two}) || a.Holds(Keys{three}) || d.Holds(Keys{two}) || !d.Holds(Keys{one, two}) {
 		t.Error("which keys a connection has proven")
 	}
@@ -79,18 +79,18 @@ func TestUsers(t *testing.T) {
 		}
 		return known, nil
 	}
-	d, a, derr, aerr := meet(t, Credentials{User: "anna", Secret: secret}, Keys{NewKey()}, find)
+	d, a, derr, aerr := runHandshake(t, Credentials{User: "anna", Secret: secret}, Keys{NewKey()}, find)
 	if derr != nil || aerr != nil || a.User != "anna" || !d.Holds(nil) || !a.Holds(nil) {
 		t.Fatal(derr, aerr)
 	}
 	for _, c := range []Credentials{{User: "anna", Secret: NewSecret()}, {User: "otto", Secret: secret}} {
-		if _, _, derr, aerr = meet(t, c, Keys{NewKey()}, find); !errors.Is(derr, WrongLogin) || !errors.Is(aerr, WrongLogin) {
+		if _, _, derr, aerr = runHandshake(t, c, Keys{NewKey()}, find); !errors.Is(derr, WrongLogin) || !errors.Is(aerr, WrongLogin) {
 			t.Error(derr, aerr)
 		}
 	}
 	// The client rejects a node that accepts the login but can't prove that it knows the user's
 	// secret.
-	_, _, derr, _ = meet(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
+	_, _, derr, _ = runHandshake(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
 	if !errors.Is(derr, ErrNotProven) {
 		t.Error(derr)
 	}
@@ -99,7 +99,7 @@ func TestUsers(t *testing.T) {
 // Close writes nothing, so it can't block on a peer that does not read.
 func TestCloseDoesNotBlock(t *testing.T) {
 	key := NewKey()
-	d, a, _, _ := meet(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
+	d, a, _, _ := runHandshake(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
 	go d.Close()
 	if written, _ := io.ReadAll(a.NetConn()); len(written) > 0 {
 		t.Errorf("Close has written %x", written)

@@ -42,9 +42,9 @@ func TestPreamble(t *testing.T) {
 	}
 }
 
-// stream returns frames of random lengths, and their encoding as one byte stream. Some frames are
-// far larger than a Reader's buffer.
-func stream(seed uint64) (frames [][]byte, b []byte) {
+// randomFrameStream returns frames of random lengths, and their encoding as one byte stream. Some
+// frames are far larger than a Reader's buffer.
+func randomFrameStream(seed uint64) (frames [][]byte, b []byte) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for range 60 {
 		n := 1 + r.IntN(1<<r.IntN(19))
@@ -60,23 +60,23 @@ func stream(seed uint64) (frames [][]byte, b []byte) {
 	return frames, b
 }
 
-// scattered is a reader that returns pieces of random size.
-type scattered struct {
+// shortReader is a reader that returns pieces of random size.
+type shortReader struct {
 	r    *rand.Rand
 	from io.Reader
 }
 
-func (s scattered) Read(p []byte) (int, error) {
+func (s shortReader) Read(p []byte) (int, error) {
 	return s.from.Read(p[:1+s.r.IntN(min(len(p), 1<<s.r.IntN(17)))])
 }
 
 // However the stream is split, the reader returns the same frames, and later reads do not modify them.
 func TestReader(t *testing.T) {
 	for seed := range uint64(30) {
-		want, b := stream(seed)
+		want, b := randomFrameStream(seed)
 		for name, src := range map[string]io.Reader{
 			"whole":     bytes.NewReader(b),
-			"scattered": scattered{rand.New(rand.NewPCG(seed, 2)), bytes.NewReader(b)},
+			"scattered": shortReader{rand.New(rand.NewPCG(seed, 2)), bytes.NewReader(b)},
 			"early EOF": iotest.DataErrReader(bytes.NewReader(b)),
 		} {
 			r := NewReader(src, FrameBytesMax)
@@ -106,7 +106,7 @@ func TestReader(t *testing.T) {
 }
 
 func TestReaderErrors(t *testing.T) {
-	_, b := stream(3)
+	_, b := randomFrameStream(3)
 	for _, n := range []int{1, 3, 4, 5, len(b) - 1} {
 		r := NewReader(bytes.NewReader(b[:n]), FrameBytesMax)
 		var err error
@@ -160,7 +160,7 @@ func TestReaderSetMax(t *testing.T) {
 func TestReaderMemory(t *testing.T) {
 	in := binary.LittleEndian.AppendUint32(nil, FrameBytesMax)
 	in = append(in, make([]byte, 10_000)...) // more data than the Reader's first buffer holds
-	got := allocated(func() {
+	got := allocatedBytes(func() {
 		if _, err := NewReader(bytes.NewReader(in), FrameBytesMax).Next(); err != io.ErrUnexpectedEOF {
 			t.Error(err)
 		}
@@ -172,7 +172,7 @@ func TestReaderMemory(t *testing.T) {
 	for range 100_000 {
 		b = append(b, 5, 0, 0, 0, 1, 2, 3, 4, 5)
 	}
-	got = allocated(func() {
+	got = allocatedBytes(func() {
 		r := NewReader(bytes.NewReader(b), FrameBytesMax)
 		for range 100_000 {
 			if _, err := r.Next(); err != nil {

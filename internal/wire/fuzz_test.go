@@ -48,7 +48,7 @@ func fuzzForms(f *testing.F, names ...string) {
 					t.Fatalf("%+v has no message", decoded)
 				}
 			}
-			if again, err := form.decode(form.append(nil, v)); err != nil || !same(again, v) {
+			if again, err := form.decode(form.append(nil, v)); err != nil || !deepEqual(again, v) {
 				t.Fatalf("%s: %+v came back as %+v, %v", form.name, v, again, err)
 			}
 		}

@@ -63,11 +63,11 @@ func forms() []form {
 				return Welcome{int(r.Uint32N(300)), randomName(r), randomName(r), raft.ID(randomUint(r)), randomName(r), randomUint(r)}
 			},
 			func(b []byte, v any) []byte { return AppendWelcome(b, v.(Welcome)) },
-			func(f []byte) (any, error) { return wrap(DecodeWelcome(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeWelcome(f)) }},
 		{"request",
 			func(r *rand.Rand) any { return randomRequest(r) },
 			func(b []byte, v any) []byte { return AppendRequest(b, v.(Request)) },
-			func(f []byte) (any, error) { return wrap(DecodeRequest(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeRequest(f)) }},
 		{"reply",
 			func(r *rand.Rand) any { return replyValue{randomUint(r), randomResult(r)} },
 			func(b []byte, v any) []byte {
@@ -78,18 +78,18 @@ func forms() []form {
 		{"refuse",
 			func(r *rand.Rand) any { return Refusal{randomUint(r), randomName(r)} },
 			func(b []byte, v any) []byte { return AppendRefuse(b, v.(Refusal)) },
-			func(f []byte) (any, error) { return wrap(DecodeRefuse(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeRefuse(f)) }},
 		{"member-change",
 			func(r *rand.Rand) any { return raft.ConfigChange{Promote: randomIDs(r), Remove: randomIDs(r)} },
 			func(b []byte, v any) []byte {
 				c := v.(raft.ConfigChange)
 				return AppendMemberChange(b, c.Promote, c.Remove)
 			},
-			func(f []byte) (any, error) { return wrap(DecodeMemberChange(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeMemberChange(f)) }},
 		{"transfer",
 			func(r *rand.Rand) any { return raft.ID(randomUint(r)) },
 			func(b []byte, v any) []byte { return AppendTransfer(b, v.(raft.ID)) },
-			func(f []byte) (any, error) { return wrap(DecodeTransfer(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeTransfer(f)) }},
 		{"watch",
 			func(r *rand.Rand) any {
 				if r.UintN(2) == 0 {
@@ -98,7 +98,7 @@ func forms() []form {
 				return Watch{Topic: "t" + randomName(r), Start: r.Uint64N(3), After: randomUint(r)}
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
-			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeWatch(f)) }},
 		{"watch-options",
 			func(r *rand.Rand) any {
 				return Watch{Object: randomName(r), Keys: randomArray(r), WatchOptions: WatchOptions{
@@ -107,14 +107,14 @@ func forms() []form {
 				}}
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
-			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeWatch(f)) }},
 		{"watch-query",
 			func(r *rand.Rand) any {
 				options := []WatchOptions{{}, {Signals: true}, {Stop: 1 + r.Uint64N(1000)}, {Sync: randomUint(r), Only: 1 + r.Uint64N(1000)}}
 				return Watch{Object: randomName(r), Method: "m", Args: randomArray(r), WatchOptions: options[r.IntN(len(options))]}
 			},
 			func(b []byte, v any) []byte { return AppendWatch(b, v.(Watch)) },
-			func(f []byte) (any, error) { return wrap(DecodeWatch(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeWatch(f)) }},
 		{"result",
 			func(r *rand.Rand) any { return replyValue{randomUint(r), randomResult(r)} },
 			func(b []byte, v any) []byte {
@@ -129,7 +129,7 @@ func forms() []form {
 		{"progress",
 			func(r *rand.Rand) any { return Progress{randomUint(r), randomUint(r), randomUint(r), randomUint(r)} },
 			func(b []byte, v any) []byte { return AppendProgress(b, v.(Progress)) },
-			func(f []byte) (any, error) { return wrap(DecodeProgress(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeProgress(f)) }},
 		{"change",
 			func(r *rand.Rand) any {
 				c := changeValue{Request: randomUint(r), Index: randomUint(r)}
@@ -162,11 +162,11 @@ func forms() []form {
 				return p
 			},
 			func(b []byte, v any) []byte { return AppendReplay(b, v.(Replay)) },
-			func(f []byte) (any, error) { return wrap(DecodeReplay(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeReplay(f)) }},
 		{"watch-end",
 			func(r *rand.Rand) any { return WatchEnd{randomUint(r), randomUint(r), 1 + r.Uint64N(endMax)} },
 			func(b []byte, v any) []byte { return AppendWatchEnd(b, v.(WatchEnd)) },
-			func(f []byte) (any, error) { return wrap(DecodeWatchEnd(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodeWatchEnd(f)) }},
 		{"alive",
 			func(*rand.Rand) any { return nil },
 			func(b []byte, _ any) []byte { return AppendAlive(b) },
@@ -176,11 +176,11 @@ func forms() []form {
 				return PeerHello{Versions{int(r.Uint32N(300)), int(r.Uint32N(300))}, randomName(r), raft.ID(randomUint(r)), raft.ID(randomUint(r)), randomName(r), randomName(r), randomUint(r), r.IntN(2) == 0}
 			},
 			func(b []byte, v any) []byte { return AppendPeerHello(b, v.(PeerHello)) },
-			func(f []byte) (any, error) { return wrap(DecodePeerHello(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodePeerHello(f)) }},
 		{"peer-welcome",
 			func(r *rand.Rand) any { return int(r.Uint32N(300)) },
 			func(b []byte, v any) []byte { return AppendPeerWelcome(b, v.(int)) },
-			func(f []byte) (any, error) { return wrap(DecodePeerWelcome(f)) }},
+			func(f []byte) (any, error) { return asAny(DecodePeerWelcome(f)) }},
 		peerForm("raft", func(r *rand.Rand) PeerMessage { return PeerMessage{Raft: randomMessage(r)} }),
 		peerForm("forward", func(r *rand.Rand) PeerMessage {
 			q := randomRequest(r)
@@ -214,13 +214,13 @@ func peerForm(name string, random func(*rand.Rand) PeerMessage) form {
 	return form{name,
 		func(r *rand.Rand) any { return random(r) },
 		func(b []byte, v any) []byte { return AppendPeer(b, v.(PeerMessage)) },
-		func(f []byte) (any, error) { return wrap(DecodePeer(f)) },
+		func(f []byte) (any, error) { return asAny(DecodePeer(f)) },
 	}
 }
 
-func wrap[T any](v T, err error) (any, error) { return v, err }
+func asAny[T any](v T, err error) (any, error) { return v, err }
 
-func same(a, b any) bool { return reflect.DeepEqual(a, b) }
+func deepEqual(a, b any) bool { return reflect.DeepEqual(a, b) }
 
 func randomUint(r *rand.Rand) uint64 { return r.Uint64() >> r.UintN(64) }
 

@@ -28,7 +28,7 @@ func TestRoundTrip(t *testing.T) {
 				if err != nil {
 					t.Fatalf("seed %d: %+v: %v", seed, v, err)
 				}
-				if !same(got, v) {
+				if !deepEqual(got, v) {
 					t.Fatalf("seed %d:\n got %+v\nwant %+v", seed, got, v)
 				}
 			}
@@ -67,7 +67,7 @@ func TestChangedBytes(t *testing.T) {
 					c := append([]byte(nil), frame...)
 					c[r.IntN(len(c))] = byte(r.Uint32())
 					if v, err := f.decode(c); err == nil && f.name != "hello" {
-						if again, err := f.decode(f.append(nil, v)); err != nil || !same(again, v) {
+						if again, err := f.decode(f.append(nil, v)); err != nil || !deepEqual(again, v) {
 							t.Fatalf("seed %d: %x: %+v came back as %+v, %v", seed, c, v, again, err)
 						}
 					}
@@ -229,8 +229,8 @@ func TestAppendEntriesGap(t *testing.T) {
 	AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend, LogIndex: 7, Entries: []raft.Entry{{Index: 9, Span: 1, Kind: raft.EntryBatch}}}})
 }
 
-// allocated returns the number of bytes that f allocates.
-func allocated(f func()) uint64 {
+// allocatedBytes returns the number of bytes that f allocates.
+func allocatedBytes(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -245,7 +245,7 @@ func TestHostileLengths(t *testing.T) {
 	claim := append(append([]byte(nil), head...), 0xdd, 0x04, 0, 0, 0)
 	// Add one byte per declared entry, so that the length is plausible although no entry is valid.
 	claim = append(claim, make([]byte, 0x4000000)...)
-	got := allocated(func() {
+	got := allocatedBytes(func() {
 		if _, err := DecodePeer(claim); err == nil {
 			t.Error("accepted")
 		}
@@ -262,7 +262,7 @@ func TestNodeStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := decodeStatus(b)
-	if err != nil || !same(got, s) {
+	if err != nil || !deepEqual(got, s) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for n := range b {
@@ -314,7 +314,7 @@ func FuzzDecodePeer(f *testing.F) {
 			return
 		}
 		again, err := DecodePeer(AppendPeer(nil, m))
-		if err != nil || !same(again, m) {
+		if err != nil || !deepEqual(again, m) {
 			t.Fatalf("%+v came back as %+v, %v", m, again, err)
 		}
 	})
@@ -330,7 +330,7 @@ func FuzzDecodeRequest(f *testing.F) {
 			return
 		}
 		again, err := DecodeRequest(AppendRequest(nil, q))
-		if err != nil || !same(again, q) {
+		if err != nil || !deepEqual(again, q) {
 			t.Fatalf("%+v came back as %+v, %v", q, again, err)
 		}
 	})

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// sample describes a file in a directory of backups.
-type sample struct {
+// sampleFile describes a file in a directory of backups.
+type sampleFile struct {
 	file    string
 	hour    int // the hour of the file's modification time
 	index   uint64
@@ -19,13 +19,13 @@ type sample struct {
 	removed []raft.ID
 }
 
-// generated returns a sample that is named like a scheduled backup. It contains member 1 if cluster
-// is ours, and member 2 if cluster is theirs.
-func generated(cluster string, hour int, index uint64) sample {
-	return sample{file: named(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
+// scheduledSample returns a sample that is named like a scheduled backup. It contains member 1 if
+// cluster is ours, and member 2 if cluster is theirs.
+func scheduledSample(cluster string, hour int, index uint64) sampleFile {
+	return sampleFile{file: backupName(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
 }
 
-func (s sample) write(t *testing.T, dir Dir) {
+func (s sampleFile) write(t *testing.T, dir Dir) {
 	path := dir.Location(s.file)
 	err := os.WriteFile(path, nil, 0o600)
 	if s.member != 0 {
@@ -42,30 +42,30 @@ func (s sample) write(t *testing.T, dir Dir) {
 
 func TestChoose(t *testing.T) {
 	for name, c := range map[string]struct {
-		files     []sample // the first file is the one that should be chosen
+		files     []sampleFile // the first file is the one that should be chosen
 		clusters  int
 		ambiguous bool
 		ignored   int
 	}{
-		"by index, whatever the clock said": {files: []sample{generated(ours, 1, 10), generated(ours, 9000, 9)}, clusters: 1},
-		"a restored cluster":                {files: []sample{generated(theirs, 3, 9001), generated(theirs, 2, 9000), generated(ours, 1, 10)}, clusters: 2},
-		"a cluster bootstrapped empty":      {files: []sample{generated(theirs, 2, 3), generated(ours, 1, 10)}, clusters: 2, ambiguous: true},
-		"after a drill":                     {files: []sample{generated(ours, 3, 20), generated(theirs, 2, 9000), generated(ours, 1, 10)}, clusters: 2, ambiguous: true},
-		"a drill that lasted":               {files: []sample{generated(theirs, 4, 9001), generated(ours, 3, 20), generated(theirs, 2, 9000)}, clusters: 2, ambiguous: true},
+		"by index, whatever the clock said": {files: []sampleFile{scheduledSample(ours, 1, 10), scheduledSample(ours, 9000, 9)}, clusters: 1},
+		"a restored cluster":                {files: []sampleFile{scheduledSample(theirs, 3, 9001), scheduledSample(theirs, 2, 9000), scheduledSample(ours, 1, 10)}, clusters: 2},
+		"a cluster bootstrapped empty":      {files: []sampleFile{scheduledSample(theirs, 2, 3), scheduledSample(ours, 1, 10)}, clusters: 2, ambiguous: true},
+		"after a drill":                     {files: []sampleFile{scheduledSample(ours, 3, 20), scheduledSample(theirs, 2, 9000), scheduledSample(ours, 1, 10)}, clusters: 2, ambiguous: true},
+		"a drill that lasted":               {files: []sampleFile{scheduledSample(theirs, 4, 9001), scheduledSample(ours, 3, 20), scheduledSample(theirs, 2, 9000)}, clusters: 2, ambiguous: true},
 
-		"an old custom name, copied later":    {files: []sample{generated(ours, 1, 10), {"old.snap", 5, 9, 1, nil}}, clusters: 1},
-		"a new custom name with an old time":  {files: []sample{{"new.snap", -5, 11, 1, nil}, generated(ours, 1, 10)}, clusters: 1},
-		"a custom name without the suffix":    {files: []sample{{"nightly", 2, 11, 1, nil}, generated(ours, 1, 10)}, clusters: 1},
-		"only custom names":                   {files: []sample{{"a.snap", 1, 11, 1, nil}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
-		"custom names, all members replaced":  {files: []sample{{"a.snap", 1, 11, 3, []raft.ID{1}}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
-		"a custom name of an earlier cluster": {files: []sample{generated(ours, 1, 9000), {"old.snap", -5, 9, 2, nil}}, clusters: 2},
-		"the same, copied later":              {files: []sample{{"old.snap", 5, 9, 2, nil}, generated(ours, 1, 9000)}, clusters: 2, ambiguous: true},
-		"a custom name from a drill":          {files: []sample{generated(ours, 3, 20), {"drill.snap", 2, 9000, 2, nil}}, clusters: 2, ambiguous: true},
+		"an old custom name, copied later":    {files: []sampleFile{scheduledSample(ours, 1, 10), {"old.snap", 5, 9, 1, nil}}, clusters: 1},
+		"a new custom name with an old time":  {files: []sampleFile{{"new.snap", -5, 11, 1, nil}, scheduledSample(ours, 1, 10)}, clusters: 1},
+		"a custom name without the suffix":    {files: []sampleFile{{"nightly", 2, 11, 1, nil}, scheduledSample(ours, 1, 10)}, clusters: 1},
+		"only custom names":                   {files: []sampleFile{{"a.snap", 1, 11, 1, nil}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
+		"custom names, all members replaced":  {files: []sampleFile{{"a.snap", 1, 11, 3, []raft.ID{1}}, {"b.snap", 2, 10, 1, nil}}, clusters: 1},
+		"a custom name of an earlier cluster": {files: []sampleFile{scheduledSample(ours, 1, 9000), {"old.snap", -5, 9, 2, nil}}, clusters: 2},
+		"the same, copied later":              {files: []sampleFile{{"old.snap", 5, 9, 2, nil}, scheduledSample(ours, 1, 9000)}, clusters: 2, ambiguous: true},
+		"a custom name from a drill":          {files: []sampleFile{scheduledSample(ours, 3, 20), {"drill.snap", 2, 9000, 2, nil}}, clusters: 2, ambiguous: true},
 
-		"an unreadable file that is older":      {files: []sample{generated(ours, 1, 10), {file: "empty.snap"}}, clusters: 1, ignored: 1},
-		"an unreadable file that may be newest": {files: []sample{{file: "empty.snap", hour: 2}, generated(ours, 1, 10)}, clusters: 1},
-		"files that are not backups": {clusters: 1, files: []sample{
-			generated(ours, 1, 10), {named(ours, 2, 11).String() + partialSuffix, 2, 11, 1, nil}, {".hidden.snap", 2, 11, 1, nil}, {file: "notes.txt", hour: 2},
+		"an unreadable file that is older":      {files: []sampleFile{scheduledSample(ours, 1, 10), {file: "empty.snap"}}, clusters: 1, ignored: 1},
+		"an unreadable file that may be newest": {files: []sampleFile{{file: "empty.snap", hour: 2}, scheduledSample(ours, 1, 10)}, clusters: 1},
+		"files that are not backups": {clusters: 1, files: []sampleFile{
+			scheduledSample(ours, 1, 10), {backupName(ours, 2, 11).String() + partialSuffix, 2, 11, 1, nil}, {".hidden.snap", 2, 11, 1, nil}, {file: "notes.txt", hour: 2},
 		}},
 	} {
 		dir := Dir(t.TempDir())

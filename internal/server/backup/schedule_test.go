@@ -43,9 +43,9 @@ func (f *faultyStore) Delete(ctx context.Context, name string) error {
 	return f.Dir.Delete(ctx, name)
 }
 
-// rig is a real cluster in which each node has an hourly backup schedule. The schedules run on a
-// clock that the test controls.
-type rig struct {
+// scheduleCluster is a real cluster in which each node has an hourly backup schedule. The schedules
+// run on a clock that the test controls.
+type scheduleCluster struct {
 	*testing.T
 	client    *client.Client
 	store     *faultyStore
@@ -53,9 +53,9 @@ type rig struct {
 	now       time.Time
 }
 
-func newRig(t *testing.T, size int) *rig {
+func newScheduleCluster(t *testing.T, size int) *scheduleCluster {
 	t.Parallel()
-	r := &rig{T: t, store: &faultyStore{Dir: Dir(t.TempDir())}, now: noon}
+	r := &scheduleCluster{T: t, store: &faultyStore{Dir: Dir(t.TempDir())}, now: noon}
 	addrs := wiretest.Addrs(t, size)
 	for i, addr := range addrs {
 		n, err := node.Start(node.Config{Name: fmt.Sprint("n", i+1), Addr: addr, Expect: size, Join: addrs})
@@ -73,25 +73,25 @@ func newRig(t *testing.T, size int) *rig {
 	return r
 }
 
-func (r *rig) newSchedule(n *node.Node) *Schedule {
+func (r *scheduleCluster) newSchedule(n *node.Node) *Schedule {
 	n.ReportBackup(client.BackupStatus{})
 	return &Schedule{Store: r.store, Every: time.Hour, Keep: 2, Log: slog.New(slog.DiscardHandler), node: n}
 }
 
-func (r *rig) check(err error) {
+func (r *scheduleCluster) check(err error) {
 	r.Helper()
 	if err != nil {
 		r.Fatal(err)
 	}
 }
 
-func (r *rig) write() {
+func (r *scheduleCluster) write() {
 	_, err := r.client.Call(r.Context(), "counter", "inc")
 	r.check(err)
 }
 
-// settled waits until all nodes follow one leader and have applied the same entries.
-func (r *rig) settled() *client.Status {
+// awaitSettled waits until all nodes follow one leader and have applied the same entries.
+func (r *scheduleCluster) awaitSettled() *client.Status {
 	for end := time.Now().Add(wiretest.Patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		s, err := r.client.Status(r.Context())
 		r.check(err)
@@ -105,16 +105,16 @@ func (r *rig) settled() *client.Status {
 	return nil
 }
 
-// after advances the clock by d and runs each node's schedule twice. It then checks that the store
-// holds exactly the backups in want, each given as its time in minutes after noon. The alarm text
-// must start with alarm, or be empty if alarm is empty.
-func (r *rig) after(d time.Duration, alarm string, want ...int) {
+// advanceAndCheck advances the clock by d and runs each node's schedule twice. It then checks that
+// the store holds exactly the backups in want, each given as its time in minutes after noon. The
+// alarm text must start with alarm, or be empty if alarm is empty.
+func (r *scheduleCluster) advanceAndCheck(d time.Duration, alarm string, want ...int) {
 	r.Helper()
 	r.now = r.now.Add(d)
 	for _, s := range slices.Concat(r.schedules, r.schedules) {
-		s.step(r.Context(), r.settled(), r.now)
+		s.step(r.Context(), r.awaitSettled(), r.now)
 	}
-	status := r.settled()
+	status := r.awaitSettled()
 	files, err := r.store.List(r.Context())
 	r.check(err)
 	var got []int
@@ -135,26 +135,26 @@ func (r *rig) after(d time.Duration, alarm string, want ...int) {
 }
 
 func TestOneBackupPerInterval(t *testing.T) {
-	r := newRig(t, 3)
-	r.after(0, "", 0)
+	r := newScheduleCluster(t, 3)
+	r.advanceAndCheck(0, "", 0)
 	r.write()
-	r.after(59*time.Minute, "", 0)
-	r.after(time.Minute, "", 0, 60)
+	r.advanceAndCheck(59*time.Minute, "", 0)
+	r.advanceAndCheck(time.Minute, "", 0, 60)
 
-	leader := r.settled().Leader
+	leader := r.awaitSettled().Leader
 	r.check(r.client.TransferLeadership(r.Context(), ""))
-	for r.settled().Leader == leader {
+	for r.awaitSettled().Leader == leader {
 		time.Sleep(10 * time.Millisecond)
 	}
 	// An election does not change the state, so no new backup is taken.
-	r.after(time.Hour, "", 0, 60)
-	for _, n := range r.settled().Nodes {
+	r.advanceAndCheck(time.Hour, "", 0, 60)
+	for _, n := range r.awaitSettled().Nodes {
 		if b := n.Backup; b.TakenMs != noon.Add(time.Hour).UnixMilli() || b.CheckedMs != r.now.UnixMilli() {
 			t.Errorf("%s reports %+v", n.Name, b)
 		}
 	}
 	r.write()
-	r.after(time.Hour, "", 60, 180)
+	r.advanceAndCheck(time.Hour, "", 60, 180)
 
 	// Replace the schedules, as a restart would. They can learn of earlier backups only from the
 	// store.
@@ -162,70 +162,70 @@ func TestOneBackupPerInterval(t *testing.T) {
 		r.schedules[i] = r.newSchedule(s.node)
 	}
 	r.write()
-	r.after(time.Minute, "", 60, 180)
+	r.advanceAndCheck(time.Minute, "", 60, 180)
 }
 
 func TestFollowerChecksItsDestination(t *testing.T) {
-	r := newRig(t, 2)
-	r.after(0, "", 0)
-	status := r.settled()
+	r := newScheduleCluster(t, 2)
+	r.advanceAndCheck(0, "", 0)
+	status := r.awaitSettled()
 	follower := r.schedules[slices.IndexFunc(r.schedules, func(s *Schedule) bool { return s.node.Name() != status.Leader })]
 	follower.Store = Dir(status.Backup.Location + "/below-a-file")
-	r.after(time.Minute, "backup_failed: this node could not take over", 0)
+	r.advanceAndCheck(time.Minute, "backup_failed: this node could not take over", 0)
 	follower.Store = r.store
-	r.after(time.Minute, "", 0)
+	r.advanceAndCheck(time.Minute, "", 0)
 }
 
 func TestFailedBackupDeletesNothing(t *testing.T) {
-	r := newRig(t, 1)
-	r.after(0, "", 0)
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
 	r.write()
-	r.after(time.Hour, "", 0, 60)
+	r.advanceAndCheck(time.Hour, "", 0, 60)
 	r.write()
 	r.store.corrupt = true
-	r.after(time.Hour, "backup_failed: verify", 0, 60)
+	r.advanceAndCheck(time.Hour, "backup_failed: verify", 0, 60)
 
 	r.store.corrupt, r.store.undeletable = false, true
-	r.after(time.Minute, "backup_failed: delete expired", 0, 60, 121)
+	r.advanceAndCheck(time.Minute, "backup_failed: delete expired", 0, 60, 121)
 	r.write()
-	r.after(10*time.Minute, "backup_failed: delete expired", 0, 60, 121)
+	r.advanceAndCheck(10*time.Minute, "backup_failed: delete expired", 0, 60, 121)
 	r.store.undeletable = false
-	r.after(10*time.Minute, "", 60, 121)
-	r.after(time.Hour, "", 121, 201)
+	r.advanceAndCheck(10*time.Minute, "", 60, 121)
+	r.advanceAndCheck(time.Hour, "", 121, 201)
 
-	r.check(r.store.Delete(t.Context(), strings.TrimPrefix(r.settled().Backup.Location, string(r.store.Dir))))
+	r.check(r.store.Delete(t.Context(), strings.TrimPrefix(r.awaitSettled().Backup.Location, string(r.store.Dir))))
 	// The state has not changed, but the deleted backup must be reported and replaced.
-	r.after(time.Hour, "backup_corrupt: ", 121, 261)
+	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 121, 261)
 }
 
 // If the newest backup disappears, the node raises an alarm and replaces it at once, but only
 // once per interval.
 func TestMissingBackupIsReplaced(t *testing.T) {
-	r := newRig(t, 1)
-	r.after(0, "", 0)
-	first := r.settled().Backup.Location
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	first := r.awaitSettled().Backup.Location
 	r.check(os.Remove(first))
-	r.after(time.Minute, "backup_corrupt: "+first+" has disappeared", 1)
+	r.advanceAndCheck(time.Minute, "backup_corrupt: "+first+" has disappeared", 1)
 
-	r.check(os.Remove(r.settled().Backup.Location))
-	r.after(time.Minute, "backup_")
-	if alarms := r.settled().Nodes[0].Alarms; !slices.ContainsFunc(alarms, func(a client.Alarm) bool { return a.Name == "backup_failed" }) {
+	r.check(os.Remove(r.awaitSettled().Backup.Location))
+	r.advanceAndCheck(time.Minute, "backup_")
+	if alarms := r.awaitSettled().Nodes[0].Alarms; !slices.ContainsFunc(alarms, func(a client.Alarm) bool { return a.Name == "backup_failed" }) {
 		t.Errorf("alarms while there is no backup: %+v", alarms)
 	}
-	r.after(time.Hour, "backup_corrupt: ", 62)
+	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 62)
 }
 
 // A new leader with its own backup directory does not report the backup on the old leader's disk as missing.
 func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
-	r := newRig(t, 2)
-	r.after(0, "", 0)
-	leader := r.settled().Leader
+	r := newScheduleCluster(t, 2)
+	r.advanceAndCheck(0, "", 0)
+	leader := r.awaitSettled().Leader
 	r.schedules[slices.IndexFunc(r.schedules, func(s *Schedule) bool { return s.node.Name() != leader })].Store = Dir(t.TempDir())
 	r.check(r.client.TransferLeadership(r.Context(), ""))
-	for r.settled().Leader == leader {
+	for r.awaitSettled().Leader == leader {
 		time.Sleep(10 * time.Millisecond)
 	}
-	r.after(time.Minute, "", 0)
+	r.advanceAndCheck(time.Minute, "", 0)
 }
 
 // A node that is killed during a backup leaves a file behind. That file must not block later
@@ -233,12 +233,12 @@ func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 func TestBackupsResumeAfterKill(t *testing.T) {
 	for name, suffix := range map[string]string{"while writing": partialSuffix, "before pruning": ""} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1)
+			r := newScheduleCluster(t, 1)
 			r.store.filesMax = 3
-			r.after(0, "", 0)
+			r.advanceAndCheck(0, "", 0)
 			r.write()
-			r.after(time.Hour, "", 0, 60)
-			status := r.settled()
+			r.advanceAndCheck(time.Hour, "", 0, 60)
+			status := r.awaitSettled()
 			content, err := os.ReadFile(status.Backup.Location)
 			r.check(err)
 			left := Name{Time: r.now.Add(time.Hour), Cluster: status.Cluster, Index: status.Backup.Index}
@@ -246,9 +246,9 @@ func TestBackupsResumeAfterKill(t *testing.T) {
 			r.schedules[0] = r.newSchedule(r.schedules[0].node)
 			r.write()
 			if suffix == partialSuffix {
-				r.after(2*time.Hour, "", 60, 180)
+				r.advanceAndCheck(2*time.Hour, "", 60, 180)
 			} else {
-				r.after(2*time.Hour, "", 120, 180)
+				r.advanceAndCheck(2*time.Hour, "", 120, 180)
 			}
 		})
 	}
@@ -257,17 +257,17 @@ func TestBackupsResumeAfterKill(t *testing.T) {
 // If the newest backup becomes corrupt, the node raises an alarm and replaces it. Retention must
 // not delete an intact backup as a result.
 func TestCorruptBackupIsReplaced(t *testing.T) {
-	truncate := func(r *rig, file string) { r.check(os.Truncate(file, 100)) }
+	truncate := func(r *scheduleCluster, file string) { r.check(os.Truncate(file, 100)) }
 	for name, c := range map[string]struct {
-		corrupt func(r *rig, file string)
+		corrupt func(r *scheduleCluster, file string)
 		within  time.Duration
 	}{
 		"truncated": {truncate, time.Minute},
-		"truncated while the node was down": {func(r *rig, file string) {
+		"truncated while the node was down": {func(r *scheduleCluster, file string) {
 			truncate(r, file)
 			r.schedules[0] = r.newSchedule(r.schedules[0].node)
 		}, time.Minute},
-		"a flipped bit that the listing does not show": {func(r *rig, file string) {
+		"a flipped bit that the listing does not show": {func(r *scheduleCluster, file string) {
 			info, err := os.Stat(file)
 			r.check(err)
 			content, err := os.ReadFile(file)
@@ -277,12 +277,12 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 		}, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1)
-			r.after(0, "", 0)
+			r := newScheduleCluster(t, 1)
+			r.advanceAndCheck(0, "", 0)
 			r.write()
-			r.after(time.Hour, "", 0, 60)
-			c.corrupt(r, r.settled().Backup.Location)
-			r.after(c.within, "backup_corrupt: ", 0, 60+int(c.within.Minutes()))
+			r.advanceAndCheck(time.Hour, "", 0, 60)
+			c.corrupt(r, r.awaitSettled().Backup.Location)
+			r.advanceAndCheck(c.within, "backup_corrupt: ", 0, 60+int(c.within.Minutes()))
 		})
 	}
 }
@@ -290,14 +290,14 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 // If the newest backup is overwritten with an intact backup of an older state, the schedule takes a
 // new backup, even though the cluster's state has not changed.
 func TestOverwrittenBackupIsRenewed(t *testing.T) {
-	r := newRig(t, 1)
-	r.after(0, "", 0)
-	older, err := os.ReadFile(r.settled().Backup.Location)
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	older, err := os.ReadFile(r.awaitSettled().Backup.Location)
 	r.check(err)
 	r.write()
-	r.after(time.Hour, "", 0, 60)
-	r.check(os.WriteFile(r.settled().Backup.Location, older, 0o600))
-	r.after(time.Hour, "", 60, 120)
+	r.advanceAndCheck(time.Hour, "", 0, 60)
+	r.check(os.WriteFile(r.awaitSettled().Backup.Location, older, 0o600))
+	r.advanceAndCheck(time.Hour, "", 60, 120)
 }
 
 func TestResponsible(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // The name also appears in the audit log.
 func TestActingAtEveryNode(t *testing.T) {
 	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
-	var log lines
+	var log logLines
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile, cfg.Logger = key, slog.New(slog.NewTextHandler(&log, nil)) })
 	login := func(cfg client.Config) *client.Client {
 		c, err := dialWith(cfg)
@@ -37,10 +37,10 @@ function W.query:query() return (select(2, caller())) end`)
 	var app *client.Client
 	for _, addr := range addrs {
 		app = login(client.Config{Addrs: []string{addr}, User: "app", Secret: secret})
-		if v, err := app.As("shop:anna").Call(ctx, "who", "call"); one(t, v, err) != "shop:anna" {
+		if v, err := app.As("shop:anna").Call(ctx, "who", "call"); mustSingleValue(t, v, err) != "shop:anna" {
 			t.Errorf("a call at %s was made by %v", addr, v)
 		}
-		if v, err := app.As("shop:ben").Query(ctx, "who", "query"); one(t, v, err) != "shop:ben" {
+		if v, err := app.As("shop:ben").Query(ctx, "who", "query"); mustSingleValue(t, v, err) != "shop:ben" {
 			t.Errorf("a query at %s was made by %v", addr, v)
 		}
 	}
@@ -56,7 +56,7 @@ function W.query:query() return (select(2, caller())) end`)
 	if client.CodeOf(err) != client.CodeDenied {
 		t.Errorf("after the permission was withdrawn: %v", err)
 	}
-	if v, err := app.Call(ctx, "who", "call"); one(t, v, err) != "app" {
+	if v, err := app.Call(ctx, "who", "call"); mustSingleValue(t, v, err) != "app" {
 		t.Errorf("the login's own call was made by %v", v)
 	}
 	user := nodes[0].users()["app"]

@@ -30,7 +30,7 @@ func TestOutgoingMemberIsReached(t *testing.T) {
 
 // In a joint configuration, a call also needs a majority of the outgoing voters.
 func TestFullDisksOfOutgoingVoters(t *testing.T) {
-	n, _ := solo(t, Config{})
+	n, _ := startTallyNode(t, Config{})
 	voter := raft.Member{ID: n.id, Role: raft.Voter}
 	joint := raft.Configuration{Members: []raft.Member{voter}, Outgoing: []raft.ID{n.id, 1002, 1003}, Removed: []raft.ID{1002, 1003}}
 	onLoop(n, func(l *loop) {

@@ -79,7 +79,7 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 	deploy(t, cl)
 	get := func() any {
 		v, err := cl.Reading(client.Stale).Query(ctx, "counter", "get")
-		return one(t, v, err)
+		return mustSingleValue(t, v, err)
 	}
 	// While the applier is idle, a stale read sees every call that this node has acknowledged.
 	for i := range int64(100) {

@@ -93,11 +93,11 @@ func TestAlarms(t *testing.T) {
 
 // While a node's main loop is busy, the node reads only a limited amount of data from a peer.
 func TestPeersAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{})
+	n, _ := startTallyNode(t, Config{})
 	busy, release := context.WithCancel(context.Background())
 	t.Cleanup(release)
 	n.inbox.do(func(l *loop) { <-busy.Done() })
-	awaitThat(t, "the loop to be busy", func() bool {
+	awaitCondition(t, "the loop to be busy", func() bool {
 		n.inbox.mu.Lock()
 		defer n.inbox.mu.Unlock()
 		return len(n.inbox.in.calls) == 0
@@ -119,7 +119,7 @@ func TestPeersAreBounded(t *testing.T) {
 		sent <- err
 	}()
 	held := 0
-	awaitThat(t, "the peer to be kept waiting", func() bool {
+	awaitCondition(t, "the peer to be kept waiting", func() bool {
 		n.inbox.mu.Lock()
 		defer n.inbox.mu.Unlock()
 		held = len(n.inbox.in.peers)

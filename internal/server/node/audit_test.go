@@ -25,13 +25,13 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 	defer n.Kill()
 	await(t, n)
 	admin, err := dialWith(client.Config{Addrs: []string{addr}, KeyFile: file})
-	noError(t, err)
+	mustSucceed(t, err)
 	defer admin.Close()
 	deploy(t, admin)
 	secret, err := admin.AddUser(ctx, "anna", "read", "call:counter")
-	noError(t, err)
+	mustSucceed(t, err)
 	anna, err := dialWith(client.Config{Addrs: []string{addr}, User: "anna", Secret: secret})
-	noError(t, err)
+	mustSucceed(t, err)
 	defer anna.Close()
 	long := strings.Repeat("x", 1000)
 	_, _ = anna.Exec(ctx, wire.OpPropose, 0, command.AppendDrop(nil, 0, 0, "counter"))
@@ -40,13 +40,13 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 	_, _ = admin.Exec(ctx, wire.OpPropose, 0, command.AppendDrop(nil, 0, 0, long))
 	_, _ = admin.Exec(ctx, wire.OpPropose, 0, command.AppendSetting(nil, 0, 0, "typo", 5e6))
 	_, _ = admin.Exec(ctx, wire.OpMember, 0, wire.AppendMemberChange(nil, nil, []raft.ID{n.id}))
-	noError(t, admin.RemoveUser(ctx, "anna"))
+	mustSucceed(t, admin.RemoveUser(ctx, "anna"))
 	n.Kill()
 
 	var got []string
 	for line := range bytes.Lines(log.Bytes()) {
 		var l struct{ What, User, Target, Outcome string }
-		if noError(t, json.Unmarshal(line, &l)); l.Outcome != "" {
+		if mustSucceed(t, json.Unmarshal(line, &l)); l.Outcome != "" {
 			got = append(got, strings.Join([]string{l.What, l.User, l.Target, l.Outcome}, "|"))
 		}
 	}

@@ -145,7 +145,7 @@ func TestBackupsAreBounded(t *testing.T) {
 // snapshot alive. If that snapshot and the next one don't both fit in memory, the node must drop
 // the backup.
 func TestBackupsInMemoryAreBounded(t *testing.T) {
-	n, cl := solo(t, Config{Memory: 16 << 20})
+	n, cl := startTallyNode(t, Config{Memory: 16 << 20})
 	random := make([]byte, n.budget.Snapshots*2/3)
 	rand.Read(random)
 	deployNamed(t, cl, "box.lua", `local B = object "box" function B.replicated:put(v) self.v = v end`)

@@ -24,7 +24,7 @@ function R.replicated:fill(n) for i = 1, n do self.list[i] = ("x"):rep(100000 + 
 function R.query:count() return #self.list end
 function R.query:copy() local t = {} for i, row in ipairs(self.list) do t[i] = row .. i end return #t end`
 
-func holderOf(n *Node, name string) (found wire.HolderUsage) {
+func holderUsage(n *Node, name string) (found wire.HolderUsage) {
 	onLoop(n, func(l *loop) {
 		for _, h := range l.memory(0) {
 			if h.Name == name {
@@ -36,7 +36,7 @@ func holderOf(n *Node, name string) (found wire.HolderUsage) {
 }
 
 func awaitQuota(t *testing.T, n *Node) {
-	awaitThat(t, "the quota", func() bool { return holderOf(n, "state").Limit > 0 })
+	awaitCondition(t, "the quota", func() bool { return holderUsage(n, "state").Limit > 0 })
 }
 
 func fillRows(t *testing.T, cl *client.Client, n int) {
@@ -49,7 +49,7 @@ func fillRows(t *testing.T, cl *client.Client, n int) {
 func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 	for _, memory := range []int64{512 << 20, 2 << 30, 64 << 30} {
 		for _, data := range []string{"", t.TempDir()} {
-			n, _ := solo(t, Config{Memory: memory, Data: data})
+			n, _ := startTallyNode(t, Config{Memory: memory, Data: data})
 			awaitQuota(t, n)
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
@@ -73,7 +73,7 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 
 // Abandoned cursors are evicted, oldest first, once they retain too much overwritten data.
 func TestCursorsAreBoundedInBytes(t *testing.T) {
-	n, cl := solo(t, Config{Memory: 64 << 20})
+	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	awaitQuota(t, n)
 	deployNamed(t, cl, "rows.lua", rows)
 	page := command.PageQuery{Path: command.Path{codec.AppendString(nil, "list")}, Entries: 1, Bytes: 100}
@@ -86,7 +86,7 @@ func TestCursorsAreBoundedInBytes(t *testing.T) {
 		}
 		cursors = append(cursors, c)
 	}
-	if h := holderOf(n, "versions"); h.Bytes > h.Limit || h.Bytes < h.Limit/2 || h.Shed == 0 {
+	if h := holderUsage(n, "versions"); h.Bytes > h.Limit || h.Bytes < h.Limit/2 || h.Shed == 0 {
 		t.Errorf("%+v", h)
 	}
 	if _, err := cursors[0].Page(page); !errors.Is(err, scan.ErrLost) {
@@ -96,11 +96,11 @@ func TestCursorsAreBoundedInBytes(t *testing.T) {
 		t.Errorf("a recent cursor: %v", err)
 	}
 	cl.Close()
-	awaitThat(t, "the memory", func() bool { return holderOf(n, "versions").Bytes == 0 })
+	awaitCondition(t, "the memory", func() bool { return holderUsage(n, "versions").Bytes == 0 })
 }
 
 func TestQueriesShareTheirMemory(t *testing.T) {
-	n, cl := solo(t, Config{Memory: 64 << 20})
+	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "rows.lua", rows)
 	fillRows(t, cl, 10)
 	raw := rawDial(t, n)
@@ -110,17 +110,17 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}{{0, command.CodeOK}, {1 << 40, command.CodeOverloaded}} {
 		n.querying.Add(c.others)
 		raw.send(wire.Request{Op: wire.OpQuery, Payload: command.AppendQuery(nil, "rows", "copy", codec.AppendArrayLen(nil, 0))})
-		if res := raw.answer(); res.Code != c.want {
+		if res := raw.readResponse(); res.Code != c.want {
 			t.Errorf("others use %d bytes: %v %s", c.others, res.Code, res.Message)
 		}
-		awaitThat(t, "the memory", func() bool { return n.querying.Load() == c.others })
+		awaitCondition(t, "the memory", func() bool { return n.querying.Load() == c.others })
 	}
 }
 
 // Each long-running query has its own copy of the scripts' constants, so fewer such queries can run
 // at once if the constants are large.
 func TestLongQueriesCountTheirScripts(t *testing.T) {
-	n, cl := solo(t, Config{Memory: 64 << 20})
+	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
 	ended := make(chan error, 3)
 	for range cap(ended) {
@@ -135,14 +135,14 @@ func TestLongQueriesCountTheirScripts(t *testing.T) {
 // A stale read from an in-process client runs on the caller's goroutine only if it needs little
 // memory. Otherwise it goes to the node's pool of reader goroutines.
 func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	deployNamed(t, cl, "rows.lua", rows)
 	fillRows(t, cl, 10)
 	served := func(method string) bool {
 		_, ok := localConn{node: n, member: true}.ReadStale(command.AppendQuery(nil, "rows", method, codec.AppendArrayLen(nil, 0)))
 		return ok
 	}
-	awaitThat(t, "an idle state", func() bool {
+	awaitCondition(t, "an idle state", func() bool {
 		if v, err := cl.Reading(client.Stale).Query(t.Context(), "rows", "copy"); err != nil || v[0] != int64(10) {
 			t.Fatal(v, err)
 		}
@@ -163,7 +163,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 		cfg.Link = func(peer raft.ID) bool { return uint64(peer) != cut.Load() }
 	})
 	var leader, follower *Node
-	awaitThat(t, "a leader", func() bool {
+	awaitCondition(t, "a leader", func() bool {
 		for i, n := range nodes {
 			if n.leads.Load() {
 				leader, follower = n, nodes[(i+1)%3]
@@ -178,7 +178,7 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 	fillRows(t, cl, 20)
 	count := func(want int64) {
 		t.Helper()
-		awaitThat(t, fmt.Sprint(want, " rows"), func() bool {
+		awaitCondition(t, fmt.Sprint(want, " rows"), func() bool {
 			v, err := local.Reading(client.Stale).Query(t.Context(), "rows", "count")
 			return err == nil && v[0] == want
 		})

@@ -27,7 +27,7 @@ func TestSnapshotAfterExpensiveEntry(t *testing.T) {
 	cl := dial(t, n)
 	defer cl.Close()
 	slow.Store(true)
-	noError(t, cl.SetSetting(context.Background(), "events", 1))
+	mustSucceed(t, cl.SetSetting(context.Background(), "events", 1))
 	select {
 	case <-dumps:
 	case <-time.After(patience):

@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// counted returns how many calls of a method the report counts, how many of them failed, and how
+// callCounts returns how many calls of a method the report counts, how many of them failed, and how
 // many have a recorded latency.
-func counted(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
+func callCounts(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
 	t.Helper()
 	for _, c := range r.Counts {
 		if c.Object != object || c.Method != method {
@@ -80,12 +80,12 @@ func TestCallsAreCounted(t *testing.T) {
 			method        string
 			calls, failed uint64
 		}{{"set", uint64(10*(i+1) + 1), 1}, {"get", 3, 0}, {"", 1, 0}} {
-			calls, failed, timed := counted(t, n.Calls, "store", want.method)
+			calls, failed, timed := callCounts(t, n.Calls, "store", want.method)
 			if calls != want.calls || failed != want.failed || timed != calls {
 				t.Errorf("%s store:%s: %d calls, %d failed, %d timed; want %d, %d", n.Name, want.method, calls, failed, timed, want.calls, want.failed)
 			}
 		}
-		if calls, failed, _ := counted(t, n.Calls, "", ""); calls != 1 || failed != 1 {
+		if calls, failed, _ := callCounts(t, n.Calls, "", ""); calls != 1 || failed != 1 {
 			t.Errorf("%s: %d calls of what is not there, %d failed", n.Name, calls, failed)
 		}
 		if f := n.Calls.Failed; len(f) != 2 || f[0].Code != "script" || f[1].Code != "not_found" || f[1].Method != "nothing" || f[1].Message == "" {
@@ -100,16 +100,16 @@ func TestCallsAreCounted(t *testing.T) {
 	}
 }
 
-// request1 returns a single call request that has no client connection.
-func request1(id uint64, object, method string) []request {
+// singleCallRequest returns a single call request that has no client connection.
+func singleCallRequest(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// happens records a complete call in the call statistics c. The call starts at the time began,
+// recordCall records a complete call in the call statistics c. The call starts at the time began,
 // lasts for the duration took, and ends with the given result.
-func happens(c *calls, object, method string, began, took time.Duration, result []byte) {
+func recordCall(c *calls, object, method string, began, took time.Duration, result []byte) {
 	open := &openCalls{}
-	c.begin(open, c.arrive(nil, request1(7, object, method), began))
+	c.begin(open, c.arrive(nil, singleCallRequest(7, object, method), began))
 	call, _ := open.take(7)
 	c.end(&call, result, began+took)
 }
@@ -125,30 +125,30 @@ var (
 func TestCallCountersAreBounded(t *testing.T) {
 	c := newCalls()
 	for i := range 2 * callKeysMax {
-		happens(c, "nobody", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, none)
+		recordCall(c, "nobody", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, none)
 	}
 	if r := c.report(time.Second); len(r.Counts) != 1 || r.Counts[0].Calls != 2*callKeysMax {
 		t.Fatalf("names that are not there have %d counters", len(r.Counts))
 	}
 	for i := range callKeysMax + 10 {
-		happens(c, "o", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, fine)
+		recordCall(c, "o", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, fine)
 	}
 	r := c.report(time.Second)
-	if others, _, _ := counted(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
+	if others, _, _ := callCounts(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
 		t.Fatalf("%d counters, %d others", len(r.Counts), others)
 	}
 	// Let three sweeps run. The first only starts tracking which methods are idle, and the second
 	// frees their counters.
 	for minute := range time.Duration(3) {
 		now := (minute + 2) * callSweep
-		happens(c, "o", "m0", now, time.Millisecond, fine)
-		happens(c, "o", "late", now, time.Millisecond, fine)
+		recordCall(c, "o", "m0", now, time.Millisecond, fine)
+		recordCall(c, "o", "late", now, time.Millisecond, fine)
 	}
 	r = c.report(5 * callSweep)
-	if late, _, _ := counted(t, r, "o", "late"); late != 2 {
+	if late, _, _ := callCounts(t, r, "o", "late"); late != 2 {
 		t.Errorf("a new method has %d calls, want those behind the sweep", late)
 	}
-	if first, _, _ := counted(t, r, "o", "m0"); first != 4 {
+	if first, _, _ := callCounts(t, r, "o", "m0"); first != 4 {
 		t.Errorf("a method that is in use has %d calls", first)
 	}
 	if len(r.Counts) != 3 {
@@ -172,7 +172,7 @@ func TestSlowestCalls(t *testing.T) {
 	c := newCalls()
 	for i := range 100 {
 		took := time.Duration(i*37%100) * time.Millisecond
-		happens(c, "o", "m", time.Duration(i)*time.Millisecond, took, fine)
+		recordCall(c, "o", "m", time.Duration(i)*time.Millisecond, took, fine)
 	}
 	r := c.report(time.Second)
 	if len(r.Slowest) != slowKept {
@@ -183,7 +183,7 @@ func TestSlowestCalls(t *testing.T) {
 			t.Errorf("call %d: %+v", i, s)
 		}
 	}
-	happens(c, "o", "quick", 2*time.Minute, time.Microsecond, fine)
+	recordCall(c, "o", "quick", 2*time.Minute, time.Microsecond, fine)
 	if r := c.report(2 * time.Minute); len(r.Slowest) != 1 || r.Slowest[0].Method != "quick" {
 		t.Errorf("after two minutes: %+v", r.Slowest)
 	}
@@ -203,7 +203,7 @@ func TestFailedCalls(t *testing.T) {
 		if i%2 == 1 {
 			result = timed
 		}
-		happens(c, "o", fmt.Sprintf("m%d", i), time.Duration(i)*time.Second, time.Millisecond, result)
+		recordCall(c, "o", fmt.Sprintf("m%d", i), time.Duration(i)*time.Second, time.Millisecond, result)
 	}
 	r := c.report(time.Hour)
 	if len(r.Failed) != failedKept {
@@ -223,11 +223,11 @@ func TestFailedCalls(t *testing.T) {
 // once, and the others are counted without a latency.
 func TestOpenCalls(t *testing.T) {
 	c := newCalls()
-	happens(c, "o", "m", 0, 0, fine)
+	recordCall(c, "o", "m", 0, 0, fine)
 	open := &openCalls{}
 	const n = openCallsMax + 100
 	for id := range uint64(n) {
-		c.begin(open, c.arrive(nil, request1(id, "o", "m"), 0))
+		c.begin(open, c.arrive(nil, singleCallRequest(id, "o", "m"), 0))
 	}
 	if len(*open) > openCallsMax {
 		t.Fatalf("%d calls are timed at once", len(*open))
@@ -241,7 +241,7 @@ func TestOpenCalls(t *testing.T) {
 			c.end(&call, fine, time.Second)
 		}
 	}
-	if calls, _, timed := counted(t, c.report(0), "o", "m"); calls != n+1 || timed != openCallsMax+1 {
+	if calls, _, timed := callCounts(t, c.report(0), "o", "m"); calls != n+1 || timed != openCallsMax+1 {
 		t.Errorf("%d calls, %d timed", calls, timed)
 	}
 	if _, ok := open.take(n - 1); ok {
@@ -251,23 +251,23 @@ func TestOpenCalls(t *testing.T) {
 
 // Counting a call allocates nothing.
 func TestCountingAllocatesNothing(t *testing.T) {
-	c, open, burst := quiet()
-	if n := testing.AllocsPerRun(1000, func() { oneCall(c, open, burst) }); n != 0 {
+	c, open, burst := newWarmCallStats()
+	if n := testing.AllocsPerRun(1000, func() { trackOneCall(c, open, burst) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
 
-// quiet returns call statistics in which counter:inc already has a counter and
+// newWarmCallStats returns call statistics in which counter:inc already has a counter and
 // the list of slowest calls is full.
-func quiet() (*calls, *openCalls, []request) {
+func newWarmCallStats() (*calls, *openCalls, []request) {
 	c := newCalls()
 	for range slowKept + 1 {
-		happens(c, "counter", "inc", 0, time.Hour, fine)
+		recordCall(c, "counter", "inc", 0, time.Hour, fine)
 	}
-	return c, &openCalls{}, request1(3, "counter", "inc")
+	return c, &openCalls{}, singleCallRequest(3, "counter", "inc")
 }
 
-func oneCall(c *calls, open *openCalls, burst []request) {
+func trackOneCall(c *calls, open *openCalls, burst []request) {
 	var room [1]openCall
 	arrived := room[:0]
 	arrived = c.arrive(arrived[:0], burst, c.now())
@@ -277,10 +277,10 @@ func oneCall(c *calls, open *openCalls, burst []request) {
 }
 
 func BenchmarkCountCall(b *testing.B) {
-	c, open, burst := quiet()
+	c, open, burst := newWarmCallStats()
 	b.ReportAllocs()
 	for b.Loop() {
-		oneCall(c, open, burst)
+		trackOneCall(c, open, burst)
 	}
 }
 

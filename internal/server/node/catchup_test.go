@@ -120,7 +120,7 @@ func TestCatchUp(t *testing.T) {
 	}
 	defer direct.Close()
 	v, err := direct.Query(ctx, "store", "get", 7)
-	if got := one(t, v, err); got != text {
+	if got := mustSingleValue(t, v, err); got != text {
 		t.Fatalf("get through the new node gave %.20v", got)
 	}
 	if err := cl.RemoveMember(ctx, nodes[3].ID().String()); err != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-func unfetching(t *testing.T, n *Node) *clientConn {
+func newPipeClientConn(t *testing.T, n *Node) *clientConn {
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
 	return &clientConn{node: n, conn: ours, out: newOutbox()}
 }
 
-// budgeted returns a node with only its memory budget set up.
-func budgeted(memory int64) *Node {
+// newBudgetOnlyNode returns a node with only its memory budget set up.
+func newBudgetOnlyNode(memory int64) *Node {
 	n := &Node{}
 	n.setBudget(replica.NewBudget(memory, replica.Fsync))
 	return n
@@ -28,8 +28,8 @@ func budgeted(memory int64) *Node {
 // A client that does not read its responses is disconnected before they exceed
 // the limit, and their memory is released.
 func TestUnreadResponsesOfOneClient(t *testing.T) {
-	n := budgeted(0)
-	c := unfetching(t, n)
+	n := newBudgetOnlyNode(0)
+	c := newPipeClientConn(t, n)
 	const writing = connBytesMax - 4<<20
 	c.out.writing = writing
 	n.unfetched.Store(writing)
@@ -56,9 +56,9 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 // replaced by errors and small ones are still sent. Memory is freed as the
 // writers send them.
 func TestUnreadResponsesOfAllClients(t *testing.T) {
-	n := budgeted(0)
+	n := newBudgetOnlyNode(0)
 	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // simulates other clients' unread responses
-	c := unfetching(t, n)
+	c := newPipeClientConn(t, n)
 	answer := func(size int) int {
 		before := len(c.out.buf)
 		c.Reply(1, command.AppendOK(nil, 1, codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", size))))
@@ -99,11 +99,11 @@ func TestUnreadResponsesOfAllClients(t *testing.T) {
 // limit, it disconnects a client that holds more than its share. A client that keeps reading stays
 // connected.
 func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
-	n := budgeted(512 << 20)
+	n := newBudgetOnlyNode(512 << 20)
 	small := make([]byte, largeBytes)
 	var clients []*clientConn
 	for range 10 {
-		c := unfetching(t, n)
+		c := newPipeClientConn(t, n)
 		clients = append(clients, c)
 		for range (4 << 20) / len(small) {
 			c.Reply(1, small)
@@ -115,7 +115,7 @@ func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
 	if last := clients[len(clients)-1]; !last.Gone() {
 		t.Error("a client that fetches nothing is not cut off")
 	}
-	good := unfetching(t, n)
+	good := newPipeClientConn(t, n)
 	good.Reply(1, small)
 	if good.Gone() {
 		t.Error("a client that has fetched all is cut off")

@@ -46,7 +46,7 @@ func TestLaggingNodeDoesNotDeny(t *testing.T) {
 	if _, err := admin.AddUser(t.Context(), "anna", "read:other"); err != nil {
 		t.Fatal(err)
 	}
-	awaitThat(t, "the follower to know the user", func() bool { return n.users()["anna"].Name != "" })
+	awaitCondition(t, "the follower to know the user", func() bool { return n.users()["anna"].Name != "" })
 	anna := n.users()["anna"]
 	watchTally := func() error {
 		w, err := n.Watch(anna, wire.Watch{Object: "tally"}, patience, func() {})
@@ -70,7 +70,7 @@ func TestLaggingNodeDoesNotDeny(t *testing.T) {
 	}
 	watched := make(chan error)
 	go func() { watched <- watchTally() }()
-	awaitThat(t, "the confirmation to wait for the applier", func() bool {
+	awaitCondition(t, "the confirmation to wait for the applier", func() bool {
 		n.works.mu.Lock()
 		defer n.works.mu.Unlock()
 		return len(n.works.items) > 0 || t.Failed()

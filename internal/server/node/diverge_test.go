@@ -15,21 +15,21 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// spoiler corrupts the state of one node. Once armed, it replaces each call in the next log entry
+// corrupter corrupts the state of one node. Once armed, it replaces each call in the next log entry
 // with one that adds 1000 to the counter. It also blocks the installation of the snapshot that
 // would repair the state, until release is closed.
-type spoiler struct {
+type corrupter struct {
 	armed   atomic.Bool
 	once    sync.Once
 	arrived chan struct{} // closed when a snapshot is waiting to be installed
 	release chan struct{}
 }
 
-func newSpoiler() *spoiler {
-	return &spoiler{arrived: make(chan struct{}), release: make(chan struct{})}
+func newCorrupter() *corrupter {
+	return &corrupter{arrived: make(chan struct{}), release: make(chan struct{})}
 }
 
-func (s *spoiler) onWork(w *replica.Work) {
+func (s *corrupter) onWork(w *replica.Work) {
 	switch {
 	case w.Kind == replica.WorkInstall:
 		s.once.Do(func() { close(s.arrived) }) // only once, although more snapshots may arrive
@@ -48,12 +48,12 @@ func (s *spoiler) onWork(w *replica.Work) {
 	}
 }
 
-// startSpoiled starts three nodes with a spoiler each, deploys the counter, and
+// startWithCorrupters starts three nodes with a corrupter each, deploys the counter, and
 // waits until the nodes have compared their states.
-func startSpoiled(t *testing.T, durability string) (nodes []*Node, spoilers []*spoiler, cl *client.Client) {
+func startWithCorrupters(t *testing.T, durability string) (nodes []*Node, spoilers []*corrupter, cl *client.Client) {
 	t.Helper()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) {
-		s := newSpoiler()
+		s := newCorrupter()
 		spoilers = append(spoilers, s)
 		cfg.Durability, cfg.onWork = durability, s.onWork
 	})
@@ -95,7 +95,7 @@ func TestDivergence(t *testing.T) {
 
 func testDivergence(t *testing.T, role string) {
 	ctx := context.Background()
-	nodes, spoilers, cl := startSpoiled(t, "")
+	nodes, spoilers, cl := startWithCorrupters(t, "")
 	bad := 0
 	s, err := cl.Status(ctx)
 	if err != nil {
@@ -138,7 +138,7 @@ func testDivergence(t *testing.T, role string) {
 		{Op: wire.OpPropose, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)},
 	} {
 		once.send(r)
-		if res := once.answer(); res.Code != command.CodeDiverged {
+		if res := once.readResponse(); res.Code != command.CodeDiverged {
 			t.Errorf("operation %d of the diverged node: %v %s", r.Op, res.Code, res.Message)
 		}
 	}
@@ -153,7 +153,7 @@ func testDivergence(t *testing.T, role string) {
 	}
 	awaitStatus(t, cl, "equal nodes", converged(3))
 	v, err := direct.Query(ctx, "counter", "get")
-	if got := one(t, v, err).(int64); got > int64(calls) || role == "follower" && got != int64(calls) {
+	if got := mustSingleValue(t, v, err).(int64); got > int64(calls) || role == "follower" && got != int64(calls) {
 		t.Errorf("%d after %d calls", got, calls)
 	}
 }

@@ -56,7 +56,7 @@ func (c *rawClient) send(r wire.Request) {
 	}
 }
 
-func (c *rawClient) answer() command.Result {
+func (c *rawClient) readResponse() command.Result {
 	c.t.Helper()
 	frame, err := c.r.Next()
 	if err != nil {
@@ -76,8 +76,8 @@ func onLoop(n *Node, f func(*loop)) {
 	<-done
 }
 
-// awaitThat waits until another goroutine has made a condition true.
-func awaitThat(t *testing.T, what string, is func() bool) {
+// awaitCondition waits until another goroutine has made a condition true.
+func awaitCondition(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !is(); runtime.Gosched() {
 		if time.Now().After(end) {
@@ -86,16 +86,16 @@ func awaitThat(t *testing.T, what string, is func() bool) {
 	}
 }
 
-type kept struct{ results [][]byte }
+type resultRecorder struct{ results [][]byte }
 
-func (k *kept) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
+func (k *resultRecorder) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
 
 // Status requests that the main loop receives in one batch share one response. So do requests for
 // call statistics that arrive while a report is being built. Many requests therefore cost no more
 // than one.
 func TestStatusIsBuiltOnce(t *testing.T) {
-	n, _ := solo(t, Config{})
-	var plain, counted, later kept
+	n, _ := startTallyNode(t, Config{})
+	var plain, counted, later resultRecorder
 	n.calls.mu.Lock() // holding this lock keeps the report on calls from being built
 	const asks = 100
 	onLoop(n, func(l *loop) {
@@ -112,7 +112,7 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 	})
 	<-reported
 	onLoop(n, func(l *loop) { l.answerStatus(&later, wire.Request{Op: wire.OpStatus}) })
-	different := func(k *kept) int {
+	different := func(k *resultRecorder) int {
 		at := map[*byte]bool{}
 		for _, r := range k.results {
 			at[&r[0]] = true
@@ -128,7 +128,7 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 	if &later.results[0][0] == &plain.results[0][0] {
 		t.Error("a later drain is told what an earlier one was")
 	}
-	large, ask := &kept{}, codec.AppendArrayLen(nil, statusAskBytesMax)
+	large, ask := &resultRecorder{}, codec.AppendArrayLen(nil, statusAskBytesMax)
 	// Make the request too large by adding extra fields. A node normally ignores such fields,
 	// because a later version may add some.
 	for range statusAskBytesMax {
@@ -166,7 +166,7 @@ func TestInboxBytes(t *testing.T) {
 // A client that floods a node with requests is slowed down to the pace of the main loop. It
 // therefore can't fill the inbox, and other clients' requests are still accepted.
 func TestFloodDoesNotFillTheInbox(t *testing.T) {
-	n, _ := solo(t, Config{})
+	n, _ := startTallyNode(t, Config{})
 	flood, other := rawDial(t, n), rawDial(t, n)
 	// Send requests as fast as possible, and never read the responses.
 	go func() {
@@ -178,7 +178,7 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	}()
 	// Run the checks on the main loop, so that it can't drain the inbox in the meantime.
 	onLoop(n, func(l *loop) {
-		awaitThat(t, "the flood", func() bool {
+		awaitCondition(t, "the flood", func() bool {
 			n.inbox.mu.Lock()
 			defer n.inbox.mu.Unlock()
 			return n.inbox.taken != nil || len(n.inbox.in.requests) >= inboxRequestsMax
@@ -191,13 +191,13 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 			t.Errorf("%d requests of one client wait", before)
 		}
 		other.send(wire.Request{Op: wire.OpStatus, Mode: wire.Stale})
-		awaitThat(t, "the other's request", func() bool {
+		awaitCondition(t, "the other's request", func() bool {
 			n.inbox.mu.Lock()
 			defer n.inbox.mu.Unlock()
 			return len(n.inbox.in.requests) > before || before >= inboxRequestsMax
 		})
 	})
-	if res := other.answer(); res.Code != command.CodeOK {
+	if res := other.readResponse(); res.Code != command.CodeOK {
 		t.Errorf("beside a flood: %v %s", res.Code, res.Message)
 	}
 }
@@ -205,7 +205,7 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 // Queries waiting for a reader are limited by their size in bytes. A refused query
 // gets an error, and a client that disconnects releases its memory.
 func TestQueryBytesAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{Memory: 1 << 30})
+	n, _ := startTallyNode(t, Config{Memory: 1 << 30})
 	flood := rawDial(t, n)
 	const queries = 20
 	readBytesMax := int64(n.budget.Queue())
@@ -226,22 +226,22 @@ func TestQueryBytesAreBounded(t *testing.T) {
 			Payload: command.AppendQuery(nil, "tally", "none", args)})
 		// Wait until each query is queued or refused before sending the next. Otherwise several
 		// could arrive in one batch, and a batch may exceed the limit.
-		awaitThat(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
+		awaitCondition(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
 		if b := n.readers.bytes.Load(); b > readBytesMax {
 			t.Errorf("%d bytes of queries wait", b)
 			break
 		}
 	}
 	n.readers.mu.Unlock()
-	awaitThat(t, "a refusal", func() bool { return refused.Load() > 0 || t.Failed() })
+	awaitCondition(t, "a refusal", func() bool { return refused.Load() > 0 || t.Failed() })
 	flood.conn.Close()
-	awaitThat(t, "the readers", func() bool { return n.readers.bytes.Load() == 0 })
+	awaitCondition(t, "the readers", func() bool { return n.readers.bytes.Load() == 0 })
 }
 
 // A watch retains little memory: it rejects long keys and keys that can never
 // match, and does not keep the buffer that its request arrived in.
 func TestWatchPathIsBounded(t *testing.T) {
-	n, _ := solo(t, Config{})
+	n, _ := startTallyNode(t, Config{})
 	c := rawDial(t, n)
 	path := func(append func([]byte) []byte) wire.Request {
 		keys := append(codec.AppendArrayLen(nil, 1))
@@ -256,7 +256,7 @@ func TestWatchPathIsBounded(t *testing.T) {
 		path(func(b []byte) []byte { return codec.AppendArrayLen(b, 0) }),
 	} {
 		c.send(r)
-		if res := c.answer(); res.Code != command.CodeBadArgument {
+		if res := c.readResponse(); res.Code != command.CodeBadArgument {
 			t.Errorf("%d bytes, %x...: %v", len(r.Payload), r.Payload[:12], res.Code)
 		}
 	}
@@ -264,7 +264,7 @@ func TestWatchPathIsBounded(t *testing.T) {
 		t.Errorf("%d watches are open", open)
 	}
 	c.send(long(watch.PayloadBytesMax / 2))
-	if res := c.answer(); res.Code != command.CodeOK {
+	if res := c.readResponse(); res.Code != command.CodeOK {
 		t.Errorf("a path of %d bytes: %v %s", watch.PayloadBytesMax/2, res.Code, res.Message)
 	}
 	conn := &clientConn{node: n, out: newOutbox(), ctx: t.Context()}
@@ -288,12 +288,12 @@ func TestWatchPathIsBounded(t *testing.T) {
 // Only a limited number of requests for backups or their chunks are handled at
 // once. Each response frees a slot.
 func TestBackupRequestsAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{})
-	var first kept
+	n, _ := startTallyNode(t, Config{})
+	var first resultRecorder
 	onLoop(n, func(l *loop) {
 		l.backup(&first, wire.Request{Op: wire.OpBackup, Mode: wire.Stale, Payload: wire.AppendBackupRead(nil, wire.BackupRead{})})
 	})
-	awaitThat(t, "the backup", func() bool { return n.backups.asks.Load() == 0 })
+	awaitCondition(t, "the backup", func() bool { return n.backups.asks.Load() == 0 })
 	n.backups.mu.Lock() // holding this lock keeps backup requests from finishing
 	if len(n.backups.open) != 1 {
 		t.Fatalf("%d are open", len(n.backups.open))
@@ -313,7 +313,7 @@ func TestBackupRequestsAreBounded(t *testing.T) {
 		t.Errorf("%d goroutines more", more)
 	}
 	n.backups.mu.Unlock()
-	awaitThat(t, "the parts", func() bool { return n.backups.asks.Load() == 0 })
+	awaitCondition(t, "the parts", func() bool { return n.backups.asks.Load() == 0 })
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	r := wire.NewReader(bytes.NewReader(c.out.buf), wire.FrameBytesMax)
@@ -333,7 +333,7 @@ func TestBackupRequestsAreBounded(t *testing.T) {
 // The total memory for partly received requests is limited. A request that does not fit is refused,
 // but its connection stays open. The requests that did fit release their memory afterwards.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
-	n, _ := solo(t, Config{Memory: 512 << 20})
+	n, _ := startTallyNode(t, Config{Memory: 512 << 20})
 	awaitQuota(t, n)
 	status := func(size int64) []byte {
 		return requestFrame(wire.Request{ID: 7, Op: wire.OpStatus, Mode: wire.Stale, Payload: make([]byte, size)})
@@ -346,23 +346,23 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	large := status(n.arriving.Limit() * 2 / 3)
 	stopped, other := rawDial(t, n), rawDial(t, n)
 	send(stopped, large[:len(large)-1])
-	awaitThat(t, "the request", func() bool { return n.arriving.Load() == int64(len(large)) })
+	awaitCondition(t, "the request", func() bool { return n.arriving.Load() == int64(len(large)) })
 	for _, c := range []struct {
 		frame []byte
 		code  command.Code
 		text  string
 	}{{large, command.CodeOverloaded, "too many large requests"}, {status(n.arriving.Limit()), command.CodeBadArgument, "message_bytes"}, {status(0), command.CodeOK, ""}} {
 		send(other, c.frame)
-		if res := other.answer(); res.Code != c.code || !strings.Contains(res.Message, c.text) {
+		if res := other.readResponse(); res.Code != c.code || !strings.Contains(res.Message, c.text) {
 			t.Errorf("a request of %d bytes: %v, %q", len(c.frame), res.Code, res.Message)
 		}
 	}
 	send(stopped, large[len(large)-1:])
-	if res := stopped.answer(); !strings.Contains(res.Message, "status: request of") {
+	if res := stopped.readResponse(); !strings.Contains(res.Message, "status: request of") {
 		t.Errorf("the completed request: %v, %q", res.Code, res.Message)
 	}
-	awaitThat(t, "its memory", func() bool { return n.arriving.Load() == 0 })
+	awaitCondition(t, "its memory", func() bool { return n.arriving.Load() == 0 })
 	send(stopped, large[:len(large)-1])
 	stopped.conn.Close()
-	awaitThat(t, "the memory", func() bool { return n.arriving.Load() == 0 && n.clients.Load() <= 2 })
+	awaitCondition(t, "the memory", func() bool { return n.arriving.Load() == 0 && n.clients.Load() <= 2 })
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestScriptErrorsAreLogged(t *testing.T) {
-	var log lines
+	var log logLines
 	n := startNode(t, Config{Name: "solo", Single: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	defer n.Kill()
 	await(t, n)
@@ -26,7 +26,7 @@ object("twin", "shop")`)
 	if _, err := admin.AddUser(t.Context(), "anna", "call"); err != nil {
 		t.Fatal(err)
 	}
-	awaitThat(t, "the user", func() bool { return n.users()["anna"].Name != "" })
+	awaitCondition(t, "the user", func() bool { return n.users()["anna"].Name != "" })
 	anna, err := client.Dial(t.Context(), client.Config{Addrs: []string{"solo"}, Dial: n.DialAs(n.users()["anna"])})
 	if err != nil {
 		t.Fatal(err)

@@ -47,7 +47,7 @@ func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, err := cl.Query(ctx, "counter", "get")
-		if got := one(t, v, err); got != int64(i+1) {
+		if got := mustSingleValue(t, v, err); got != int64(i+1) {
 			t.Fatalf("get gave %v", got)
 		}
 	}
@@ -56,7 +56,7 @@ func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	}
 	flood.Close()
 	v, err := cl.Query(ctx, "counter", "get")
-	if got := one(t, v, err); got != int64(20) {
+	if got := mustSingleValue(t, v, err); got != int64(20) {
 		t.Fatalf("get gave %v", got)
 	}
 	n.readers.mu.Lock()

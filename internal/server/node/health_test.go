@@ -46,7 +46,7 @@ func TestAlarmLifetimes(t *testing.T) {
 // awaitAlarm waits until a node has an alarm, or no longer has it.
 func awaitAlarm(t *testing.T, cl *client.Client, kind string, raised bool) (s *client.NodeStatus) {
 	t.Helper()
-	awaitThat(t, "the alarm "+kind+" to change", func() bool {
+	awaitCondition(t, "the alarm "+kind+" to change", func() bool {
 		var err error
 		s, err = cl.NodeStatus(context.Background())
 		return err == nil && slices.ContainsFunc(s.Alarms, func(a client.Alarm) bool { return a.Name == kind }) == raised
@@ -54,7 +54,7 @@ func awaitAlarm(t *testing.T, cl *client.Client, kind string, raised bool) (s *c
 	return s
 }
 
-func noError(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -73,9 +73,9 @@ func TestDataDirectoryDeleted(t *testing.T) {
 	defer cl.Close()
 	deploy(t, cl)
 	_, err := cl.Call(ctx, "counter", "inc", 7)
-	noError(t, err)
+	mustSucceed(t, err)
 
-	noError(t, os.Rename(dir, filepath.Join(t.TempDir(), "gone")))
+	mustSucceed(t, os.Rename(dir, filepath.Join(t.TempDir(), "gone")))
 	if s := awaitAlarm(t, cl, "log_missing", true); s.Ready() || s.DiskFull != "" {
 		t.Errorf("ready %v, disk full %q", s.Ready(), s.DiskFull)
 	}
@@ -88,7 +88,7 @@ func TestDataDirectoryDeleted(t *testing.T) {
 		t.Error("a call was acknowledged")
 	}
 	v, err := cl.Query(ctx, "counter", "get")
-	if got := one(t, v, err); got != int64(7) {
+	if got := mustSingleValue(t, v, err); got != int64(7) {
 		t.Errorf("read %v", got)
 	}
 	short, cancel = context.WithTimeout(ctx, 200*time.Millisecond)
@@ -98,10 +98,10 @@ func TestDataDirectoryDeleted(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "backup")
 	backup, err := os.Create(file)
-	noError(t, err)
+	mustSucceed(t, err)
 	defer backup.Close()
 	info, err := cl.Backup(ctx, backup, nil)
-	noError(t, err)
+	mustSucceed(t, err)
 	meta, err := persist.CheckSnapshotFile(file, nil)
 	if s, _ := cl.NodeStatus(ctx); err != nil || meta.Sum != info.Sum || uint64(meta.Index) != s.Applied {
 		t.Errorf("backup at index %d of %d: %v", meta.Index, s.Applied, err)
@@ -119,29 +119,29 @@ func TestSnapshotDeleted(t *testing.T) {
 	defer cl.Close()
 	deploy(t, cl)
 	_, err := cl.Snapshot(context.Background())
-	noError(t, err)
+	mustSucceed(t, err)
 	snapshots := func() []string {
 		names, _ := filepath.Glob(filepath.Join(cfg.Data, "*.snap"))
 		return names
 	}
-	noError(t, os.Remove(snapshots()[0]))
-	awaitThat(t, "a new snapshot", func() bool { return len(snapshots()) == 1 })
+	mustSucceed(t, os.Remove(snapshots()[0]))
+	awaitCondition(t, "a new snapshot", func() bool { return len(snapshots()) == 1 })
 	awaitAlarm(t, cl, "log_missing", false)
 	_, err = cl.Call(context.Background(), "counter", "inc")
-	noError(t, err)
+	mustSucceed(t, err)
 	stop(t, n)
 	again := startNode(t, cfg)
 	t.Cleanup(again.Kill)
 	await(t, again)
 }
 
-// noSnapshots is a file system on which snapshots can be made to fail.
-type noSnapshots struct {
+// snapshotFailingFS is a file system on which snapshots can be made to fail.
+type snapshotFailingFS struct {
 	persist.FS
 	fail *atomic.Bool
 }
 
-func (f noSnapshots) Create(path string) (persist.File, error) {
+func (f snapshotFailingFS) Create(path string) (persist.File, error) {
 	if f.fail.Load() && strings.HasPrefix(filepath.Base(path), "snapshot") {
 		return nil, os.ErrPermission
 	}
@@ -152,7 +152,7 @@ func TestSnapshotFailedAlarm(t *testing.T) {
 	t.Parallel()
 	var fail atomic.Bool
 	fail.Store(true)
-	n := startNode(t, Config{Name: "n1", Single: true, Data: t.TempDir(), FS: noSnapshots{persist.OSFS(), &fail}, SnapshotEntries: 1})
+	n := startNode(t, Config{Name: "n1", Single: true, Data: t.TempDir(), FS: snapshotFailingFS{persist.OSFS(), &fail}, SnapshotEntries: 1})
 	t.Cleanup(n.Kill)
 	await(t, n)
 	cl := dial(t, n)
@@ -180,7 +180,7 @@ func TestReplayingVoter(t *testing.T) {
 	t.Cleanup(n.Kill)
 	t.Cleanup(finish)
 	all, err := client.Dial(ctx, client.Config{Addrs: []string{n.Addr()}, Timeout: patience})
-	noError(t, err)
+	mustSucceed(t, err)
 	defer all.Close()
 	awaitStatus(t, all, "n3 to follow", func(s *client.Status) bool {
 		if s.Tolerates != 0 {
@@ -209,7 +209,7 @@ func TestStatusThroughOneNode(t *testing.T) {
 			}
 			return nodes[i].Dial(ctx)
 		}})
-		noError(t, err)
+		mustSucceed(t, err)
 		defer cl.Close()
 		awaitStatus(t, cl, "a healthy cluster", func(s *client.Status) bool {
 			return s.Healthy && s.Tolerates == 1 && s.Nodes[i].Via == "" && s.Nodes[(i+1)%3].Via == nodes[i].Name()

@@ -56,7 +56,7 @@ type tap struct {
 
 func (t *tap) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	return tapped{conn, t}, err
+	return tappedConn{conn, t}, err
 }
 
 func (t *tap) has(text string) bool {
@@ -71,17 +71,17 @@ func (t *tap) keep(b []byte) {
 	t.all = append(t.all, b...)
 }
 
-type tapped struct {
+type tappedConn struct {
 	net.Conn
 	*tap
 }
 
-func (c tapped) Write(b []byte) (int, error) {
+func (c tappedConn) Write(b []byte) (int, error) {
 	c.keep(b)
 	return c.Conn.Write(b)
 }
 
-func (c tapped) Read(b []byte) (int, error) {
+func (c tappedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.keep(b[:n])
 	return n, err
@@ -172,13 +172,13 @@ func TestKeyIsReplaced(t *testing.T) {
 	for _, f := range []string{files[2], files[0], files[1]} {
 		keyFile(t, f, old, next)
 	}
-	awaitThat(t, "all nodes know both keys", knows(old.Mark(), next.Mark()))
+	awaitCondition(t, "all nodes know both keys", knows(old.Mark(), next.Mark()))
 	for _, f := range []string{files[1], files[2], files[0]} {
 		keyFile(t, f, next)
 	}
-	awaitThat(t, "all nodes know the new key only", knows(next.Mark()))
+	awaitCondition(t, "all nodes know the new key only", knows(next.Mark()))
 	was := calls.Load()
-	awaitThat(t, "calls go on", func() bool { return calls.Load() > was+100 || len(done) > 0 })
+	awaitCondition(t, "calls go on", func() bool { return calls.Load() > was+100 || len(done) > 0 })
 	stop()
 	if err := <-done; err != nil {
 		t.Error(err)
@@ -247,7 +247,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 
 // An unreadable key file leaves the keys unchanged, and is reported once.
 func TestUnreadableKeyFile(t *testing.T) {
-	var log lines
+	var log logLines
 	key := secure.NewKey()
 	n := &Node{cfg: Config{KeyFile: keyFile(t, "", key)}, log: slog.New(slog.NewTextHandler(&log, nil))}
 	if err := n.loadKeys(); err != nil {
@@ -385,14 +385,14 @@ func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	}
 }
 
-// renewing is the node's side of a connection. It calls renew just before the node writes its
+// renewingConn is the node's side of a connection. It calls renew just before the node writes its
 // response to a login.
-type renewing struct {
+type renewingConn struct {
 	net.Conn
 	renew func()
 }
 
-func (c renewing) Write(b []byte) (int, error) {
+func (c renewingConn) Write(b []byte) (int, error) {
 	// A short write is the response to the login. The earlier handshake messages are longer,
 	// because they include a certificate.
 	if len(b) < 100 {
@@ -415,10 +415,11 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 		n.setUsers(users(old))
 		ours, theirs := net.Pipe()
 		go func() {
-			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old}) // the test checks the node's side of the handshake instead
+			// Dial's result is ignored on purpose: the test checks only the node's side of the handshake.
+			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old})
 			ours.Close()
 		}()
-		_, _, leave, err := n.prove(renewing{theirs, func() {
+		_, _, leave, err := n.prove(renewingConn{theirs, func() {
 			if replaced {
 				n.setUsers(users(secure.NewSecret()))
 			}
@@ -443,7 +444,7 @@ func TestRemovedMemberIsNotified(t *testing.T) {
 		nodes[2].inbox.do(func(l *loop) { told <- l.role() })
 		return <-told
 	}
-	awaitThat(t, "the member knows that it was removed", func() bool { return role() == "removed" })
+	awaitCondition(t, "the member knows that it was removed", func() bool { return role() == "removed" })
 }
 
 // A member may still be needed until its removal is committed. Other nodes must therefore keep
@@ -454,7 +455,7 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 		cfg.Link = func(id raft.ID) bool { return uint64(id) != lost.Load() }
 	})
 	var n, removed *Node
-	awaitThat(t, "a leader with the removal in its log", func() (in bool) {
+	awaitCondition(t, "a leader with the removal in its log", func() (in bool) {
 		leader := slices.IndexFunc(nodes, func(n *Node) bool { return n.leads.Load() })
 		if leader < 0 {
 			return false
@@ -465,7 +466,7 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 			// removal.
 			if l.replica.IsLeader() {
 				lost.Store(uint64(nodes[(leader+2)%3].id))
-				l.replica.Submit(&kept{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
+				l.replica.Submit(&resultRecorder{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
 			}
 		})
 		// This second function runs only after the main loop has processed the removal.
@@ -556,9 +557,9 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 	}
 }
 
-// provenConn returns a connection that is authenticated with the given
+// authenticatedConn returns a connection that is authenticated with the given
 // credentials.
-func provenConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
+func authenticatedConn(t *testing.T, addr string, c *secure.Credentials) *secure.Conn {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -581,7 +582,7 @@ func TestConnectionEndsWithItsKey(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Addr: addr, KeyFile: file, Expect: 1})
 	defer n.Kill()
 	await(t, n)
-	conn := provenConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
+	conn := authenticatedConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // an error here would make the next read fail
 	r := wire.NewReader(conn, wire.FrameBytesMax)

@@ -57,13 +57,13 @@ func BenchmarkLiveQueries(b *testing.B) {
 	var one, many, memory []float64
 	var unrelatedRuns float64
 	for range 5 {
-		oneWithout, manyWithout := cpuOf(func() { do("unrelated-1") }), cpuOf(func() { do("unrelated-64") })
+		oneWithout, manyWithout := measureCPU(func() { do("unrelated-1") }), measureCPU(func() { do("unrelated-64") })
 		before := liveMemory()
 		do("subscribe")
 		memory = append(memory, (liveMemory()-before)/boxUsers)
 		_, runs := n.watches.LiveQueries()
-		one = append(one, cpuOf(func() { do("unrelated-1") })/oneWithout)
-		many = append(many, cpuOf(func() { do("unrelated-64") })/manyWithout)
+		one = append(one, measureCPU(func() { do("unrelated-1") })/oneWithout)
+		many = append(many, measureCPU(func() { do("unrelated-64") })/manyWithout)
 		_, after := n.watches.LiveQueries()
 		unrelatedRuns += float64(after - runs)
 		unsubscribe()
@@ -85,8 +85,8 @@ func BenchmarkLiveQueries(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// cpuOf returns the CPU time that this process uses while work runs, in seconds.
-func cpuOf(work func()) float64 {
+// measureCPU returns the CPU time that this process uses while work runs, in seconds.
+func measureCPU(work func()) float64 {
 	cpu := func() time.Duration {
 		var u syscall.Rusage
 		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for an invalid argument

@@ -23,7 +23,7 @@ function G.query:second() return math.floor(now()) end
 `
 
 func newGauge(t *testing.T) (*Node, *client.Client) {
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 1, true))
 	return n, cl
 }
@@ -38,9 +38,9 @@ func liveOf(t *testing.T, cl *client.Client, method string) *client.Live {
 	return l
 }
 
-// shows checks that a live query's value prints as want, or that the query fails with an error that
-// contains want.
-func shows(t *testing.T, l *client.Live, want string) {
+// checkLiveValue checks that a live query's value prints as want, or that the query fails with an
+// error that contains want.
+func checkLiveValue(t *testing.T, l *client.Live, want string) {
 	t.Helper()
 	value, err := l.Get(t.Context())
 	if err != nil && !strings.Contains(err.Error(), want) || err == nil && fmt.Sprint(value) != want {
@@ -57,29 +57,29 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	}
 	l := liveOf(t, cl, "get")
 	mustCall(t, cl, "gauge", "set", -1)
-	shows(t, l, "negative")
+	checkLiveValue(t, l, "negative")
 	mustCall(t, cl, "gauge", "set", 2)
-	shows(t, l, "2")
+	checkLiveValue(t, l, "2")
 
 	_, before := n.watches.LiveQueries()
 	mustCall(t, cl, "gauge", "touch")
-	shows(t, l, "2")
+	checkLiveValue(t, l, "2")
 	if _, runs := n.watches.LiveQueries(); runs != before {
 		t.Errorf("an unrelated write caused %d runs", runs-before)
 	}
 
 	deployNamed(t, cl, "gauge.lua", strings.Replace(fmt.Sprintf(gauge, 1, true), ":get(", ":renamed(", 1))
-	shows(t, l, "no method")
+	checkLiveValue(t, l, "no method")
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 2, true))
 	// The migration has two steps, and each adds 100. The query must show the final value, 202, and
 	// not the intermediate 102.
-	shows(t, l, "202")
+	checkLiveValue(t, l, "202")
 
 	if err := cl.Drop(t.Context(), "gauge"); err != nil {
 		t.Fatal(err)
 	}
-	shows(t, l, "dropped")
-	awaitThat(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
+	checkLiveValue(t, l, "dropped")
+	awaitCondition(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
 }
 
 // After a client writes, its live query must return the new result. The node therefore must not
@@ -90,7 +90,7 @@ func TestLiveQueryReadsItsClientsWrites(t *testing.T) {
 	l := liveOf(t, cl, "slow")
 	for i := range 20 {
 		mustCall(t, cl, "gauge", "set", i)
-		shows(t, l, fmt.Sprint(i))
+		checkLiveValue(t, l, fmt.Sprint(i))
 	}
 }
 
@@ -110,9 +110,9 @@ func TestLiveQueryDuringAHaltedMigration(t *testing.T) {
 	if res := rawDial(t, n).openLive(1, "get"); !strings.Contains(res.Message, "until its migration") {
 		t.Errorf("a new live query got %v %s", res.Code, res.Message)
 	}
-	awaitThat(t, "the live query to age", func() bool { return l.Age() > 1500*time.Millisecond })
+	awaitCondition(t, "the live query to age", func() bool { return l.Age() > 1500*time.Millisecond })
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 2, true))
-	shows(t, l, "200")
+	checkLiveValue(t, l, "200")
 }
 
 func TestLiveQueriesStayWithinTheBudget(t *testing.T) {
@@ -121,13 +121,13 @@ func TestLiveQueriesStayWithinTheBudget(t *testing.T) {
 	n.watching.limit.Store(limit)
 	small, growing := liveOf(t, cl, "get"), liveOf(t, cl, "padded")
 	mustCall(t, cl, "gauge", "set", limit)
-	shows(t, small, fmt.Sprint(limit))
-	awaitThat(t, "the eviction", func() bool { return n.watching.shed.Load() > 0 })
+	checkLiveValue(t, small, fmt.Sprint(limit))
+	awaitCondition(t, "the eviction", func() bool { return n.watching.shed.Load() > 0 })
 	if used := n.watching.Load(); used > limit/2 {
 		t.Errorf("%d bytes are in use", used)
 	}
 	mustCall(t, cl, "gauge", "set", 3)
-	shows(t, growing, "xxx")
+	checkLiveValue(t, growing, "xxx")
 
 	c := rawDial(t, n)
 	for opened := 0; ; opened++ {

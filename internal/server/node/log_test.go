@@ -39,7 +39,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 // The output of replicated code and the errors of timers appear in every node's log,
 // rate-limited per method.
 func TestLogOfReplicatedCode(t *testing.T) {
-	var logs [3]lines
+	var logs [3]logLines
 	nodes, _ := startThree(t, func(i int, cfg *Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(&logs[i], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
@@ -54,7 +54,7 @@ function Bell.replicated:done() print("all rung") end`)
 		t.Fatal(err)
 	}
 	for i := range logs {
-		awaitThat(t, "what node "+strconv.Itoa(i+1)+" prints", func() bool {
+		awaitCondition(t, "what node "+strconv.Itoa(i+1)+" prints", func() bool {
 			return strings.Contains(logs[i].String(), `msg=print node=n`+strconv.Itoa(i+1)+` object=bell text="all rung"`)
 		})
 		for _, line := range []string{`method=ring err="bell.lua:3: cracked" times=1`, `method=fall err="bell.lua:4: fallen" times=1`} {

@@ -37,7 +37,7 @@ func TestLongQueries(t *testing.T) {
 	}
 	count := func(n int64) {
 		t.Helper()
-		if v, err := cl.Query(t.Context(), "spin", "count", n); one(t, v, err) != n {
+		if v, err := cl.Query(t.Context(), "spin", "count", n); mustSingleValue(t, v, err) != n {
 			t.Fatal(v)
 		}
 	}

@@ -50,14 +50,14 @@ func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.M
 	return m
 }
 
-// lateRequest is a connection that delays the first write containing "bank", the name of the
+// lateRequestConn is a connection that delays the first write containing "bank", the name of the
 // mirrored object.
-type lateRequest struct {
+type lateRequestConn struct {
 	net.Conn
 	delay *atomic.Int64
 }
 
-func (c lateRequest) Write(p []byte) (int, error) {
+func (c lateRequestConn) Write(p []byte) (int, error) {
 	if strings.Contains(string(p), "bank") {
 		time.Sleep(time.Duration(c.delay.Swap(0)))
 	}
@@ -71,7 +71,7 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	var delay atomic.Int64
 	cl, err := client.Dial(t.Context(), client.Config{Addrs: addrs, Timeout: patience, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return lateRequest{conn, &delay}, err
+		return lateRequestConn{conn, &delay}, err
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -199,21 +199,21 @@ func TestMirrorGoesStale(t *testing.T) {
 		}
 	}
 	loaded := time.Now()
-	awaitThat(t, "heartbeats", func() bool { return is(client.CodeOK)() && time.Since(loaded) > time.Second })
+	awaitCondition(t, "heartbeats", func() bool { return is(client.CodeOK)() && time.Since(loaded) > time.Second })
 	cut.Store(true)
 	cutAt := time.Now()
-	awaitThat(t, "staleness", is(client.CodeStale))
+	awaitCondition(t, "staleness", is(client.CodeStale))
 	if since, age := time.Since(cutAt), m.Age(); age < since-TickInterval {
 		t.Errorf("an age of %v, %v after the partition", age, since)
 	}
 	cut.Store(false)
-	awaitThat(t, "recovery", is(client.CodeOK))
+	awaitCondition(t, "recovery", is(client.CodeOK))
 }
 
 // A watch sends a large value in pages, all from the same version of the state. A client that needs
 // a long time to read the value is allowed a larger backlog of updates.
 func TestWatchLargeValue(t *testing.T) {
-	_, cl := solo(t, Config{})
+	_, cl := startTallyNode(t, Config{})
 	deployBank(t, cl)
 	mustCall(t, cl, "bank", "fill", 1, 4000, 1000)
 	mustCall(t, cl, "bank", "nest")
@@ -222,7 +222,7 @@ func TestWatchLargeValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := watchAt(t, cl, client.WatchOptions{Object: "bank"})
-	if e := w.picture(); !reflect.DeepEqual(e.Value, want) {
+	if e := w.nextValue(); !reflect.DeepEqual(e.Value, want) {
 		t.Error("the initial value differs from the state")
 	}
 	const calls = 3 * watch.BacklogBytes / 1_000_000
@@ -239,17 +239,17 @@ func TestWatchLargeValue(t *testing.T) {
 // The node keeps one copy of each update, which all watches share. When the memory for watches runs
 // out, only the slow watches lose updates and start over.
 func TestWatchBudget(t *testing.T) {
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	const limit, size = 1 << 20, 40_000
 	n.watching.limit.Store(limit)
 	o := client.WatchOptions{Object: "tally", Path: []any{"data", "x"}}
 	var slow []*watcher
 	for range 30 {
 		slow = append(slow, watchAt(t, cl, o))
-		slow[len(slow)-1].picture()
+		slow[len(slow)-1].nextValue()
 	}
 	quick := watchAt(t, cl, o)
-	quick.picture()
+	quick.nextValue()
 	for i := range 60 {
 		mustCall(t, cl, "tally", "put", "x", fmt.Sprint(i, strings.Repeat("x", size)))
 		if e := quick.next(); e.Kind != client.WatchChanged || n.watching.Load() > limit {
@@ -268,7 +268,7 @@ func TestWatchBudget(t *testing.T) {
 // A topic subscription knows its position in the event sequence when Watch returns. If its topic is
 // quiet, that position advances with the events of other topics.
 func TestWatchQuietTopic(t *testing.T) {
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
 		t.Fatal(err)
 	}
@@ -306,7 +306,7 @@ func TestWatchQuietTopic(t *testing.T) {
 // A mirror that reconnects during a stepwise migration keeps its value, stays current, and gets
 // the migrated value at the end.
 func TestMirrorReconnectsInMigration(t *testing.T) {
-	n, admin := solo(t, Config{})
+	n, admin := startTallyNode(t, Config{})
 	const head = `local R = object("rates", {version = 2, stepwise = true}) function R:init() end `
 	deployNamed(t, admin, "rates.lua", `local R = object "rates" function R:init() self.eur = 7 end`)
 	var last atomic.Pointer[net.Conn]

@@ -138,7 +138,7 @@ func deployNamed(t *testing.T, cl *client.Client, name, source string) {
 	}
 }
 
-func one(t *testing.T, v []any, err error) any {
+func mustSingleValue(t *testing.T, v []any, err error) any {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -172,12 +172,12 @@ func TestSingle(t *testing.T) {
 			deploy(t, cl)
 			for i := range 10 {
 				v, err := cl.Call(ctx, "counter", "inc", 2)
-				if got := one(t, v, err); got != int64(2*i+2) {
+				if got := mustSingleValue(t, v, err); got != int64(2*i+2) {
 					t.Fatalf("inc gave %v", got)
 				}
 			}
 			v, err := cl.Query(ctx, "counter", "get")
-			if got := one(t, v, err); got != int64(20) {
+			if got := mustSingleValue(t, v, err); got != int64(20) {
 				t.Fatalf("get gave %v", got)
 			}
 			cl.Close()
@@ -190,7 +190,7 @@ func TestSingle(t *testing.T) {
 				await(t, n)
 				cl := dial(t, n)
 				v, err := cl.Query(ctx, "counter", "get")
-				if got := one(t, v, err); got != int64(20+round) {
+				if got := mustSingleValue(t, v, err); got != int64(20+round) {
 					t.Fatalf("round %d: get gave %v", round, got)
 				}
 				if _, err := cl.Call(ctx, "counter", "inc"); err != nil {
@@ -222,25 +222,25 @@ func TestThree(t *testing.T) {
 	for i, n := range nodes {
 		cl := dial(t, n)
 		v, err := cl.Call(ctx, "counter", "inc")
-		if got := one(t, v, err); got != int64(i+1) {
+		if got := mustSingleValue(t, v, err); got != int64(i+1) {
 			t.Fatalf("inc through %s gave %v", n.Name(), got)
 		}
 		v, err = cl.Query(ctx, "counter", "get")
-		if got := one(t, v, err); got != int64(i+1) {
+		if got := mustSingleValue(t, v, err); got != int64(i+1) {
 			t.Fatalf("get through %s gave %v", n.Name(), got)
 		}
 		cl.Close()
 	}
 }
 
-// roles records the roles that nodes have logged.
-type roles struct {
+// roleRecorder records the roles that nodes have logged.
+type roleRecorder struct {
 	slog.Handler
 	mu   sync.Mutex
 	seen []string
 }
 
-func (r *roles) Handle(_ context.Context, record slog.Record) error {
+func (r *roleRecorder) Handle(_ context.Context, record slog.Record) error {
 	if record.Message != "role" {
 		return nil
 	}
@@ -255,7 +255,7 @@ func (r *roles) Handle(_ context.Context, record slog.Record) error {
 	return nil
 }
 
-func (r *roles) last() string {
+func (r *roleRecorder) last() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.seen) == 0 {
@@ -264,16 +264,16 @@ func (r *roles) last() string {
 	return r.seen[len(r.seen)-1]
 }
 
-func (r *roles) Enabled(context.Context, slog.Level) bool { return true }
-func (r *roles) WithAttrs([]slog.Attr) slog.Handler       { return r }
+func (r *roleRecorder) Enabled(context.Context, slog.Level) bool { return true }
+func (r *roleRecorder) WithAttrs([]slog.Attr) slog.Handler       { return r }
 
 // A leader that is asked to stop transfers leadership before it exits (scenario 45 in
 // docs/EVIDENCE.md), so no client waits for an election timeout. With leases that wait would be
 // even longer. Lease reads keep working during the transfer.
 func TestStopHandsOver(t *testing.T) {
-	var logs []*roles
+	var logs []*roleRecorder
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
-		r := &roles{}
+		r := &roleRecorder{}
 		logs = append(logs, r)
 		cfg.LeaseReads, cfg.Logger = true, slog.New(r)
 	})
@@ -286,13 +286,13 @@ func TestStopHandsOver(t *testing.T) {
 		}
 		for _, mode := range []client.Mode{client.Lease, client.Bounded(time.Nanosecond), client.Linearizable} {
 			v, err := cl.Reading(mode).Query(ctx, "counter", "get")
-			if got := one(t, v, err); got != int64(i+1) {
+			if got := mustSingleValue(t, v, err); got != int64(i+1) {
 				t.Fatalf("%v read gave %v, want %d", mode, got, i+1)
 			}
 		}
 	}
 	cl.Close()
-	i := slices.IndexFunc(logs, func(r *roles) bool { return r.last() == "leader" })
+	i := slices.IndexFunc(logs, func(r *roleRecorder) bool { return r.last() == "leader" })
 	if i < 0 {
 		t.Fatal("nobody leads")
 	}
@@ -361,7 +361,7 @@ func TestNewAddresses(t *testing.T) {
 			deploy(t, cl)
 		}
 		v, err := cl.Call(ctx, "counter", "inc")
-		if got := one(t, v, err); got != int64(round+1) {
+		if got := mustSingleValue(t, v, err); got != int64(round+1) {
 			t.Errorf("inc in round %d gave %v", round, got)
 		}
 		cl.Close()
@@ -391,7 +391,7 @@ func TestRestartAtNewIPAddress(t *testing.T) {
 	await(t, back)
 	nodes[1].Kill()
 	v, err := cl.Call(context.Background(), "counter", "inc")
-	if got := one(t, v, err); got != int64(1) {
+	if got := mustSingleValue(t, v, err); got != int64(1) {
 		t.Errorf("inc gave %v", got)
 	}
 }

@@ -32,7 +32,7 @@ func TestCollectorIsPausedOnlyForTheRestore(t *testing.T) {
 		}
 		cl := dial(t, n)
 		_, err := cl.Snapshot(t.Context())
-		noError(t, err)
+		mustSucceed(t, err)
 		cl.Close()
 		n.Kill()
 	}

@@ -25,7 +25,7 @@ func TestSilentLinksAreReplaced(t *testing.T) {
 		n.incoming.mu.Unlock()
 	}
 	v, err := cl.Call(context.Background(), "counter", "inc")
-	if got := one(t, v, err); got != int64(1) {
+	if got := mustSingleValue(t, v, err); got != int64(1) {
 		t.Errorf("the counter is %v", got)
 	}
 }

@@ -146,7 +146,7 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	stays, goes := nodes[0].id, nodes[1].id
 	var members []raft.Member
 	// Retry until the request succeeds, because the leader may change or may not be ready yet.
-	awaitThat(t, "what root asks is done", func() (done bool) {
+	awaitCondition(t, "what root asks is done", func() (done bool) {
 		for i, n := range nodes {
 			onLoop(n, func(l *loop) {
 				if !l.replica.IsLeader() {
@@ -192,7 +192,7 @@ func TestUnknownUserWhileApplying(t *testing.T) {
 		t.Errorf("while a call is applied: %v", code)
 	}
 	close(goOn)
-	awaitThat(t, "the user to be denied", func() bool { return answer() == command.CodeDenied })
+	awaitCondition(t, "the user to be denied", func() bool { return answer() == command.CodeDenied })
 }
 
 // An administrator can still connect to a node that is full of user
@@ -230,19 +230,19 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	}
 }
 
-// lines collects a node's log output.
-type lines struct {
+// logLines collects a node's log output.
+type logLines struct {
 	mu  sync.Mutex
 	all strings.Builder
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logLines) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all.Write(b)
 }
 
-func (l *lines) String() string {
+func (l *logLines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all.String()
@@ -252,7 +252,7 @@ func (l *lines) String() string {
 // thousands of them can't use up the log's rate limit.
 func TestAdminActionsAreLogged(t *testing.T) {
 	key, addr, ctx := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0], context.Background()
-	var log lines
+	var log logLines
 	n := startNode(t, Config{Name: "n1", Addr: addr, KeyFile: key, Expect: 1, Data: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	defer n.Kill()
 	await(t, n)
@@ -320,7 +320,7 @@ func TestUserCannotConnectAsPeer(t *testing.T) {
 		Versions: wire.Spoken(), Cluster: n.Cluster(), From: 7, To: n.ID(), Name: "n2", Addr: "127.0.0.1:1", Run: 1,
 	}), mark)
 	for _, c := range []secure.Credentials{{Keys: secure.Keys{key}}, {User: "anna", Secret: secret}} {
-		conn := provenConn(t, addr, &c)
+		conn := authenticatedConn(t, addr, &c)
 		conn.Write(hello) // an error here would make the next read fail
 		if _, err := wire.NewReader(conn, wire.FrameBytesMax).Next(); (err == nil) != (c.User == "") {
 			t.Errorf("user %q speaks as a node: %v", c.User, err)

@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// files returns the contents of a directory's files, by name.
-func files(t *testing.T, dir string) map[string]string {
+// readFiles returns the contents of a directory's files, by name.
+func readFiles(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -43,8 +43,8 @@ func sameFiles(a, b map[string]string) bool {
 	return len(a) == len(b)
 }
 
-// reach connects a client to the nodes at the given addresses.
-func reach(t *testing.T, addrs ...string) *client.Client {
+// dialAddrs connects a client to the nodes at the given addresses.
+func dialAddrs(t *testing.T, addrs ...string) *client.Client {
 	t.Helper()
 	cl, err := client.Dial(context.Background(), client.Config{Addrs: addrs, Timeout: patience})
 	if err != nil {
@@ -54,8 +54,8 @@ func reach(t *testing.T, addrs ...string) *client.Client {
 	return cl
 }
 
-// founded starts a single-node cluster on addr.
-func founded(t *testing.T, name, addr string) *Node {
+// startSingleNodeAt starts a single-node cluster on addr.
+func startSingleNodeAt(t *testing.T, name, addr string) *Node {
 	t.Helper()
 	n := startNode(t, Config{Name: name, Addr: addr, Data: t.TempDir(), Expect: 1})
 	t.Cleanup(n.Kill)
@@ -131,14 +131,14 @@ func TestChosenPort(t *testing.T) {
 func TestAnotherClusterRefused(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
-	other := founded(t, "m1", addrs[0])
-	own := founded(t, "n1", addrs[1])
+	other := startSingleNodeAt(t, "m1", addrs[0])
+	own := startSingleNodeAt(t, "n1", addrs[1])
 	cfg := Config{Name: "n2", Addr: addrs[2], Data: t.TempDir(), Join: []string{addrs[1]}}
 	n2 := startNode(t, cfg)
 	await(t, n2)
 	stop(t, n2)
 
-	before := files(t, cfg.Data)
+	before := readFiles(t, cfg.Data)
 	cfg.Join = []string{addrs[0]}
 	_, err := Start(cfg)
 	if !errors.Is(err, ErrRefused) {
@@ -149,7 +149,7 @@ func TestAnotherClusterRefused(t *testing.T) {
 			t.Errorf("%q does not name %s", err, want)
 		}
 	}
-	if !sameFiles(before, files(t, cfg.Data)) {
+	if !sameFiles(before, readFiles(t, cfg.Data)) {
 		t.Error("the refused start changed the directory")
 	}
 
@@ -160,7 +160,7 @@ func TestAnotherClusterRefused(t *testing.T) {
 	await(t, n2)
 	// Now only the other cluster responds, which must not stop n2.
 	own.Kill()
-	awaitStatus(t, reach(t, addrs[2]), "the leader gone", func(s *client.Status) bool { return s.Leader == "" })
+	awaitStatus(t, dialAddrs(t, addrs[2]), "the leader gone", func(s *client.Status) bool { return s.Leader == "" })
 	select {
 	case <-n2.Done():
 		t.Fatalf("ended by a stale address: %v", n2.Err())
@@ -205,7 +205,7 @@ func TestDuplicateMemberName(t *testing.T) {
 	n2 := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})
 	defer n2.Kill()
 	await(t, n2)
-	cl := reach(t, addrs[0])
+	cl := dialAddrs(t, addrs[0])
 
 	quiet := slog.New(slog.DiscardHandler)
 	cfg := Config{Name: "n2", Addr: addrs[2], Data: filepath.Join(t.TempDir(), "new"), Join: addrs[:1], Logger: quiet}
@@ -252,7 +252,7 @@ func TestDuplicateMemberName(t *testing.T) {
 func TestNameOfALostVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data = "" })
-	cl := reach(t, addrs[0], addrs[1])
+	cl := dialAddrs(t, addrs[0], addrs[1])
 	if err := cl.SetSetting(ctx, "autopilot", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +276,7 @@ func TestNameOfALostVoter(t *testing.T) {
 		voters, alive := count(s)
 		return s.Health == client.Degraded && len(s.Nodes) == 4 && s.Voters == 3 && voters == 1 && alive == 1
 	})
-	joined := reach(t, addrs[2])
+	joined := dialAddrs(t, addrs[2])
 	awaitStatus(t, cl, "the new n3 to be caught up and not ready", func(*client.Status) bool {
 		own, err := joined.NodeStatus(ctx)
 		return err == nil && strings.Contains(own.NotReady, "has not been promoted yet")

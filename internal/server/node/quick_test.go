@@ -106,7 +106,7 @@ func TestQueryPrintsOnce(t *testing.T) {
 			}
 			// Read twice, so that the second stale read finds the applier idle.
 			for range 2 {
-				if v, err := cl.Reading(mode).Query(t.Context(), "t", "say", steps); one(t, v, err) != steps || printed.Swap(0) != 1 {
+				if v, err := cl.Reading(mode).Query(t.Context(), "t", "say", steps); mustSingleValue(t, v, err) != steps || printed.Swap(0) != 1 {
 					t.Errorf("%v read of %d steps: got %v, or it did not print exactly once", mode, steps, v)
 				}
 			}

@@ -86,7 +86,7 @@ func TestManyLiveQueriesFailOver(t *testing.T) {
 	}
 
 	forEachUser(func(i int, _ *client.Client) error { lives[i].Close(); return nil })
-	awaitThat(t, "only the mirror to remain", func() bool {
+	awaitCondition(t, "only the mirror to remain", func() bool {
 		open := 0
 		for _, n := range nodes {
 			if n != busiest {

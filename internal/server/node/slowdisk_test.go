@@ -52,17 +52,17 @@ func TestSlowDiskHandsOver(t *testing.T) {
 		clients = append(clients, cl)
 	}
 	deploy(t, clients[0])
-	c := &tightCluster{clients: clients}
+	c := &fillableCluster{clients: clients}
 	slow := -1
-	awaitThat(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
+	awaitCondition(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
 	// Give the leader's disk a delay that is far more than paceFactor times a normal fsync, even on
 	// a busy host.
 	disks[slow].Store(int64(400 * time.Millisecond))
 	calls := int64(0)
-	awaitThat(t, "another leader", func() bool {
+	awaitCondition(t, "another leader", func() bool {
 		v, err := clients[(slow+1)%3].Call(t.Context(), "counter", "inc")
 		calls++
-		if got := one(t, v, err); got != calls {
+		if got := mustSingleValue(t, v, err); got != calls {
 			t.Fatalf("call %d gave %v", calls, got)
 		}
 		l := c.leader(t)

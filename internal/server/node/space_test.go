@@ -15,24 +15,24 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// tightFS is a real file system on which no file can be created or extended
+// fillableFS is a real file system on which no file can be created or extended
 // while full is set.
-type tightFS struct {
+type fillableFS struct {
 	persist.FS
 	full atomic.Bool
 	late time.Duration // delay before the out-of-space error is returned
 }
 
-func newTightFS() *tightFS { return &tightFS{FS: persist.OSFS()} }
+func newFillableFS() *fillableFS { return &fillableFS{FS: persist.OSFS()} }
 
-func (f *tightFS) Create(path string) (persist.File, error) {
+func (f *fillableFS) Create(path string) (persist.File, error) {
 	if f.full.Load() {
 		return nil, syscall.ENOSPC
 	}
 	return f.FS.Create(path)
 }
 
-func (f *tightFS) Free(path string) (int64, error) {
+func (f *fillableFS) Free(path string) (int64, error) {
 	if f.full.Load() {
 		time.Sleep(f.late)
 		return 0, nil
@@ -87,12 +87,12 @@ func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration
 // heldTimeout is the timeout for calls that may have to wait for disk space.
 const heldTimeout = 3 * time.Second
 
-// tally counts the calls that were acknowledged, and those whose outcome is unknown.
-type tally struct{ acked, unknown int64 }
+// callTally counts the calls that were acknowledged, and those whose outcome is unknown.
+type callTally struct{ acked, unknown int64 }
 
 // check verifies calls, which is the number of calls that the object has executed. It must be
 // between c.acked and c.acked+c.unknown.
-func (c *tally) check(t *testing.T, calls any) {
+func (c *callTally) check(t *testing.T, calls any) {
 	t.Helper()
 	if n, _ := calls.(int64); n < c.acked || n > c.acked+c.unknown {
 		t.Fatalf("%v calls, %d were acknowledged, %d are unknown", calls, c.acked, c.unknown)
@@ -101,14 +101,14 @@ func (c *tally) check(t *testing.T, calls any) {
 
 // add makes a call and updates the tally. A successful call returns the total number of executed
 // calls, so no earlier outcome remains unknown.
-func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
+func (c *callTally) add(t *testing.T, cl *client.Client, text string) error {
 	t.Helper()
 	calls, err := addOnce(t, cl, text, heldTimeout)
 	switch {
 	case err == nil:
 		c.acked++
 		c.check(t, calls)
-		*c = tally{acked: calls}
+		*c = callTally{acked: calls}
 	case client.CodeOf(err) == client.CodeTimeout:
 		c.unknown++
 		err = nil
@@ -117,7 +117,7 @@ func (c *tally) add(t *testing.T, cl *client.Client, text string) error {
 }
 
 // fillUp makes calls until one is refused for lack of space.
-func (c *tally) fillUp(t *testing.T, cl *client.Client) {
+func (c *callTally) fillUp(t *testing.T, cl *client.Client) {
 	t.Helper()
 	text := strings.Repeat("x", 60<<10)
 	for range 1000 {
@@ -138,7 +138,7 @@ func TestFullDiskAlone(t *testing.T) {
 	t.Parallel()
 	for _, durability := range []string{"fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
-			disk := newTightFS()
+			disk := newFillableFS()
 			// Delay the out-of-space error, so that some calls enter the log before the node
 			// notices.
 			if durability == "async" {
@@ -150,13 +150,13 @@ func TestFullDiskAlone(t *testing.T) {
 			cl := dial(t, n)
 			deployNamed(t, cl, "pad.lua", pad)
 			disk.full.Store(true)
-			var calls tally
+			var calls callTally
 			if calls.fillUp(t, cl); calls.acked < 3 {
 				t.Fatalf("only %d calls found space in the first segment", calls.acked)
 			}
 			for range 3 {
 				v, err := cl.Query(context.Background(), "pad", "get")
-				calls.check(t, one(t, v, err))
+				calls.check(t, mustSingleValue(t, v, err))
 			}
 			if text := diskFull(t, cl); !strings.Contains(text, "disk of solo") {
 				t.Fatalf("status says %q", text)
@@ -174,29 +174,29 @@ func TestFullDiskAlone(t *testing.T) {
 			cl = dial(t, n)
 			defer cl.Close()
 			v, err := cl.Query(context.Background(), "pad", "get")
-			calls.check(t, one(t, v, err))
+			calls.check(t, mustSingleValue(t, v, err))
 			calls.fillUp(t, cl)
 			disk.full.Store(false)
-			awaitThat(t, "calls to be taken again", func() bool { return diskFull(t, cl) == "" })
+			awaitCondition(t, "calls to be taken again", func() bool { return diskFull(t, cl) == "" })
 			v, err = cl.Call(context.Background(), "pad", "add", "x")
 			calls.acked++
-			calls.check(t, one(t, v, err))
+			calls.check(t, mustSingleValue(t, v, err))
 			stop(t, n)
 		})
 	}
 }
 
-// tightCluster is three nodes whose disks can be filled.
-type tightCluster struct {
+// fillableCluster is three nodes whose disks can be filled.
+type fillableCluster struct {
 	nodes   []*Node
-	disks   []*tightFS
+	disks   []*fillableFS
 	clients []*client.Client
 }
 
-func startTight(t *testing.T) *tightCluster {
-	c := &tightCluster{}
+func startFillableCluster(t *testing.T) *fillableCluster {
+	c := &fillableCluster{}
 	c.nodes, _ = startThree(t, func(_ int, cfg *Config) {
-		disk := newTightFS()
+		disk := newFillableFS()
 		c.disks = append(c.disks, disk)
 		cfg.FS, cfg.Logger = disk, slog.New(slog.DiscardHandler)
 	})
@@ -210,7 +210,7 @@ func startTight(t *testing.T) *tightCluster {
 }
 
 // leader returns the index of the leader, or -1 if there is none.
-func (c *tightCluster) leader(t *testing.T) int {
+func (c *fillableCluster) leader(t *testing.T) int {
 	t.Helper()
 	for i, cl := range c.clients {
 		s, err := cl.NodeStatus(context.Background())
@@ -224,10 +224,10 @@ func (c *tightCluster) leader(t *testing.T) int {
 	return -1
 }
 
-// equal waits until all nodes have applied the same entries.
-func (c *tightCluster) equal(t *testing.T) {
+// awaitSameApplied waits until all nodes have applied the same entries.
+func (c *fillableCluster) awaitSameApplied(t *testing.T) {
 	t.Helper()
-	awaitThat(t, "equal nodes", func() bool {
+	awaitCondition(t, "equal nodes", func() bool {
 		var seen []string
 		for _, cl := range c.clients {
 			s, err := cl.NodeStatus(context.Background())
@@ -241,10 +241,10 @@ func (c *tightCluster) equal(t *testing.T) {
 }
 
 // add makes a call that may be refused during a leadership transfer.
-func (c *tightCluster) add(t *testing.T, via int, text string) int64 {
+func (c *fillableCluster) add(t *testing.T, via int, text string) int64 {
 	t.Helper()
 	var got int64
-	awaitThat(t, "a call to be taken", func() bool {
+	awaitCondition(t, "a call to be taken", func() bool {
 		var err error
 		got, err = addOnce(t, c.clients[via], text, patience)
 		switch client.CodeOf(err) {
@@ -263,12 +263,12 @@ func (c *tightCluster) add(t *testing.T, via int, text string) int64 {
 // node. The full node falls behind, and catches up when it has space again (scenario 55 in
 // docs/EVIDENCE.md).
 func TestFullDiskOfLeader(t *testing.T) {
-	c := startTight(t)
+	c := startFillableCluster(t)
 	full := c.leader(t)
 	c.disks[full].full.Store(true)
 	text := strings.Repeat("x", 60<<10)
 	calls := int64(0)
-	awaitThat(t, "leadership to be handed over", func() bool {
+	awaitCondition(t, "leadership to be handed over", func() bool {
 		calls = c.add(t, (full+1)%3, text)
 		l := c.leader(t)
 		return l >= 0 && l != full
@@ -289,21 +289,21 @@ func TestFullDiskOfLeader(t *testing.T) {
 		t.Fatal("the full node leads again")
 	}
 	c.disks[full].full.Store(false)
-	awaitThat(t, "space", func() bool { return diskFull(t, c.clients[full]) == "" })
-	c.equal(t)
+	awaitCondition(t, "space", func() bool { return diskFull(t, c.clients[full]) == "" })
+	c.awaitSameApplied(t)
 }
 
 // A watch moves to another node if its node has no space for new entries.
 func TestWatchAtFullFollower(t *testing.T) {
-	c := startTight(t)
+	c := startFillableCluster(t)
 	leader := c.leader(t)
 	full := (leader + 1) % 3
-	cl := reach(t, c.nodes[full].Addr(), c.nodes[leader].Addr())
+	cl := dialAddrs(t, c.nodes[full].Addr(), c.nodes[leader].Addr())
 	defer cl.Close()
 	w := watchAt(t, cl, client.WatchOptions{Object: "pad", Path: []any{"calls"}})
-	w.picture()
+	w.nextValue()
 	c.disks[full].full.Store(true)
-	awaitThat(t, "the disk to be full", func() bool {
+	awaitCondition(t, "the disk to be full", func() bool {
 		c.add(t, leader, strings.Repeat("x", 60<<10))
 		return diskFull(t, c.clients[full]) != ""
 	})
@@ -315,18 +315,18 @@ func TestWatchAtFullFollower(t *testing.T) {
 			got = e.Changes[0].Value
 		}
 	}
-	awaitThat(t, "the node to know that it lags", c.nodes[full].Lags)
+	awaitCondition(t, "the node to know that it lags", c.nodes[full].Lags)
 }
 
 // A watch moves to another node if its node's loop is blocked on the disk, as if the node
 // had failed.
 func TestWatchAtStoppedNode(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
-	cl := reach(t, addrs[1], addrs[2])
+	cl := dialAddrs(t, addrs[1], addrs[2])
 	defer cl.Close()
 	deploy(t, cl)
 	w := watchAt(t, cl, client.WatchOptions{Object: "counter"})
-	w.picture()
+	w.nextValue()
 	goOn := make(chan struct{})
 	defer close(goOn)
 	nodes[1].inbox.do(func(l *loop) { <-goOn })
@@ -342,12 +342,12 @@ func TestWatchAtStoppedNode(t *testing.T) {
 // continue, and calls resume once enough disks for a majority have space again (scenario 55 in
 // docs/EVIDENCE.md).
 func TestFullDiskOfMajority(t *testing.T) {
-	c := startTight(t)
+	c := startFillableCluster(t)
 	for _, disk := range c.disks {
 		disk.full.Store(true)
 	}
-	var calls tally
-	awaitThat(t, "refusal", func() bool {
+	var calls callTally
+	awaitCondition(t, "refusal", func() bool {
 		switch err := calls.add(t, c.clients[0], strings.Repeat("x", 60<<10)); client.CodeOf(err) {
 		case client.CodeOK:
 			return false
@@ -361,7 +361,7 @@ func TestFullDiskOfMajority(t *testing.T) {
 	// Read through the leader, because a follower may be behind and would wait. The
 	// leader may change in the meantime.
 	l := -1
-	awaitThat(t, "a read", func() bool {
+	awaitCondition(t, "a read", func() bool {
 		if l = c.leader(t); l < 0 {
 			return false
 		}
@@ -371,7 +371,7 @@ func TestFullDiskOfMajority(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		calls.check(t, one(t, v, nil))
+		calls.check(t, mustSingleValue(t, v, nil))
 		return true
 	})
 	c.disks[l].full.Store(false)
@@ -380,5 +380,5 @@ func TestFullDiskOfMajority(t *testing.T) {
 	calls.acked++
 	calls.check(t, got)
 	c.disks[(l+2)%3].full.Store(false)
-	c.equal(t)
+	c.awaitSameApplied(t)
 }

@@ -86,7 +86,7 @@ func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client
 // Even the first stale read does not wait for a long-running call.
 func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	_, cl, _ := stalledNode(t, 1e9)
-	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); one(t, v, err) != int64(0) {
+	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); mustSingleValue(t, v, err) != int64(0) {
 		t.Errorf("read %v beside a stalled applier", v)
 	}
 }
@@ -113,7 +113,7 @@ func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 	resume()
 	select {
 	case v := <-got:
-		if one(t, v, nil) != int64(1) {
+		if mustSingleValue(t, v, nil) != int64(1) {
 			t.Errorf("read %v after one call", v)
 		}
 	case <-time.After(patience):

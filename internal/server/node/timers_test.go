@@ -28,9 +28,9 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 	addrs := wiretest.Addrs(t, 3)
 	var data [3]string
 	var nodes [3]*Node
-	var logs [3]*roles
+	var logs [3]*roleRecorder
 	start := func(i int) {
-		logs[i] = &roles{}
+		logs[i] = &roleRecorder{}
 		nodes[i] = startNode(t, Config{
 			Name: fmt.Sprintf("n%d", i+1), Addr: addrs[i], Data: data[i], Expect: 3, Join: []string{addrs[(i+1)%3]}, Logger: slog.New(logs[i]),
 		})
@@ -71,7 +71,7 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 		}
 		for deadline := time.Now().Add(patience); ; {
 			v, err := cl.Query(ctx, "alarms", "all")
-			list, _ := one(t, v, err).([]any)
+			list, _ := mustSingleValue(t, v, err).([]any)
 			switch {
 			case reflect.DeepEqual(list, want):
 				return
@@ -82,7 +82,7 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 		}
 	}
 
-	leader := slices.IndexFunc(logs[:], func(r *roles) bool { return r.last() == "leader" })
+	leader := slices.IndexFunc(logs[:], func(r *roleRecorder) bool { return r.last() == "leader" })
 	if leader < 0 {
 		t.Fatal("nobody leads")
 	}

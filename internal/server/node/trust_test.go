@@ -10,16 +10,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// anotherBoot changes the boot id in the marker file that a node writes with async durability, so
-// that the host appears to have rebooted.
-func anotherBoot(t *testing.T, data string) {
+// simulateReboot changes the boot id in the marker file that a node writes with async durability,
+// so that the host appears to have rebooted.
+func simulateReboot(t *testing.T, data string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(data, asyncFile), []byte("another boot\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func mark(data string) string {
+func readAsyncMarker(data string) string {
 	b, err := os.ReadFile(filepath.Join(data, asyncFile))
 	if err != nil {
 		return ""
@@ -36,11 +36,11 @@ func TestAsyncMark(t *testing.T) {
 	n := startNode(t, cfg)
 	await(t, n)
 	n.Kill()
-	if mark(data) == "" {
+	if readAsyncMarker(data) == "" {
 		t.Fatal("a kill removed the mark")
 	}
 
-	anotherBoot(t, data)
+	simulateReboot(t, data)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestAsyncMark(t *testing.T) {
 	if _, err := Start(taken); err == nil {
 		t.Fatal("started on a port in use")
 	}
-	if got := mark(data); got != "another boot\n" {
+	if got := readAsyncMarker(data); got != "another boot\n" {
 		t.Fatalf("a start that failed left the mark %q", got)
 	}
 
@@ -59,7 +59,7 @@ func TestAsyncMark(t *testing.T) {
 	n = startNode(t, cfg)
 	await(t, n) // if a sole voter distrusted its log, there would never be a leader
 	stop(t, n)
-	if got := mark(data); got != "" {
+	if got := readAsyncMarker(data); got != "" {
 		t.Fatalf("a clean stop left the mark %q", got)
 	}
 }
@@ -85,10 +85,10 @@ func TestDistrustKeepsMark(t *testing.T) {
 		n.Kill()
 	}
 	data := configs[0].Data
-	anotherBoot(t, data)
+	simulateReboot(t, data)
 	n := startNode(t, configs[0]) // the other two are down, so it can't catch up
 	stop(t, n)
-	if got := mark(data); got != "another boot\n" {
+	if got := readAsyncMarker(data); got != "another boot\n" {
 		t.Fatalf("a stop before the log was filled up left the mark %q", got)
 	}
 }

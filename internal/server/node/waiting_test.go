@@ -11,8 +11,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// workerOf starts a node with a built-in object, and logs in a user with the given permission.
-func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *client.Client) {
+// startWithWorker starts a node with a built-in object, and logs in a user with the given
+// permission.
+func startWithWorker(t *testing.T, object, permission string) (n *Node, admin, worker *client.Client) {
 	key := keyFile(t, "", secure.NewKey())
 	n = startNode(t, Config{Name: "solo", Addr: "127.0.0.1:0", Single: true, KeyFile: key})
 	t.Cleanup(n.Kill)
@@ -41,18 +42,18 @@ func workerOf(t *testing.T, object, permission string) (n *Node, admin, worker *
 // take hours.
 func TestHoldWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
-		n, admin, worker := workerOf(t, "lock", permission)
+		n, admin, worker := startWithWorker(t, "lock", permission)
 		// Wait for the lock twice. The second time, the client already knows that it may not watch
 		// the lock's state.
 		for range 2 {
-			awaitThat(t, "no watches", func() bool { return n.watches.Len() == 0 })
+			awaitCondition(t, "no watches", func() bool { return n.watches.Len() == 0 })
 			mustCall(t, admin, "lock", "try_acquire", "door", "other", 86400)
 			held := make(chan error)
 			go func() {
 				o := client.HoldOptions{TTL: 24 * time.Hour, Wait: patience}
 				held <- worker.Hold(t.Context(), "lock", "door", o, func(context.Context, int64) error { return nil })
 			}()
-			awaitThat(t, "a watch", func() bool { return n.watches.Len() > 0 })
+			awaitCondition(t, "a watch", func() bool { return n.watches.Len() > 0 })
 			mustCall(t, admin, "lock", "release", "door", "other")
 			if err := <-held; err != nil {
 				t.Fatalf("%s: %v", permission, err)
@@ -65,7 +66,7 @@ func TestHoldWithMethodPermissions(t *testing.T) {
 // methods and not read its state.
 func TestConsumeWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:queue.*", "call:queue.reserve_once,queue.ack,queue.extend"} {
-		n, admin, worker := workerOf(t, "queue", permission)
+		n, admin, worker := startWithWorker(t, "queue", permission)
 		ctx, stop := context.WithCancelCause(t.Context())
 		done, ended := errors.New("done"), make(chan error)
 		go func() {
@@ -74,7 +75,7 @@ func TestConsumeWithMethodPermissions(t *testing.T) {
 				return nil
 			})
 		}()
-		awaitThat(t, "a watch", func() bool { return n.watches.Len() > 0 })
+		awaitCondition(t, "a watch", func() bool { return n.watches.Len() > 0 })
 		mustCall(t, admin, "queue", "put", "invoice")
 		if err := <-ended; err != done {
 			t.Errorf("%s: %v", permission, err)

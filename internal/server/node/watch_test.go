@@ -70,7 +70,7 @@ func (w *watcher) next() client.WatchEvent {
 	return client.WatchEvent{}
 }
 
-func (w *watcher) picture() client.WatchEvent {
+func (w *watcher) nextValue() client.WatchEvent {
 	w.t.Helper()
 	e := w.next()
 	if e.Kind != client.WatchValue {
@@ -100,8 +100,8 @@ func deployTally(t *testing.T, cl *client.Client) {
 	}
 }
 
-// solo starts a single node with the object tally.
-func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
+// startTallyNode starts a single node with the object tally.
+func startTallyNode(t *testing.T, cfg Config) (*Node, *client.Client) {
 	t.Helper()
 	cfg.Name, cfg.Single = "solo", true
 	n := startNode(t, cfg)
@@ -112,9 +112,9 @@ func solo(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// counts reads the watch's "inc" events or its changes of the counter. It checks that the values
-// are from+1, from+2, and so on up to n.
-func (w *watcher) counts(from, n int64) {
+// checkCounts reads the watch's "inc" events or its changes of the counter. It checks that the
+// values are from+1, from+2, and so on up to n.
+func (w *watcher) checkCounts(from, n int64) {
 	index, lagged := uint64(0), 0
 	for v := from; v < n; {
 		e := w.next()
@@ -141,7 +141,7 @@ func (w *watcher) counts(from, n int64) {
 	}
 }
 
-func sameEnd(e client.WatchEvent, want int64) bool {
+func hasValue(e client.WatchEvent, want int64) bool {
 	return e.Kind == client.WatchValue && e.Value == want || e.Kind == client.WatchChanged && e.Changes[0].Value == want
 }
 
@@ -193,10 +193,10 @@ func TestWatchCluster(t *testing.T) {
 	onFollower := watchAt(t, at(follower), value)
 	onLeader := watchAt(t, at(leader), value)
 	events := watchAt(t, at(leader), client.WatchOptions{Topic: "inc", Resume: true})
-	if e := onFollower.picture(); e.Value != int64(0) || e.Index == 0 {
+	if e := onFollower.nextValue(); e.Value != int64(0) || e.Index == 0 {
 		t.Fatalf("picture %v at %d", e.Value, e.Index)
 	}
-	onLeader.picture()
+	onLeader.nextValue()
 
 	var load, watching sync.WaitGroup
 	half := make(chan struct{}, clients)
@@ -221,8 +221,8 @@ func TestWatchCluster(t *testing.T) {
 			}
 		})
 	}
-	watching.Go(func() { onFollower.counts(0, clients*each) })
-	watching.Go(func() { events.counts(0, clients*each) })
+	watching.Go(func() { onFollower.checkCounts(0, clients*each) })
+	watching.Go(func() { events.checkCounts(0, clients*each) })
 	watching.Go(func() {
 		last, pictures := int64(0), 0
 		for last < clients*each {
@@ -231,7 +231,7 @@ func TestWatchCluster(t *testing.T) {
 			case e.Kind == client.WatchValue && e.Value.(int64) >= last:
 				pictures++
 				last = e.Value.(int64)
-			case e.Kind == client.WatchChanged && sameEnd(e, last+1):
+			case e.Kind == client.WatchChanged && hasValue(e, last+1):
 				last++
 			default:
 				t.Errorf("%v %+v after %d", e.Kind, e, last)
@@ -251,24 +251,24 @@ func TestWatchCluster(t *testing.T) {
 	watching.Wait()
 	// Another node still has all events, so a watch can replay them from the start.
 	again := watchAt(t, at(follower), client.WatchOptions{Topic: client.TopicAll, Resume: true})
-	again.counts(0, clients*each)
+	again.checkCounts(0, clients*each)
 }
 
 // TestWatchPaths covers watches of a path, missing values, removals, and an
 // object that is created later.
 func TestWatchPaths(t *testing.T) {
-	_, cl := solo(t, Config{})
+	_, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
 	colour := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "colour"}})
 	none := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"none", 1, "x"}})
 	all := watchAt(t, cl, client.WatchOptions{Object: "tally"})
-	if e := colour.picture(); e.Value != "red" {
+	if e := colour.nextValue(); e.Value != "red" {
 		t.Errorf("picture %v", e.Value)
 	}
-	if e := none.picture(); e.Value != nil {
+	if e := none.nextValue(); e.Value != nil {
 		t.Errorf("picture %v", e.Value)
 	}
-	if e := all.picture(); fmt.Sprint(e.Value) != "map[data:map[colour:red] value:0]" {
+	if e := all.nextValue(); fmt.Sprint(e.Value) != "map[data:map[colour:red] value:0]" {
 		t.Errorf("picture %v", e.Value)
 	}
 	for _, v := range []any{"blue", nil} {
@@ -315,11 +315,11 @@ func TestWatchPaths(t *testing.T) {
 // lagged. A path watch then resumes with a new initial value, whereas an event watch resumes where
 // it left off.
 func TestWatchLagged(t *testing.T) {
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	topic := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
-	place.picture()
+	place.nextValue()
 	// Wait for a first event to be sure that the subscription is active. If it started late, it
 	// would replay the events instead of falling behind.
 	if _, err := cl.Call(ctx, "tally", "shout", -1, ""); err != nil {
@@ -352,7 +352,7 @@ func TestWatchLagged(t *testing.T) {
 	if next == 0 || next >= calls {
 		t.Errorf("lagged at change %d of %d", next, calls)
 	}
-	if e := place.picture(); e.Value != fmt.Sprint(calls-1, text) {
+	if e := place.nextValue(); e.Value != fmt.Sprint(calls-1, text) {
 		t.Errorf("another picture: %.10v", e.Value)
 	}
 	lagged = false
@@ -377,7 +377,7 @@ func TestWatchLagged(t *testing.T) {
 	if e := place.next(); e.Kind != client.WatchLagged {
 		t.Errorf("%v at %d, want lagged", e.Kind, e.Index)
 	}
-	if e := place.picture(); len(e.Value.(string)) != 2<<20 {
+	if e := place.nextValue(); len(e.Value.(string)) != 2<<20 {
 		t.Error("another picture")
 	}
 }
@@ -386,11 +386,11 @@ func TestWatchLagged(t *testing.T) {
 // that it lagged.
 func TestWatchDistributorLags(t *testing.T) {
 	hold := make(chan struct{})
-	n, cl := solo(t, Config{onWatchTasks: func() { <-hold }})
+	n, cl := startTallyNode(t, Config{onWatchTasks: func() { <-hold }})
 	release := sync.OnceFunc(func() { close(hold) })
 	t.Cleanup(release)
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
-	place.picture()
+	place.nextValue()
 	const limit = 100_000
 	n.watching.limit.Store(limit)
 	text := strings.Repeat("x", 1000)
@@ -412,13 +412,13 @@ func TestWatchDistributorLags(t *testing.T) {
 			t.Fatalf("%v at %d, want change %d", e.Kind, e.Index, next)
 		}
 	}
-	place.picture()
+	place.nextValue()
 }
 
 // An event watch can start at the present or after a given index. It is refused if the node no
 // longer retains all events after that index.
 func TestWatchEvents(t *testing.T) {
-	_, cl := solo(t, Config{})
+	_, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
 	const kept = 2500 // more events than fit in one response
 	if err := cl.SetSetting(ctx, "events", kept); err != nil {
@@ -449,7 +449,7 @@ func TestWatchEvents(t *testing.T) {
 	}
 	now := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
 	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: lost})
-	w.counts(first.Event.Values[0].(int64), (kept+500)/8*8)
+	w.checkCounts(first.Event.Values[0].(int64), (kept+500)/8*8)
 	// An event watch has no initial value that would show when it has started. Make calls until the
 	// watch named "now" delivers an event.
 	var e client.WatchEvent
@@ -477,7 +477,7 @@ func TestWatchEvents(t *testing.T) {
 // then every change without a gap.
 func TestWatchStartsWithoutGap(t *testing.T) {
 	const opened = 150
-	n, cl := solo(t, Config{})
+	n, cl := startTallyNode(t, Config{})
 	var dials atomic.Int64
 	watching, err := client.Dial(context.Background(), client.Config{Addrs: []string{"solo"}, Timeout: patience,
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) { dials.Add(1); return n.Dial(ctx) }})
@@ -504,11 +504,11 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 	}
 	for range opened {
 		w := watchAt(t, watching, client.WatchOptions{Object: "tally"})
-		e := w.picture()
+		e := w.nextValue()
 		last, ok := e.Value.(map[string]any)["value"].(int64)
 		for range 3 {
 			e := w.next()
-			if last++; !ok || !sameEnd(e, last) {
+			if last++; !ok || !hasValue(e, last) {
 				t.Fatalf("%+v, want %d", e, last)
 			}
 		}
@@ -527,7 +527,7 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 // get a new initial value and see all later changes.
 func TestWatchReplaced(t *testing.T) {
 	ctx := context.Background()
-	nodes, spoilers, cl := startSpoiled(t, "memory")
+	nodes, spoilers, cl := startWithCorrupters(t, "memory")
 	s, err := cl.Status(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -541,7 +541,7 @@ func TestWatchReplaced(t *testing.T) {
 	direct := dial(t, nodes[bad])
 	defer direct.Close()
 	w := watchAt(t, direct, client.WatchOptions{Object: "counter", Path: []any{"value"}})
-	w.picture()
+	w.nextValue()
 	spoilers[bad].armed.Store(true)
 	calls := int64(0)
 	inc := func() {
@@ -551,16 +551,16 @@ func TestWatchReplaced(t *testing.T) {
 		}
 	}
 	inc()
-	if e := w.next(); !sameEnd(e, 1000) {
+	if e := w.next(); !hasValue(e, 1000) {
 		t.Fatalf("%+v, want the wrong value", e)
 	}
 	close(spoilers[bad].release)
-	e := w.picture()
+	e := w.nextValue()
 	if e.Value != calls {
 		t.Fatalf("picture %v after %d calls", e.Value, calls)
 	}
 	inc()
-	if e := w.next(); !sameEnd(e, calls) {
+	if e := w.next(); !hasValue(e, calls) {
 		t.Errorf("%+v, want %d", e, calls)
 	}
 }

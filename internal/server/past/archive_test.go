@@ -82,7 +82,7 @@ func TestArchivesReplayIdentically(t *testing.T) {
 // errors.
 func writeArchive(t *testing.T, dir string) {
 	w := newMember(t, dir, nil)
-	w.deploy(library(t, "counter"), library(t, "lock"), command.Script{Name: "mixed.lua", Source: mixed})
+	w.deploy(builtinScript(t, "counter"), builtinScript(t, "lock"), command.Script{Name: "mixed.lua", Source: mixed})
 	key := bytes.Repeat([]byte{7}, 32)
 	w.commit(command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"call"}))
 	login := access.User{Name: "anna", Public: key}.Login()
@@ -107,7 +107,7 @@ func writeArchive(t *testing.T, dir string) {
 			w.snapshot()
 		}
 		if i == 100 {
-			w.deploy(library(t, "counter"), library(t, "list"))
+			w.deploy(builtinScript(t, "counter"), builtinScript(t, "list"))
 		}
 	}
 	w.must(w.dir.Close())

@@ -37,7 +37,7 @@ func BenchmarkPast(b *testing.B) {
 		b.Run(load.name, func(b *testing.B) {
 			dir := b.TempDir()
 			w := newMemberSized(b, dir, nil, 0)
-			script := library(b, load.name)
+			script := builtinScript(b, load.name)
 			w.deploy(script)
 			for i := 0; i < load.calls; {
 				cmds := make([][]byte, batch)
@@ -51,7 +51,7 @@ func BenchmarkPast(b *testing.B) {
 				}
 			}
 			w.must(w.dir.Close())
-			b.Logf("%s of history for %d calls", sizes(b, dir), load.calls)
+			b.Logf("%s of history for %d calls", formatSizes(b, dir), load.calls)
 			last := uint64(load.calls)
 			asked := func(b *testing.B, ask func(p *Past) error) {
 				began := cpuTime(b)
@@ -88,8 +88,8 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// sizes formats the sizes of the log segments and snapshots.
-func sizes(b *testing.B, dir string) string {
+// formatSizes formats the sizes of the log segments and snapshots.
+func formatSizes(b *testing.B, dir string) string {
 	p, err := persist.OpenPast(dir, nil)
 	if err != nil {
 		b.Fatal(err)

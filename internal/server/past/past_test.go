@@ -88,7 +88,7 @@ func (w *member) deploy(s ...command.Script) uint64 {
 	return w.commit(command.AppendDeploy(nil, 0, 0, s))
 }
 
-func library(t testing.TB, name string) command.Script {
+func builtinScript(t testing.TB, name string) command.Script {
 	s, ok := scripts.Get(name + ".lua")
 	if !ok {
 		t.Fatalf("no %s in the library", name)
@@ -118,9 +118,9 @@ func open(t testing.TB, path string, fs persist.FS) *Past {
 	return p
 }
 
-// blamed returns the log indexes of the last n commands that changed data[key] in an object,
+// blameIndexes returns the log indexes of the last n commands that changed data[key] in an object,
 // according to Past.Blame.
-func blamed(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
+func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 	t.Helper()
 	last, _ := p.Last()
 	found, err := p.Blame(context.Background(), object, []lua.LValue{lua.LString("data"), lua.LString(key)}, last, n)
@@ -138,7 +138,7 @@ func blamed(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 func TestBlameFindsRevertedChange(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
-	w.deploy(library(t, "kv"))
+	w.deploy(builtinScript(t, "kv"))
 	set := func(v any) uint64 { return w.commit(call("kv", "set", "other", v), call("kv", "set", "a", v)) }
 	var want []uint64
 	for i, v := range []string{"red", "red", "blue", "red", "red", "green", "red"} {
@@ -153,10 +153,10 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 		w.snapshot()
 	}
 	p := open(t, "n1", fs)
-	if got := blamed(t, p, "kv", "a", 100); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := blameIndexes(t, p, "kv", "a", 100); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("blamed %v, want %v", got, want)
 	}
-	if got := blamed(t, p, "kv", "a", 2); fmt.Sprint(got) != fmt.Sprint(want[:2]) {
+	if got := blameIndexes(t, p, "kv", "a", 2); fmt.Sprint(got) != fmt.Sprint(want[:2]) {
 		t.Errorf("the last two are %v, want %v", got, want[:2])
 	}
 	if len(p.Doubts) > 0 {
@@ -168,7 +168,7 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 func TestMoments(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
-	w.deploy(library(t, "counter"))
+	w.deploy(builtinScript(t, "counter"))
 	// Commit entries of three calls each, so that some indexes fall inside an entry.
 	for i := range 300 {
 		w.commit(call("counter", "inc"), call("counter", "inc"), call("counter", "inc"))
@@ -208,7 +208,7 @@ func TestMoments(t *testing.T) {
 func TestTimeSkippedByLogClock(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
-	w.deploy(library(t, "counter"))
+	w.deploy(builtinScript(t, "counter"))
 	const hour = 3_600_000
 	var jumps []uint64 // the last index before each jump
 	for i := range 1000 {
@@ -243,13 +243,14 @@ func TestGapInHistory(t *testing.T) {
 	ctx := context.Background()
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
-	w.deploy(library(t, "counter"))
+	w.deploy(builtinScript(t, "counter"))
 	for range 10 {
 		for range 100 {
 			w.commit(call("counter", "inc"))
 		}
 		w.snapshot()
 	}
+	// Starts returns, for each log segment in order, the index of the last entry before that segment.
 	starts := open(t, "n1", fs).files.Starts()
 	// The gap is (from, to]. It includes the last entry before the missing segment, because it is
 	// unknown whether that entry was committed.
@@ -284,7 +285,7 @@ func TestGapInHistory(t *testing.T) {
 	if !errors.As(err, &missing) || uint64(len(found)) != last-first {
 		t.Errorf("%d of %d changes: %v", len(found), last-first, err)
 	}
-	r, err := p.Rehearse(ctx, []command.Script{library(t, "counter")}, first, last)
+	r, err := p.Rehearse(ctx, []command.Script{builtinScript(t, "counter")}, first, last)
 	if err != nil || r.Methods[0].Calls != last-first {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -429,7 +430,7 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
-	w.deploy(library(t, "counter"))
+	w.deploy(builtinScript(t, "counter"))
 	w.commit(call("counter", "inc"))
 	w.snapshot()
 	first := w.commit(call("counter", "inc"))
@@ -451,12 +452,12 @@ func TestDoubts(t *testing.T) {
 		t.Errorf("blame: %v %v", err, p.Doubts)
 	}
 	p.Doubts = nil
-	if _, err := p.Rehearse(context.Background(), []command.Script{library(t, "counter")}, 0, last); err != nil || len(p.Doubts) != 1 {
+	if _, err := p.Rehearse(context.Background(), []command.Script{builtinScript(t, "counter")}, 0, last); err != nil || len(p.Doubts) != 1 {
 		t.Errorf("rehearsal: %v %v", err, p.Doubts)
 	}
 }
 
-func accounts(version int, migrate string) command.Script {
+func accountsScript(version int, migrate string) command.Script {
 	return command.Script{Name: "acc.lua", Source: fmt.Sprintf(`local A = object("acc", {version = %d, stepwise = true})
 function A:init() self.data = {ann = 7, bob = 1} end
 function A:migrate(_, i) i = i or 1 %s return i < 4 and i + 1 or nil end
@@ -473,17 +474,17 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
-	created := w.deploy(accounts(1, ""))
-	w.deploy(accounts(2, "if i == 1 then self.data.ann = 700 end"))
+	created := w.deploy(accountsScript(1, ""))
+	w.deploy(accountsScript(2, "if i == 1 then self.data.ann = 700 end"))
 	w.snapshot()
 	w.commit(command.AppendTick(nil))
 	w.snapshot()
 	w.finishMigrations()
 	p, last := open(t, "n1", fs), uint64(w.m.Index())
-	if got := blamed(t, p, "acc", "ann", 9); !slices.Equal(got, []uint64{last, created}) {
+	if got := blameIndexes(t, p, "acc", "ann", 9); !slices.Equal(got, []uint64{last, created}) {
 		t.Errorf("the changed value: %v", got)
 	}
-	if got := blamed(t, p, "acc", "bob", 9); !slices.Equal(got, []uint64{created}) {
+	if got := blameIndexes(t, p, "acc", "bob", 9); !slices.Equal(got, []uint64{created}) {
 		t.Errorf("the unchanged value: %v", got)
 	}
 	if found, err := p.Blame(context.Background(), "acc", nil, last, 9); err != nil || !found[0].Migrated || found[1].Migrated {
@@ -497,8 +498,8 @@ func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
 	old, w := newMember(t, "n0", fs), newMember(t, "n1", fs)
 	old.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
-	old.deploy(accounts(1, ""))
-	old.deploy(accounts(2, "if i == 1 then self.data.ann = 700 end"))
+	old.deploy(accountsScript(1, ""))
+	old.deploy(accountsScript(2, "if i == 1 then self.data.ann = 700 end"))
 	w.m, w.clock = old.m, old.clock
 	s, err := w.dir.CreateSnapshot(w.m.Index(), 1, raft.Configuration{})
 	w.must(err)
@@ -522,9 +523,9 @@ func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
 	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
-	w.deploy(accounts(1, ""))
+	w.deploy(accountsScript(1, ""))
 	w.commit(call("acc", "add", 1))
-	w.deploy(accounts(2, ""))
+	w.deploy(accountsScript(2, ""))
 	during := w.commit(call("acc", "add", 1))
 	w.finishMigrations()
 	last := w.commit(call("acc", "add", 1))
@@ -533,15 +534,15 @@ func TestRehearsalInSteps(t *testing.T) {
 		version              int
 		from, calls, untried uint64
 	}{{3, 0, 2, 1}, {3, during, 1, 0}, {2, 0, 1, 2}} {
-		r, err := p.Rehearse(context.Background(), []command.Script{accounts(c.version, "")}, c.from, last)
+		r, err := p.Rehearse(context.Background(), []command.Script{accountsScript(c.version, "")}, c.from, last)
 		if err != nil || r.Calls() != c.calls || r.Untried != c.untried || len(r.Methods[0].Differences) > 0 {
 			t.Errorf("%+v: %+v, %v", c, r, err)
 		}
 	}
-	if r, err := p.Rehearse(context.Background(), []command.Script{accounts(2, "")}, 0, last-1); err != nil || r.Calls() != 0 {
+	if r, err := p.Rehearse(context.Background(), []command.Script{accountsScript(2, "")}, 0, last-1); err != nil || r.Calls() != 0 {
 		t.Errorf("with only the migration's ticks: %+v, %v", r, err)
 	}
-	if _, err := p.Rehearse(context.Background(), []command.Script{accounts(3, `assert(i < 3, "a bug")`)}, 0, last); err == nil || !strings.Contains(err.Error(), "a bug; the migration of acc would halt at step 3") {
+	if _, err := p.Rehearse(context.Background(), []command.Script{accountsScript(3, `assert(i < 3, "a bug")`)}, 0, last); err == nil || !strings.Contains(err.Error(), "a bug; the migration of acc would halt at step 3") {
 		t.Errorf("a later step that fails: %v", err)
 	}
 }
@@ -553,8 +554,8 @@ func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 		return command.Script{Name: "other.lua", Source: fmt.Sprintf(`local O = object("other", {version = %d})`, version)}
 	}
 	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
-	w.deploy(accounts(1, ""), other(1))
-	from := w.deploy(accounts(2, "self.data.bob = random(1e9)"))
+	w.deploy(accountsScript(1, ""), other(1))
+	from := w.deploy(accountsScript(2, "self.data.bob = random(1e9)"))
 	w.finishMigrations()
 	last := w.commit(call("acc", "add", 1))
 	r, err := open(t, "n1", fs).Rehearse(context.Background(), []command.Script{other(2)}, from, last)

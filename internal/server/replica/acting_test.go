@@ -12,12 +12,12 @@ import (
 // cluster from upgrading. The leader must reject the commands that need the new version, with an
 // error that names it.
 func TestActingBeforeTheUpgrade(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = command.ActingSince
-	o.lead()
+	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: command.ActingSince - 1}})
-	o.runs(2, command.ActingSince)
-	o.runs(3, command.ActingSince-1)
+	o.deliverMachineVersion(2, command.ActingSince)
+	o.deliverMachineVersion(3, command.ActingSince-1)
 	call, key := command.AppendCall(nil, 0, 0, "o", "m", nil), make([]byte, 32)
 	for _, req := range []wire.Request{
 		{Op: wire.OpPropose, Payload: call, As: "anna"},
@@ -25,15 +25,15 @@ func TestActingBeforeTheUpgrade(t *testing.T) {
 		{Op: wire.OpPropose, Payload: command.AppendSetUser(nil, 0, 0, "app", key, key, []string{"call", "as:*"})},
 		{Op: wire.OpPropose, Payload: command.AppendSetUser(nil, 0, 0, "app", nil, nil, []string{"call"})},
 	} {
-		var response lastResponse
+		var response lastResponseReplier
 		o.r.Submit(&response, req)
-		if o.stillLeads(); !strings.Contains(string(response), "requires machine version 4") {
+		if o.tickAsLeader(); !strings.Contains(string(response), "requires machine version 4") {
 			t.Errorf("%v %q: %q", req.Op, req.Payload, response)
 		}
 	}
 }
 
-// lastResponse is a Replier that keeps the encoded result.
-type lastResponse string
+// lastResponseReplier is a Replier that keeps the encoded result.
+type lastResponseReplier string
 
-func (l *lastResponse) Reply(_ uint64, result []byte) { *l = lastResponse(result) }
+func (l *lastResponseReplier) Reply(_ uint64, result []byte) { *l = lastResponseReplier(result) }

@@ -16,17 +16,17 @@ import (
 // loadedLeader is a leader that runs in virtual time. The test simulates its applier, and treats
 // each call's argument as the number of microseconds that the call takes.
 type loadedLeader struct {
-	*one
+	*testReplica
 	machine  *luafsm.Machine // only needed as an argument; no call runs on it
 	elapsed  time.Duration
 	commitIn time.Duration // how long the follower takes to acknowledge
-	inFlight []delayed
+	inFlight []delayedMessage
 	serial   uint64
 	executed []uint64 // the sequence numbers of the executed calls, in order
 }
 
-// delayed is a message on its way to the follower.
-type delayed struct {
+// delayedMessage is a message on its way to the follower.
+type delayedMessage struct {
 	raft.Message
 	arrives time.Duration
 }
@@ -44,18 +44,18 @@ type caller struct {
 }
 
 func newLoadedLeader(t *testing.T) *loadedLeader {
-	l := &loadedLeader{one: newOne(t, 3), machine: luafsm.New(luafsm.Options{})}
+	l := &loadedLeader{testReplica: newTestReplica(t, 3), machine: luafsm.New(luafsm.Options{})}
 	var last time.Duration
 	l.r.cfg.Stopwatch = func(int, luafsm.Charges) int64 {
 		defer func() { last = l.elapsed }()
 		return int64(l.elapsed - last)
 	}
-	l.lead()
+	l.becomeLeader()
 	l.works = nil
 	return l
 }
 
-func (l *loadedLeader) caller(session uint64) *caller {
+func (l *loadedLeader) newCaller(session uint64) *caller {
 	return &caller{l: l, session: session, sent: map[uint64]time.Duration{}}
 }
 
@@ -89,19 +89,19 @@ func (c *caller) send(serial uint64, method string, takes, timeout time.Duration
 	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
 }
 
-// pass advances time for the leader and its follower.
-func (l *loadedLeader) pass(d time.Duration) {
+// advanceTime advances time for the leader and its follower.
+func (l *loadedLeader) advanceTime(d time.Duration) {
 	const tick = TickMs * time.Millisecond
-	l.take()
+	l.processOutput()
 	for _, m := range l.messages {
 		if m.To == 2 {
-			l.inFlight = append(l.inFlight, delayed{m, l.elapsed + l.commitIn})
+			l.inFlight = append(l.inFlight, delayedMessage{m, l.elapsed + l.commitIn})
 		}
 	}
 	l.messages = nil
 	before := l.elapsed
 	l.elapsed += d
-	l.ticks(int(l.elapsed/tick - before/tick))
+	l.tickN(int(l.elapsed/tick - before/tick))
 	for ; len(l.inFlight) > 0 && l.inFlight[0].arrives <= l.elapsed; l.inFlight = l.inFlight[1:] {
 		m := l.inFlight[0]
 		reply := raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: m.Term, Stream: m.Stream, Round: m.Round, LogIndex: m.LogIndex}
@@ -111,14 +111,14 @@ func (l *loadedLeader) pass(d time.Duration) {
 		if n := len(m.Entries); n > 0 {
 			reply.LogIndex = m.Entries[n-1].Index
 		}
-		l.one.step(reply)
+		l.testReplica.step(reply)
 	}
 }
 
 // step applies the next entry, or idles.
 func (l *loadedLeader) step() {
 	if len(l.works) == 0 {
-		l.pass(time.Millisecond)
+		l.advanceTime(time.Millisecond)
 		return
 	}
 	w := l.works[0]
@@ -140,7 +140,7 @@ func (l *loadedLeader) step() {
 		r.Raw()
 		r.Raw()
 		r.Array(1)
-		l.pass(time.Duration(r.Uint()) * time.Microsecond)
+		l.advanceTime(time.Duration(r.Uint()) * time.Microsecond)
 		timer.callEnded()
 		if t.To != nil {
 			t.To.Reply(t.ID, nil)
@@ -181,12 +181,12 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLoadedLeader(t)
-			light := l.caller(1)
+			light := l.newCaller(1)
 			light.call(1, "light", cheap, time.Minute)
 			l.await(light)
 			var flood []*caller
 			for i := range c.clients {
-				f := l.caller(uint64(2 + i))
+				f := l.newCaller(uint64(2 + i))
 				for range c.warm {
 					f.call(1, c.method, cheap, time.Minute)
 					l.await(f)
@@ -213,7 +213,7 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 
 func TestClientsShareTimeNotCalls(t *testing.T) {
 	l := newLoadedLeader(t)
-	slow, fast := l.caller(1), l.caller(2)
+	slow, fast := l.newCaller(1), l.newCaller(2)
 	slow.call(1000, "slow", 40*time.Millisecond, time.Minute)
 	fast.call(5000, "fast", 2*time.Millisecond, time.Minute)
 	for l.elapsed < 8*time.Second {
@@ -227,11 +227,11 @@ func TestClientsShareTimeNotCalls(t *testing.T) {
 // After a few commits, a client that pipelines calls to a cheap method is not delayed at all.
 func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.caller(1)
+	c := l.newCaller(1)
 	c.call(1000, "inc", cheap, time.Minute)
 	l.await(c)
 	c.call(1000, "inc", cheap, time.Minute)
-	if l.pass(0); len(l.works) != 1 || l.works[0].Entry.Span != 1000 || len(l.works[0].Runs) != 1 {
+	if l.advanceTime(0); len(l.works) != 1 || l.works[0].Entry.Span != 1000 || len(l.works[0].Runs) != 1 {
 		t.Errorf("1000 calls became %d entries, %d are queued", len(l.works), l.r.admission.queued.count)
 	}
 }
@@ -241,7 +241,7 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 func TestBudgetCoversCommitLatency(t *testing.T) {
 	l := newLoadedLeader(t)
 	l.commitIn = 300 * time.Millisecond
-	c := l.caller(1)
+	c := l.newCaller(1)
 	c.call(1000, "heavy", expensive, time.Minute)
 	l.await(c)
 	if work := 1000 * expensive; l.elapsed > work*5/4 {
@@ -251,7 +251,7 @@ func TestBudgetCoversCommitLatency(t *testing.T) {
 
 func TestCallsOfAClientThatLeftAreDropped(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.caller(1)
+	c := l.newCaller(1)
 	c.call(1000, "heavy", expensive, time.Minute)
 	c.left = true
 	if l.await(c); len(c.applied) > 20 {
@@ -264,7 +264,7 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l := newLoadedLeader(t)
 	var all []*caller
 	for i := range uint64(1000) {
-		all = append(all, l.caller(1+i))
+		all = append(all, l.newCaller(1+i))
 		all[i].call(1, "heavy", expensive, 2*time.Second)
 	}
 	refused := 0
@@ -284,7 +284,7 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		l := newLoadedLeader(t)
-		c := l.caller(1)
+		c := l.newCaller(1)
 		c.call(500, "heavy", expensive, 2*time.Second)
 		for len(l.works) > 0 || len(l.r.pending) > 0 || len(l.r.open) > 0 || l.r.admission.queued.count > 0 {
 			l.step()
@@ -304,15 +304,15 @@ func TestPipelineKeepsItsOrder(t *testing.T) {
 
 func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.caller(1)
+	c := l.newCaller(1)
 	c.call(100, "heavy", expensive, time.Minute)
-	l.pass(0)
+	l.advanceTime(0)
 	queued, admitted := l.r.admission.queued.count, l.works
-	l.follow()
+	l.becomeFollower()
 	if queued == 0 || c.refused != queued {
 		t.Errorf("%d calls were queued, %d refused", queued, c.refused)
 	}
-	l.lead()
+	l.becomeLeader()
 	// Finish the calls that were admitted in the earlier term. They must not upset the accounting
 	// of the new term.
 	for _, w := range admitted {
@@ -323,10 +323,10 @@ func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 
 func TestFullQueuesAdmitOtherClients(t *testing.T) {
 	l := newLoadedLeader(t)
-	flood, other := l.caller(1), l.caller(2)
+	flood, other := l.newCaller(1), l.newCaller(2)
 	flood.call(queuedCallsMax+100, "heavy", expensive, time.Minute)
 	other.call(1, "heavy", expensive, time.Minute)
-	if l.take(); flood.refused == 0 || other.refused > 0 {
+	if l.processOutput(); flood.refused == 0 || other.refused > 0 {
 		t.Errorf("refused: %d calls of the flood, %d of the other client", flood.refused, other.refused)
 	}
 }
@@ -347,7 +347,7 @@ func TestEstimatesAreBounded(t *testing.T) {
 func BenchmarkAdmission(b *testing.B) {
 	for _, estimates := range []bool{false, true} {
 		b.Run(fmt.Sprint("estimates=", estimates), func(b *testing.B) {
-			o := newOne(new(testing.T), 1)
+			o := newTestReplica(new(testing.T), 1)
 			if estimates {
 				o.r.cfg.Stopwatch = func(int, luafsm.Charges) int64 { return 0 }
 			}
@@ -359,7 +359,7 @@ func BenchmarkAdmission(b *testing.B) {
 				if o.submit(0, 1000, calls[i%len(calls)]); i%len(calls) > 0 {
 					continue
 				}
-				o.take()
+				o.processOutput()
 				for _, w := range o.works {
 					o.r.Done(Done{Applied: Applied{Index: w.Entry.Index}, Bytes: uint64(len(w.Entry.Data)), Runs: w.Runs})
 				}

@@ -10,15 +10,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// handed is a Replier that counts the results it receives. It also records the largest size of the
-// applier's result buffer.
-type handed struct {
+// countingReplier is a Replier that counts the results it receives. It also records the largest
+// size of the applier's result buffer.
+type countingReplier struct {
 	a              *Applier
 	answers, bytes int
 	held           int
 }
 
-func (h *handed) Reply(_ uint64, result []byte) {
+func (h *countingReplier) Reply(_ uint64, result []byte) {
 	h.answers++
 	h.bytes += len(result)
 	h.held = max(h.held, len(h.a.results.Buf), cap(h.a.results.Buf))
@@ -47,7 +47,7 @@ function Big.replicated:run() return self.s end`}}))
 		cmds = append(cmds, command.AppendCall(nil, 0, 0, "big", "run", nil))
 	}
 	w = entry(cmds...)
-	h := &handed{a: a}
+	h := &countingReplier{a: a}
 	for i := range calls {
 		w.Tickets = append(w.Tickets, Ticket{To: h, ID: uint64(i)})
 	}

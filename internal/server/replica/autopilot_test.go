@@ -132,7 +132,7 @@ func (c *trio) join(name string, expect int) *member {
 	c.members = append(c.members, m)
 	m.start(raft.Configuration{})
 	m.r.cfg.Expect = expect
-	c.until("the new member", func() bool {
+	c.tickUntil("the new member", func() bool {
 		m.send(c.leader().id, wire.PeerMessage{Join: &raft.Member{ID: m.id, Role: raft.Learner, Name: name}})
 		_, in := m.r.Committed().Member(m.id)
 		return in
@@ -140,18 +140,18 @@ func (c *trio) join(name string, expect int) *member {
 	return m
 }
 
-func (c *trio) set(name string, value float64) {
+func (c *trio) changeSetting(name string, value float64) {
 	c.t.Helper()
-	c.do(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
+	c.mustRequest(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
 }
 
 // wantMembers advances time by the given number of seconds. It then checks that the committed
 // configuration prints as want, and that the cluster setting "voters" equals voters.
 func (c *trio) wantMembers(seconds int, want string, voters float64) {
 	c.t.Helper()
-	c.ticks(seconds * secondTicks)
+	c.tickN(seconds * secondTicks)
 	l := c.leader()
-	d := codec.NewDecoder(c.do(l.id, wire.OpQuery, command.AppendSettings(nil)).Values)
+	d := codec.NewDecoder(c.mustRequest(l.id, wire.OpQuery, command.AppendSettings(nil)).Values)
 	if err := d.FixedArray(1); err != nil {
 		c.t.Fatal(err)
 	}
@@ -165,9 +165,9 @@ func (c *trio) wantMembers(seconds int, want string, voters float64) {
 	}
 }
 
-func (c *trio) change(promote, remove []raft.ID) {
+func (c *trio) changeMembers(promote, remove []raft.ID) {
 	c.t.Helper()
-	c.do(c.leader().id, wire.OpMember, wire.AppendMemberChange(nil, promote, remove))
+	c.mustRequest(c.leader().id, wire.OpMember, wire.AppendMemberChange(nil, promote, remove))
 }
 
 func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
@@ -177,13 +177,13 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 	c.join("c", 3)
 	c.join("d", 3)
 	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
-	c.change(nil, []raft.ID{3})
+	c.changeMembers(nil, []raft.ID{3})
 	// The removal lowers the target to two voters. Member d joined expecting three voters, but that
 	// must not raise the target again.
 	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2)
-	c.change([]raft.ID{4}, nil)
+	c.changeMembers([]raft.ID{4}, nil)
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
-	c.change([]raft.ID{4}, []raft.ID{3}) // repeats a change that is already in effect
+	c.changeMembers([]raft.ID{4}, []raft.ID{3}) // repeats a change that is already in effect
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
 }
 
@@ -192,13 +192,13 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 	c.join("b", 3)
 	old := c.join("c", 3)
 	c.wantMembers(5, "voters=1,2,3", 3)
-	c.set("autopilot", 0)
+	c.changeSetting("autopilot", 0)
 	old.down = true
 	again := c.join("c", 3)
 	if c.wantMembers(5, "voters=1,2,3 learners=4", 3); !again.r.AwaitsVote() {
 		t.Error("the new member does not wait for its vote")
 	}
-	c.set("autopilot", 1)
+	c.changeSetting("autopilot", 1)
 	if c.wantMembers(1, "voters=1,2,4 removed=3", 3); again.r.AwaitsVote() {
 		t.Error("the new voter still waits for its vote")
 	}
@@ -207,7 +207,7 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 // A dead observer expires, and can rejoin with its data.
 func TestObserverExpires(t *testing.T) {
 	c := newTrio(t, 1, 2)
-	c.set("dead_after", 10)
+	c.changeSetting("dead_after", 10)
 	o := c.member(2)
 	o.down = true
 	c.wantMembers(9, "voters=1 observers=2,3", 1)
@@ -215,7 +215,7 @@ func TestObserverExpires(t *testing.T) {
 	c.inc(1)
 	o.start(raft.Configuration{})
 	o.r.cfg.Self.Role = raft.Observer
-	c.until("its return", func() bool {
+	c.tickUntil("its return", func() bool {
 		if me := o.r.JoinRequest(); me != nil {
 			o.send(1, wire.PeerMessage{Join: me})
 		}
@@ -227,7 +227,7 @@ func TestObserverExpires(t *testing.T) {
 
 func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
 	c := newTrio(t, 1, 1)
-	c.set("dead_after", 10)
+	c.changeSetting("dead_after", 10)
 	c.member(2).down = true
 	c.leader().r.cfg.Runs++
 	c.wantMembers(15, "voters=1 observers=2", 1)
@@ -244,9 +244,9 @@ func TestFullCluster(t *testing.T) {
 		t.Errorf("while all respond: %v", err)
 	}
 	c.member(50).down = true
-	c.ticks(secondTicks)
+	c.tickN(secondTicks)
 	c.member(7).down = true
-	c.ticks(2 * secondTicks)
+	c.tickN(2 * secondTicks)
 	c.join("new", 0)
 	config := l.r.Committed()
 	_, oldest := config.Member(50)
@@ -263,10 +263,10 @@ func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	// Make member 2 the leader and then a follower again. It must still be notified of commits
 	// afterwards.
 	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} {
-		c.do(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
-		c.ticks(secondTicks)
+		c.mustRequest(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
+		c.tickN(secondTicks)
 	}
-	res, _ := c.ask(1, wire.Request{Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)})
+	res, _ := c.request(1, wire.Request{Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)})
 	if watched, other := c.member(2).r.Applied().Index, c.member(3).r.Applied().Index; uint64(watched) != res.Index || other >= watched {
 		t.Errorf("after the call at %d, the watched follower is at %d and the other at %d", res.Index, watched, other)
 	}
@@ -276,7 +276,7 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	const days = 24 * 3600 * 1000
 	c := newTrio(t, 3, 0)
 	c.join("spare", 3)
-	c.set("dead_after", 10)
+	c.changeSetting("dead_after", 10)
 	c.member(3).down = true
 	c.wantMembers(9, "voters=1,2,3 learners=4", 3)
 	c.wantMembers(3, "voters=1,2,4 learners=3", 3)
@@ -299,7 +299,7 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 		for _, id := range []raft.ID{1, 3, 4} {
 			c.member(id).r.Submit(c.member(id), wire.Request{ID: 1 << 40, Op: wire.OpSnapshot})
 		}
-		c.ticks(2)
+		c.tickN(2)
 		for _, id := range []raft.ID{1, 3, 4} {
 			c.member(id).start(raft.Configuration{})
 		}

@@ -10,21 +10,21 @@ import (
 // A log that has used up its memory budget accepts no more entries until a snapshot has been
 // written. That holds both for calls at a leader and for entries sent to a follower.
 func TestFullLogWaitsForItsSnapshot(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.r.budget.Log, o.r.dumping, o.r.unapplied = 1, true, 0
 	last := o.r.Status().LastIndex
 	o.call(2)
-	if o.take(); o.r.Status().LastIndex != last {
+	if o.processOutput(); o.r.Status().LastIndex != last {
 		t.Fatal("the leader's log grows")
 	}
 	o.r.Dumped(raft.SnapshotMeta{}, nil)
-	if o.take(); o.r.Status().LastIndex == last {
+	if o.processOutput(); o.r.Status().LastIndex == last {
 		t.Fatal("the call still waits after the snapshot")
 	}
 
-	o = newOne(t, 3)
-	o.follow()
+	o = newTestReplica(t, 3)
+	o.becomeFollower()
 	o.r.budget.Log, o.r.unapplied = 1, 0
 	takes := func() bool {
 		e := raft.Entry{Index: 2, Term: o.r.Term(), Span: 1, Kind: raft.EntryBatch, Data: []byte{0}}
@@ -42,13 +42,13 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 // A member without a disk drops its snapshot to make room for an incoming one. If it becomes the
 // leader before the transfer completes, it writes a new snapshot for its followers.
 func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.ackAll(2)
 	o.r.Done(Done{Applied: Applied{Index: o.r.Commit()}})
 	o.r.snapshot.Index, o.r.snapshot.Bytes, o.works = 1, 100, nil
 	o.r.spaceIn = 0
-	o.ticks(2)
+	o.tickN(2)
 	if !o.r.dumping {
 		t.Error("no snapshot is being written")
 	}

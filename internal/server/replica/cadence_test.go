@@ -43,7 +43,7 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 			if got := d.callsUntilDump(c.call); got != c.want {
 				t.Errorf("%s: a dump after %d calls, want %d", c.name, got, c.want)
 			}
-			d.dumped(nil)
+			d.finishSnapshot(nil)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestFailedSnapshotSavesNoReplay(t *testing.T) {
 	d := newDumper(t, Config{SnapshotEntries: 20})
 	d.r.cfg.SnapshotByCost = true
 	d.callsUntilDump(time.Second)
-	d.dumped(errors.New("no space"))
+	d.finishSnapshot(errors.New("no space"))
 	d.r.dumpWait = 0
 	if got := d.callsUntilDump(0); got != 1 {
 		t.Errorf("the retry came after %d more calls", got)

@@ -12,19 +12,19 @@ const (
 	yearMs  = 365 * 24 * 3_600_000
 )
 
-// reports delivers a member's report of its wall clock.
-func (o *one) reports(from raft.ID, clock int64) {
+// deliverClockReport delivers a member's report of its wall clock.
+func (o *testReplica) deliverClockReport(from raft.ID, clock int64) {
 	o.t.Helper()
 	if err := o.r.Step(wire.PeerMessage{From: from, Report: &wire.Report{ClockMs: clock}}, nil); err != nil {
 		o.t.Fatal(err)
 	}
-	o.take()
+	o.processOutput()
 }
 
 // clockAhead makes a call and returns how far its timestamp is ahead of the true time.
 func (c *trio) clockAhead() int64 {
 	c.t.Helper()
-	c.ticks(3 * secondTicks)
+	c.tickN(3 * secondTicks)
 	c.inc(c.leader().id)
 	return c.leader().r.Applied().Clock - c.now
 }
@@ -46,9 +46,9 @@ func TestOneWrongClock(t *testing.T) {
 					t.Errorf("%s: the alarm is %q, want %q", when, got, want)
 				}
 			}
-			c.do(1, wire.OpTransfer, wire.AppendTransfer(nil, 2))
+			c.mustRequest(1, wire.OpTransfer, wire.AppendTransfer(nil, 2))
 			wantRight("after an election")
-			c.ticks(60 * secondTicks)
+			c.tickN(60 * secondTicks)
 			wantRight("a minute later")
 			c.now += nightMs
 			for _, m := range c.members {
@@ -70,7 +70,7 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 	for _, skew := range []int64{yearMs, -yearMs} {
 		c := newTrio(t, 3, 0)
 		c.member(1).down, c.member(2).skew = true, skew
-		c.ticks(60 * secondTicks)
+		c.tickN(60 * secondTicks)
 		if ahead := c.clockAhead(); ahead < -agreeMs || ahead > 0 || c.leader().r.ClockSkew() == "" {
 			t.Errorf("skew %d: the log clock is %d ms ahead, the alarm is %q", skew, ahead, c.leader().r.ClockSkew())
 		}
@@ -81,22 +81,22 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 // confirmed the time. Calls must wait for that jump. A call with a timestamp from before the jump
 // would have its TTL cut short.
 func TestCallsWaitForTheJump(t *testing.T) {
-	for name, hears := range map[string]func(*one){
-		"a report": func(o *one) { o.reports(2, o.now) },
-		"a wrong clock first": func(o *one) {
-			if o.reports(2, o.now-yearMs); o.r.admission.queued.count != 1 {
+	for name, hears := range map[string]func(*testReplica){
+		"a report": func(o *testReplica) { o.deliverClockReport(2, o.now) },
+		"a wrong clock first": func(o *testReplica) {
+			if o.deliverClockReport(2, o.now-yearMs); o.r.admission.queued.count != 1 {
 				t.Error("the call did not wait for the third clock")
 			}
-			o.reports(3, o.now)
+			o.deliverClockReport(3, o.now)
 		},
-		"an older build": func(o *one) { o.runs(2, 1); o.ticks(observeTicks) },
+		"an older build": func(o *testReplica) { o.deliverMachineVersion(2, 1); o.tickN(observeTicks) },
 	} {
-		o := newOne(t, 3)
-		o.lead()
-		last := o.stamp()
-		o.follow()
+		o := newTestReplica(t, 3)
+		o.becomeLeader()
+		last := o.callTimestamp()
+		o.becomeFollower()
 		o.now += nightMs
-		o.wins()
+		o.winElectionWithoutClock()
 		o.ackAll(2)
 		before := o.r.Status().LastIndex
 		if o.call(1); o.r.Status().LastIndex != before || o.r.admission.queued.count != 1 {
@@ -104,16 +104,16 @@ func TestCallsWaitForTheJump(t *testing.T) {
 		}
 		hears(o)
 		o.ackAll(2)
-		if got := o.stamp() - last; got < nightMs || o.r.admission.queued.count != 0 {
+		if got := o.callTimestamp() - last; got < nightMs || o.r.admission.queued.count != 0 {
 			t.Errorf("%s: the log clock advanced by %d ms, %d calls wait", name, got, o.r.admission.queued.count)
 		}
 	}
 }
 
 func TestAlarmForALogClockThatIsAhead(t *testing.T) {
-	o := newOne(t, 1)
+	o := newTestReplica(t, 1)
 	o.now -= yearMs
-	if o.ticks(observeTicks); o.r.ClockSkew() != "the log clock is 365 days ahead" {
+	if o.tickN(observeTicks); o.r.ClockSkew() != "the log clock is 365 days ahead" {
 		t.Errorf("the alarm is %q", o.r.ClockSkew())
 	}
 }

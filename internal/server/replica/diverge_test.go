@@ -21,7 +21,7 @@ func TestFollowerDiverges(t *testing.T) {
 	for range 10 {
 		c.inc(2)
 	}
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	agreed := m.r.Consistency().Agreed
 	if agreed != m.r.Applied().Index {
 		t.Fatalf("agreed at %d, applied %d", agreed, m.r.Applied().Index)
@@ -30,7 +30,7 @@ func TestFollowerDiverges(t *testing.T) {
 	c.inc(2)
 	c.inc(2)
 	c.wantGet(3, wire.Stale, 1011)
-	c.ticks(digestTicks)
+	c.tickN(digestTicks)
 	s := m.r.Consistency()
 	if d := s.Last; !s.Diverged || s.Count != 1 || d.After != agreed || d.At != agreed+2 || d.Own == d.Majority || d.Healed != 0 {
 		t.Fatalf("%+v, agreed at %d", s, agreed)
@@ -38,7 +38,7 @@ func TestFollowerDiverges(t *testing.T) {
 	if d := s.Last; d.Own != m.r.Applied().Digest || d.Majority != c.member(1).r.Applied().Digest {
 		t.Fatalf("%+v, digests %x %x", d, m.r.Applied().Digest, c.member(1).r.Applied().Digest)
 	}
-	c.until("the snapshot", func() bool { return len(m.works) > 0 })
+	c.tickUntil("the snapshot", func() bool { return len(m.works) > 0 })
 	c.wantRefused(3)
 	for id := range raft.ID(2) {
 		c.inc(id + 1)
@@ -52,12 +52,12 @@ func TestFollowerDiverges(t *testing.T) {
 	c.wantEqual()
 	c.wantGet(3, wire.Linearizable, 14)
 	c.inc(3)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	if s := m.r.Consistency(); s.Agreed != m.r.Applied().Index || s.Diverged || s.Count != 1 {
 		t.Fatalf("%+v, applied %+v", s, m.r.Applied())
 	}
 	m.start(raft.Configuration{})
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	c.wantEqual()
 	c.wantGet(3, wire.Stale, 15)
 	for _, m := range c.members[:2] {
@@ -72,20 +72,20 @@ func TestLeaderDiverges(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.leader()
 	c.inc(2)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	m.spoil, m.hold = m.r.Applied().Index+1, true
 	c.inc(2)
-	c.ticks(digestTicks)
+	c.tickN(digestTicks)
 	if !m.r.Consistency().Diverged {
 		t.Fatalf("%+v", m.r.Consistency())
 	}
-	c.until("another leader", func() bool { return !m.r.IsLeader() && m.r.Leader() != 0 })
+	c.tickUntil("another leader", func() bool { return !m.r.IsLeader() && m.r.Leader() != 0 })
 	c.wantRefused(m.id)
 	c.inc(2)
 	c.inc(3)
 	c.wantGet(2, wire.Linearizable, 4)
 	m.hold = false
-	c.until("the end of it", func() bool { return !m.r.Consistency().Diverged })
+	c.tickUntil("the end of it", func() bool { return !m.r.Consistency().Diverged })
 	c.wantEqual()
 	c.wantGet(m.id, wire.Linearizable, 4)
 }
@@ -96,7 +96,7 @@ func TestLeaderDiverges(t *testing.T) {
 func TestDivergedLeaderRefuses(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.leader()
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
 	// The leader receives the others' digests and learns that its state is wrong. They are down by
@@ -129,7 +129,7 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 			t.Errorf("request %d: answered %v, %+v", id, ok, got)
 		}
 	}
-	c.until("the end of it", func() bool { return !m.r.Consistency().Diverged && !m.r.IsLeader() })
+	c.tickUntil("the end of it", func() bool { return !m.r.Consistency().Diverged && !m.r.IsLeader() })
 	c.wantEqual()
 	c.wantGet(1, wire.Linearizable, 2)
 }
@@ -138,11 +138,11 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 func TestObserverDiverges(t *testing.T) {
 	c := newTrio(t, 1, 1)
 	m := c.member(2)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	c.until("divergence", func() bool { return m.r.Consistency().Count == 1 })
-	c.until("the end of it", func() bool { return !m.r.Consistency().Diverged })
+	c.tickUntil("divergence", func() bool { return m.r.Consistency().Count == 1 })
+	c.tickUntil("the end of it", func() bool { return !m.r.Consistency().Diverged })
 	c.wantEqual()
 	if s := c.member(1).r.Consistency(); s.Count != 0 || s.Agreed == 0 {
 		t.Errorf("the only voter: %+v", s)
@@ -159,13 +159,13 @@ func TestObserverDiverges(t *testing.T) {
 func TestUndecided(t *testing.T) {
 	for _, voters := range []int{2, 3} {
 		c := newTrio(t, voters, 0)
-		c.ticks(2 * digestTicks)
+		c.tickN(2 * digestTicks)
 		if voters == 3 {
 			c.member(3).down = true
 		}
 		c.member(2).spoil = c.member(2).r.Applied().Index + 1
 		c.inc(1)
-		c.ticks(5 * digestTicks)
+		c.tickN(5 * digestTicks)
 		for id := raft.ID(1); id <= 2; id++ {
 			if s := c.member(id).r.Consistency(); !s.Undecided || s.Diverged {
 				t.Errorf("%d voters, member %d: %+v", voters, id, s)
@@ -180,8 +180,8 @@ func TestUndecided(t *testing.T) {
 			continue
 		}
 		c.member(3).down = false // the third voter's digest creates a majority
-		c.until("the end of it", func() bool { return c.member(2).r.Consistency().Last.Healed != 0 })
-		c.ticks(3 * digestTicks)
+		c.tickUntil("the end of it", func() bool { return c.member(2).r.Consistency().Last.Healed != 0 })
+		c.tickN(3 * digestTicks)
 		c.wantEqual()
 		for _, m := range c.members {
 			if s := m.r.Consistency(); s.Undecided || s.Diverged || s.Agreed != m.r.Applied().Index {
@@ -195,13 +195,13 @@ func TestUndecided(t *testing.T) {
 // state counts as correct, so the third member must adopt their state.
 func TestMajorityIsRight(t *testing.T) {
 	c := newTrio(t, 3, 0)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	for _, m := range c.members[1:] {
 		m.spoil = m.r.Applied().Index + 1
 	}
 	c.inc(2)
-	c.until("the end of it", func() bool { return c.member(1).r.Consistency().Last.Healed != 0 })
-	c.until("a leader", func() bool { return c.member(1).r.Leader() != 0 })
+	c.tickUntil("the end of it", func() bool { return c.member(1).r.Consistency().Last.Healed != 0 })
+	c.tickUntil("a leader", func() bool { return c.member(1).r.Leader() != 0 })
 	c.wantEqual()
 	c.wantGet(1, wire.Linearizable, 1000)
 }
@@ -212,39 +212,39 @@ func TestMajorityIsRight(t *testing.T) {
 func TestRestartDiverged(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	c.ask(3, wire.Request{Op: wire.OpSnapshot})
+	c.request(3, wire.Request{Op: wire.OpSnapshot})
 	m.hold = true
-	c.ticks(digestTicks)
+	c.tickN(digestTicks)
 	if !m.r.Consistency().Diverged || m.r.Snapshot().Index == 0 {
 		t.Fatalf("%+v, snapshot %+v", m.r.Consistency(), m.r.Snapshot())
 	}
 	m.start(raft.Configuration{}) // restarts from the snapshot of the wrong state
-	c.until("divergence again", func() bool { return m.r.Consistency().Diverged })
+	c.tickUntil("divergence again", func() bool { return m.r.Consistency().Diverged })
 	m.hold = false
-	c.until("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 })
+	c.tickUntil("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 })
 	c.wantEqual()
 
 	// Repeat the test with a snapshot that is finished only after the digests are compared. No
 	// entry follows, so the wrong snapshot and the correct one have the same index.
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	c.ask(3, wire.Request{Op: wire.OpSnapshot})
+	c.request(3, wire.Request{Op: wire.OpSnapshot})
 	slow := m.dumped
 	if m.dumped = nil; len(slow) != 1 {
 		t.Fatal("no dump")
 	}
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	if s := m.r.Consistency(); !s.Diverged || m.r.raft.Refetching() {
 		t.Fatalf("%+v: refetching %v beside a dump", s, m.r.raft.Refetching())
 	}
 	slow[0]()
-	c.until("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 && !m.r.Consistency().Diverged })
+	c.tickUntil("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 && !m.r.Consistency().Diverged })
 	c.wantEqual()
 	m.start(raft.Configuration{})
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	c.wantEqual()
 	if s := m.r.Consistency(); s.Count != 0 {
 		t.Errorf("after the restart: %+v", s)
@@ -261,7 +261,7 @@ func TestDigestMarks(t *testing.T) {
 		}
 	}
 	c.settle()
-	c.ticks(1) // the followers learn of the last commit
+	c.tickN(1) // the followers learn of the last commit
 	for _, m := range c.members {
 		if s := m.r.Consistency(); s.Agreed < 3*digestEvery {
 			t.Errorf("member %d: %+v", m.id, s)
@@ -319,7 +319,7 @@ func TestOldDigests(t *testing.T) {
 func TestDivergenceRejectsPendingReads(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
-	c.ticks(2 * digestTicks)
+	c.tickN(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
 	right := c.member(1).r.Applied()
@@ -380,7 +380,7 @@ func TestRandomDivergence(t *testing.T) {
 		for _, m := range c.members {
 			m.down, m.spoil = false, 0
 		}
-		c.until(fmt.Sprintf("agreement, seed %d", seed), c.agree)
+		c.tickUntil(fmt.Sprintf("agreement, seed %d", seed), c.allAgree)
 		for _, m := range c.members {
 			healed += m.r.Consistency().Count
 		}
@@ -395,9 +395,9 @@ func (c *trio) randomEvent(rng *rand.Rand) {
 	down := slices.ContainsFunc(c.members, func(m *member) bool { return m.down })
 	switch x := rng.IntN(20); {
 	case x < 8:
-		c.ask(m.id, wire.Request{Op: wire.OpPropose, Payload: inc(), TimeoutMs: 100})
+		c.request(m.id, wire.Request{Op: wire.OpPropose, Payload: inc(), TimeoutMs: 100})
 	case x < 13:
-		c.ticks(rng.IntN(2 * digestTicks))
+		c.tickN(rng.IntN(2 * digestTicks))
 	case x == 13 && !down:
 		m.down = true
 	case x <= 14:
@@ -407,17 +407,17 @@ func (c *trio) randomEvent(rng *rand.Rand) {
 	case x == 15 && !m.down:
 		m.start(raft.Configuration{})
 	case x == 16 && !m.down:
-		c.ask(m.id, wire.Request{Op: wire.OpSnapshot})
+		c.request(m.id, wire.Request{Op: wire.OpSnapshot})
 	case x == 17 && !m.down:
-		c.ask(m.id, wire.Request{Op: wire.OpTransfer, Payload: wire.AppendTransfer(nil, c.members[rng.IntN(len(c.members))].id)})
-	case !m.down && c.right():
+		c.request(m.id, wire.Request{Op: wire.OpTransfer, Payload: wire.AppendTransfer(nil, c.members[rng.IntN(len(c.members))].id)})
+	case !m.down && c.allStatesCorrect():
 		m.spoil = m.a.State().Index + 1
 	}
 }
 
-// right reports whether all members have the correct state, and none is set to apply an entry
-// wrongly.
-func (c *trio) right() bool {
+// allStatesCorrect reports whether all members have the correct state, and none is set to apply an
+// entry wrongly.
+func (c *trio) allStatesCorrect() bool {
 	for _, m := range c.members {
 		if m.down || m.spoil != 0 || m.a.State() != c.members[0].a.State() {
 			return false
@@ -426,7 +426,7 @@ func (c *trio) right() bool {
 	return true
 }
 
-func (c *trio) agree() bool {
+func (c *trio) allAgree() bool {
 	for _, m := range c.members {
 		s := m.r.Consistency()
 		if s.Diverged || s.Undecided || s.Agreed != m.r.Applied().Index || m.a.State() != c.members[0].a.State() || m.r.Leader() == 0 {

@@ -25,7 +25,7 @@ type voter struct {
 
 func newVoter(t *testing.T) *voter {
 	v := &voter{t: t, disk: persist.NewMemFS()}
-	dir, rec := loaded(t, v.disk)
+	dir, rec := openSmallStore(t, v.disk)
 	v.store = NewStore(dir, Fsync, luafsm.Options{})
 	var config raft.Configuration
 	for id := raft.ID(1); id <= 3; id++ {
@@ -33,9 +33,9 @@ func newVoter(t *testing.T) *voter {
 	}
 	v.must(v.store.Found(rec, config))
 	var err error
-	v.d, _, err = Start(Config{Self: config.Members[0], Raft: raft.Config{ID: 1, ElectionTicks: 30, HeartbeatTicks: 5}}, v.store, rec, v.send, &one{})
+	v.d, _, err = Start(Config{Self: config.Members[0], Raft: raft.Config{ID: 1, ElectionTicks: 30, HeartbeatTicks: 5}}, v.store, rec, v.send, &testReplica{})
 	v.must(err)
-	v.next()
+	v.nextSave()
 	return v
 }
 
@@ -56,8 +56,8 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// next reads the driver's outputs until one has data to save, and returns that save.
-func (v *voter) next() raft.Save {
+// nextSave reads the driver's outputs until one has data to save, and returns that save.
+func (v *voter) nextSave() raft.Save {
 	v.t.Helper()
 	for {
 		out, err := v.d.Next()
@@ -71,11 +71,11 @@ func (v *voter) next() raft.Save {
 	}
 }
 
-// ask sends a vote request from member 2 and returns the resulting save.
-func (v *voter) ask(term raft.Term) raft.Save {
+// requestVote sends a vote request from member 2 and returns the resulting save.
+func (v *voter) requestVote(term raft.Term) raft.Save {
 	v.t.Helper()
 	v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
-	save := v.next()
+	save := v.nextSave()
 	if save.HardState == nil || save.HardState.Vote != 2 || save.HardState.Term != term {
 		v.t.Fatalf("asked for a vote in term %d, it saves %+v", term, save.HardState)
 	}
@@ -93,12 +93,12 @@ func (v *voter) want(when string, votes ...raft.Term) {
 // vote in a crash could vote for another candidate in the same term.
 func TestVoteIsSentWhenDurable(t *testing.T) {
 	v := newVoter(t)
-	first, second := v.ask(2), v.ask(3)
-	v.next()
+	first, second := v.requestVote(2), v.requestVote(3)
+	v.nextSave()
 	v.want("before a write")
 	v.must(v.d.Saved(first.LSN, v.store.Save(first)))
 	v.want("behind the first write", 2)
-	v.next()
+	v.nextSave()
 	v.want("behind the first write and another turn", 2)
 	v.must(v.d.Saved(second.LSN, v.store.Save(second)))
 	v.want("behind both", 2, 3)
@@ -111,7 +111,7 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	v.disk.SetSpace(0)
 	term, full := raft.Term(2), error(nil)
 	for ; full == nil; term++ {
-		save := v.ask(term)
+		save := v.requestVote(term)
 		was := len(v.votes)
 		full = v.store.Save(save)
 		v.must(v.d.Saved(save.LSN, full))
@@ -133,7 +133,7 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	if fmt.Sprint(v.votes) != left {
 		t.Fatalf("a vote of long ago leaves: %v, before %v", v.votes, left)
 	}
-	last := v.ask(term)
+	last := v.requestVote(term)
 	v.must(v.d.Saved(last.LSN, v.store.Save(last)))
 	if v.votes[len(v.votes)-1] != term {
 		t.Fatalf("no vote in term %d: %v", term, v.votes)
@@ -148,13 +148,13 @@ func TestFullDiskDropsDependentMessages(t *testing.T) {
 	term := raft.Term(1)
 	for full := error(nil); full == nil; {
 		term++
-		save := v.ask(term)
+		save := v.requestVote(term)
 		full = v.store.Save(save)
 		v.must(v.d.Saved(save.LSN, full))
 	}
 	heartbeat := func() {
 		v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgHeartbeat, From: 2, To: 1, Term: term, Round: 1}}, nil))
-		if save := v.next(); !save.Empty() {
+		if save := v.nextSave(); !save.Empty() {
 			t.Fatalf("a heartbeat makes it save %+v", save)
 		}
 	}

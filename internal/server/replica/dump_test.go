@@ -9,17 +9,17 @@ import (
 
 // dumper is a leader that has just taken a snapshot and has no newer entries.
 type dumper struct {
-	*one
+	*testReplica
 	calls uint64
 }
 
 func newDumper(t *testing.T, when Config) *dumper {
-	d := &dumper{one: newOne(t, 3)}
-	d.lead()
+	d := &dumper{testReplica: newTestReplica(t, 3)}
+	d.becomeLeader()
 	d.r.cfg.SnapshotEntries = 1
-	d.applied()
+	d.markApplied()
 	d.wantDumps("at the first entries", 1)
-	d.dumped(nil)
+	d.finishSnapshot(nil)
 	d.r.cfg.SnapshotEntries, d.r.cfg.SnapshotBytes, d.r.cfg.SnapshotIntervalMs = when.SnapshotEntries, when.SnapshotBytes, when.SnapshotIntervalMs
 	return d
 }
@@ -27,22 +27,22 @@ func newDumper(t *testing.T, when Config) *dumper {
 // call commits and applies one call.
 func (d *dumper) call() {
 	d.calls++
-	d.one.call(d.calls)
-	d.take()
+	d.testReplica.call(d.calls)
+	d.processOutput()
 	d.ackAll(2)
-	d.applied()
+	d.markApplied()
 }
 
-func (d *dumper) applied() {
+func (d *dumper) markApplied() {
 	d.r.Done(Done{Applied: Applied{Index: d.r.Status().Commit}})
-	d.take()
+	d.processOutput()
 }
 
-// dumped completes the snapshot in progress.
-func (d *dumper) dumped(err error) {
+// finishSnapshot completes the snapshot in progress.
+func (d *dumper) finishSnapshot(err error) {
 	d.r.Dumped(d.works[len(d.works)-1].Meta, err)
 	d.works = nil
-	d.take()
+	d.processOutput()
 }
 
 // wantDumps checks how many snapshots were requested since the last one finished.
@@ -70,7 +70,7 @@ func TestDumpAfterEntries(t *testing.T) {
 		d.call()
 	}
 	d.wantDumps("while one is under way", 1)
-	d.dumped(nil)
+	d.finishSnapshot(nil)
 	d.call()
 	d.wantDumps("after five calls beyond the dump", 1)
 }
@@ -78,7 +78,7 @@ func TestDumpAfterEntries(t *testing.T) {
 func TestDumpAfterBytes(t *testing.T) {
 	d := newDumper(t, Config{})
 	d.r.cfg.SnapshotBytes = d.r.raft.LogBytes() + 1
-	d.ticks(1)
+	d.tickN(1)
 	d.wantDumps("one byte short", 0)
 	d.call()
 	d.wantDumps("after a call", 1)
@@ -89,12 +89,12 @@ func TestDumpAfterTime(t *testing.T) {
 	const ticks = 20
 	d := newDumper(t, Config{SnapshotIntervalMs: ticks * TickMs})
 	d.call()
-	d.ticks(ticks - 1)
+	d.tickN(ticks - 1)
 	d.wantDumps("before the time", 0)
-	d.ticks(1)
+	d.tickN(1)
 	d.wantDumps("at the time", 1)
-	d.dumped(nil)
-	d.ticks(5 * ticks)
+	d.finishSnapshot(nil)
+	d.tickN(5 * ticks)
 	d.wantDumps("with nothing new", 0)
 }
 
@@ -103,11 +103,11 @@ func TestDumpFails(t *testing.T) {
 	d := newDumper(t, Config{SnapshotEntries: 1})
 	d.call()
 	d.wantDumps("after a call", 1)
-	d.dumped(errors.New("no space"))
+	d.finishSnapshot(errors.New("no space"))
 	d.call()
-	d.ticks(dumpWaitMinMs/TickMs - 1)
+	d.tickN(dumpWaitMinMs/TickMs - 1)
 	d.wantDumps("before the pause is over", 0)
-	d.ticks(1)
+	d.tickN(1)
 	d.wantDumps("after the pause", 1)
 }
 
@@ -132,15 +132,15 @@ func TestCatchUpWhileDumping(t *testing.T) {
 	m := c.member(3)
 	m.down = true
 	// Wait until the leader stops retaining log entries for the member that is down.
-	c.ticks(31)
+	c.tickN(31)
 	calls(20)
 	m.down, m.hold = false, true
-	c.until("a snapshot", func() bool { return len(m.works) > 0 && m.works[0].Kind == WorkInstall })
+	c.tickUntil("a snapshot", func() bool { return len(m.works) > 0 && m.works[0].Kind == WorkInstall })
 	calls(40) // these calls take longer than an election timeout
 	m.hold = false
 	c.settle()
 	// Block installations again, so that the test fails if the follower needs a second snapshot.
 	m.hold = true
-	c.ticks(2)
+	c.tickN(2)
 	c.wantEqual()
 }

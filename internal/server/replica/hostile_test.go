@@ -35,14 +35,14 @@ func TestHostileMember(t *testing.T) {
 	}
 	alarms := 0
 	for _, seed := range seeds {
-		alarms += playLiar(t, seed)
+		alarms += runForgedMessages(t, seed)
 	}
 	if alarms == 0 && len(seeds) > 1 {
 		t.Error("no alarm")
 	}
 }
 
-func playLiar(t *testing.T, seed uint64) (alarms int) {
+func runForgedMessages(t *testing.T, seed uint64) (alarms int) {
 	defer func() {
 		if x := recover(); x != nil {
 			t.Fatalf("panic: %v\n%s", x, debug.Stack())
@@ -57,7 +57,7 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	liar := c.member(3)
 	config := liar.r.Configuration()
 	liar.down, c.lied = true, true
-	forged := forge(liar, raft.Index(1+rng.IntN(30)))
+	forged := forgeSnapshot(liar, raft.Index(1+rng.IntN(30)))
 	var seen []wire.PeerMessage
 	for range 150 {
 		m := c.members[rng.IntN(2)]
@@ -81,11 +81,11 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 			m.r.Submit(m, req)
 		default:
 			for range 1 + rng.IntN(5) {
-				msg := lie(rng, m, seen, &forged)
+				msg := forgeMessage(rng, m, seen, &forged)
 				frame := wire.AppendPeer(nil, msg)
 				if msg, err := wire.DecodePeer(frame); err == nil {
 					msg.From = liar.id
-					_ = m.r.Step(msg, back{m, liar.id})
+					_ = m.r.Step(msg, forwardReplier{m, liar.id})
 				}
 			}
 		}
@@ -95,7 +95,7 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 		for _, s := range net {
 			seen = append(seen, s.msg)
 			if to := c.member(min(s.to, liar.id)); to != liar && rng.IntN(3) > 0 {
-				_ = to.r.Step(s.msg, back{to, s.msg.From})
+				_ = to.r.Step(s.msg, forwardReplier{to, s.msg.From})
 				to.run()
 			}
 		}
@@ -109,9 +109,9 @@ func playLiar(t *testing.T, seed uint64) (alarms int) {
 	return alarms
 }
 
-// forge returns a complete snapshot of a state that the cluster never had. The parameter ahead says
-// how far the snapshot's index is beyond the index that m has applied.
-func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
+// forgeSnapshot returns a complete snapshot of a state that the cluster never had. The parameter
+// ahead says how far the snapshot's index is beyond the index that m has applied.
+func forgeSnapshot(m *member, ahead raft.Index) raft.SnapshotChunk {
 	for range ahead {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})
 	}
@@ -128,9 +128,9 @@ func forge(m *member, ahead raft.Index) raft.SnapshotChunk {
 	return chunk
 }
 
-// lie returns a forged message for the member named by the parameter to. It is based on a real
-// message from seen, or on that member's own state.
-func lie(rng *rand.Rand, to *member, seen []wire.PeerMessage, forged *raft.SnapshotChunk) wire.PeerMessage {
+// forgeMessage returns a forged message for the member named by the parameter to. It is based on a
+// real message from seen, or on that member's own state.
+func forgeMessage(rng *rand.Rand, to *member, seen []wire.PeerMessage, forged *raft.SnapshotChunk) wire.PeerMessage {
 	const liar = 3
 	number := func(near uint64) uint64 {
 		switch rng.IntN(10) {

@@ -15,7 +15,7 @@ func (c *trio) ticksUntilLeads(id raft.ID) int {
 		if m := c.member(id); !m.down && m.r.IsLeader() {
 			return n
 		}
-		c.ticks(1)
+		c.tickN(1)
 	}
 	c.t.Fatalf("member %d does not lead", id)
 	return 0
@@ -28,7 +28,7 @@ func TestLeadershipMovesToTheHighestPriority(t *testing.T) {
 	}
 	term := c.leader().r.Term()
 	c.ticksUntilLeads(3)
-	if c.ticks(30 * secondTicks); c.leader().id != 3 || c.leader().r.Term() != term+1 {
+	if c.tickN(30 * secondTicks); c.leader().id != 3 || c.leader().r.Term() != term+1 {
 		t.Errorf("member %d leads after %d elections", c.leader().id, c.leader().r.Term()-term)
 	}
 	c.member(3).down = true
@@ -63,9 +63,9 @@ func TestPlacementBacksOff(t *testing.T) {
 		if waited := c.ticksUntilLeads(3); waited < want*9/10 || waited > want+secondTicks {
 			t.Errorf("after %d failures it led within %d ticks, want %d", failures, waited, want)
 		}
-		c.ticks(secondTicks)
+		c.tickN(secondTicks)
 		preferred.down = true
-		c.ticks(3 * secondTicks)
+		c.tickN(3 * secondTicks)
 		preferred.start(raft.Configuration{})
 		preferred.r.cfg.Priority = 1
 	}

@@ -12,7 +12,7 @@ import (
 // queryTime returns the value of now(), in ms, in a query sent to a member.
 func (c *trio) queryTime(id raft.ID, mode wire.Mode) int64 {
 	c.t.Helper()
-	res, ok := c.ask(id, wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
+	res, ok := c.request(id, wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
 	if !ok || res.Code != command.CodeOK {
 		c.t.Fatalf("query through %d: responded %v, %+v", id, ok, res)
 	}
@@ -23,7 +23,7 @@ func (c *trio) queryTime(id raft.ID, mode wire.Mode) int64 {
 
 func newClockTrio(t *testing.T, voters, observers int) *trio {
 	c := newTrio(t, voters, observers)
-	c.do(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{
+	c.mustRequest(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{
 		{Name: "clock.lua", Source: `local C = object "clock" function C.query:ms() return math.floor(now() * 1000 + 0.5) end`},
 	}))
 	return c
@@ -36,9 +36,9 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 		if len(c.members) > 1 {
 			c.member(3).skew = yearMs
 		}
-		c.ticks(secondTicks)
+		c.tickN(secondTicks)
 		last, latest := c.leader().r.Status().LastIndex, int64(0)
-		c.ticks(7 * secondTicks)
+		c.tickN(7 * secondTicks)
 		for _, m := range c.members {
 			for _, mode := range []wire.Mode{wire.Linearizable, wire.Stale} {
 				seen := c.queryTime(m.id, mode)
@@ -61,12 +61,12 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 // applied, no query may see a time later than that timestamp.
 func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
-	c.ticks(secondTicks)
+	c.tickN(secondTicks)
 	c.member(2).down, c.member(3).down = true, true
 	stamped := c.now
 	c.member(1).r.Submit(c.member(1), wire.Request{Op: wire.OpPropose, Payload: inc()})
 	c.settle()
-	c.ticks(2 * secondTicks)
+	c.tickN(2 * secondTicks)
 	if seen := c.queryTime(1, wire.Stale); seen > stamped {
 		t.Errorf("a query sees a time %d ms after an entry that it lacks", seen-stamped)
 	}
@@ -76,7 +76,7 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 // must still see the current time.
 func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
-	c.ticks(10 * secondTicks)
+	c.tickN(10 * secondTicks)
 	m := c.member(3)
 	m.start(raft.Configuration{})
 	// Tick only the leader, so that the restarted member learns who leads but sends no clock
@@ -96,7 +96,7 @@ func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 	for _, through := range []raft.ID{1, 2} {
 		c := newClockTrio(t, 3, 0)
-		c.ticks(10 * secondTicks)
+		c.tickN(10 * secondTicks)
 		before := c.now
 		for _, m := range c.members {
 			m.start(raft.Configuration{})
@@ -105,7 +105,7 @@ func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 		m := c.member(through)
 		m.r.Submit(m, wire.Request{ID: 1, Op: wire.OpQuery, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
 		c.settle()
-		c.ticks(5)
+		c.tickN(5)
 		r := codec.NewReader(m.answers[1].Values)
 		r.Array(1)
 		if seen := r.Int(); seen < before || seen > c.now {
@@ -117,13 +117,13 @@ func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 // The leader sends a time along with each read index. That time is no later than the timestamp of
 // the first entry after the index.
 func TestReadClockStopsAtUncommittedEntries(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
-	o.ticks(10)
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	o.tickN(10)
 	stamped := o.r.logClock()
 	o.call(1)
-	o.take()
-	o.ticks(15)
+	o.processOutput()
+	o.tickN(15)
 	o.messages = nil
 	o.step(raft.Message{Kind: raft.MsgRead, From: 2, Term: o.r.Term(), Round: 1})
 	if len(o.messages) == 0 || o.messages[0].Kind != raft.MsgReadReply || int64(o.messages[0].Sent) != stamped {

@@ -7,7 +7,7 @@ func TestDefaultQuotaFollowsTheSmallestVoter(t *testing.T) {
 	c := newTrio(t, 3, 1)
 	expect := func(when string, want int64) {
 		t.Helper()
-		c.ticks(2 * quotaRetryMs / TickMs)
+		c.tickN(2 * quotaRetryMs / TickMs)
 		for _, m := range c.members {
 			if got := m.r.Applied().Usage.Quota; !m.down && got != want {
 				t.Fatalf("%s: member %d has a quota of %d, want %d", when, m.id, got, want)

@@ -8,28 +8,28 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// reader wraps the test replica (see type one) with helpers for reads. Its monotonic clock advances
+// reader wraps a testReplica with helpers for reads. Its monotonic clock advances
 // only when the test sets it.
 type reader struct {
-	*one
+	*testReplica
 	id uint64
 }
 
 func newReader(t *testing.T) *reader {
-	o := &reader{one: newOneWith(t, 3, raft.Config{PromiseMs: 600, LeaseMs: 480})}
+	o := &reader{testReplica: newTestReplicaWith(t, 3, raft.Config{PromiseMs: 600, LeaseMs: 480})}
 	o.pace = 0
-	o.at(600)
+	o.setTime(600)
 	return o
 }
 
-func (o *reader) at(ms uint64) { o.r.SetClocks(0, ms) }
+func (o *reader) setTime(ms uint64) { o.r.SetClocks(0, ms) }
 
-// ask submits a query and reports whether it is served immediately.
-func (o *reader) ask(mode wire.Mode) bool {
+// submitQuery submits a query and reports whether it is served immediately.
+func (o *reader) submitQuery(mode wire.Mode) bool {
 	o.works, o.messages = nil, nil
 	o.id++
 	o.r.Submit(o, wire.Request{ID: o.id, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
-	o.take()
+	o.processOutput()
 	return o.served()
 }
 
@@ -45,8 +45,8 @@ func (o *reader) served() bool {
 	return false
 }
 
-// heartbeats makes member 2 respond to the heartbeats in flight.
-func (o *reader) heartbeats() {
+// ackHeartbeats makes member 2 respond to the heartbeats in flight.
+func (o *reader) ackHeartbeats() {
 	o.t.Helper()
 	messages := o.messages
 	o.messages = nil
@@ -57,9 +57,9 @@ func (o *reader) heartbeats() {
 	}
 }
 
-// word simulates the leader, member 2, responding to all pending read index requests with the given
-// index.
-func (o *reader) word(index raft.Index) {
+// answerReadIndex simulates the leader, member 2, responding to all pending read index requests
+// with the given index.
+func (o *reader) answerReadIndex(index raft.Index) {
 	o.t.Helper()
 	messages := o.messages
 	o.messages = nil
@@ -70,12 +70,12 @@ func (o *reader) word(index raft.Index) {
 	}
 }
 
-// beat advances by one heartbeat interval and responds to the heartbeat.
-func (o *reader) beat() {
+// advanceHeartbeat advances by one heartbeat interval and responds to the heartbeat.
+func (o *reader) advanceHeartbeat() {
 	o.t.Helper()
 	o.messages = nil
-	o.ticks(5)
-	o.heartbeats()
+	o.tickN(5)
+	o.ackHeartbeats()
 }
 
 // While the leader's lease is valid, a read needs no heartbeat round. The lease expires by the
@@ -83,32 +83,32 @@ func (o *reader) beat() {
 // although it has seen no tick (scenarios 32 and 72 in docs/EVIDENCE.md).
 func TestLeaseReads(t *testing.T) {
 	o := newReader(t)
-	o.lead()
-	o.at(1000)
-	o.beat()
-	if !o.ask(wire.Lease) {
+	o.becomeLeader()
+	o.setTime(1000)
+	o.advanceHeartbeat()
+	if !o.submitQuery(wire.Lease) {
 		t.Error("no answer by lease")
 	}
-	if o.ask(wire.Linearizable) {
+	if o.submitQuery(wire.Linearizable) {
 		t.Error("a linearizable read was answered without a round")
 	}
-	o.heartbeats()
+	o.ackHeartbeats()
 	if !o.served() {
 		t.Error("no answer after the round")
 	}
-	o.at(1479)
-	if !o.ask(wire.Lease) {
+	o.setTime(1479)
+	if !o.submitQuery(wire.Lease) {
 		t.Error("no answer by lease in its last millisecond")
 	}
-	o.at(1480)
-	if o.ask(wire.Lease) {
+	o.setTime(1480)
+	if o.submitQuery(wire.Lease) {
 		t.Fatal("answered by a lease that was over")
 	}
-	o.heartbeats()
+	o.ackHeartbeats()
 	if !o.served() {
 		t.Error("no answer after the round that stood in for the lease")
 	}
-	if !o.ask(wire.Lease) {
+	if !o.submitQuery(wire.Lease) {
 		t.Error("that round gave no lease")
 	}
 }
@@ -117,23 +117,23 @@ func TestLeaseReads(t *testing.T) {
 // new leader (scenarios 29 and 32 in docs/EVIDENCE.md).
 func TestLeaseOfTheDeposed(t *testing.T) {
 	o := newReader(t)
-	o.lead()
-	o.beat()
-	if !o.ask(wire.Lease) {
+	o.becomeLeader()
+	o.advanceHeartbeat()
+	if !o.submitQuery(wire.Lease) {
 		t.Fatal("no answer by lease")
 	}
-	o.at(10_000)
-	if o.ask(wire.Lease) {
+	o.setTime(10_000)
+	if o.submitQuery(wire.Lease) {
 		t.Fatal("answered by a lease that was over")
 	}
-	o.follow()
+	o.becomeFollower()
 	if o.served() {
 		t.Fatal("answered by a lease that was over")
 	}
-	o.ticks(1)
+	o.tickN(1)
 	// The replica asks the new leader for a read index, and serves the read once it has the
 	// response.
-	o.word(2)
+	o.answerReadIndex(2)
 	if !o.served() {
 		t.Error("no answer by the new leader's word")
 	}
@@ -144,7 +144,7 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 func TestLeaseAtAFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
-	if o.ask(wire.Lease) {
+	if o.submitQuery(wire.Lease) {
 		t.Fatal("answered without the leader's word")
 	}
 	var asked []raft.Message
@@ -175,35 +175,35 @@ func TestBoundedReads(t *testing.T) {
 	bounded := wire.Bounded(bound * time.Millisecond)
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
-	o.at(1000)
-	if o.ask(bounded) {
+	o.setTime(1000)
+	if o.submitQuery(bounded) {
 		t.Fatal("answered without any word of a leader")
 	}
 	// The response arrives 300 ms late. The staleness bound counts from the request at 1000, not
 	// from the response.
-	o.at(1300)
-	o.word(1)
+	o.setTime(1300)
+	o.answerReadIndex(1)
 	if !o.served() {
 		t.Fatal("no answer after the round")
 	}
-	o.at(1499)
-	if !o.ask(bounded) {
+	o.setTime(1499)
+	if !o.submitQuery(bounded) {
 		t.Error("no answer within the bound")
 	}
-	if o.ask(wire.Bounded((bound - 1) * time.Millisecond)) {
+	if o.submitQuery(wire.Bounded((bound - 1) * time.Millisecond)) {
 		t.Error("answered behind the bound of another reader")
 	}
-	if o.ask(wire.Bounded(0)) {
+	if o.submitQuery(wire.Bounded(0)) {
 		t.Error("answered without a round although nothing may be missing")
 	}
-	o.at(1500)
-	if o.ask(bounded) {
+	o.setTime(1500)
+	if o.submitQuery(bounded) {
 		t.Error("answered behind the bound")
 	}
 	o.answers = nil
 	o.r.LostPeer(2)
-	o.take()
-	o.ticks(1)
+	o.processOutput()
+	o.tickN(1)
 	if len(o.answers) == 0 {
 		t.Error("reads whose bound can't be met wait without a leader")
 	}
@@ -212,7 +212,7 @@ func TestBoundedReads(t *testing.T) {
 			t.Errorf("answer %q", a)
 		}
 	}
-	if !o.ask(wire.Bounded(time.Hour)) {
+	if !o.submitQuery(wire.Bounded(time.Hour)) {
 		t.Error("no answer within a wide bound because the leader is gone")
 	}
 }
@@ -222,28 +222,28 @@ func TestBoundedReads(t *testing.T) {
 func TestReadAtLaggingFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
-	o.ask(wire.Linearizable)
-	o.word(9)
-	o.at(600 + behindMs)
-	o.ticks(100 / TickMs)
+	o.submitQuery(wire.Linearizable)
+	o.answerReadIndex(9)
+	o.setTime(600 + behindMs)
+	o.tickN(100 / TickMs)
 	if len(o.answers) != 0 {
 		t.Fatalf("answered at once: %q", o.answers)
 	}
-	o.at(600 + behindMs + expireEveryMs)
-	o.ticks(100 / TickMs)
-	o.want("1 no_leader")
+	o.setTime(600 + behindMs + expireEveryMs)
+	o.tickN(100 / TickMs)
+	o.wantResponses("1 no_leader")
 }
 
 // TestBoundedReadsIgnoreLeases checks that bounded reads do not reuse a lease-based read index, because they
 // must not depend on other members' clocks.
 func TestBoundedReadsIgnoreLeases(t *testing.T) {
 	o := newReader(t)
-	o.lead()
-	o.beat()
-	if !o.ask(wire.Lease) {
+	o.becomeLeader()
+	o.advanceHeartbeat()
+	if !o.submitQuery(wire.Lease) {
 		t.Fatal("no answer by lease")
 	}
-	if o.ask(wire.Bounded(time.Hour)) {
+	if o.submitQuery(wire.Bounded(time.Hour)) {
 		t.Error("answered by what a lease told")
 	}
 }
@@ -252,8 +252,8 @@ func TestBoundedReadsIgnoreLeases(t *testing.T) {
 // retries that read, but only later, because an immediate retry would loop forever.
 func TestReadLostAtOnce(t *testing.T) {
 	for name, c := range map[string]struct{ begin, answer func(*reader) }{
-		"leader":   {func(o *reader) { o.lead() }, (*reader).heartbeats},
-		"follower": {func(o *reader) { o.follow() }, func(o *reader) { o.word(1) }},
+		"leader":   {func(o *reader) { o.becomeLeader() }, (*reader).ackHeartbeats},
+		"follower": {func(o *reader) { o.becomeFollower() }, func(o *reader) { o.answerReadIndex(1) }},
 	} {
 		for _, mode := range []wire.Mode{wire.Linearizable, wire.Lease} {
 			o := newReader(t)
@@ -274,7 +274,7 @@ func TestReadLostAtOnce(t *testing.T) {
 			if o.served() {
 				t.Fatalf("%s, %v: an answer to older reads serves this one", name, mode)
 			}
-			o.ticks(1)
+			o.tickN(1)
 			c.answer(o)
 			if !o.served() {
 				t.Errorf("%s, %v: the read is not asked again", name, mode)
@@ -286,7 +286,7 @@ func TestReadLostAtOnce(t *testing.T) {
 // When the applier lags, the replica stops accepting entries, so memory stays bounded. The dropped
 // entries are resent later (scenario 28 in docs/EVIDENCE.md).
 func TestLaggingApplier(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	index := raft.Index(1)
 	send := func() raft.Index {
 		e := raft.Entry{Index: index + 1, Term: 2, Span: 1, Kind: raft.EntryBatch, Data: make([]byte, 32<<20)}
@@ -305,23 +305,23 @@ func TestLaggingApplier(t *testing.T) {
 	if send() != index+1 {
 		t.Error("nothing is taken although all is applied")
 	}
-	o = newOne(t, 3)
-	o.lead()
+	o = newTestReplica(t, 3)
+	o.becomeLeader()
 	o.r.unapplied = UnappliedBytesMax + 1
 	o.call(1)
-	o.want("1 overloaded")
+	o.wantResponses("1 overloaded")
 	o.r.unapplied = 0
 	// The number of unapplied calls is limited too, however small they are.
 	o.r.emitted = o.r.applied.Index + UnappliedCallsMax + 1
 	o.call(2)
-	o.want("2 overloaded")
+	o.wantResponses("2 overloaded")
 }
 
 // The total size of queries waiting for a read index is bounded, and released queries free their
 // share.
 func TestReadBytesAreBounded(t *testing.T) {
 	o := newReader(t)
-	o.lead()
+	o.becomeLeader()
 	size := o.r.budget.Queue()/4 + 1
 	submit := func(mode wire.Mode) {
 		o.id++
@@ -332,19 +332,19 @@ func TestReadBytesAreBounded(t *testing.T) {
 		for range 4 {
 			submit(wire.Linearizable)
 		}
-		o.take()
+		o.processOutput()
 		if len(o.answers) != 1 || o.r.reads.bytes != 3*size {
 			t.Fatalf("answers %v, %d bytes wait", o.answers, o.r.reads.bytes)
 		}
 	}
 	fill()
-	o.beat()
+	o.advanceHeartbeat()
 	if o.r.reads.bytes != 0 || o.r.reads.count != 0 {
 		t.Fatalf("answered: %d bytes of %d queries wait", o.r.reads.bytes, o.r.reads.count)
 	}
 	fill()
-	o.at(600 + 100 + expireEveryMs)
-	o.ticks(1)
+	o.setTime(600 + 100 + expireEveryMs)
+	o.tickN(1)
 	if o.r.reads.bytes != 0 || o.r.reads.count != 0 {
 		t.Fatalf("expired: %d bytes of %d queries wait", o.r.reads.bytes, o.r.reads.count)
 	}

@@ -11,8 +11,8 @@ import (
 // first entry of a leader's term, because the leader can't serve reads until that entry is
 // committed.
 func TestFullFollowerTakesANewTerm(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	o.r.full = persist.ErrNoSpace
 	last, term := o.r.Status().LastIndex, o.r.Term()
 	send := func(kind raft.EntryKind) {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loaded opens a directory with segments so small that a few saves fill one.
-func loaded(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
+// openSmallStore opens a directory with segments so small that a few saves fill one.
+func openSmallStore(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 	t.Helper()
 	d, err := persist.Open("/data", persist.Options{FS: m, Sync: true, SegmentBytes: 4096})
 	if err != nil {
@@ -46,7 +46,7 @@ func TestStoreWithoutSpace(t *testing.T) {
 func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 	t.Helper()
 	m := persist.NewMemFS()
-	d, _ := loaded(t, m)
+	d, _ := openSmallStore(t, m)
 	s := NewStore(d, mode, luafsm.Options{})
 	m.SetSpace(0)
 	const saves = 40
@@ -75,7 +75,7 @@ func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 		t.Fatalf("with space again: %v, durable %d", err, s.Durable())
 	}
 	m.Crash(seed)
-	if _, rec := loaded(t, m); len(rec.Entries) != saves {
+	if _, rec := openSmallStore(t, m); len(rec.Entries) != saves {
 		t.Fatalf("seed %d: a power failure leaves %d of %d entries that were said to be durable", seed, len(rec.Entries), saves)
 	}
 }
@@ -87,7 +87,7 @@ func TestVoteWithoutSpace(t *testing.T) {
 	vote := raft.HardState{Term: 3, Vote: 2}
 	for seed := range int64(20) {
 		m := persist.NewMemFS()
-		d, _ := loaded(t, m)
+		d, _ := openSmallStore(t, m)
 		s := NewStore(d, Async, luafsm.Options{})
 		m.SetSpace(0)
 		lsn, index := raft.LSN(0), raft.Index(0)
@@ -112,7 +112,7 @@ func TestVoteWithoutSpace(t *testing.T) {
 			t.Fatalf("with space again: %v, durable %d of %d", err, s.Durable(), lsn)
 		}
 		m.Crash(seed)
-		if _, rec := loaded(t, m); rec.HardState.Vote != vote.Vote {
+		if _, rec := openSmallStore(t, m); rec.HardState.Vote != vote.Vote {
 			t.Fatalf("seed %d: a power failure leaves %+v of a vote that was said to be durable", seed, rec.HardState)
 		}
 	}
@@ -135,12 +135,12 @@ func TestSavedDataSurvivesPowerFailure(t *testing.T) {
 		// With each seed, a different part of the unsynced data survives the power failure.
 		for seed := range int64(20) {
 			m := persist.NewMemFS()
-			d, _ := loaded(t, m)
+			d, _ := openSmallStore(t, m)
 			if err := NewStore(d, c.mode, luafsm.Options{}).Save(c.save); err != nil {
 				t.Fatal(err)
 			}
 			m.Crash(seed)
-			_, rec := loaded(t, m)
+			_, rec := openSmallStore(t, m)
 			if len(rec.Entries) != len(c.save.Entries) || c.save.HardState != nil && !reflect.DeepEqual(rec.HardState, *c.save.HardState) {
 				t.Fatalf("%s, seed %d: there is %+v, %d entries", name, seed, rec.HardState, len(rec.Entries))
 			}

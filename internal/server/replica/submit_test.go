@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The type one runs a single replica, which is member 1 of its cluster. The test simulates its
+// testReplica runs a single replica, which is member 1 of its cluster. The test simulates its
 // peers and its applier, and saves are durable immediately.
-type one struct {
+type testReplica struct {
 	Effects
 	t        *testing.T
 	r        *Driver
@@ -33,20 +33,20 @@ type one struct {
 
 const wallStart = 1_800_000_000_000
 
-func newOne(t *testing.T, voters int) *one {
-	return newOneWith(t, voters, raft.Config{})
+func newTestReplica(t *testing.T, voters int) *testReplica {
+	return newTestReplicaWith(t, voters, raft.Config{})
 }
 
-// newOneWith is like newOne, with extra settings for the Raft core.
-func newOneWith(t *testing.T, voters int, core raft.Config) *one {
+// newTestReplicaWith is like newTestReplica, with extra settings for the Raft core.
+func newTestReplicaWith(t *testing.T, voters int, core raft.Config) *testReplica {
 	var config raft.Configuration
 	for i := 1; i <= voters; i++ {
 		config.Members = append(config.Members, raft.Member{ID: raft.ID(i), Role: raft.Voter})
 	}
-	o := &one{t: t, now: wallStart, pace: TickMs}
+	o := &testReplica{t: t, now: wallStart, pace: TickMs}
 	var err error
 	core.ID, core.ElectionTicks, core.HeartbeatTicks, core.UncommittedBytesMax = 1, 30, 5, 4<<20
-	dir, rec := loaded(t, persist.NewMemFS())
+	dir, rec := openSmallStore(t, persist.NewMemFS())
 	o.store = NewStore(dir, Memory, luafsm.Options{})
 	if err := o.store.Found(rec, config); err != nil {
 		t.Fatal(err)
@@ -56,15 +56,15 @@ func newOneWith(t *testing.T, voters int, core raft.Config) *one {
 		t.Fatal(err)
 	}
 	o.r.SetClocks(o.now, 0)
-	o.take()
+	o.processOutput()
 	return o
 }
 
 // Users implements Effects. No other method of Effects is called.
-func (o *one) Users(access.Users) {}
+func (o *testReplica) Users(access.Users) {}
 
 // Reply implements Replier.
-func (o *one) Reply(id uint64, result []byte) {
+func (o *testReplica) Reply(id uint64, result []byte) {
 	d := codec.NewDecoder(result)
 	res, err := command.DecodeResult(&d)
 	if err != nil {
@@ -74,7 +74,7 @@ func (o *one) Reply(id uint64, result []byte) {
 }
 
 // send records the replica's messages to its peers.
-func (o *one) send(to raft.ID, m wire.PeerMessage) bool {
+func (o *testReplica) send(to raft.ID, m wire.PeerMessage) bool {
 	if m.Raft != nil {
 		o.messages = append(o.messages, *m.Raft)
 	} else {
@@ -83,8 +83,8 @@ func (o *one) send(to raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// take executes the replica's output.
-func (o *one) take() {
+// processOutput executes the replica's output.
+func (o *testReplica) processOutput() {
 	o.t.Helper()
 	for out, err := o.r.Next(); out != nil; out, err = o.r.Next() {
 		if err == nil && !out.Save.Empty() {
@@ -98,54 +98,54 @@ func (o *one) take() {
 }
 
 // step delivers a Raft message from a peer.
-func (o *one) step(m raft.Message) {
+func (o *testReplica) step(m raft.Message) {
 	o.t.Helper()
 	m.To = 1
 	if err := o.r.Step(wire.PeerMessage{From: m.From, Raft: &m}, nil); err != nil {
 		o.t.Fatal(err)
 	}
-	o.take()
+	o.processOutput()
 }
 
-func (o *one) tick() {
+func (o *testReplica) tick() {
 	o.t.Helper()
 	if err := o.r.Tick(); err != nil {
 		o.t.Fatal(err)
 	}
 }
 
-func (o *one) ticks(n int) {
+func (o *testReplica) tickN(n int) {
 	for range n {
 		o.now += TickMs
 		o.mono += o.pace
 		o.r.SetClocks(o.now, o.mono)
 		o.tick()
-		o.take()
+		o.processOutput()
 	}
 }
 
-// lead wins an election and commits the first entry of the term.
-func (o *one) lead() {
+// becomeLeader wins an election and commits the first entry of the term.
+func (o *testReplica) becomeLeader() {
 	o.t.Helper()
-	o.elected()
+	o.winElection()
 	o.ackAll(2)
 }
 
-// elected wins an election with the vote of member 2, which reports the same clock.
-func (o *one) elected() {
+// winElection wins an election with the vote of member 2, which reports the same clock.
+func (o *testReplica) winElection() {
 	o.t.Helper()
-	o.wins()
-	o.reports(2, o.now)
+	o.winElectionWithoutClock()
+	o.deliverClockReport(2, o.now)
 }
 
-// wins wins an election without a clock report from member 2.
-func (o *one) wins() {
+// winElectionWithoutClock wins an election without a clock report from member 2.
+func (o *testReplica) winElectionWithoutClock() {
 	o.t.Helper()
 	for i := 0; o.r.State() != raft.Leader; i++ {
 		if i > 200 {
 			o.t.Fatalf("no leader after %d ticks", i)
 		}
-		o.ticks(1)
+		o.tickN(1)
 		for _, m := range o.messages {
 			switch {
 			case m.To == 2 && m.Kind == raft.MsgPreVote:
@@ -158,7 +158,7 @@ func (o *one) wins() {
 }
 
 // ackAll makes a follower acknowledge everything that the leader has sent to it.
-func (o *one) ackAll(from raft.ID) {
+func (o *testReplica) ackAll(from raft.ID) {
 	o.t.Helper()
 	for range 3 {
 		messages := o.messages
@@ -176,8 +176,8 @@ func (o *one) ackAll(from raft.ID) {
 	}
 }
 
-// follow makes member 2 the leader in a later term.
-func (o *one) follow() {
+// becomeFollower makes member 2 the leader in a later term.
+func (o *testReplica) becomeFollower() {
 	o.t.Helper()
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term() + 1})
 	if o.r.Leader() != 2 {
@@ -185,24 +185,26 @@ func (o *one) follow() {
 	}
 }
 
-func (o *one) submit(id uint64, timeoutMs uint32, payload []byte) {
+func (o *testReplica) submit(id uint64, timeoutMs uint32, payload []byte) {
 	o.r.Submit(o, wire.Request{ID: id, Op: wire.OpPropose, TimeoutMs: timeoutMs, Payload: payload})
 }
 
-func (o *one) call(id uint64) { o.submit(id, 1000, command.AppendCall(nil, 0, id, "o", "m", nil)) }
+func (o *testReplica) call(id uint64) {
+	o.submit(id, 1000, command.AppendCall(nil, 0, id, "o", "m", nil))
+}
 
-// want checks the responses that the replica has sent since want was last called.
-func (o *one) want(answers ...string) {
+// wantResponses checks the responses that the replica has sent since the previous check.
+func (o *testReplica) wantResponses(answers ...string) {
 	o.t.Helper()
-	o.take()
+	o.processOutput()
 	if !slices.Equal(o.answers, answers) {
 		o.t.Errorf("answers %q, want %q", o.answers, answers)
 	}
 	o.answers = nil
 }
 
-// waiting returns the ids of the requests that wait for entries passed to the applier.
-func (o *one) waiting() (ids []uint64) {
+// waitingIDs returns the ids of the requests that wait for entries passed to the applier.
+func (o *testReplica) waitingIDs() (ids []uint64) {
 	for _, w := range o.works {
 		for _, t := range w.Tickets {
 			if t.To != nil {
@@ -214,27 +216,27 @@ func (o *one) waiting() (ids []uint64) {
 }
 
 func TestCallsOfOneTurnShareAnEntry(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works = nil
 	for id := range uint64(5) {
 		o.call(id)
 	}
-	o.take()
+	o.processOutput()
 	o.ackAll(2)
-	if len(o.works) != 1 || o.works[0].Entry.Span != 5 || !slices.Equal(o.waiting(), []uint64{0, 1, 2, 3, 4}) {
+	if len(o.works) != 1 || o.works[0].Entry.Span != 5 || !slices.Equal(o.waitingIDs(), []uint64{0, 1, 2, 3, 4}) {
 		t.Errorf("works %+v", o.works)
 	}
-	o.want()
+	o.wantResponses()
 }
 
 func TestLargeBatchesAreSplit(t *testing.T) {
-	o := newOne(t, 1)
+	o := newTestReplica(t, 1)
 	o.works = nil
 	for id := range uint64(BatchCallsMax + 1) {
 		o.call(id)
 	}
-	o.take()
+	o.processOutput()
 	if len(o.works) != 2 || o.works[0].Entry.Span != BatchCallsMax || o.works[1].Entry.Span != 1 {
 		t.Errorf("%d entries", len(o.works))
 	}
@@ -243,14 +245,14 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 	for id := range uint64(3) {
 		o.submit(id, 1000, command.AppendCall(nil, 0, 0, "o", "m", big))
 	}
-	o.take()
-	if len(o.works) != 2 || len(o.waiting()) != 3 {
-		t.Errorf("%d entries for %d calls", len(o.works), len(o.waiting()))
+	o.processOutput()
+	if len(o.works) != 2 || len(o.waitingIDs()) != 3 {
+		t.Errorf("%d entries for %d calls", len(o.works), len(o.waitingIDs()))
 	}
 }
 
 func TestNonCallsAreRejected(t *testing.T) {
-	o := newOne(t, 1)
+	o := newTestReplica(t, 1)
 	o.submit(1, 1000, []byte("garbage"))
 	o.submit(2, 1000, command.AppendDeploy(nil, 0, 0, nil))
 	o.submit(3, 1000, command.AppendTick(nil))
@@ -258,32 +260,32 @@ func TestNonCallsAreRejected(t *testing.T) {
 	o.r.Submit(o, wire.Request{ID: 5, Op: wire.OpDeploy, Payload: command.AppendTick(nil)})
 	o.r.Submit(o, wire.Request{ID: 6, Op: wire.OpMember, Payload: []byte{0xc0}})
 	o.r.Submit(o, wire.Request{ID: 7, Op: wire.OpQuery, Mode: 9})
-	o.want("1 bad_argument", "2 bad_argument", "3 bad_argument", "4 bad_argument", "5 bad_argument", "6 bad_argument", "7 bad_argument")
+	o.wantResponses("1 bad_argument", "2 bad_argument", "3 bad_argument", "4 bad_argument", "5 bad_argument", "6 bad_argument", "7 bad_argument")
 }
 
 func TestUncommittedBytesAreBounded(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	// Make the admission window so large that it does not limit the calls. Heavy traffic on a fast
 	// link would enlarge it too.
 	o.r.admission.window = 1 << 30
 	big := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", 3<<20))
 	for id := range uint64(3) {
 		o.submit(id, 1000, command.AppendCall(nil, 0, 0, "o", "m", big))
-		o.take()
+		o.processOutput()
 	}
-	o.want("1 overloaded", "2 overloaded")
+	o.wantResponses("1 overloaded", "2 overloaded")
 }
 
 // A follower forwards a call to the leader once, and accepts one response from that leader only
 // (scenario 25 in docs/EVIDENCE.md).
 func TestForwardedOnce(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.call(1)
-	o.want("1 no_leader")
-	o.follow()
+	o.wantResponses("1 no_leader")
+	o.becomeFollower()
 	o.call(2)
-	o.take()
+	o.processOutput()
 	if len(o.peer) != 1 || o.peer[0].to != 2 || o.peer[0].msg.Forward == nil {
 		t.Fatalf("sent %+v", o.peer)
 	}
@@ -295,17 +297,17 @@ func TestForwardedOnce(t *testing.T) {
 		}
 	}
 	answer(3) // a response from a member that never received the call is ignored
-	o.want()
+	o.wantResponses()
 	answer(2)
 	answer(2)
-	o.want("2 ok")
+	o.wantResponses("2 ok")
 	// A request forwarded by another member is not forwarded again.
 	o.peer = nil
 	req := wire.Request{ID: 3, Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 3, "o", "m", nil)}
 	if err := o.r.Step(wire.PeerMessage{From: 3, Forward: &req}, o); err != nil {
 		t.Fatal(err)
 	}
-	o.want("3 no_leader")
+	o.wantResponses("3 no_leader")
 	if len(o.peer) > 0 {
 		t.Errorf("sent %+v", o.peer)
 	}
@@ -315,83 +317,83 @@ func TestForwardedOnce(t *testing.T) {
 // which they were forwarded, regardless of Go's map order. The request ids wrap around in this
 // test.
 func TestForwardsAreLostInOrder(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	var want []string
 	for id := range uint64(40) {
 		o.call(id)
 		want = append(want, fmt.Sprintf("%d timeout", id))
 	}
-	o.take()
+	o.processOutput()
 	o.r.LostPeer(3)
-	o.want()
+	o.wantResponses()
 	o.r.LostPeer(2)
-	o.want(want...)
+	o.wantResponses(want...)
 }
 
 // A follower forwards a request to transfer leadership, and the transfer starts a new term before
 // the old leader responds. The follower must wait for that response instead of reporting an unknown
 // outcome.
 func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpTransfer, TimeoutMs: 1000, Payload: wire.AppendTransfer(nil, 3)})
 	o.call(2)
-	o.take()
+	o.processOutput()
 	id := o.peer[0].msg.Forward.ID
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 3, Term: o.r.Term() + 1})
-	o.want("2 timeout")
+	o.wantResponses("2 timeout")
 	reply := wire.ForwardReply{ID: id, Result: command.AppendOK(nil, 1, nil)}
 	if err := o.r.Step(wire.PeerMessage{From: 2, ForwardReply: &reply}, nil); err != nil {
 		t.Fatal(err)
 	}
-	o.want("1 ok")
+	o.wantResponses("1 ok")
 }
 
 // A wall clock that jumps back does not extend a deadline, and one that jumps forward does not
 // shorten it (scenario 63 in docs/EVIDENCE.md).
 func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	o.call(1)
-	o.take()
+	o.processOutput()
 	o.now += 3_600_000
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
-	o.ticks(20)
-	o.want()
+	o.tickN(20)
+	o.wantResponses()
 	o.now -= 7_200_000
-	o.ticks(20)
+	o.tickN(20)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
-	o.ticks(20)
-	o.want("1 timeout")
+	o.tickN(20)
+	o.wantResponses("1 timeout")
 }
 
 // A leader checks each deploy with a dry run before proposing it. A new leader must first catch up,
 // because the request may be the retry of a deploy that the old leader committed. An early dry run
 // could wrongly report that the deploy had no effect.
 func TestNewLeaderDelaysDryRunOfDeploy(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	deploy := func(id uint64) {
 		o.r.Submit(o, wire.Request{ID: id, Op: wire.OpDeploy, TimeoutMs: 1000, Payload: command.AppendDeploy(nil, 0, 0, nil)})
 	}
-	o.elected()
+	o.winElection()
 	deploy(1)
-	o.want("1 overloaded")
+	o.wantResponses("1 overloaded")
 	o.ackAll(2)
 	o.works = nil
 	deploy(2)
-	o.want()
+	o.wantResponses()
 	if len(o.works) != 1 || o.works[0].Kind != WorkDryRun {
 		t.Errorf("works %+v", o.works)
 	}
 }
 
-// stamp makes a call and returns the timestamp that the leader gives its entry.
-func (o *one) stamp() int64 {
+// callTimestamp makes a call and returns the timestamp that the leader gives its entry.
+func (o *testReplica) callTimestamp() int64 {
 	o.t.Helper()
 	o.works = nil
 	o.call(0)
-	o.take()
+	o.processOutput()
 	o.ackAll(2)
 	for _, w := range o.works {
 		if w.Kind == WorkApply && w.Entry.Kind == raft.EntryBatch {
@@ -412,7 +414,7 @@ func (o *one) stamp() int64 {
 // running 5% faster or slower until they match the wall clock again.
 func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	const day, minute = 24 * 3_600_000, 60_000
-	o := newOne(t, 1)
+	o := newTestReplica(t, 1)
 	for _, c := range []struct {
 		name           string
 		jump           int64 // how far the wall clock jumps, in ms
@@ -430,10 +432,10 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 		{"which takes as long", 0, 20 * 60 * 50, 19*minute - 950 + 1000, 1},
 		{"they agree", 0, 50, 1000, 0},
 	} {
-		before := o.stamp()
+		before := o.callTimestamp()
 		o.now += c.jump
-		o.ticks(c.ticks)
-		if got := o.stamp() - before; got < c.passes-c.within || got > c.passes+c.within {
+		o.tickN(c.ticks)
+		if got := o.callTimestamp() - before; got < c.passes-c.within || got > c.passes+c.within {
 			t.Errorf("%s: %d ms pass, want %d", c.name, got, c.passes)
 		}
 	}
@@ -450,19 +452,19 @@ func TestNewLeadersClock(t *testing.T) {
 		// Both are relative to the last timestamp in the log.
 		wall, began int64
 	}{{"ahead", 8 * hour, 8 * hour}, {"behind", -hour, 20_000}} {
-		o := newOne(t, 3)
-		o.lead()
-		last := o.stamp()
+		o := newTestReplica(t, 3)
+		o.becomeLeader()
+		last := o.callTimestamp()
 		o.now += 24 * hour // this jump has no effect while the replica is a follower
-		o.follow()
+		o.becomeFollower()
 		for range 1000 {
-			o.ticks(1)
+			o.tickN(1)
 			o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
 		}
 		o.now = last + c.wall
-		o.lead()
+		o.becomeLeader()
 		// Allow up to 5 s for the election.
-		if got := o.stamp() - last; got < c.began || got > c.began+5000 {
+		if got := o.callTimestamp() - last; got < c.began || got > c.began+5000 {
 			t.Errorf("%s: the clock goes on %d ms behind the last stamp, want %d", c.name, got, c.began)
 		}
 	}
@@ -472,19 +474,19 @@ func TestNewLeadersClock(t *testing.T) {
 // entries. internal/server/past relies on that to search the log by time.
 func TestTimestampsNeverDecrease(t *testing.T) {
 	const hour = 3_600_000
-	o := newOne(t, 3)
-	o.lead()
-	last := o.stamp()
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	last := o.callTimestamp()
+	o.becomeFollower()
 	ahead := command.AppendBatchHead(nil, command.BatchHead{Clock: last + hour})
 	at, term := o.r.Commit(), o.r.Term()
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term, LogIndex: at, LogTerm: term - 1, Commit: at, Entries: []raft.Entry{
 		{Index: at + 1, Term: term, Span: 1, Kind: raft.EntryBatch, Data: ahead}, {Index: at + 2, Term: term, Span: 1, Kind: raft.EntryNoop},
 	}})
-	o.elected()
+	o.winElection()
 	o.works = nil
 	o.call(1)
-	o.take()
+	o.processOutput()
 	o.ackAll(2)
 	var clocks []int64
 	for _, w := range o.works {
@@ -502,40 +504,40 @@ func TestTimestampsNeverDecrease(t *testing.T) {
 // A leader that steps down does not know the outcome of its pending calls. The next leader commits
 // them (scenario 26 in docs/EVIDENCE.md).
 func TestCallsOutliveTheTerm(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works = nil
 	o.call(1)
-	o.take()
+	o.processOutput()
 	last, term := o.r.Status().LastIndex, o.r.Term()
-	o.follow()
-	o.want()
+	o.becomeFollower()
+	o.wantResponses()
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term + 1, Stream: 1, LogIndex: last, LogTerm: term,
 		Commit: last + 1, Entries: []raft.Entry{{Index: last + 1, Term: term + 1, Span: 1, Kind: raft.EntryNoop}}})
-	if !slices.Equal(o.waiting(), []uint64{1}) {
-		t.Errorf("%v wait for %+v", o.waiting(), o.works)
+	if !slices.Equal(o.waitingIDs(), []uint64{1}) {
+		t.Errorf("%v wait for %+v", o.waitingIDs(), o.works)
 	}
-	o.want()
+	o.wantResponses()
 }
 
 func TestOverwrittenCallsDidNotHappen(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	before, term := o.r.Status().LastIndex, o.r.Term()
 	o.works = nil
 	o.call(1)
-	o.take()
-	o.follow()
+	o.processOutput()
+	o.becomeFollower()
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term + 1, Stream: 1, LogIndex: before, LogTerm: term,
 		Commit: before + 1, Entries: []raft.Entry{{Index: before + 1, Term: term + 1, Span: 1, Kind: raft.EntryNoop}}})
-	if ids := o.waiting(); len(ids) > 0 {
+	if ids := o.waitingIDs(); len(ids) > 0 {
 		t.Errorf("%v wait for another's entry", ids)
 	}
-	o.want("1 no_leader")
+	o.wantResponses("1 no_leader")
 }
 
-// receive delivers a snapshot from another leader in one chunk.
-func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
+// deliverSnapshot delivers a snapshot from another leader in one chunk.
+func (o *testReplica) deliverSnapshot(index raft.Index, term raft.Term) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Index: index, Term: term, Config: o.r.Configuration(), Bytes: 3, Sum: [16]byte{1}}
 	o.step(raft.Message{Kind: raft.MsgSnapshot, From: 2, Term: o.r.Term(), Stream: 1,
 		Snapshot: &raft.SnapshotChunk{Meta: meta, Data: []byte{1, 2, 3}, Length: 3}})
@@ -548,23 +550,23 @@ func (o *one) receive(index raft.Index, term raft.Term) raft.SnapshotMeta {
 // If a pending call's index is covered by an installed snapshot, the call has an unknown outcome
 // (scenario 26 in docs/EVIDENCE.md). Seed 102 of internal/test/simulator found this case.
 func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.call(1)
-	o.take()
+	o.processOutput()
 	last := o.r.Status().LastIndex
-	o.follow()
-	meta := o.receive(last+10, o.r.Term())
-	o.want()
+	o.becomeFollower()
+	meta := o.deliverSnapshot(last+10, o.r.Term())
+	o.wantResponses()
 	o.r.Done(Done{Applied: Applied{Index: meta.Index}, Installed: &Installed{Meta: meta}})
-	o.want("1 timeout")
+	o.wantResponses("1 timeout")
 }
 
 // A replica must not queue the writing of a snapshot behind the installation of one, because the
 // installation moves the state machine to another index. Seed 29 of internal/test/simulator found
 // this case.
 func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
-	dumps := func(o *one) (n int) {
+	dumps := func(o *testReplica) (n int) {
 		for _, w := range o.works {
 			if w.Kind == WorkDump {
 				n++
@@ -572,43 +574,43 @@ func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 		}
 		return n
 	}
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.Status().Commit}})
-	o.follow()
-	o.receive(100, o.r.Term())
+	o.becomeFollower()
+	o.deliverSnapshot(100, o.r.Term())
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpSnapshot})
-	o.take()
+	o.processOutput()
 	if dumps(o) != 0 {
 		t.Fatal("a dump is asked for behind the installation")
 	}
 	o.r.Done(Done{Applied: Applied{Index: 100}, Installed: &Installed{Meta: o.works[len(o.works)-1].Meta}})
-	o.take()
+	o.processOutput()
 	if n := len(o.works); dumps(o) != 1 || o.works[n-1].Meta.Index != 100 {
 		t.Fatalf("works %+v", o.works)
 	}
 	o.r.Dumped(o.works[len(o.works)-1].Meta, nil)
-	o.want("1 ok")
+	o.wantResponses("1 ok")
 }
 
 // A member without a leader asks to join even if its own log lists it as a learner, because that
 // entry may never have been committed (seed 1141 of internal/test/simulator).
 func TestAsksToJoinWithoutALeader(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	if me := o.r.JoinRequest(); me == nil || me.Role != raft.Learner {
 		t.Errorf("a member without a leader asks for %v, want to be let in as a learner", me)
 	}
-	o.follow()
+	o.becomeFollower()
 	if o.r.JoinRequest() != nil {
 		t.Error("a member that follows a leader asks")
 	}
-	o.lead()
+	o.becomeLeader()
 	for _, id := range []raft.ID{2, 9, 9} {
 		me := raft.Member{ID: id, Role: raft.Learner}
 		if err := o.r.Step(wire.PeerMessage{From: id, Join: &me}, nil); err != nil {
 			t.Fatal(err)
 		}
-		o.take()
+		o.processOutput()
 	}
 	if m, _ := o.r.Configuration().Member(2); m.Role != raft.Voter {
 		t.Errorf("the voter that asked is a %v", m.Role)
@@ -621,15 +623,15 @@ func TestAsksToJoinWithoutALeader(t *testing.T) {
 // A node can't join under the name of a member that still responds. If that member has stopped
 // responding, the node replaces it. This lets a node that lost its data rejoin under its old name.
 func TestJoinUnderTheNameOfAMember(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	join := func(id raft.ID, name string) []peerSend {
 		t.Helper()
 		o.peer = nil
 		if err := o.r.Step(wire.PeerMessage{From: id, Join: &raft.Member{ID: id, Role: raft.Learner, Name: name}}, nil); err != nil {
 			t.Fatal(err)
 		}
-		o.take()
+		o.processOutput()
 		o.ackAll(2)
 		return o.peer
 	}
@@ -645,7 +647,7 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	// Let two election timeouts pass, in which member 2 responds and member 8 does not.
 	for range 60 {
 		o.messages = nil
-		o.ticks(1)
+		o.tickN(1)
 		for _, m := range o.messages {
 			if m.To == 2 && m.Kind == raft.MsgHeartbeat {
 				o.step(raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: m.Term, Stream: m.Stream, Round: m.Round})
@@ -658,21 +660,21 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 }
 
 func TestSnapshotRequestsExpire(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpSnapshot, TimeoutMs: 100})
-	o.want() // no response yet, because there is no applied entry to snapshot
-	o.ticks(10)
-	o.want("1 timeout")
+	o.wantResponses() // no response yet, because there is no applied entry to snapshot
+	o.tickN(10)
+	o.wantResponses("1 timeout")
 }
 
 func TestReadsWithoutALeader(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.works = nil
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpQuery, Mode: wire.Linearizable})
-	o.want("1 no_leader")
+	o.wantResponses("1 no_leader")
 	o.r.Submit(o, wire.Request{ID: 2, Op: wire.OpQuery, Mode: wire.Stale})
 	o.r.Submit(o, wire.Request{ID: 3, Op: wire.OpQuery, Mode: wire.Stale})
-	o.take()
+	o.processOutput()
 	if len(o.works) != 1 || o.works[0].Kind != WorkRead || len(o.works[0].Queries) != 2 {
 		t.Errorf("works %+v", o.works)
 	}
@@ -681,13 +683,13 @@ func TestReadsWithoutALeader(t *testing.T) {
 // One heartbeat round serves all reads that arrived before it, and none is served until a majority
 // has responded (scenarios 29 and 30 in docs/EVIDENCE.md).
 func TestReadsWaitForARound(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works, o.messages = nil, nil
 	for id := range uint64(3) {
 		o.r.Submit(o, wire.Request{ID: id, Op: wire.OpQuery})
 	}
-	o.take()
+	o.processOutput()
 	if len(o.works) != 0 {
 		t.Fatalf("read without a round: %+v", o.works)
 	}
@@ -703,23 +705,23 @@ func TestReadsWaitForARound(t *testing.T) {
 	// out.
 	o.works, o.messages = nil, nil
 	o.r.Submit(o, wire.Request{ID: 4, Op: wire.OpQuery, TimeoutMs: 200})
-	o.take()
-	o.follow()
+	o.processOutput()
+	o.becomeFollower()
 	if len(o.works) != 0 {
 		t.Fatalf("read at a deposed leader: %+v", o.works)
 	}
-	o.ticks(15)
-	o.want("4 timeout")
+	o.tickN(15)
+	o.wantResponses("4 timeout")
 }
 
 // A transfer without a target goes to the most up-to-date voter, and calls are rejected from then
 // on (scenario 45 in docs/EVIDENCE.md).
 func TestTransferToAny(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.messages = nil
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpTransfer, Payload: wire.AppendTransfer(nil, 0)})
-	o.want("1 ok")
+	o.wantResponses("1 ok")
 	var told []raft.ID
 	for _, m := range o.messages {
 		if m.Kind == raft.MsgTimeoutNow {
@@ -731,19 +733,19 @@ func TestTransferToAny(t *testing.T) {
 		t.Errorf("told to campaign: %v", told)
 	}
 	o.call(2)
-	o.want("2 no_leader")
+	o.wantResponses("2 no_leader")
 }
 
 // The commands waiting for a dry run are bounded in number and bytes. The applier runs them one at
 // a time, and each finished one makes room.
 func TestDryRunsAreBounded(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works, o.answers = nil, nil
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "a.lua"}})
 	submit := func(op wire.Op, payload []byte) {
 		o.r.Submit(o, wire.Request{ID: 1, Op: op, Payload: payload})
-		o.take()
+		o.processOutput()
 	}
 	for i := range DryRunsMax {
 		submit([]wire.Op{wire.OpCheck, wire.OpDeploy}[i%2], deploy)
@@ -761,7 +763,7 @@ func TestDryRunsAreBounded(t *testing.T) {
 		w.DryRun.Result = command.AppendOK(nil, 1, nil)
 		o.r.Done(Done{Applied: Applied{Index: 1}, DryRuns: []DryRun{w.DryRun}})
 	}
-	o.take()
+	o.processOutput()
 	o.works, o.answers = nil, nil
 	large := append(deploy, make([]byte, OpenBytesMax)...)
 	submit(wire.OpCheck, large)
@@ -779,8 +781,8 @@ func TestDryRunsAreBounded(t *testing.T) {
 // can make the request id longer, so a frame at the size limit would exceed the limit and break the
 // follower's connection to the leader.
 func TestTooLargeToForward(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	o.peer, o.answers = nil, nil
 	call := func(n int) []byte {
 		return append(command.AppendCall(nil, 0, 0, "a", "b", nil), make([]byte, n)...)
@@ -788,23 +790,23 @@ func TestTooLargeToForward(t *testing.T) {
 	for _, op := range []wire.Op{wire.OpPropose, wire.OpDeploy} {
 		o.r.Submit(o, wire.Request{ID: 1, Op: op, Payload: call(OpenBytesMax)})
 	}
-	o.take()
+	o.processOutput()
 	if want := []string{"1 bad_argument", "1 bad_argument"}; len(o.peer) != 0 || !slices.Equal(o.answers, want) {
 		t.Errorf("%d forwarded, answers %v, want %v", len(o.peer), o.answers, want)
 	}
 	o.r.Submit(o, wire.Request{ID: 2, Op: wire.OpPropose, Payload: call(OpenBytesMax)[:OpenBytesMax]})
-	o.take()
+	o.processOutput()
 	if len(o.peer) != 1 {
 		t.Fatalf("%d forwarded", len(o.peer))
 	}
 	if n := len(wire.AppendPeer(nil, o.peer[0].msg)); n > wire.FrameBytesMax {
 		t.Errorf("a forwarded frame of %d bytes, the other side takes %d", n, wire.FrameBytesMax)
 	}
-	l := newOne(t, 3)
-	l.lead()
+	l := newTestReplica(t, 3)
+	l.becomeLeader()
 	l.answers = nil
 	l.r.Submit(l, wire.Request{ID: 1, Op: wire.OpPropose, Payload: call(OpenBytesMax)})
-	l.take()
+	l.processOutput()
 	if want := []string{"1 bad_argument"}; !slices.Equal(l.answers, want) {
 		t.Errorf("at the leader: answers %v, want %v", l.answers, want)
 	}
@@ -812,15 +814,15 @@ func TestTooLargeToForward(t *testing.T) {
 
 // The number of requests waiting for a snapshot to start is bounded.
 func TestSnapshotRequestsAreBounded(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
 	o.answers = nil
 	// The first request starts a snapshot, the next DumpAsksMax wait, and the last two are refused.
 	for i := range uint64(DumpAsksMax + 3) {
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}
-	o.take()
+	o.processOutput()
 	if want := []string{"1025 overloaded", "1026 overloaded"}; !slices.Equal(o.answers, want) {
 		t.Errorf("answers %v, want %v", o.answers, want)
 	}

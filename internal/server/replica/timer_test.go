@@ -10,7 +10,7 @@ import (
 
 // applyTicks simulates the applier of a state machine that has *due timers waiting to fire. It
 // returns the number of tick commands in each applied entry. A tick command fires one timer.
-func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
+func (o *testReplica) applyTicks(due *int, done Applied) (ticks []int) {
 	o.t.Helper()
 	for len(o.works) > 0 {
 		w := o.works[0]
@@ -31,7 +31,7 @@ func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 			done.NextTimer = 1
 		}
 		o.r.Done(Done{Applied: done})
-		o.take()
+		o.processOutput()
 		o.ackAll(2)
 	}
 	return ticks
@@ -41,12 +41,12 @@ func (o *one) applyTicks(due *int, done Applied) (ticks []int) {
 // each log entry has twice as many tick commands as the previous one, up to 256. The leader stops
 // proposing them once no timer is due.
 func TestTicksFollowTheTimers(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works = nil
 	due := 1000
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, NextTimer: 1}})
-	o.ticks(1)
+	o.tickN(1)
 	o.ackAll(2)
 	got := o.applyTicks(&due, Applied{})
 	want := []int{1, 2, 4, 8, 16, 32, 64, 128, 256, 256, 256}
@@ -58,7 +58,7 @@ func TestTicksFollowTheTimers(t *testing.T) {
 			t.Fatalf("entries of %v ticks, want %v", got, want)
 		}
 	}
-	o.ticks(20)
+	o.tickN(20)
 	o.ackAll(2)
 	if more := o.applyTicks(&due, Applied{}); len(more) > 0 {
 		t.Errorf("ticks without a timer: %v", more)
@@ -68,14 +68,14 @@ func TestTicksFollowTheTimers(t *testing.T) {
 // If a tick command, which fires a timer, can't be appended to the log, the leader proposes it
 // again later.
 func TestTickIsNotLost(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	o.works = nil
 	o.r.unapplied = UnappliedBytesMax + 1
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, NextTimer: 1}})
-	o.ticks(3)
+	o.tickN(3)
 	o.r.unapplied = 0
-	o.ticks(1)
+	o.tickN(1)
 	o.ackAll(2)
 	due := 1
 	if got := o.applyTicks(&due, Applied{}); len(got) != 1 {

@@ -21,7 +21,7 @@ import (
 type trio struct {
 	t       *testing.T
 	members []*member
-	net     []sent
+	net     []sentMessage
 	now     int64
 	calls   uint64
 	every   uint64 // the members' Config.SnapshotEntries
@@ -29,7 +29,7 @@ type trio struct {
 	lied    bool   // a member sends false messages, so alarms and unstorable data are expected
 }
 
-type sent struct {
+type sentMessage struct {
 	to  raft.ID
 	msg wire.PeerMessage
 }
@@ -79,9 +79,9 @@ func newTrio(t *testing.T, voters, observers int) *trio {
 		m.start(config)
 	}
 	c.members[0].campaign()
-	c.ticks(1) // the members report their machine versions, and the leader upgrades
-	c.do(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}}))
-	c.ticks(1) // the followers learn that the upgrade is committed
+	c.tickN(1) // the members report their machine versions, and the leader upgrades
+	c.mustRequest(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}}))
+	c.tickN(1) // the followers learn that the upgrade is committed
 	return c
 }
 
@@ -135,7 +135,7 @@ func (m *member) send(to raft.ID, msg wire.PeerMessage) bool {
 		msg.Raft = &r
 	}
 	msg.From = m.id
-	m.c.net = append(m.c.net, sent{to, msg})
+	m.c.net = append(m.c.net, sentMessage{to, msg})
 	return true
 }
 
@@ -197,15 +197,15 @@ func (m *member) Replaced(index raft.Index) { m.replaced = append(m.replaced, in
 // Users implements Effects.
 func (m *member) Users(u access.Users) { m.users = append(m.users, u) }
 
-// back is a Replier that sends the response to a forwarded request back to the member that
-// forwarded it.
-type back struct {
+// forwardReplier is a Replier that sends the response to a forwarded request back to the member
+// that forwarded it.
+type forwardReplier struct {
 	m  *member
 	to raft.ID
 }
 
-func (b back) Reply(id uint64, result []byte) {
-	b.m.c.net = append(b.m.c.net, sent{b.to, wire.PeerMessage{From: b.m.id, ForwardReply: &wire.ForwardReply{ID: id, Result: slices.Clone(result)}}})
+func (b forwardReplier) Reply(id uint64, result []byte) {
+	b.m.c.net = append(b.m.c.net, sentMessage{b.to, wire.PeerMessage{From: b.m.id, ForwardReply: &wire.ForwardReply{ID: id, Result: slices.Clone(result)}}})
 }
 
 func (c *trio) member(id raft.ID) *member { return c.members[id-1] }
@@ -223,7 +223,7 @@ func (c *trio) settle() {
 		for _, s := range net {
 			moved = true
 			if m := c.member(s.to); !m.down && !c.member(s.msg.From).down {
-				if err := m.r.Step(s.msg, back{m, s.msg.From}); err != nil {
+				if err := m.r.Step(s.msg, forwardReplier{m, s.msg.From}); err != nil {
 					c.t.Fatal(err)
 				}
 			}
@@ -262,7 +262,7 @@ func (m *member) run() (moved bool) {
 		m.works = m.works[1:]
 		if w.Kind == WorkApply && m.spoil != 0 && w.Entry.Index >= m.spoil && w.Entry.Kind == raft.EntryBatch {
 			m.spoil = 0
-			w.Entry.Data = spoilt(w.Entry)
+			w.Entry.Data = corruptBatch(w.Entry)
 		}
 		var done Done
 		m.a.Do(&w, &done)
@@ -272,9 +272,9 @@ func (m *member) run() (moved bool) {
 	return moved
 }
 
-// spoilt returns a corrupted copy of the entry's batch, in which each call adds 1000 more to the
-// counter.
-func spoilt(e raft.Entry) []byte {
+// corruptBatch returns a corrupted copy of the entry's batch, in which each call adds 1000 more to
+// the counter.
+func corruptBatch(e raft.Entry) []byte {
 	d := codec.NewDecoder(e.Data)
 	h, err := command.DecodeBatchHead(&d)
 	if err != nil {
@@ -287,8 +287,8 @@ func spoilt(e raft.Entry) []byte {
 	return data
 }
 
-// ticks advances time on all members.
-func (c *trio) ticks(n int) {
+// tickN advances time on all members.
+func (c *trio) tickN(n int) {
 	c.t.Helper()
 	for range n {
 		c.now += 20
@@ -307,8 +307,8 @@ func (c *trio) ticks(n int) {
 	}
 }
 
-// ask submits a request and returns its response as soon as there is one.
-func (c *trio) ask(id raft.ID, req wire.Request) (res command.Result, ok bool) {
+// request submits a request and returns its response as soon as there is one.
+func (c *trio) request(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	c.t.Helper()
 	c.calls++
 	m := c.member(id)
@@ -319,10 +319,10 @@ func (c *trio) ask(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	return res, ok
 }
 
-// do sends a request that must succeed.
-func (c *trio) do(id raft.ID, op wire.Op, payload []byte) command.Result {
+// mustRequest sends a request that must succeed.
+func (c *trio) mustRequest(id raft.ID, op wire.Op, payload []byte) command.Result {
 	c.t.Helper()
-	res, ok := c.ask(id, wire.Request{Op: op, Payload: payload})
+	res, ok := c.request(id, wire.Request{Op: op, Payload: payload})
 	if !ok || res.Code != command.CodeOK {
 		c.t.Fatalf("request through %d: answered %v, %+v", id, ok, res)
 	}
@@ -336,8 +336,8 @@ func inc() []byte {
 // inc makes a call and waits one tick, so that all members learn of its commit.
 func (c *trio) inc(id raft.ID) {
 	c.t.Helper()
-	c.do(id, wire.OpPropose, inc())
-	c.ticks(1)
+	c.mustRequest(id, wire.OpPropose, inc())
+	c.tickN(1)
 }
 
 func getRequest(mode wire.Mode) wire.Request {
@@ -347,7 +347,7 @@ func getRequest(mode wire.Mode) wire.Request {
 // wantGet checks a member's response to a query.
 func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
 	c.t.Helper()
-	res, ok := c.ask(id, getRequest(mode))
+	res, ok := c.request(id, getRequest(mode))
 	if !ok || res.Code != command.CodeOK {
 		c.t.Fatalf("get through %d: answered %v, %+v", id, ok, res)
 	}
@@ -367,7 +367,7 @@ func (c *trio) wantRefused(id raft.ID) {
 		"stale": getRequest(wire.Stale), "linearizable": getRequest(wire.Linearizable), "call": {Op: wire.OpPropose, Payload: inc()},
 		"check": {Op: wire.OpCheck, Payload: inc()}, "snapshot": {Op: wire.OpSnapshot},
 	} {
-		if res, ok := c.ask(id, req); !ok || res.Code != command.CodeDiverged || !strings.Contains(res.Message, "nothing happened") {
+		if res, ok := c.request(id, req); !ok || res.Code != command.CodeDiverged || !strings.Contains(res.Message, "nothing happened") {
 			c.t.Errorf("%s through %d: answered %v, %+v", name, id, ok, res)
 		}
 	}
@@ -393,14 +393,14 @@ func (c *trio) wantEqual() {
 	}
 }
 
-// until advances time, one tick at a time, until ok returns true.
-func (c *trio) until(what string, ok func() bool) {
+// tickUntil advances time, one tick at a time, until ok returns true.
+func (c *trio) tickUntil(what string, ok func() bool) {
 	c.t.Helper()
 	for range 500 {
 		if ok() {
 			return
 		}
-		c.ticks(1)
+		c.tickN(1)
 	}
 	for _, m := range c.members {
 		c.t.Logf("%d %v %+v %+v\n%s", m.id, m.r.State(), m.r.Applied(), m.r.Consistency(), strings.Join(m.notes, "\n"))

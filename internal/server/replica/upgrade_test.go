@@ -12,7 +12,7 @@ import (
 
 // upgradesProposed returns the machine versions that the replica has proposed since this method was
 // last called.
-func (o *one) upgradesProposed() (out []int) {
+func (o *testReplica) upgradesProposed() (out []int) {
 	o.t.Helper()
 	o.ackAll(2)
 	for _, w := range o.works {
@@ -38,10 +38,10 @@ func (o *one) upgradesProposed() (out []int) {
 	return out
 }
 
-// stillLeads advances one tick, in which member 2 keeps following.
-func (o *one) stillLeads() {
+// tickAsLeader advances one tick, in which member 2 keeps following.
+func (o *testReplica) tickAsLeader() {
 	o.t.Helper()
-	o.ticks(1)
+	o.tickN(1)
 	for _, m := range o.messages {
 		if m.To == 2 && m.Kind == raft.MsgHeartbeat {
 			o.step(raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: m.Term, Stream: m.Stream, Round: m.Round})
@@ -50,17 +50,17 @@ func (o *one) stillLeads() {
 	o.ackAll(2)
 }
 
-func (o *one) runs(from raft.ID, version int) {
+func (o *testReplica) deliverMachineVersion(from raft.ID, version int) {
 	o.t.Helper()
 	if err := o.r.Step(wire.PeerMessage{From: from, Runs: &wire.Runs{Machine: version}}, nil); err != nil {
 		o.t.Fatal(err)
 	}
 }
 
-func (o *one) wantUpgrades(what string, ticks int, want ...int) {
+func (o *testReplica) wantUpgrades(what string, ticks int, want ...int) {
 	o.t.Helper()
 	for range ticks {
-		o.stillLeads()
+		o.tickAsLeader()
 	}
 	got := o.upgradesProposed()
 	for _, v := range got {
@@ -77,46 +77,46 @@ func (o *one) wantUpgrades(what string, ticks int, want ...int) {
 // The leader raises the machine version only once every member has recently reported that its
 // binary supports it.
 func TestUpgradeWaitsForAllMembers(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = 3
-	o.lead()
+	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
 	o.upgradesProposed()
 
 	o.wantUpgrades("nobody has said anything", 2*runsTicks)
-	o.runs(2, 3)
+	o.deliverMachineVersion(2, 3)
 	o.wantUpgrades("one is silent", runsTicks)
-	o.runs(9, 3) // a report from a node that is not a member does not count
+	o.deliverMachineVersion(9, 3) // a report from a node that is not a member does not count
 	o.wantUpgrades("a stranger", runsTicks)
-	o.runs(2, 3)
-	o.runs(3, 1)
+	o.deliverMachineVersion(2, 3)
+	o.deliverMachineVersion(3, 1)
 	o.wantUpgrades("one runs an old program", runsTicks)
-	o.runs(2, 3)
-	o.runs(3, 2)
+	o.deliverMachineVersion(2, 3)
+	o.deliverMachineVersion(3, 2)
 	o.wantUpgrades("all run 2", runsTicks, 2)
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 2}})
-	o.runs(2, 3)
-	o.runs(3, 2)
+	o.deliverMachineVersion(2, 3)
+	o.deliverMachineVersion(3, 2)
 	o.wantUpgrades("2 is in force", runsTicks)
-	o.runs(3, 3)
+	o.deliverMachineVersion(3, 3)
 	for range runsFreshTicks + 1 {
-		o.runs(2, 3)
-		o.stillLeads()
+		o.deliverMachineVersion(2, 3)
+		o.tickAsLeader()
 	}
 	o.upgradesProposed()
-	o.runs(2, 3)
+	o.deliverMachineVersion(2, 3)
 	o.wantUpgrades("a word is old", runsTicks)
 }
 
 // A follower reports its supported machine version to the leader only.
 func TestFollowerReportsItsMachineVersion(t *testing.T) {
-	o := newOne(t, 3)
+	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = 7
-	o.follow()
+	o.becomeFollower()
 	o.peer = nil
 	for range runsTicks {
 		o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
-		o.ticks(1)
+		o.tickN(1)
 	}
 	told := 0
 	for _, p := range o.peer {
@@ -130,7 +130,7 @@ func TestFollowerReportsItsMachineVersion(t *testing.T) {
 	if told == 0 {
 		t.Error("told nobody")
 	}
-	o.runs(2, 9) // ignored, because this replica is not the leader
+	o.deliverMachineVersion(2, 9) // ignored, because this replica is not the leader
 	if len(o.r.upgrades.heard) != 0 {
 		t.Error("a follower keeps what others run")
 	}
@@ -139,38 +139,38 @@ func TestFollowerReportsItsMachineVersion(t *testing.T) {
 // The first deploy of a new cluster waits until the members have reported their versions.
 func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 	deploy := wire.Request{ID: 1, Op: wire.OpDeploy, Payload: command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}})}
-	for name, settle := range map[string]func(*one){
-		"raised": func(o *one) {
-			o.runs(3, 2)
+	for name, settle := range map[string]func(*testReplica){
+		"raised": func(o *testReplica) {
+			o.deliverMachineVersion(3, 2)
 			o.wantUpgrades("all run 2", 1, 2)
-			if o.triesOut() {
+			if o.dryRunRequested() {
 				t.Error("the deploy was tried before the upgrade was applied")
 			}
 			o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 2}})
 		},
-		"held back": func(o *one) { o.runs(3, 1) },
-		"silent": func(o *one) {
+		"held back": func(o *testReplica) { o.deliverMachineVersion(3, 1) },
+		"silent": func(o *testReplica) {
 			for range runsFreshTicks {
-				o.stillLeads()
+				o.tickAsLeader()
 			}
 		},
 	} {
-		o := newOne(t, 3)
+		o := newTestReplica(t, 3)
 		o.r.cfg.Runs = 2
-		o.lead()
+		o.becomeLeader()
 		o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
 		o.r.Submit(o, deploy)
-		o.runs(2, 2)
-		if o.stillLeads(); o.triesOut() {
+		o.deliverMachineVersion(2, 2)
+		if o.tickAsLeader(); o.dryRunRequested() {
 			t.Errorf("%s: the deploy did not wait", name)
 		}
 		settle(o)
-		if o.stillLeads(); !o.triesOut() {
+		if o.tickAsLeader(); !o.dryRunRequested() {
 			t.Errorf("%s: the deploy still waits; answers %v", name, o.answers)
 		}
 	}
 }
 
-func (o *one) triesOut() bool {
+func (o *testReplica) dryRunRequested() bool {
 	return slices.ContainsFunc(o.works, func(w Work) bool { return w.Kind == WorkDryRun })
 }

@@ -19,8 +19,9 @@ func setUser(name string, rights ...string) []byte {
 	return command.AppendSetUser(nil, 0, 0, name, userKey, userKey, rights)
 }
 
-// heard returns the names of the users that the replica last reported through Effects.Users.
-func (m *member) heard() string {
+// reportedUsers returns the names of the users that the replica last reported through
+// Effects.Users.
+func (m *member) reportedUsers() string {
 	return fmt.Sprint(slices.Sorted(maps.Keys(m.users[len(m.users)-1])))
 }
 
@@ -32,31 +33,31 @@ func TestHostIsNotifiedOfUsers(t *testing.T) {
 	m := c.member(3)
 	want := func(when, users string, times int) {
 		t.Helper()
-		if m.heard() != users || len(m.users) != times {
-			t.Fatalf("%s: told of %s, %d times; want %s, %d times", when, m.heard(), len(m.users), users, times)
+		if m.reportedUsers() != users || len(m.users) != times {
+			t.Fatalf("%s: told of %s, %d times; want %s, %d times", when, m.reportedUsers(), len(m.users), users, times)
 		}
 	}
 	want("at the start", "[]", 1)
-	c.do(1, wire.OpPropose, setUser("anna", "call"))
+	c.mustRequest(1, wire.OpPropose, setUser("anna", "call"))
 	c.inc(1)
 	want("added", "[anna]", 2)
-	c.do(1, wire.OpCheck, setUser("ben", "call"))
+	c.mustRequest(1, wire.OpCheck, setUser("ben", "call"))
 	c.inc(1)
 	want("tried out", "[anna]", 2)
 
 	m.down = true
-	c.do(1, wire.OpPropose, setUser("ben", "call"))
+	c.mustRequest(1, wire.OpPropose, setUser("ben", "call"))
 	for range 5 {
 		c.inc(1)
 	}
-	c.ask(1, wire.Request{Op: wire.OpSnapshot})
-	c.ticks(5)
+	c.request(1, wire.Request{Op: wire.OpSnapshot})
+	c.tickN(5)
 	m.down = false
-	c.until("the snapshot", func() bool { return len(m.replaced) > 0 })
+	c.tickUntil("the snapshot", func() bool { return len(m.replaced) > 0 })
 	want("installed", "[anna ben]", 3)
-	c.until("the rest", func() bool { return m.r.Applied() == c.leader().r.Applied() })
-	c.ask(3, wire.Request{Op: wire.OpSnapshot})
-	c.ticks(1)
+	c.tickUntil("the rest", func() bool { return m.r.Applied() == c.leader().r.Applied() })
+	c.request(3, wire.Request{Op: wire.OpSnapshot})
+	c.tickN(1)
 	m.start(raft.Configuration{})
 	want("started again", "[anna ben]", 4)
 }
@@ -69,15 +70,15 @@ func TestCommandsHaveTheirUser(t *testing.T) {
 	who := []command.Script{{Name: "who.lua", Source: `local Who = object "who"
 function Who:init() local _, user = caller() self.by = user end
 function Who.replicated:am_i() local _, user = caller() return user end`}}
-	c.do(1, wire.OpPropose, setUser("anna", "call:who", "deploy"))
-	c.do(1, wire.OpPropose, setUser("ben", "call:who"))
+	c.mustRequest(1, wire.OpPropose, setUser("anna", "call:who", "deploy"))
+	c.mustRequest(1, wire.OpPropose, setUser("ben", "call:who"))
 	ask := func(through raft.ID, user string, op wire.Op, cmd []byte) string {
 		t.Helper()
 		login := ""
 		if user != "" {
 			login = access.User{Name: user, Public: userKey}.Login()
 		}
-		res, ok := c.ask(through, wire.Request{Op: op, Login: login, Payload: cmd})
+		res, ok := c.request(through, wire.Request{Op: op, Login: login, Payload: cmd})
 		if !ok {
 			t.Fatal("not answered")
 		}
@@ -110,6 +111,6 @@ function Who.replicated:am_i() local _, user = caller() return user end`}}
 			}
 		}
 	}
-	c.ticks(1)
+	c.tickN(1)
 	c.wantEqual()
 }

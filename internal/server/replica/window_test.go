@@ -12,16 +12,16 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// sized submits a session call of about the given size, with a timeout of one second.
-func (o *one) sized(session, id uint64, bytes int) {
+// submitSizedCall submits a session call of about the given size, with a timeout of one second.
+func (o *testReplica) submitSizedCall(session, id uint64, bytes int) {
 	args := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", bytes))
 	o.submit(id, 1000, command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", "m", args), session, id, 0))
-	o.take()
+	o.processOutput()
 }
 
 func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
 	start := o.r.Status().LastIndex
 	logged := func(want raft.Index) {
 		t.Helper()
@@ -30,35 +30,35 @@ func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
 		}
 	}
 	for id := range uint64(8) {
-		o.sized(1, 1+id, windowBytesMin/2)
+		o.submitSizedCall(1, 1+id, windowBytesMin/2)
 	}
-	o.sized(2, 100, 10)
+	o.submitSizedCall(2, 100, 10)
 	logged(2)
 
 	// The commit makes room for more calls. The second client's small call is admitted ahead of
 	// most of the first client's large ones.
 	o.ackAll(2)
-	if got := o.waiting(); slices.Index(got, 100) != 3 {
+	if got := o.waitingIDs(); slices.Index(got, 100) != 3 {
 		t.Errorf("committed in the order %v", got)
 	}
 	logged(9)
 }
 
 func TestCallsBeyondTheWindowAreRejectedInTime(t *testing.T) {
-	o := newOne(t, 3)
-	o.lead()
-	o.sized(1, 1, windowBytesMin)
-	o.sized(1, 2, 10)
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	o.submitSizedCall(1, 1, windowBytesMin)
+	o.submitSizedCall(1, 2, 10)
 	for range 45 {
-		o.ticks(1)
+		o.tickN(1)
 		o.step(raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: o.r.Term(), Stream: 2, Round: 1})
 	}
-	o.want("2 overloaded")
+	o.wantResponses("2 overloaded")
 }
 
 func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	var ids []uint64
 	forwarded := func(want string) {
 		t.Helper()
@@ -74,27 +74,27 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 		}
 	}
 	for id := range uint64(4) {
-		o.sized(1, 1+id, windowBytesMin)
+		o.submitSizedCall(1, 1+id, windowBytesMin)
 	}
-	o.sized(1, 5, 10) // this small call waits behind its own client's large calls
-	o.sized(2, 6, 10) // another client's small call overtakes them
-	o.sized(3, 7, windowBytesMin)
+	o.submitSizedCall(1, 5, 10) // this small call waits behind its own client's large calls
+	o.submitSizedCall(2, 6, 10) // another client's small call overtakes them
+	o.submitSizedCall(3, 7, windowBytesMin)
 	forwarded("[1 6]")
 
 	reply := func(id uint64) {
 		if err := o.r.Step(wire.PeerMessage{From: 2, ForwardReply: &wire.ForwardReply{ID: id, Result: command.AppendOK(nil, 1, nil)}}, nil); err != nil {
 			t.Fatal(err)
 		}
-		o.take()
+		o.processOutput()
 	}
 	reply(ids[0])
 	forwarded("[2]")
 	reply(ids[2]) // the window has doubled, so two calls are forwarded
 	forwarded("[7 3]")
-	o.want("1 ok", "2 ok")
+	o.wantResponses("1 ok", "2 ok")
 
-	o.ticks(25)
-	o.want("4 overloaded", "5 overloaded")
+	o.tickN(25)
+	o.wantResponses("4 overloaded", "5 overloaded")
 	if f := o.r.forwarding; f.held != (Backlog{}) || len(f.queues)+len(f.turns) != 0 {
 		t.Errorf("left over: %+v", f)
 	}
@@ -105,8 +105,8 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 // leader may have in flight.
 func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	const size = 16 << 20
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	data, prevTerm := make([]byte, size), raft.Term(1)
 	receive := func() {
 		t.Helper()
@@ -126,9 +126,9 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	}
 }
 
-// forwards returns the calls and probes that the replica has forwarded since this method was last
-// called.
-func (o *one) forwards() (calls, probes []*wire.Request) {
+// takeForwarded returns the calls and probes that the replica has forwarded since this method was
+// last called.
+func (o *testReplica) takeForwarded() (calls, probes []*wire.Request) {
 	for _, p := range o.peer {
 		switch f := p.msg.Forward; {
 		case f == nil:
@@ -143,46 +143,46 @@ func (o *one) forwards() (calls, probes []*wire.Request) {
 }
 
 // respond simulates the leader's responses to forwarded requests.
-func (o *one) respond(requests ...*wire.Request) {
+func (o *testReplica) respond(requests ...*wire.Request) {
 	o.t.Helper()
 	for _, f := range requests {
 		if err := o.r.Step(wire.PeerMessage{From: 2, ForwardReply: &wire.ForwardReply{ID: f.ID, Result: command.AppendOK(nil, 1, nil)}}, nil); err != nil {
 			o.t.Fatal(err)
 		}
 	}
-	o.take()
+	o.processOutput()
 }
 
 // A follower has a slow link to the leader. It must reject a call that would time out on the way,
 // even if the forwarding window has room. It forwards other calls, but subtracts the link's delay
 // from their timeout.
 func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	small := command.AppendCall(nil, 0, 0, "o", "m", nil)
-	o.sized(1, 1, windowBytesMin/2)
-	o.ticks(25)
-	large, probes := o.forwards()
+	o.submitSizedCall(1, 1, windowBytesMin/2)
+	o.tickN(25)
+	large, probes := o.takeForwarded()
 	if len(probes) == 0 {
 		t.Fatal("a busy link is not probed")
 	}
 	o.respond(probes[0]) // the first probe took 400 ms, which becomes the link's estimated delay
 	o.submit(2, 400, small)
 	o.submit(3, 2000, small)
-	o.want("2 overloaded")
-	calls, _ := o.forwards()
+	o.wantResponses("2 overloaded")
+	calls, _ := o.takeForwarded()
 	if len(calls) != 1 || calls[0].TimeoutMs != 1600 {
 		t.Fatalf("forwarded %+v, want one call with 1600 ms", calls)
 	}
 
 	// Once the link is idle, calls with a short timeout are forwarded again, and the probes stop.
 	o.respond(slices.Concat(probes[1:], large, calls)...)
-	o.want("1 ok", "3 ok")
-	o.ticks(1)
+	o.wantResponses("1 ok", "3 ok")
+	o.tickN(1)
 	o.submit(4, 100, small)
-	o.want()
-	o.ticks(3)
-	if calls, probes = o.forwards(); len(calls) != 1 || len(probes) != 0 {
+	o.wantResponses()
+	o.tickN(3)
+	if calls, probes = o.takeForwarded(); len(calls) != 1 || len(probes) != 0 {
 		t.Errorf("an idle link carried %d calls and %d probes", len(calls), len(probes))
 	}
 }
@@ -191,27 +191,27 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 // instead of being queued. Otherwise its deadline could pass before the follower next checks the
 // queue.
 func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
-	o.sized(1, 1, windowBytesMin)
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
+	o.submitSizedCall(1, 1, windowBytesMin)
 	o.submit(2, 80, command.AppendCall(nil, 0, 0, "o", "m", make([]byte, heldBytesMin)))
-	o.want("2 overloaded")
+	o.wantResponses("2 overloaded")
 }
 
 // Forwarded calls that are slow because they wait for the leader's applier must not cause other
 // calls to be rejected, because the link itself is fast.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
-	o.sized(1, 1, windowBytesMin/2)
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
+	o.submitSizedCall(1, 1, windowBytesMin/2)
 	for range 25 {
-		o.ticks(1)
-		_, probes := o.forwards()
+		o.tickN(1)
+		_, probes := o.takeForwarded()
 		o.respond(probes...)
 	}
 	o.submit(2, 100, command.AppendCall(nil, 0, 0, "o", "m", nil))
-	o.want()
-	if calls, _ := o.forwards(); len(calls) != 1 {
+	o.wantResponses()
+	if calls, _ := o.takeForwarded(); len(calls) != 1 {
 		t.Errorf("forwarded %d calls, want 1", len(calls))
 	}
 }
@@ -219,13 +219,13 @@ func TestSlowCallsAreNotASlowLink(t *testing.T) {
 // A process that is starved of CPU time gets only one tick per 200 ms. Its deadlines follow the
 // clock, not the ticks, so it still rejects a queued call before the client gives up.
 func TestDeadlinesSurviveLostTicks(t *testing.T) {
-	o := newOne(t, 3)
-	o.follow()
+	o := newTestReplica(t, 3)
+	o.becomeFollower()
 	o.pace = 200
-	o.sized(1, 1, windowBytesMin)
-	o.sized(1, 2, windowBytesMin)
-	o.ticks(3)
-	o.want("2 overloaded")
-	o.ticks(2)
-	o.want("1 timeout")
+	o.submitSizedCall(1, 1, windowBytesMin)
+	o.submitSizedCall(1, 2, windowBytesMin)
+	o.tickN(3)
+	o.wantResponses("2 overloaded")
+	o.tickN(2)
+	o.wantResponses("1 timeout")
 }

@@ -54,8 +54,8 @@ func (m *clockedMachine) call(object, method string, args ...any) string {
 	return m.apply(command.AppendCall(nil, 0, 0, object, method, encoded))
 }
 
-// pass advances the clock and fires the timers that are due.
-func (m *clockedMachine) pass(d time.Duration) {
+// advanceClock advances the clock and fires the timers that are due.
+func (m *clockedMachine) advanceClock(d time.Duration) {
 	for m.now = m.now.Add(d); m.apply(command.AppendTick(nil)) != "[0]"; {
 	}
 }
@@ -91,7 +91,7 @@ func TestResetClock(t *testing.T) {
 	} {
 		m.call(c[0].(string), c[1].(string), c[2:]...)
 	}
-	m.pass(40 * time.Second)
+	m.advanceClock(40 * time.Second)
 	m.call("scheduler", "claim", "tick")
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -133,7 +133,7 @@ func TestResetClock(t *testing.T) {
 		seconds time.Duration
 		due     bool
 	}{{19, false}, {2, true}} {
-		m.pass(step.seconds * time.Second)
+		m.advanceClock(step.seconds * time.Second)
 		if passedOn := !strings.Contains(m.state("lock"), "owner:a"); passedOn != step.due {
 			t.Errorf("due: %v, the lock is %s", step.due, m.state("lock"))
 		}

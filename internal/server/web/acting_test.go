@@ -18,7 +18,7 @@ import (
 // A login needs an "as:" permission that matches the user it acts for. Without one, every operation
 // is denied, whatever other permissions the login has.
 func TestActingRequiresThePermission(t *testing.T) {
-	s := boardSite(t).user("app", "deploy", "as:shop:*")
+	s := boardSite(t).newUserSite("app", "deploy", "as:shop:*")
 	for _, o := range operations {
 		if _, err := s.send(o.op, o.payload, "bank:anna"); client.CodeOf(err) != client.CodeDenied {
 			t.Errorf("%v %q: %v", o.op, o.payload, err)
@@ -34,7 +34,7 @@ func TestActingRequiresThePermission(t *testing.T) {
 
 func TestActingHeader(t *testing.T) {
 	admin := boardSite(t)
-	app, root := admin.user("app", "call:board.take,board.mine", "as:shop:*"), admin.user("root", "admin")
+	app, root := admin.newUserSite("app", "call:board.take,board.mine", "as:shop:*"), admin.newUserSite("root", "admin")
 	const anna = "Syncsh-As: shop:anna"
 	app.expect(200, `/"values":\["shop:anna"\]`, "POST /v1/call/board/take?acting=true", "", anna)
 	app.expect(200, `/"values":\["app"\]`, "POST /v1/call/board/take", "")
@@ -95,7 +95,7 @@ func TestActingThroughAClient(t *testing.T) {
 
 func TestChangedPermissions(t *testing.T) {
 	admin := boardSite(t)
-	root, anna := admin.user("root", "admin"), admin.user("anna", "call:counter", "read:board", "as:a")
+	root, anna := admin.newUserSite("root", "admin"), admin.newUserSite("anna", "call:counter", "read:board", "as:a")
 	permit := func(rights string) { root.expect(204, "", "PUT /v1/users/anna/rights", `{"rights":[`+rights+`]}`) }
 	root.expect(404, `/no user`, "PUT /v1/users/ben/rights", `{"rights":["read"]}`)
 	root.expect(400, `/expected the user's permissions`, "PUT /v1/users/anna/rights", `{"rights":[]}`)

@@ -15,13 +15,13 @@ import (
 // who may read all objects sees the text, over both HTTP and the binary protocol.
 func TestAlarmTextRequiresRead(t *testing.T) {
 	const private = "salary 91000"
-	s := secured(t)
+	s := newSecuredSite(t)
 	s.node.StartupFailed(errors.New("bad row: " + private))
 	for _, c := range []struct {
 		user, permission string
 		sees             bool
 	}{{"anna", "call:counter", false}, {"ben", "read", true}} {
-		as := s.user(c.user, c.permission)
+		as := s.newUserSite(c.user, c.permission)
 		_, overHTTP := as.ask("GET /v1/status", "")
 		secret, err := secure.ParseSecret(as.login.Secret)
 		if err != nil {

@@ -10,8 +10,8 @@ import (
 // look up an omitted instance when it is called. That must work even if the caller may not read the
 // instance's prototype.
 func TestUnlistedInstances(t *testing.T) {
-	s := secured(t)
-	owner, anna := s.user("owner", "deploy"), s.user("anna", "call:z*")
+	s := newSecuredSite(t)
+	owner, anna := s.newUserSite("owner", "deploy"), s.newUserSite("anna", "call:z*")
 	owner.expect(200, "/typed", "PUT /v1/scripts/typed.lua", `local T = object "typed"
 		---@alias Names string[]
 		---@return Names

@@ -25,8 +25,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// raw sends bytes over a new connection, and returns a reader for the response.
-func (s *site) raw(text string) *bufio.Reader {
+// sendRaw sends bytes over a new connection, and returns a reader for the response.
+func (s *site) sendRaw(text string) *bufio.Reader {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.node.Addr())
 	if err != nil {
@@ -75,7 +75,7 @@ func TestMalformedRequests(t *testing.T) {
 		s.expect(c.status, c.want, c.what, c.body)
 	}
 	// Pipelined requests work, including HEAD.
-	answers := s.raw("HEAD /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\nHEAD /v1/watch/counter HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n" +
+	answers := s.sendRaw("HEAD /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\nHEAD /v1/watch/counter HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n" +
 		"POST /v1/call/counter/inc HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n[5]GET /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\n")
 	for i, want := range []string{"", "", "ok", `{"values":[5]`, `{"values":[5]`} {
 		method := "GET"
@@ -190,13 +190,13 @@ func TestUnreadResponses(t *testing.T) {
 	}
 }
 
-// leaving is a client that disconnects when it receives its first bytes.
-type leaving struct {
+// disconnectingWriter is a client that disconnects when it receives its first bytes.
+type disconnectingWriter struct {
 	*httptest.ResponseRecorder
 	leave func()
 }
 
-func (l leaving) Write(b []byte) (int, error) { l.leave(); return len(b), nil }
+func (l disconnectingWriter) Write(b []byte) (int, error) { l.leave(); return len(b), nil }
 
 // Calls keep running after their client has disconnected, and count as in
 // flight until they finish.
@@ -208,7 +208,7 @@ func TestDisconnectedClients(t *testing.T) {
 	ctx, leave := context.WithCancel(t.Context())
 	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/calls", strings.NewReader("[\"kv\",\"get\",\"k\"]\n"+strings.Repeat("[\"spin\",\"loop\"]\n", 20)))
 	r.Host = "localhost"
-	server.http.Handler.ServeHTTP(leaving{httptest.NewRecorder(), leave}, r)
+	server.http.Handler.ServeHTTP(disconnectingWriter{httptest.NewRecorder(), leave}, r)
 	if n := server.calls.Load(); n < 20 {
 		t.Errorf("%d calls count, 20 go on", n)
 	}
@@ -233,7 +233,7 @@ func TestStalledRequestBodies(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for _, head := range []string{"GET /livez", "POST /v1/nothing", "POST /v1/session", "POST /v1/call/counter/inc"} {
 		method, path, _ := strings.Cut(head, " ")
-		d := &deadlines{ResponseRecorder: httptest.NewRecorder(), t: t}
+		d := &deadlineCheckingWriter{ResponseRecorder: httptest.NewRecorder(), t: t}
 		r := httptest.NewRequest(method, path, strings.NewReader("{}"))
 		r.Host = "localhost"
 		OfClient(s.member, nil).http.Handler.ServeHTTP(d, r)
@@ -246,7 +246,7 @@ func TestStalledRequestBodies(t *testing.T) {
 // Many streams on one connection are served, and neither disconnected clients nor
 // failed watches leak anything.
 func TestHTTP2(t *testing.T) {
-	s := secured(t).user("anna", "call")
+	s := newSecuredSite(t).newUserSite("anna", "call")
 	// Limit the connections. TestBurstOfConnections covers a client that opens more.
 	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16
 	s.expect(200, `/values`, "POST /v1/call/counter/set", `[0]`)
@@ -299,7 +299,7 @@ func TestHTTP2(t *testing.T) {
 // does when many requests start together. The server closes none of them, and those over the HTTP/2
 // limit fall back to HTTP/1.1.
 func TestBurstOfConnections(t *testing.T) {
-	s := secured(t).user("anna", "call")
+	s := newSecuredSite(t).newUserSite("anna", "call")
 	var conns []*http.ClientConn
 	for range 80 {
 		conn, err := s.http.Transport.(*http.Transport).NewClientConn(t.Context(), "https", s.node.Addr())
@@ -330,7 +330,7 @@ func TestBurstOfConnections(t *testing.T) {
 // The server keeps only a few unauthenticated HTTP/2 connections open, because each of them can
 // have many requests in flight.
 func TestUnauthenticatedHTTP2(t *testing.T) {
-	s := secured(t).user("anna", "call")
+	s := newSecuredSite(t).newUserSite("anna", "call")
 	config := s.http.Transport.(*http.Transport).TLSClientConfig.Clone()
 	config.NextProtos = []string{"h2"}
 	s.expect(200, `/values`, "GET /v1/call/counter/get", "") // this authenticated connection must survive
@@ -395,7 +395,7 @@ func TestOverload(t *testing.T) {
 // missing, the old certificate stays in use.
 func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
-	s := securedWith(t, &conf)
+	s := newSecuredSiteWith(t, &conf)
 	shown := func() string {
 		// Skip verification, because the test only inspects the certificate. Offer the protocol
 		// http/1.0, as curl -0 does.
@@ -407,7 +407,7 @@ func TestRenewedCertificate(t *testing.T) {
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
 	before := shown()
-	certify(t, conf, 2)
+	writeCertificate(t, conf, 2)
 	for by := time.Now().Add(patience); shown() == before; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(by) {
 			t.Fatal("the old certificate is still shown")

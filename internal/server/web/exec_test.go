@@ -29,7 +29,7 @@ func TestExecRoute(t *testing.T) {
 }
 
 func TestExecThroughGoClient(t *testing.T) {
-	c, ctx := secured(t).member, t.Context()
+	c, ctx := newSecuredSite(t).member, t.Context()
 	_, _, err := c.Deploy(ctx, []client.Script{{Name: "log.lua", Source: `local Log = object "log"
 function Log.replicated:note(text) self.last = text emit("noted", text) after(60, "note", "later") end`}})
 	if err != nil {

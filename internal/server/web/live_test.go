@@ -39,7 +39,7 @@ func (s *site) deploySource(name, source string) uint64 {
 }
 
 // expectResult checks the values of item n's next result.
-func (sh *sharing) expectResult(n int, want string) streamRecord {
+func (sh *sharedStreamClient) expectResult(n int, want string) streamRecord {
 	sh.t.Helper()
 	r := sh.expectNext(n, "result")
 	if got, _ := json.Marshal(r.Values); string(got) != want {
@@ -51,7 +51,7 @@ func (sh *sharing) expectResult(n int, want string) streamRecord {
 // A plain EventSource on a live query receives results, the query's errors and progress reports,
 // and is told when the object is dropped.
 func TestLiveQuery(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
 		records := s.records(ctx, "/v1/live/shelf/checked?heartbeat=15s&values=exact")
 		expect := func(kind string) (streamRecord, string) {
@@ -99,7 +99,7 @@ func TestLiveQuery(t *testing.T) {
 }
 
 func TestLiveQueryErrors(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, _ context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, _ context.Context) {
 		s.expect(404, `/no object`, "GET /v1/live/nope/get", "")
 		s.expect(404, `/did you mean 'get'`, "GET /v1/live/kv/gte", "")
 		s.expect(400, `/only a query can be live`, "GET /v1/live/counter/inc", "")
@@ -115,15 +115,15 @@ func TestLiveQueryErrors(t *testing.T) {
 // A live query's arguments and results are converted according to its method's annotations and
 // parameter names. When a deploy changes those, a running live query uses the new ones.
 func TestLiveQueryAcrossDeploys(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		redeploy := func(replacements ...string) {
 			s.deploySource("shelf.lua", strings.NewReplacer(replacements...).Replace(shelf))
 		}
 		redeploy()
-		sh := s.share(ctx)
-		s.expect(204, ``, sh.item(1, "/v1/live/shelf/mine"), "")
-		s.expect(204, ``, sh.item(2, "/v1/live/shelf/kind/12"), "")
-		s.expect(204, ``, sh.item(3, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`)
+		sh := s.openSharedStream(ctx)
+		s.expect(204, ``, sh.addItemRequest(1, "/v1/live/shelf/mine"), "")
+		s.expect(204, ``, sh.addItemRequest(2, "/v1/live/shelf/kind/12"), "")
+		s.expect(204, ``, sh.addItemRequest(3, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`)
 		sh.expectResult(1, `[[]]`)
 		sh.expectResult(2, `["string",0]`)
 		sh.expectResult(3, `[2]`)
@@ -143,8 +143,8 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 			t.Errorf("without the parameter: %+v", r)
 		}
 		sh.expectNext(1, "failed")
-		s.expect(204, ``, sh.item(4, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`, "Last-Event-ID: "+sh.ids["3"])
-		s.expect(204, ``, sh.item(5, "/v1/live/shelf/mine"), "", "Last-Event-ID: "+sh.ids["1"])
+		s.expect(204, ``, sh.addItemRequest(4, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`, "Last-Event-ID: "+sh.ids["3"])
+		s.expect(204, ``, sh.addItemRequest(5, "/v1/live/shelf/mine"), "", "Last-Event-ID: "+sh.ids["1"])
 		sh.expectNext(4, "failed")
 		sh.expectNext(5, "failed")
 		redeploy()
@@ -157,12 +157,12 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 // Each item of a shared stream acts for the user named in the request that added it, and ends when
 // the client closes it.
 func TestLiveItemsActForTheirUsers(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
-		sh := s.share(ctx, "Syncsh-As: ann")
+		sh := s.openSharedStream(ctx, "Syncsh-As: ann")
 		var tokens []string
 		for i, name := range []string{"ann", "bob"} {
-			s.expect(204, ``, sh.item(i+1, "/v1/live/shelf/mine?heartbeat=15s"), "", "Syncsh-As: "+name)
+			s.expect(204, ``, sh.addItemRequest(i+1, "/v1/live/shelf/mine?heartbeat=15s"), "", "Syncsh-As: "+name)
 			sh.expectResult(i+1, `[[]]`)
 			tokens = append(tokens, sh.expectNext(i+1, "progress").Stream)
 		}
@@ -201,9 +201,9 @@ function R:init() self.eur = 7 end
 function R.query:get(currency) return self[currency] end
 function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor); return not plan.eur end`)
 	began := s.deploySource("plan.lua", `return {version = 2}`)
-	sh := s.share(ctx)
-	s.expect(503, `/migration`, sh.item(1, "/v1/live/rates/get/eur?timeout=200ms"), "", "Accept: text/event-stream")
-	s.expect(204, ``, sh.item(2, "/v1/live/rates/get"), `{"currency":"eur"}`, fmt.Sprintf("Last-Event-ID: %s.%d", s.node.Cluster(), began-1))
+	sh := s.openSharedStream(ctx)
+	s.expect(503, `/migration`, sh.addItemRequest(1, "/v1/live/rates/get/eur?timeout=200ms"), "", "Accept: text/event-stream")
+	s.expect(204, ``, sh.addItemRequest(2, "/v1/live/rates/get"), `{"currency":"eur"}`, fmt.Sprintf("Last-Event-ID: %s.%d", s.node.Cluster(), began-1))
 	s.deploySource("plan.lua", `return {version = 2, eur = 700}`)
 	sh.expectResult(2, `[700]`)
 }
@@ -214,11 +214,11 @@ func TestLiveItemsAreBudgeted(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 32 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	sh, held := s.share(ctx), s.node.WatchBuffers()
+	sh, held := s.openSharedStream(ctx), s.node.WatchBuffers()
 	padded := `["k"` + strings.Repeat(" ", 30_000) + `]`
 	n := 1
 	for ; ; n++ {
-		status, text := s.ask(sh.item(n, "/v1/live/kv/get"), padded)
+		status, text := s.ask(sh.addItemRequest(n, "/v1/live/kv/get"), padded)
 		if status == http.StatusServiceUnavailable && n > 1 {
 			break
 		}
@@ -243,7 +243,7 @@ func TestLiveItemsAreBudgeted(t *testing.T) {
 // "Prefer: signals". The events then arrive without their values.
 func TestSignals(t *testing.T) {
 	admin := boardSite(t)
-	anna := admin.user("anna", "call:lock.*")
+	anna := admin.newUserSite("anna", "call:lock.*")
 	anna.expect(403, `/denied`, "GET /v1/watch?topic=acquired", "")
 	anna.expect(403, `/denied`, "GET /v1/watch?topic=*", "", "Prefer: signals")
 	anna.expect(200, `/values`, "POST /v1/call/lock/try_acquire", `["door","anna",60]`)
@@ -268,14 +268,14 @@ func BenchmarkLiveItems(b *testing.B) {
 		for n := 1; n <= users; n++ {
 			s.expect(200, `/values`, "POST /v1/calls", strings.Repeat(`["shelf","add","a row of some forty bytes, give or take"]`+"\n", 5), fmt.Sprint("Syncsh-As: user", n))
 		}
-		sh := s.share(b.Context())
+		sh := s.openSharedStream(b.Context())
 		go func() {
 			for sh.lines.Scan() {
 			}
 		}()
 		before := used()
 		for n := 1; n <= users; n++ {
-			s.expect(204, ``, sh.item(n, "/v1/live/shelf/mine"), "", fmt.Sprint("Syncsh-As: user", n))
+			s.expect(204, ``, sh.addItemRequest(n, "/v1/live/shelf/mine"), "", fmt.Sprint("Syncsh-As: user", n))
 		}
 		b.ReportMetric((used()-before)/users, "B/subscription")
 		sh.body.Close()

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// promtool runs Prometheus's own checks on the input.
-func promtool(t *testing.T, in string, args ...string) {
+// runPromtool runs Prometheus's own checks on the input.
+func runPromtool(t *testing.T, in string, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)
 	cmd.Dir, cmd.Stdin = "../../../contrib/monitoring", strings.NewReader(in)
@@ -58,15 +58,15 @@ func TestMetrics(t *testing.T) {
 
 // Only a user who may read all objects sees the metrics of other users' calls.
 func TestMetricsPermission(t *testing.T) {
-	s := secured(t)
+	s := newSecuredSite(t)
 	s.expect(401, `/login`, "GET /metrics", "")
-	s.user("anna", "call:counter").expect(403, `/anna may not read all objects`, "GET /metrics", "")
-	s.user("prometheus", "read").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
+	s.newUserSite("anna", "call:counter").expect(403, `/anna may not read all objects`, "GET /metrics", "")
+	s.newUserSite("prometheus", "read").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
 }
 
-// odd returns the metrics for a node status with awkward values: names with arbitrary bytes, two
-// members with the same name, and a latency beyond the last bucket.
-func odd() *metrics {
+// awkwardMetrics returns the metrics for a node status with awkward values: names with arbitrary
+// bytes, two members with the same name, and a latency beyond the last bucket.
+func awkwardMetrics() *metrics {
 	s := &client.NodeStatus{
 		Name: "n1", Role: "follower", Undecided: true, Term: 1 << 53,
 		Members: []client.Member{{Name: "n1", Role: "learner", Alive: true}, {Name: "n1", Role: "learner"}, {Name: "n2", Role: "voter", Alive: true}},
@@ -87,7 +87,7 @@ func odd() *metrics {
 }
 
 func TestOddMetrics(t *testing.T) {
-	text := string(odd().text)
+	text := string(awkwardMetrics().text)
 	for _, want := range []string{
 		`syncsh_calls_total{object="a\"b\\c\nd",method="` + "\uFFFD" + `"} 3`, `syncsh_calls_total{object="(others)",method=""} 7`,
 		`syncsh_member_up{member="n1",role="learner"} 0`, `syncsh_member_up{member="n2",role="voter"} 1`,
@@ -104,7 +104,7 @@ func TestOddMetrics(t *testing.T) {
 		t.Log(text)
 	}
 	needPromtool(t)
-	promtool(t, text, "check", "metrics")
+	runPromtool(t, text, "check", "metrics")
 }
 
 var (
@@ -163,9 +163,9 @@ func TestMonitoring(t *testing.T) {
 		}
 	}
 	needPromtool(t)
-	promtool(t, text+"\n", "check", "metrics")
-	promtool(t, "", "check", "rules", "alerts.yml")
-	promtool(t, "", "test", "rules", "alerts_test.yml")
+	runPromtool(t, text+"\n", "check", "metrics")
+	runPromtool(t, "", "check", "rules", "alerts.yml")
+	runPromtool(t, "", "test", "rules", "alerts_test.yml")
 	rules := "groups: [{name: dashboard, rules: [\n"
 	// Have Prometheus check the dashboard's queries as rules. Only Grafana's $__rate_interval
 	// variable has to be replaced first.
@@ -176,7 +176,7 @@ func TestMonitoring(t *testing.T) {
 	if err := os.WriteFile(file, []byte(rules+"]}]\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	promtool(t, "", "check", "rules", file)
+	runPromtool(t, "", "check", "rules", file)
 }
 
 func BenchmarkMetrics(b *testing.B) {

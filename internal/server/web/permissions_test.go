@@ -159,7 +159,7 @@ var requests = []struct{ route, path, body, allowed, blind string }{
 // boardSite returns a secured cluster with an object for tenants, and another whose existence
 // must be hidden from them.
 func boardSite(t *testing.T) *site {
-	s := secured(t)
+	s := newSecuredSite(t)
 	_, _, err := s.member.Deploy(t.Context(), []client.Script{
 		{Name: "hidden.lua", Source: `local H = object "hidden_tenant" function H:init() self.x = ("x"):rep(1000) end`},
 		{Name: "names.lua", Source: `return {of = function() return select(2, caller()) end}`},
@@ -226,9 +226,9 @@ func checkPermissions(t *testing.T, as string) {
 			t.Fatal(err)
 		}
 	}
-	admin.user("A", "admin")
+	admin.newUserSite("A", "admin")
 	for _, h := range holders {
-		s := admin.user(string(h.letter), append(also, h.permission)...)
+		s := admin.newUserSite(string(h.letter), append(also, h.permission)...)
 		check := func(what, response string, denied bool, allowed string) {
 			if want := !strings.ContainsRune(allowed, h.letter); denied != want {
 				t.Errorf("%s with %s: denied is %v, want %v: %.200q", what, h.permission, denied, want, response)
@@ -243,18 +243,18 @@ func checkPermissions(t *testing.T, as string) {
 			res, err := s.send(o.op, o.payload, as)
 			check(fmt.Sprintf("%v %q", o.op, o.payload), fmt.Sprint(string(res.Values), err), client.CodeOf(err) == client.CodeDenied, o.allowed)
 		}
-		shared := s.share(t.Context())
+		shared := s.openSharedStream(t.Context())
 		for _, r := range requests {
 			method, _, _ := strings.Cut(r.route, " ")
-			response := s.head(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body, headers...)
+			response := s.finiteBody(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body, headers...)
 			blind := strings.ContainsRune(r.blind, h.letter) && strings.Contains(response, `"code":"not_found"`)
 			check(method+" "+r.path, response, blind || strings.Contains(response, `"code":"denied"`), r.allowed)
 		}
 	}
 }
 
-// head returns the body of a response, or nothing if it is an endless stream.
-func (s *site) head(what, body string, headers ...string) string {
+// finiteBody returns the body of a response, or nothing if it is an endless stream.
+func (s *site) finiteBody(what, body string, headers ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	response := s.request(ctx, what, body, headers...)
@@ -319,7 +319,7 @@ func TestPermissionTablesAreComplete(t *testing.T) {
 
 func TestSingleMethods(t *testing.T) {
 	admin := boardSite(t)
-	root := admin.user("root", "admin")
+	root := admin.newUserSite("root", "admin")
 	_, text := root.ask("PUT /v1/users/anna", `{"rights":["call:board.take","read:board.mi*"]}`)
 	anna := *root
 	anna.login = &client.Target{User: "anna", Secret: regexp.MustCompile(`.*"secret":"|".*`).ReplaceAllString(text, "")}

@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
-// sharing is the client's side of a shared stream, which is one HTTP response that carries several
-// watches. Each of those watches is called an item.
-type sharing struct {
+// sharedStreamClient is the client's side of a shared stream, which is one HTTP response that
+// carries several watches. Each of those watches is called an item.
+type sharedStreamClient struct {
 	*site
 	id    string
 	body  io.Closer
@@ -26,21 +26,21 @@ type sharing struct {
 	ids   map[string]string         // the id of each item's last message
 }
 
-func (s *site) share(ctx context.Context, heads ...string) *sharing {
+func (s *site) openSharedStream(ctx context.Context, heads ...string) *sharedStreamClient {
 	s.t.Helper()
 	response := s.request(ctx, "GET /v1/stream", "", heads...)
-	sh := &sharing{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), early: map[string][]streamRecord{}, ids: map[string]string{}}
+	sh := &sharedStreamClient{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), early: map[string][]streamRecord{}, ids: map[string]string{}}
 	sh.lines.Buffer(nil, 64<<20)
 	var first struct{ Stream string }
-	if event, data := sh.message(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
+	if event, data := sh.nextMessage(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
 		s.t.Fatalf("a shared stream starts with %q %q", event, data)
 	}
 	sh.id = first.Stream
 	return sh
 }
 
-// message returns the next message that has data.
-func (sh *sharing) message() (event, data string) {
+// nextMessage returns the next message that has data.
+func (sh *sharedStreamClient) nextMessage() (event, data string) {
 	sh.t.Helper()
 	for sh.lines.Scan() {
 		switch name, value, _ := strings.Cut(sh.lines.Text(), ": "); name {
@@ -58,8 +58,8 @@ func (sh *sharing) message() (event, data string) {
 	return "", ""
 }
 
-// item returns the request that adds an item.
-func (sh *sharing) item(n int, path string) string {
+// addItemRequest returns the request that adds an item.
+func (sh *sharedStreamClient) addItemRequest(n int, path string) string {
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
@@ -68,12 +68,12 @@ func (sh *sharing) item(n int, path string) string {
 }
 
 // next returns item n's next record.
-func (sh *sharing) next(n int) streamRecord {
+func (sh *sharedStreamClient) next(n int) streamRecord {
 	sh.t.Helper()
 	item := fmt.Sprint(n)
 	for len(sh.early[item]) == 0 {
 		var records []streamRecord
-		event, data := sh.message()
+		event, data := sh.nextMessage()
 		if err := json.Unmarshal([]byte(data), &records); err != nil {
 			sh.t.Fatalf("item %q: malformed message %.300q", event, data)
 		}
@@ -85,7 +85,7 @@ func (sh *sharing) next(n int) streamRecord {
 }
 
 // expectNext returns item n's next record other than progress, which must be of the given kind.
-func (sh *sharing) expectNext(n int, kind string) streamRecord {
+func (sh *sharedStreamClient) expectNext(n int, kind string) streamRecord {
 	sh.t.Helper()
 	r := sh.next(n)
 	for r.Kind == "progress" && kind != "progress" {
@@ -99,13 +99,13 @@ func (sh *sharing) expectNext(n int, kind string) streamRecord {
 
 // A mirror, a path watch and a topic watch share a stream, and each ends without disturbing the others.
 func TestSharedStream(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		sh := s.share(ctx)
-		s.expect(204, ``, sh.item(1, "/v1/mirror/shapes/small?heartbeat=15s"), "")
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		sh := s.openSharedStream(ctx)
+		s.expect(204, ``, sh.addItemRequest(1, "/v1/mirror/shapes/small?heartbeat=15s"), "")
 		load := sh.expectNext(1, "load")
 		sh.expectNext(1, "progress")
-		s.expect(204, ``, sh.item(2, "/v1/watch/counter/value"), "")
-		s.expect(204, ``, sh.item(3, "/v1/watch?topic=news"), "")
+		s.expect(204, ``, sh.addItemRequest(2, "/v1/watch/counter/value"), "")
+		s.expect(204, ``, sh.addItemRequest(3, "/v1/watch?topic=news"), "")
 		sh.expectNext(2, "picture")
 
 		s.expect(200, `/values`, "POST /v1/calls", `["shapes","move"]`+"\n"+`["shapes","say","news",1]`+"\n"+`["counter","inc"]`)
@@ -128,7 +128,7 @@ func TestSharedStream(t *testing.T) {
 		}
 		sh.expectNext(3, "end")
 		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",1]`)
-		s.expect(204, ``, sh.item(4, "/v1/watch?topic=news"), "", "Last-Event-ID: "+sh.ids["3"])
+		s.expect(204, ``, sh.addItemRequest(4, "/v1/watch?topic=news"), "", "Last-Event-ID: "+sh.ids["3"])
 		sh.expectNext(4, "event")
 
 		s.expect(204, ``, "DELETE /v1/objects/shapes", "")
@@ -138,24 +138,24 @@ func TestSharedStream(t *testing.T) {
 		sh.expectNext(2, "change")
 
 		// Closing the stream closes its items.
-		s.expect(204, ``, sh.item(5, "/v1/mirror/counter"), "")
+		s.expect(204, ``, sh.addItemRequest(5, "/v1/mirror/counter"), "")
 		token := sh.expectNext(5, "load").Stream
 		sh.body.Close()
 		for status := 0; status != http.StatusNotFound && ctx.Err() == nil; {
 			status, _ = s.ask("POST /v1/sync/"+token+"?index=1", "")
 		}
-		s.expect(421, `/"code":"closed"`, sh.item(6, "/v1/mirror/counter"), "")
+		s.expect(421, `/"code":"closed"`, sh.addItemRequest(6, "/v1/mirror/counter"), "")
 	})
 }
 
 func TestItemErrors(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		sh := s.share(ctx)
-		s.expect(404, `/no object`, sh.item(1, "/v1/mirror/nope"), "")
-		s.expect(404, `/restored`, sh.item(2, "/v1/mirror/kv"), "", "Last-Event-ID: 00ff.1")
-		s.expect(204, ``, sh.item(3, "/v1/mirror/kv"), "")
-		s.expect(400, `/already been used`, sh.item(3, "/v1/mirror/kv"), "")
-		s.expect(400, `/positive integer`, sh.item(0, "/v1/mirror/kv"), "")
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		sh := s.openSharedStream(ctx)
+		s.expect(404, `/no object`, sh.addItemRequest(1, "/v1/mirror/nope"), "")
+		s.expect(404, `/restored`, sh.addItemRequest(2, "/v1/mirror/kv"), "", "Last-Event-ID: 00ff.1")
+		s.expect(204, ``, sh.addItemRequest(3, "/v1/mirror/kv"), "")
+		s.expect(400, `/already been used`, sh.addItemRequest(3, "/v1/mirror/kv"), "")
+		s.expect(400, `/positive integer`, sh.addItemRequest(0, "/v1/mirror/kv"), "")
 		s.expect(400, `/together`, "POST /v1/mirror/kv?item=4", "")
 		s.expect(405, `/accepts GET`, "POST /v1/mirror/kv", "")
 		s.expect(400, `/unknown option`, "GET /v1/mirror/kv?item=4&stream="+sh.id, "")
@@ -165,7 +165,7 @@ func TestItemErrors(t *testing.T) {
 		// If the DELETE for an item arrives before the POST that adds it, the POST is refused.
 		// Otherwise it would leave an item that nobody reads.
 		s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/5", "")
-		s.expect(400, `/already been used`, sh.item(5, "/v1/mirror/kv"), "")
+		s.expect(400, `/already been used`, sh.addItemRequest(5, "/v1/mirror/kv"), "")
 	})
 }
 
@@ -184,7 +184,7 @@ func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	s.url = "http://" + listener.Addr().String()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	sh := s.share(ctx)
+	sh := s.openSharedStream(ctx)
 
 	found, _ := server.shared.Load(sh.id)
 	stream := found.(*sharedStream)
@@ -195,7 +195,7 @@ func TestStreamEndsBeforeFirstResult(t *testing.T) {
 		g.Run(stream.ctx, func() {})
 		return g
 	}
-	response := s.request(ctx, sh.item(1, "/v1/live/counter/get"), "")
+	response := s.request(ctx, sh.addItemRequest(1, "/v1/live/counter/get"), "")
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusMisdirectedRequest {
 		t.Errorf("got the status %d, want 421", response.StatusCode)
@@ -205,11 +205,11 @@ func TestStreamEndsBeforeFirstResult(t *testing.T) {
 // A stream is invisible to other logins, and ends when its user is removed.
 func TestSharedStreamBelongsToLogin(t *testing.T) {
 	admin := boardSite(t)
-	root, anna := admin.user("root", "admin"), admin.user("anna", "read")
+	root, anna := admin.newUserSite("root", "admin"), admin.newUserSite("anna", "read")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	sh := anna.share(ctx, "Prefer: heartbeat=1")
-	root.expect(421, `/closed`, sh.item(1, "/v1/mirror/board"), "")
+	sh := anna.openSharedStream(ctx, "Prefer: heartbeat=1")
+	root.expect(421, `/closed`, sh.addItemRequest(1, "/v1/mirror/board"), "")
 	root.expect(421, `/closed`, "DELETE /v1/stream/"+sh.id+"/1", "")
 	for sh.lines.Text() != ":" {
 		if !sh.lines.Scan() {
@@ -231,10 +231,10 @@ func TestLargeItem(t *testing.T) {
 	s.fill(1000, 20_000) // more data than the socket buffers can hold
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	sh := s.share(ctx)
-	s.expect(421, `/"code":"budget".*connection of its own`, sh.item(1, "/v1/watch/kv/data"), "")
-	s.expect(204, ``, sh.item(2, "/v1/watch/counter/value"), "")
-	s.expect(204, ``, sh.item(3, "/v1/mirror/kv/data"), "")
+	sh := s.openSharedStream(ctx)
+	s.expect(421, `/"code":"budget".*connection of its own`, sh.addItemRequest(1, "/v1/watch/kv/data"), "")
+	s.expect(204, ``, sh.addItemRequest(2, "/v1/watch/counter/value"), "")
+	s.expect(204, ``, sh.addItemRequest(3, "/v1/mirror/kv/data"), "")
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
 	sh.expectNext(2, "picture")
 	sh.expectNext(2, "change")
@@ -265,9 +265,9 @@ func TestStalledSharedStream(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 64 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	sh := s.share(ctx)
+	sh := s.openSharedStream(ctx)
 	for n := 1; n <= 10; n++ {
-		s.expect(204, ``, sh.item(n, "/v1/mirror/kv/data"), "")
+		s.expect(204, ``, sh.addItemRequest(n, "/v1/mirror/kv/data"), "")
 	}
 	held := s.node.WatchBuffers()
 	for written := int64(0); written < 4*held.Limit(); written += 100_000 {

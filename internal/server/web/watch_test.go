@@ -46,8 +46,8 @@ function S.replicated:move() self.small.a, self.small.b = self.small.a + 1, self
 function S.replicated:say(topic, n) for i = 1, n do emit(topic, i) end end
 `
 
-// bothServers runs a test against a node's server, and against one that relays through a client.
-func bothServers(t *testing.T, test func(*testing.T, *site, context.Context)) {
+// forBothServers runs a test against a node's server, and against one that relays through a client.
+func forBothServers(t *testing.T, test func(*testing.T, *site, context.Context)) {
 	for _, name := range []string{"node", "client"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -107,7 +107,7 @@ func (s *site) state(path string) (value json.RawMessage, index uint64) {
 // An initial value that is streamed in pages has the same form as one that is encoded in
 // one piece.
 func TestPagedInitialValue(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		for _, path := range []string{"shapes?values=plain", "shapes?values=exact", "shapes/list", "shapes/small/a", "shapes/none"} {
 			got, _ := s.records(ctx, "/v1/watch/"+path)()
 			want, _ := s.state(path)
@@ -141,7 +141,7 @@ func addPage(table any, path []any, page streamRecord) any {
 }
 
 func TestMirrorLoads(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		for _, field := range []string{"names", "list", "nested", "small", "none"} {
 			next := s.records(ctx, "/v1/mirror/shapes/"+field)
 			var got, want any
@@ -162,7 +162,7 @@ func TestMirrorLoads(t *testing.T) {
 }
 
 func TestMirrorFollows(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		// Open a second watch that overlaps the mirror. The mirror must still get all changes of a
 		// call together.
 		s.events(ctx, "/v1/watch/shapes")
@@ -216,7 +216,7 @@ func TestMirrorOfAnotherCluster(t *testing.T) {
 // A mirror that was disconnected during a drop must not continue with a new object of the
 // same name.
 func TestMirrorMissesADrop(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.Create(ctx, "twice", "kv"); err != nil {
 			t.Fatal(err)
 		}
@@ -235,7 +235,7 @@ func TestMirrorMissesADrop(t *testing.T) {
 // The cursor of an idle topic advances with the events of other topics. The error for an expired
 // cursor says where to resume.
 func TestQuietTopic(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.SetSetting(ctx, "events", 100); err != nil {
 			t.Fatal(err)
 		}
@@ -357,7 +357,7 @@ func TestConnectionLimit(t *testing.T) {
 // Event numbers start over in a new cluster. A subscriber that resumes from the old cluster's event
 // number gets an error, even if the new cluster has reached that number.
 func TestEventsOfAnotherCluster(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",5]`)
 		_, id := s.records(ctx, "/v1/watch?topic=news&from=0")()
 		if !strings.HasSuffix(id, "."+s.node.Cluster()) {
@@ -399,7 +399,7 @@ func TestRelayAfterRestore(t *testing.T) {
 // A mirror that reconnects during a stepwise migration keeps its value, unless it may have missed
 // a change before the migration began.
 func TestMirrorReconnectsInMigration(t *testing.T) {
-	bothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		deploy := func(name, source string) uint64 {
 			_, index, err := s.member.Deploy(ctx, []client.Script{{Name: name, Source: source}})
 			if err != nil {

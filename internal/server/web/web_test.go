@@ -488,17 +488,17 @@ func TestCrossOriginRequests(t *testing.T) {
 	s.expect(200, `/\[0\]|nil|null`, "GET /v1/call/counter/get", "")
 }
 
-// secured returns a site with a cluster key, a certificate and users.
-func secured(t *testing.T) *site { return securedWith(t, &node.Config{}) }
+// newSecuredSite returns a site with a cluster key, a certificate and users.
+func newSecuredSite(t *testing.T) *site { return newSecuredSiteWith(t, &node.Config{}) }
 
-func securedWith(t *testing.T, conf *node.Config) *site {
+func newSecuredSiteWith(t *testing.T, conf *node.Config) *site {
 	dir := t.TempDir()
 	conf.KeyFile, conf.Cert, conf.CertKey = filepath.Join(dir, "key"), filepath.Join(dir, "cert.pem"), filepath.Join(dir, "cert-key.pem")
 	if err := os.WriteFile(conf.KeyFile, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certify(t, *conf, 1))
+	roots.AppendCertsFromPEM(writeCertificate(t, *conf, 1))
 	s := newSite(t, *conf)
 	s.url = "https://" + s.node.Addr()
 	// With a session cache, the client requests TLS tickets, as most clients do.
@@ -507,9 +507,9 @@ func securedWith(t *testing.T, conf *node.Config) *site {
 	return s
 }
 
-// certify writes a certificate with the given serial number, and its private
+// writeCertificate writes a certificate with the given serial number, and its private
 // key.
-func certify(t *testing.T, conf node.Config, number int64) (cert []byte) {
+func writeCertificate(t *testing.T, conf node.Config, number int64) (cert []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -533,8 +533,8 @@ func certify(t *testing.T, conf node.Config, number int64) (cert []byte) {
 	return cert
 }
 
-// user creates a user and returns a site that logs in as that user.
-func (s *site) user(name string, rights ...string) *site {
+// newUserSite creates a user and returns a site that logs in as that user.
+func (s *site) newUserSite(name string, rights ...string) *site {
 	s.t.Helper()
 	secret, err := s.member.AddUser(s.t.Context(), name, rights...)
 	if err != nil {
@@ -546,14 +546,14 @@ func (s *site) user(name string, rights ...string) *site {
 }
 
 func TestLogins(t *testing.T) {
-	s := secured(t)
+	s := newSecuredSite(t)
 	clear := *s
 	clear.url, clear.http = "http://"+s.node.Addr(), &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	clear.expect(200, `ok`, "GET /livez", "")
 	clear.expect(403, `/plain HTTP`, "GET /v1/status", "")
 	s.expect(200, `ok`, "GET /readyz", "")
 	s.expect(401, `/"code":"login"`, "GET /v1/status", "")
-	anna, ben := s.user("anna", "call:counter"), s.user("ben", "read")
+	anna, ben := s.newUserSite("anna", "call:counter"), s.newUserSite("ben", "read")
 	anna.expect(200, `/\[1\]`, "POST /v1/call/counter/inc", "")
 	ben.expect(403, `/"code":"denied",.*ben may not call`, "POST /v1/call/counter/inc", "")
 	ben.expect(200, `/\[1\]`, "GET /v1/call/counter/get", "")
@@ -565,7 +565,7 @@ func TestLogins(t *testing.T) {
 	}
 	// A session belongs to the user who opened it.
 	key := "Idempotency-Key: " + anna.session()
-	cecil := s.user("cecil", "call")
+	cecil := s.newUserSite("cecil", "call")
 	cecil.expect(403, `/another login`, "POST /v1/call/counter/inc", "", key+".1")
 	anna.expect(200, `/\[2\]`, "POST /v1/call/counter/inc", "", key+".1")
 	// Permissions are checked separately for each line of a batch.
@@ -579,8 +579,8 @@ func TestLogins(t *testing.T) {
 
 // A removed user receives nothing more, even on a stream that is already open.
 func TestRemovedUser(t *testing.T) {
-	s := secured(t)
-	anna := s.user("anna", "read")
+	s := newSecuredSite(t)
+	anna := s.newUserSite("anna", "read")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	next := anna.events(ctx, "/v1/watch/counter")
@@ -599,22 +599,25 @@ func TestRemovedUser(t *testing.T) {
 	anna.expect(401, `/login`, "GET /v1/status", "")
 }
 
-// deadlines is a ResponseWriter that checks that each write has a deadline.
-type deadlines struct {
+// deadlineCheckingWriter is a ResponseWriter that checks that each write has a deadline.
+type deadlineCheckingWriter struct {
 	*httptest.ResponseRecorder
 	t     *testing.T
 	set   bool
 	reads bool // whether a read deadline was set
 }
 
-func (d *deadlines) SetWriteDeadline(by time.Time) error { d.set = !by.IsZero(); return nil }
+func (d *deadlineCheckingWriter) SetWriteDeadline(by time.Time) error {
+	d.set = !by.IsZero()
+	return nil
+}
 
-func (d *deadlines) SetReadDeadline(by time.Time) error {
+func (d *deadlineCheckingWriter) SetReadDeadline(by time.Time) error {
 	d.reads = d.reads || !by.IsZero()
 	return nil
 }
 
-func (d *deadlines) Write(b []byte) (int, error) {
+func (d *deadlineCheckingWriter) Write(b []byte) (int, error) {
 	if !d.set || len(b) > sendBytes {
 		d.t.Errorf("%d bytes, with a deadline: %v", len(b), d.set)
 	}
@@ -630,7 +633,7 @@ func TestResponsesHaveDeadlines(t *testing.T) {
 	server := OfClient(s.member, nil)
 	for _, what := range []string{"GET /v1/state/kv/data", "GET /v1/objects", "GET /v1/openapi.json", "GET /v1/nothing", "GET /metrics"} {
 		method, path, _ := strings.Cut(what, " ")
-		d := &deadlines{ResponseRecorder: httptest.NewRecorder(), t: t}
+		d := &deadlineCheckingWriter{ResponseRecorder: httptest.NewRecorder(), t: t}
 		r := httptest.NewRequest(method, path, nil)
 		r.Host = "localhost"
 		server.http.Handler.ServeHTTP(d, r)

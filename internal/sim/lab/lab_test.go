@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// counting returns a simulated three-node cluster with the counter object deployed.
-func counting(t *testing.T, seed uint64, story func(string)) *World {
+// newCounterCluster returns a simulated three-node cluster with the counter object deployed.
+func newCounterCluster(t *testing.T, seed uint64, story func(string)) *World {
 	t.Helper()
 	w := New(Config{Seed: seed, Nodes: 3, Story: story})
 	s, _ := scripts.Get("counter.lua")
@@ -50,7 +50,7 @@ func TestCallsHappenOnce(t *testing.T) {
 	const calls = 50
 	var total Stats
 	for seed := uint64(1); seed <= 20; seed++ {
-		w := counting(t, seed, nil)
+		w := newCounterCluster(t, seed, nil)
 		w.Faults()
 		c := w.NewClient("c")
 		for i := 1; i <= calls; i++ {
@@ -72,7 +72,7 @@ func TestCallsHappenOnce(t *testing.T) {
 func TestSameSeedSameWorld(t *testing.T) {
 	tell := func(seed uint64) string {
 		var story []string
-		w := counting(t, seed, func(line string) { story = append(story, line) })
+		w := newCounterCluster(t, seed, func(line string) { story = append(story, line) })
 		w.DumpOften()
 		w.Faults()
 		c := w.NewClient("c")
@@ -95,7 +95,7 @@ func TestSameSeedSameWorld(t *testing.T) {
 
 // TestControl exercises the operations with which a Lua spec controls the simulated nodes.
 func TestControl(t *testing.T) {
-	w := counting(t, 1, nil)
+	w := newCounterCluster(t, 1, nil)
 	c := w.NewClient("c")
 	must(t, c, wire.OpPropose, inc())
 	first := w.Leader()
@@ -134,7 +134,7 @@ func TestControl(t *testing.T) {
 // TestDeadClient checks that a killed client's request may still execute, but its callback does not
 // run.
 func TestDeadClient(t *testing.T) {
-	w := counting(t, 1, nil)
+	w := newCounterCluster(t, 1, nil)
 	c := w.NewClient("c")
 	must(t, c, wire.OpPropose, inc())
 	c.Do(wire.OpPropose, wire.Linearizable, 0, inc(), func(command.Result, error) { t.Error("the dead are told") })
@@ -151,7 +151,7 @@ func TestDeadClient(t *testing.T) {
 // without slowing down the others.
 func TestOpenCalls(t *testing.T) {
 	const calls = 20_000
-	w := counting(t, 1, nil)
+	w := newCounterCluster(t, 1, nil)
 	c, answered := w.NewClient("c"), 0
 	for range calls {
 		c.Do(wire.OpPropose, wire.Linearizable, 10*time.Minute, inc(), func(_ command.Result, err error) {
@@ -168,24 +168,24 @@ func TestOpenCalls(t *testing.T) {
 	}
 }
 
-// viewer is a View that records its events.
-type viewer struct {
+// recordingView is a View that records its events.
+type recordingView struct {
 	sent    map[MessageKind]int
 	lost    int
 	written map[string]int
 }
 
-func (v *viewer) Sent(m Message) {
+func (v *recordingView) Sent(m Message) {
 	if v.sent[m.Kind]++; m.Lost {
 		v.lost++
 	}
 }
-func (v *viewer) Started(node string, _ *persist.Recovered) { v.written[node] = 0 }
-func (v *viewer) Wrote(node string, s *raft.Save)           { v.written[node] += len(s.Entries) }
+func (v *recordingView) Started(node string, _ *persist.Recovered) { v.written[node] = 0 }
+func (v *recordingView) Wrote(node string, s *raft.Save)           { v.written[node] += len(s.Entries) }
 
 // TestView cuts and restores a link, and checks the nodes' status along the way.
 func TestView(t *testing.T) {
-	v := &viewer{sent: map[MessageKind]int{}, written: map[string]int{}}
+	v := &recordingView{sent: map[MessageKind]int{}, written: map[string]int{}}
 	w := New(Config{Seed: 1, Nodes: 3, View: v})
 	s, _ := scripts.Get("counter.lua")
 	c := w.NewClient("c")

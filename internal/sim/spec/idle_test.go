@@ -36,7 +36,7 @@ test("no end", function(t) watch("nothing"):wait() end)`,
 			t.Fatal(err)
 		}
 	}
-	c := config(3)
+	c := defaultConfig(3)
 	c.Limit = 10 * time.Minute
 	if r, text := c.run(t, load(t, dir)); !r.Tests[0].Passed || r.Tests[1].Passed {
 		t.Error(text)

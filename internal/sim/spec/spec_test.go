@@ -19,8 +19,8 @@ import (
 
 const library = "../../../scripts/spec"
 
-// config returns the command's default configuration, with the given number of seeds.
-func config(seeds uint64) *Config {
+// defaultConfig returns the command's default configuration, with the given number of seeds.
+func defaultConfig(seeds uint64) *Config {
 	return &Config{Seeds: seeds, Faults: true, Nodes: NodesDefault, Limit: LimitDefault}
 }
 
@@ -63,7 +63,7 @@ func TestLibrary(t *testing.T) {
 			t.Errorf("%s has no spec", s.Name)
 		}
 	}
-	c := config(seeds)
+	c := defaultConfig(seeds)
 	r, text := c.run(t, effort.Sample(files, 5, 1))
 	if !r.Passed {
 		t.Error(text)
@@ -99,16 +99,16 @@ const grants = "lock.owner, lock.token, lock.expires"
 func TestSpecsFindBugs(t *testing.T) {
 	for _, b := range effort.Sample(bugs, 8, 1) {
 		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+endings[0]))
-		plant(t, files[0], b.script, b.right, b.wrong)
-		if r, _ := config(1).run(t, files); r.Passed {
+		plantBug(t, files[0], b.script, b.right, b.wrong)
+		if r, _ := defaultConfig(1).run(t, files); r.Passed {
 			t.Errorf("%s: the spec does not find it", b.name)
 		}
 	}
 }
 
-// plant inserts a bug into one of the built-in scripts that a spec uses, by replacing right with
+// plantBug inserts a bug into one of the built-in scripts that a spec uses, by replacing right with
 // wrong.
-func plant(t *testing.T, f *File, script, right, wrong string) {
+func plantBug(t *testing.T, f *File, script, right, wrong string) {
 	t.Helper()
 	i := slices.IndexFunc(f.Scripts, func(x command.Script) bool { return x.Name == script })
 	source := &f.Scripts[i].Source
@@ -135,8 +135,8 @@ end)
 	}
 	files := load(t, path)
 	const stand = "local office = settle(self, name)\n  if office and office.leader ~= candidate then\n    return nil"
-	plant(t, files[0], "election.lua", stand, `if now() % 600 < 300 then error("refused", 0) end `+stand)
-	if r, text := config(effort.Pick[uint64](1, 3, 3)).run(t, files); !r.Passed {
+	plantBug(t, files[0], "election.lua", stand, `if now() % 600 < 300 then error("refused", 0) end `+stand)
+	if r, text := defaultConfig(effort.Pick[uint64](1, 3, 3)).run(t, files); !r.Passed {
 		t.Error(text)
 	}
 }
@@ -159,7 +159,7 @@ end)
 	if err := os.WriteFile(path, []byte(spec), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if r, text := config(1).run(t, load(t, path)); !r.Passed {
+	if r, text := defaultConfig(1).run(t, load(t, path)); !r.Passed {
 		t.Error(text)
 	}
 }
@@ -170,7 +170,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	f := load(t, filepath.Join(library, "lock_spec.lua"))[0]
 	tell := func(name string, seed uint64) string {
 		var story []string
-		p, err := config(1).runTest(t.Context(), f, name, seed, func(line string) { story = append(story, line) })
+		p, err := defaultConfig(1).runTest(t.Context(), f, name, seed, func(line string) { story = append(story, line) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -211,7 +211,7 @@ func TestDocs(t *testing.T) {
 			t.Fatal(err)
 		}
 		all += block[1]
-		if r, text := config(effort.Pick[uint64](1, 2, 4)).run(t, load(t, path)); !r.Passed {
+		if r, text := defaultConfig(effort.Pick[uint64](1, 2, 4)).run(t, load(t, path)); !r.Passed {
 			t.Errorf("%s\n%s", text, block[1])
 		}
 	}

@@ -25,10 +25,10 @@ var typoSites = []*regexp.Regexp{
 	regexp.MustCompile(`"(call):`),
 }
 
-// typos returns copies of source that each have one name misspelt, keyed by a description of the
-// change. Each name yields at most two copies: one for its first occurrence inside a t:fails call,
-// and one for its first occurrence elsewhere.
-func typos(source string) map[string]string {
+// misspeltVariants returns copies of source that each have one name misspelt, keyed by a
+// description of the change. Each name yields at most two copies: one for its first occurrence
+// inside a t:fails call, and one for its first occurrence elsewhere.
+func misspeltVariants(source string) map[string]string {
 	mutants, seen := map[string]string{}, map[string]bool{}
 	for _, site := range typoSites {
 		for _, m := range site.FindAllStringSubmatchIndex(source, -1) {
@@ -91,7 +91,7 @@ func TestTyposInExamples(t *testing.T) {
 		if err := f.choose(nil, nil, project{}); err != nil {
 			t.Fatal(err)
 		}
-		c := config(0)
+		c := defaultConfig(0)
 		c.Verbose = true
 		if !namedAsSpec(path) {
 			c.Nodes = 1 // a single node makes the many runs faster
@@ -112,7 +112,7 @@ func TestTyposInExamples(t *testing.T) {
 		if reported {
 			t.Fatalf("%s: %s", path, original)
 		}
-		mutants := typos(source)
+		mutants := misspeltVariants(source)
 		count += len(mutants)
 		for _, typo := range effort.Sample(slices.Sorted(maps.Keys(mutants)), 40, 5) {
 			if got, reported := behaviour(mutants[typo]); !reported && got != original {

@@ -18,7 +18,7 @@ test("killed", function(t) local n = t:leader() t:kill(n) t:restart(n) end)`,
 			t.Fatal(err)
 		}
 	}
-	r, text := config(2).run(t, load(t, dir))
+	r, text := defaultConfig(2).run(t, load(t, dir))
 	for _, want := range []string{"vault.lua:2:4: @private has no effect", "vault_spec.lua:1: t:restart has no effect"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("want %q once in\n%s", want, text)

@@ -4,7 +4,7 @@ import "testing"
 
 // Live queries work in specs, with and without faults.
 func TestLiveQueries(t *testing.T) {
-	if r, text := config(3).run(t, load(t, "testdata/watch/box_spec.lua")); !r.Passed {
+	if r, text := defaultConfig(3).run(t, load(t, "testdata/watch/box_spec.lua")); !r.Passed {
 		t.Error(text)
 	}
 }
@@ -12,7 +12,7 @@ func TestLiveQueries(t *testing.T) {
 // Some client-side methods of the built-in objects block, such as queue:take. They must wake up
 // promptly even for a user who may call the object's methods but not read its state.
 func TestHelpersWithMethodPermissions(t *testing.T) {
-	if r, text := config(0).run(t, load(t, "testdata/watch/helpers_spec.lua")); !r.Passed {
+	if r, text := defaultConfig(0).run(t, load(t, "testdata/watch/helpers_spec.lua")); !r.Passed {
 		t.Error(text)
 	}
 }

@@ -14,8 +14,8 @@ import (
 
 const seeds = 50
 
-// content reads a file directly, bypassing fault injection.
-func content(t *testing.T, path string) []byte {
+// readDirect reads a file directly, bypassing fault injection.
+func readDirect(t *testing.T, path string) []byte {
 	t.Helper()
 	f, err := persist.OSFS().Open(path)
 	if err != nil {
@@ -33,9 +33,9 @@ func content(t *testing.T, path string) []byte {
 	return b
 }
 
-// half sets up a file with unsynced changes: it writes and syncs two sectors of 'a', and then
-// overwrites both with 'b' without syncing.
-func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
+// newUnsyncedFile sets up a file with unsynced changes: it writes and syncs two sectors of 'a', and
+// then overwrites both with 'b' without syncing.
+func newUnsyncedFile(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
 	d := NewDisk(persist.OSFS(), seed)
@@ -56,8 +56,9 @@ func half(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	return d, f, path
 }
 
-// sectors describes the contents of each sector of a file, and fails the test if one is torn.
-func sectors(t *testing.T, b []byte) string {
+// describeSectors describes the contents of each sector of a file, and fails the test if one is
+// torn.
+func describeSectors(t *testing.T, b []byte) string {
 	t.Helper()
 	var s strings.Builder
 	for ; len(b) > 0; b = b[sectorBytes:] {
@@ -73,13 +74,13 @@ func sectors(t *testing.T, b []byte) string {
 func TestPowerCut(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(seeds) {
-		d, _, path := half(t, seed)
+		d, _, path := newUnsyncedFile(t, seed)
 		cut := false
 		d.PowerCut(func() { cut = true })
 		if !cut {
 			t.Fatal("the process does not end")
 		}
-		seen[sectors(t, content(t, path))]++
+		seen[describeSectors(t, readDirect(t, path))]++
 	}
 	if seen["aa"] == 0 || seen["bb"] == 0 || seen["ba"] == 0 || len(seen) != 3 {
 		t.Errorf("seen after power cuts: %v, want aa, bb and ba", seen)
@@ -91,7 +92,7 @@ func TestPowerCut(t *testing.T) {
 func TestPowerCutGrown(t *testing.T) {
 	sizes := map[int]int{}
 	for seed := range uint64(seeds) {
-		d, f, path := half(t, seed)
+		d, f, path := newUnsyncedFile(t, seed)
 		if err := f.Sync(); err != nil {
 			t.Fatal(err)
 		}
@@ -102,9 +103,9 @@ func TestPowerCutGrown(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.PowerCut(func() {})
-		b := content(t, path+"2")
+		b := readDirect(t, path+"2")
 		sizes[len(b)]++
-		if got := sectors(t, b[:2*sectorBytes]); got != "bb" {
+		if got := describeSectors(t, b[:2*sectorBytes]); got != "bb" {
 			t.Fatalf("seed %d: %s was synced, %s is there", seed, "bb", got)
 		}
 	}
@@ -116,12 +117,12 @@ func TestPowerCutGrown(t *testing.T) {
 func TestFailedSync(t *testing.T) {
 	lost := 0
 	for seed := range uint64(seeds) {
-		d, f, path := half(t, seed)
+		d, f, path := newUnsyncedFile(t, seed)
 		d.FailSyncs()
 		if err := f.Sync(); !errors.Is(err, syscall.EIO) {
 			t.Fatalf("%v, want EIO", err)
 		}
-		if sectors(t, content(t, path)) != "bb" {
+		if describeSectors(t, readDirect(t, path)) != "bb" {
 			lost++
 		}
 		if err := d.SyncDir(filepath.Dir(path)); !errors.Is(err, syscall.EIO) {
@@ -138,7 +139,7 @@ func TestFailedSync(t *testing.T) {
 }
 
 func TestFull(t *testing.T) {
-	d, f, path := half(t, 1)
+	d, f, path := newUnsyncedFile(t, 1)
 	d.Fill()
 	if n, err := f.WriteAt(bytes.Repeat([]byte("c"), 2*sectorBytes), sectorBytes); n != sectorBytes || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("%d bytes, %v, want the sector that has space, and ENOSPC", n, err)
@@ -149,7 +150,7 @@ func TestFull(t *testing.T) {
 	if _, err := d.Create(path + "2"); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("%v, want ENOSPC", err)
 	}
-	if got := sectors(t, content(t, path)); got != "bc" {
+	if got := describeSectors(t, readDirect(t, path)); got != "bc" {
 		t.Errorf("the file holds %s, want bc", got)
 	}
 	d.Heal()

@@ -17,8 +17,8 @@ import (
 
 const listing = `<ListBucketResult><Contents><Key>a.snap</Key></Contents></ListBucketResult>`
 
-// configure replaces all AWS settings by the given variables and files.
-func configure(t *testing.T, config, credentials string, variables ...string) {
+// setAWSConfig replaces all AWS settings by the given variables and files.
+func setAWSConfig(t *testing.T, config, credentials string, variables ...string) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")
@@ -120,7 +120,7 @@ SERVICE
 	} {
 		t.Run(variables, func(t *testing.T) {
 			for _, crlf := range []string{"\n", "\r\n"} {
-				configure(t, strings.ReplaceAll(config, "\n", crlf), credentials, append(strings.Fields(variables), "AWS_ENDPOINT_URL_STS="+mock.URL)...)
+				setAWSConfig(t, strings.ReplaceAll(config, "\n", crlf), credentials, append(strings.Fields(variables), "AWS_ENDPOINT_URL_STS="+mock.URL)...)
 				seen = nil
 				if _, err := openMock(t, mock).List(t.Context()); err != nil {
 					seen = append(seen, err.Error())
@@ -134,7 +134,7 @@ SERVICE
 }
 
 func TestBucketRegion(t *testing.T) {
-	configure(t, "", "")
+	setAWSConfig(t, "", "")
 	for region, want := range map[string]string{"eu-west-1": "", "cn-north-1": "cn-north-1", "us-gov-west-1": "us-gov-west-1"} {
 		if got := (settings{"region": region}).bucketRegion(); got != want {
 			t.Errorf("%s: %q", region, got)
@@ -184,7 +184,7 @@ func TestStalledTransfers(t *testing.T) {
 	}))
 	defer mock.Close()
 	defer close(end)
-	configure(t, "", "", "AWS_ENDPOINT_URL="+mock.URL, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret")
+	setAWSConfig(t, "", "", "AWS_ENDPOINT_URL="+mock.URL, "AWS_REGION=us-east-1", "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret")
 	s, ctx := openMock(t, mock), t.Context()
 	read := func(name string) ([]byte, error) {
 		r, _, err := s.Open(ctx, name)

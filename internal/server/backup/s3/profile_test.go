@@ -37,25 +37,25 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// portal is a fake AWS single sign-on portal. It is an HTTP transport that responds by itself,
-// without making a connection.
-type portal struct{}
+// fakeSSOPortal is a fake AWS single sign-on portal. It is an HTTP transport that responds by
+// itself, without making a connection.
+type fakeSSOPortal struct{}
 
-func (portal) RoundTrip(r *http.Request) (*http.Response, error) {
+func (fakeSSOPortal) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := fmt.Sprintf(`{"roleCredentials":{"accessKeyId":"%s","secretAccessKey":"%s","expiration":4102444800000}}`,
 		strings.ReplaceAll(r.URL.String(), "https://", ""), r.Header.Get("x-amz-sso_bearer_token"))
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-// resolved returns the endpoint and the credentials that a request would use, or the error.
+// resolveConfig returns the endpoint and the credentials that a request would use, or the error.
 // It makes no connection.
-func resolved() string {
+func resolveConfig() string {
 	client, err := newClient()
 	if err != nil {
 		return err.Error()
 	}
 	_, p, _ := selectProfile()
-	v, err := (&provider{endpoint: p.endpoint("s3")}).RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: portal{}}})
+	v, err := (&provider{endpoint: p.endpoint("s3")}).RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: fakeSSOPortal{}}})
 	if err != nil {
 		return err.Error()
 	}
@@ -100,13 +100,13 @@ func TestProfileFiles(t *testing.T) {
 		"SSO logged out": {"[default]\nsso_session = home\nsso_account_id = 1\nsso_role_name = r\n", "", "", "run 'aws sso login'"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			configure(t, c.config, c.credentials, strings.Fields(c.variables)...)
+			setAWSConfig(t, c.config, c.credentials, strings.Fields(c.variables)...)
 			t.Setenv("AWS_PROFILE", strings.ReplaceAll(os.Getenv("AWS_PROFILE"), "_", " "))
 			home := t.TempDir()
 			t.Setenv("HOME", home)
 			t.Setenv("USERPROFILE", home)
 			writeFile(t, filepath.Join(home, ".aws/sso/cache", fmt.Sprintf("%x.json", sha1.Sum([]byte("work")))), `{"accessToken":"token"}`)
-			got := resolved()
+			got := resolveConfig()
 			if isError := !strings.HasPrefix(c.want, "127.") && !strings.HasPrefix(c.want, "s3."); got != c.want && !(isError && strings.Contains(got, c.want)) {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
@@ -145,9 +145,9 @@ echo "{\"Version\": ${VERSION:-1}, \"AccessKeyId\": \"process\", \"SecretAccessK
 		`"HELPER" 'hunter2", "x'`: "expected JSON",
 	} {
 		// The profile also has static keys, over which credential_process must take precedence.
-		configure(t, "[profile shop.prod]\naws_access_key_id = id\naws_secret_access_key = s\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper),
+		setAWSConfig(t, "[profile shop.prod]\naws_access_key_id = id\naws_secret_access_key = s\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper),
 			"[shop]\naws_access_key_id = other\naws_secret_access_key = s\n", "AWS_PROFILE=shop.prod", "AWS_ENDPOINT_URL=http://127.0.0.1:1")
-		if got := resolved(); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
+		if got := resolveConfig(); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
@@ -179,7 +179,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	config := func(endpoint, id string) string {
 		return fmt.Sprintf("[default]\nregion = x\nendpoint_url = %s\naws_access_key_id = %s\naws_secret_access_key = s\n", endpoint, id)
 	}
-	configure(t, config(mock.URL, "first"), "")
+	setAWSConfig(t, config(mock.URL, "first"), "")
 	s := openMock(t, mock)
 	for _, id := range []string{"first", "second"} {
 		writeFile(t, os.Getenv("AWS_CONFIG_FILE"), config(mock.URL, id))
