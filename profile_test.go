@@ -23,8 +23,8 @@ func BenchmarkProfile(b *testing.B) {
 	addrs := wiretest.Addrs(b, 3)
 	var last *syncsh.Node
 	for i, addr := range addrs {
-		last = start(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
-			Library: []string{"counter"}, Scripts: lua("methods.lua", string(methods))})
+		last = startNode(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
+			Library: []string{"counter"}, Scripts: luaFiles("methods.lua", string(methods))})
 	}
 	// Getting a client waits until the node has deployed its scripts.
 	clientOf(b, last)

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func lua(files ...string) fstest.MapFS {
+func luaFiles(files ...string) fstest.MapFS {
 	fs := fstest.MapFS{}
 	for i := 0; i < len(files); i += 2 {
 		fs[files[i]] = &fstest.MapFile{Data: []byte(files[i+1])}
@@ -32,7 +32,7 @@ func lua(files ...string) fstest.MapFS {
 	return fs
 }
 
-func start(t testing.TB, cfg syncsh.Config) *syncsh.Node {
+func startNode(t testing.TB, cfg syncsh.Config) *syncsh.Node {
 	t.Helper()
 	n, err := syncsh.Start(t.Context(), cfg)
 	if err != nil {
@@ -57,7 +57,7 @@ func clientOf(t testing.TB, n *syncsh.Node) *client.Client {
 	return c
 }
 
-func want(t *testing.T, want string) func([]any, error) {
+func resultChecker(t *testing.T, want string) func([]any, error) {
 	return func(got []any, err error) {
 		t.Helper()
 		if err != nil || fmt.Sprint(got...) != want {
@@ -70,7 +70,7 @@ func TestThreeNodes(t *testing.T) {
 	ctx, addrs := t.Context(), wiretest.Addrs(t, 3)
 	var nodes []*syncsh.Node
 	for i, addr := range addrs {
-		nodes = append(nodes, start(t, syncsh.Config{Name: fmt.Sprint("n", i), Dir: t.TempDir(), Addr: addr, Join: addrs, Expect: 3, Library: []string{"counter"}}))
+		nodes = append(nodes, startNode(t, syncsh.Config{Name: fmt.Sprint("n", i), Dir: t.TempDir(), Addr: addr, Join: addrs, Expect: 3, Library: []string{"counter"}}))
 		if i == 0 {
 			soon, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 			defer cancel()
@@ -80,7 +80,7 @@ func TestThreeNodes(t *testing.T) {
 		}
 	}
 	for i, n := range nodes {
-		want(t, fmt.Sprint(i+1))(clientOf(t, n).Call(ctx, "counter", "inc"))
+		resultChecker(t, fmt.Sprint(i+1))(clientOf(t, n).Call(ctx, "counter", "inc"))
 	}
 	var s *client.Status
 	for end := time.Now().Add(wiretest.Patience); s == nil || s.Tolerates != 1; time.Sleep(20 * time.Millisecond) {
@@ -111,7 +111,7 @@ func TestThreeNodes(t *testing.T) {
 		t.Errorf("after Shutdown: %v", err)
 	}
 	c := clientOf(t, nodes[(lost+1)%3])
-	want(t, "4")(c.Call(ctx, "counter", "inc"))
+	resultChecker(t, "4")(c.Call(ctx, "counter", "inc"))
 	if own, err := c.NodeStatus(ctx); err != nil || own.Addr != addrs[(lost+1)%3] {
 		t.Errorf("the client has left its node: %+v, %v", own, err)
 	}
@@ -120,21 +120,21 @@ func TestThreeNodes(t *testing.T) {
 func TestScriptsAndRestart(t *testing.T) {
 	cfg := syncsh.Config{Dir: t.TempDir()}
 	for _, step := range []struct{ price, want string }{{"1", "2"}, {"5", "10"}} {
-		cfg.Scripts = lua(
+		cfg.Scripts = luaFiles(
 			"app/lua/price.lua", `local tax = require("lib.tax") local P = object "price" function P.query:get() return tax.add(`+step.price+`) end`,
 			"app/lua/lib/tax.lua", `return {add = function(n) return 2 * n end}`,
 			"app/lua/price_spec.lua", `describe("price")`,
 			"app/lua/types/syncsh.lua", "---@meta\nfunction now() end")
-		n := start(t, cfg)
+		n := startNode(t, cfg)
 		// Closing one client of a node must not affect the client that is created next.
 		clientOf(t, n).Close()
-		want(t, step.want)(clientOf(t, n).Query(t.Context(), "price", "get"))
+		resultChecker(t, step.want)(clientOf(t, n).Query(t.Context(), "price", "get"))
 		if err := n.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	cfg.Scripts = lua("price.lua", `local P = object("price", {version = 2}) function P:migrate() error("no way") end`)
-	if _, err := start(t, cfg).Client(t.Context()); client.CodeOf(err) != client.CodeScript || !strings.Contains(err.Error(), "Config.Scripts") {
+	cfg.Scripts = luaFiles("price.lua", `local P = object("price", {version = 2}) function P:migrate() error("no way") end`)
+	if _, err := startNode(t, cfg).Client(t.Context()); client.CodeOf(err) != client.CodeScript || !strings.Contains(err.Error(), "Config.Scripts") {
 		t.Errorf("a deploy that fails: %v", err)
 	}
 }
@@ -164,14 +164,14 @@ func dial(t *testing.T, n *syncsh.Node) *client.Client {
 }
 
 func TestReadyAfterScripts(t *testing.T) {
-	slow := lua("a.lua", `local A = object "a" function A:init() for i = 1, 200000 do self.n = i end end function A.query:get() return 1 end`)
-	c := dial(t, start(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: slow}))
+	slow := luaFiles("a.lua", `local A = object "a" function A:init() for i = 1, 200000 do self.n = i end end function A.query:get() return 1 end`)
+	c := dial(t, startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: slow}))
 	awaitStatus(t, c, (*client.NodeStatus).Ready)
-	want(t, "1")(c.Reading(client.Stale).Query(t.Context(), "a", "get"))
+	resultChecker(t, "1")(c.Reading(client.Stale).Query(t.Context(), "a", "get"))
 }
 
 func TestFailedScriptRaisesAlarm(t *testing.T) {
-	c := dial(t, start(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: lua("a.lua", `local A = object "a" function A:init() error("no way") end`)}))
+	c := dial(t, startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: luaFiles("a.lua", `local A = object "a" function A:init() error("no way") end`)}))
 	if s := awaitStatus(t, c, (*client.NodeStatus).Ready); len(s.Alarms) != 1 || s.Alarms[0].Name != "startup_failed" || !strings.Contains(s.Alarms[0].Text, "no way") {
 		t.Fatalf("alarms: %v", s.Alarms)
 	}
@@ -182,7 +182,7 @@ func TestFailedScriptRaisesAlarm(t *testing.T) {
 }
 
 func TestBackups(t *testing.T) {
-	c := clientOf(t, start(t, syncsh.Config{Library: []string{"counter"}, BackupTo: t.TempDir(), BackupEvery: time.Second}))
+	c := clientOf(t, startNode(t, syncsh.Config{Library: []string{"counter"}, BackupTo: t.TempDir(), BackupEvery: time.Second}))
 	s := awaitStatus(t, c, func(s *client.NodeStatus) bool { return s.Backup != nil && s.Backup.Verified })
 	if _, err := persist.CheckSnapshotFile(s.Backup.Location, nil); err != nil {
 		t.Error(err)
@@ -197,7 +197,7 @@ func TestDoubtfulBackupDestinations(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		var log strings.Builder
-		n := start(t, syncsh.Config{Dir: "data", BackupTo: to, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		n := startNode(t, syncsh.Config{Dir: "data", BackupTo: to, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		if err := n.Shutdown(t.Context()); err != nil || !strings.Contains(log.String(), want) {
 			t.Errorf("%s: %v; want %q in\n%s", to, err, want, &log)
 		}
@@ -207,7 +207,7 @@ func TestDoubtfulBackupDestinations(t *testing.T) {
 func TestLintWarningsAreReported(t *testing.T) {
 	const source = "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end"
 	var log strings.Builder
-	n := start(t, syncsh.Config{Scripts: lua("vault.lua", source), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	n := startNode(t, syncsh.Config{Scripts: luaFiles("vault.lua", source), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	c, err := n.Client(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -238,9 +238,9 @@ func TestErrorsNameFields(t *testing.T) {
 		"set Config.KeyFile":                     {Addr: "0.0.0.0:0"},
 		"Config.KeyFile: key file":               {KeyFile: "missing"},
 		"Config.Library":                         {Library: []string{"countr"}},
-		"Config.Scripts: contains no *.lua":      {Scripts: lua()},
-		"Config.Scripts: a.lua:1:":               {Scripts: lua("a.lua", "local = 1")},
-		"Config.Scripts: two scripts are named ": {Scripts: lua("kv.lua", `object "mine"`), Library: []string{"kv"}},
+		"Config.Scripts: contains no *.lua":      {Scripts: luaFiles()},
+		"Config.Scripts: a.lua:1:":               {Scripts: luaFiles("a.lua", "local = 1")},
+		"Config.Scripts: two scripts are named ": {Scripts: luaFiles("kv.lua", `object "mine"`), Library: []string{"kv"}},
 	} {
 		if _, err := syncsh.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), field) || strings.Contains(err.Error(), " --") && cfg.Library == nil {
 			t.Errorf("%v, want %s", err, field)
@@ -269,16 +269,16 @@ func TestStartHonoursItsContext(t *testing.T) {
 	}
 	cfg.Join, cfg.Expect = nil, 1
 	// The failed Start must have released its port and directory, so a new node can use them.
-	clientOf(t, start(t, cfg))
+	clientOf(t, startNode(t, cfg))
 }
 
 // A stale read through an in-process client sees every call that the same node has acknowledged.
 func TestStaleReadsInProcess(t *testing.T) {
-	c := clientOf(t, start(t, syncsh.Config{Library: []string{"counter"}}))
+	c := clientOf(t, startNode(t, syncsh.Config{Library: []string{"counter"}}))
 	for i := range 200 {
-		want(t, fmt.Sprint(i+1))(c.Call(t.Context(), "counter", "inc"))
+		resultChecker(t, fmt.Sprint(i+1))(c.Call(t.Context(), "counter", "inc"))
 		for range 3 {
-			want(t, fmt.Sprint(i+1))(c.Reading(client.Stale).Query(t.Context(), "counter", "get"))
+			resultChecker(t, fmt.Sprint(i+1))(c.Reading(client.Stale).Query(t.Context(), "counter", "get"))
 		}
 	}
 	s, err := c.StatusWithCalls(t.Context())
@@ -290,7 +290,7 @@ func TestStaleReadsInProcess(t *testing.T) {
 // BenchmarkStaleRead compares a stale read through an in-process client with one over a loopback
 // connection.
 func BenchmarkStaleRead(b *testing.B) {
-	n := start(b, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}})
+	n := startNode(b, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}})
 	embedded := clientOf(b, n)
 	remote, err := client.Dial(b.Context(), client.Config{Addrs: []string{n.Addr()}})
 	if err != nil {

@@ -16,9 +16,9 @@ function W.query:query() return (select(2, caller())) end`
 
 var callWho = command.AppendCall(nil, 0, 0, "who", "call", nil)
 
-// acting applies cmd on behalf of the person called name, and returns the formatted result. The
-// command's sender is the given user, or a cluster member if that parameter is empty.
-func (r *rig) acting(user, name string, cmd []byte) string {
+// applyOnBehalfOf applies cmd on behalf of the person called name, and returns the formatted
+// result. The command's sender is the given user, or a cluster member if that parameter is empty.
+func (r *rig) applyOnBehalfOf(user, name string, cmd []byte) string {
 	r.t.Helper()
 	by := command.Sender{As: name}
 	if user != "" {
@@ -53,7 +53,7 @@ func TestActing(t *testing.T) {
 		{"", "anna", command.AppendExec(nil, "return who:call()", nil), "anna"},
 		{"app", "shop:anna", command.AppendCall(nil, 0, 0, "who", "arm", nil), ""},
 	} {
-		if got := r.acting(c.user, c.name, c.cmd); got != c.want {
+		if got := r.applyOnBehalfOf(c.user, c.name, c.cmd); got != c.want {
 			t.Errorf("%q as %q: got %s, want %s", c.user, c.name, got, c.want)
 		}
 	}
@@ -96,14 +96,14 @@ func TestRetryUnderAnotherName(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("who.lua", whoScript)
 	call := command.AppendIn(nil, callWho, command.OpenedSession(r.apply(command.AppendOpen(nil))[0]), 1, 0)
-	r.acting("", "anna", call)
+	r.applyOnBehalfOf("", "anna", call)
 	r.m = restored(t, r.m)
-	for _, got := range []string{r.acting("", "ben", call), show(r.apply(call)[0])} {
+	for _, got := range []string{r.applyOnBehalfOf("", "ben", call), show(r.apply(call)[0])} {
 		if !strings.HasPrefix(got, "mismatch") {
 			t.Errorf("got %s, want a mismatch", got)
 		}
 	}
-	if got := r.acting("", "anna", call); got != "anna" {
+	if got := r.applyOnBehalfOf("", "anna", call); got != "anna" {
 		t.Errorf("the retry got %s", got)
 	}
 }
@@ -116,7 +116,7 @@ func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	r.mustDeploy("who.lua", whoScript)
 	r.apply(setUser("app", 1, "call:other"))
 	login := (*r.m.Users())["app"].Login()
-	session := command.OpenedSession(r.apply(r.as("app", command.AppendOpen(nil)))[0])
+	session := command.OpenedSession(r.apply(r.wrapAsUser("app", command.AppendOpen(nil)))[0])
 	catalog := func(ask command.CatalogQuery) (command.CatalogResult, error) {
 		v := r.m.Publish()
 		defer v.Release()
@@ -149,7 +149,7 @@ func TestActingInEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	r.apply(command.AppendUpgrade(nil, 3), setUser("app", 1, "call"))
 	for _, c := range [][2]string{
-		{r.acting("", "anna", callWho), "bad_argument: unreadable command: command kind 10 with 4 fields"},
+		{r.applyOnBehalfOf("", "anna", callWho), "bad_argument: unreadable command: command kind 10 with 4 fields"},
 		{show(r.apply(setUser("app", 1, "as:*"))[0]), `bad_argument: right "as": want read, call, deploy or admin`},
 		{show(r.apply(permit("app", "read"))[0]), "bad_argument: user app: keys of 0 and 0 bytes, want 32"},
 		{show(r.apply(permit("ben", "read"))[0]), "bad_argument: user ben: keys of 0 and 0 bytes, want 32"},

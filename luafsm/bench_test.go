@@ -58,8 +58,8 @@ func (r *rig) run(batches [][]byte) (longest time.Duration) {
 	return longest
 }
 
-// cpu returns the process's CPU time, which is more reliable than wall time on a shared host.
-func cpu() time.Duration {
+// cpuTime returns the process's CPU time, which is more reliable than wall time on a shared host.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -72,13 +72,13 @@ func cpu() time.Duration {
 func BenchmarkMillion(b *testing.B) {
 	r, again, size := filledKV(b)
 	b.Run("set", func(b *testing.B) {
-		start := cpu()
+		start := cpuTime()
 		n := 0
 		for b.Loop() {
 			r.run(again[:100])
 			n += 100_000
 		}
-		b.ReportMetric(float64((cpu()-start).Nanoseconds())/float64(n), "cpu-ns/set")
+		b.ReportMetric(float64((cpuTime()-start).Nanoseconds())/float64(n), "cpu-ns/set")
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/set")
 		b.ReportMetric(size, "B/entry")
 	})
@@ -109,15 +109,15 @@ func BenchmarkMillion(b *testing.B) {
 	}
 	b.Run("setWhileDumping", func(b *testing.B) {
 		for b.Loop() {
-			whileDumping(b, r, single)
+			benchWhileDumping(b, r, single)
 		}
 	})
 }
 
-// whileDumping measures the write rate while a snapshot is being taken, and compares it with the
+// benchWhileDumping measures the write rate while a snapshot is being taken, and compares it with the
 // rate of the same number of writes afterwards. Each log entry has one command, so that stalls are
 // measured per call.
-func whileDumping(b *testing.B, r *rig, single [][]byte) {
+func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 	const rounds = 15
 	var res Results
 	next := 0
@@ -148,7 +148,7 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 		go func() {
 			defer close(done)
 			defer v.Release()
-			if err := v.Dump(yielding{}); err != nil {
+			if err := v.Dump(yieldingWriter{}); err != nil {
 				b.Error(err)
 			}
 		}()
@@ -173,10 +173,10 @@ func whileDumping(b *testing.B, r *rig, single [][]byte) {
 	b.ReportMetric(float64(publish.Nanoseconds())/1000, "µs-publish")
 }
 
-// yielding discards its input and yields to other goroutines, as the snapshot writer does.
-type yielding struct{}
+// yieldingWriter discards its input and yields to other goroutines, as the snapshot writer does.
+type yieldingWriter struct{}
 
-func (yielding) Write(p []byte) (int, error) {
+func (yieldingWriter) Write(p []byte) (int, error) {
 	runtime.Gosched()
 	return len(p), nil
 }

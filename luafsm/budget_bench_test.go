@@ -45,7 +45,7 @@ end`
 
 // longKeySpenders are loops that are expensive only if a table's keys are long. The loop here
 // switches a table between its compact and tree representations, which visits all its keys.
-var longKeySpenders = []spender{
+var longKeySpenders = []costlyLoop{
 	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 }
 
@@ -65,12 +65,12 @@ func BenchmarkSpendBudget(b *testing.B) {
 		}
 		for _, s := range loops {
 			b.Run(where+"/"+s.name, func(b *testing.B) {
-				r, cmd := spenderIn(b, where, s.body)
-				start := cpu()
+				r, cmd := newCostlyLoopRig(b, where, s.body)
+				start := cpuTime()
 				for b.Loop() {
 					r.apply(cmd)
 				}
-				took := (cpu() - start) / time.Duration(b.N)
+				took := (cpuTime() - start) / time.Duration(b.N)
 				b.ReportMetric(took.Seconds()*1000, "cpu-ms/call")
 				switch {
 				case where == "plain":
@@ -86,9 +86,10 @@ func BenchmarkSpendBudget(b *testing.B) {
 	}
 }
 
-// spenderIn returns a rig, and a command that runs the given loop. The parameter "where" selects
-// the conditions, such as "plain", "pcalls" or "long keys". The command has already been run once.
-func spenderIn(b *testing.B, where, body string) (*rig, []byte) {
+// newCostlyLoopRig returns a rig, and a command that runs the given loop. The parameter "where"
+// selects the conditions, such as "plain", "pcalls" or "long keys". The command has already been
+// run once.
+func newCostlyLoopRig(b *testing.B, where, body string) (*rig, []byte) {
 	r := newRig(b)
 	if where == "long keys" {
 		body = strings.NewReplacer("local t = {", "local t = beside{", "local t, i = {", "local t, i = beside{").Replace(body)

@@ -11,14 +11,14 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-type spender struct {
+type costlyLoop struct {
 	name, body string
 	ends       bool // whether the body finishes within the budget
 }
 
 // spenders are loops that run until a call's budget is exhausted. They show the worst-case cost of
 // a call.
-var spenders = []spender{
+var spenders = []costlyLoop{
 	{"empty", `while true do end`, false},
 	{"tables", `local t while true do t = {} end`, false},
 	{"write", `while true do self.n = self.n + 1 end`, false},
@@ -86,9 +86,9 @@ var spenders = []spender{
 	{"long key of a string", `local s, k = "x", ("x"):rep(16e6) while true do local f = s[k] end`, false},
 	{"ipairs", `local t = {1, 2, 3, 4, 5, 6, 7, 8} while true do for i, v in ipairs(t) do end end`, false},
 	{"index function", `local t = setmetatable({}, {__index = function(t, k) return k end}) while true do local x = t.a end`, false},
-	{"index chain", chain("__index", `while true do local x = t.a end`), false},
-	{"newindex chain", chain("__newindex", `while true do t.a = nil end`), false},
-	{"gsub chain", chain("__index", `local s = ("a"):rep(1e5) while true do s:gsub("a", t) end`), false},
+	{"index chain", withTableChain("__index", `while true do local x = t.a end`), false},
+	{"newindex chain", withTableChain("__newindex", `while true do t.a = nil end`), false},
+	{"gsub chain", withTableChain("__index", `local s = ("a"):rep(1e5) while true do s:gsub("a", t) end`), false},
 	{"setmetatable", `local m = {} while true do setmetatable({}, m) end`, false},
 	{"unpack", `local t = {} for i = 1, 100 do t[i] = i end while true do local a = unpack(t) end`, false},
 	{"varargs", `local function f(...) return ... end local t = {} for i = 1, 5000 do t[i] = i end while true do local a = f(f(f(unpack(t)))) end`, false},
@@ -128,9 +128,9 @@ var spenders = []spender{
 	{"tonumber of the smallest", `while true do tonumber("2.4703282292062327208299439634110686182e-324") end`, false},
 	{"json of the smallest", `while true do json.decode("2.4703282292062327208299439634110686182e-320") end`, false},
 	{"closures kept", `local last while true do local a, b, c, d, e, f, g, h, i, j = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 local p = last last = function() return p, a, b, c, d, e, f, g, h, i, j end end`, false},
-	{"closures of many", manyShared(55, `while true do %s local p = last last = function() return p, %s end end`), false},
-	{"closures below", manyShared(48, `local function deep(n) %s last = function() return %s end if n > 0 then deep(n - 1) return 1 end local function g() end while true do g() end end deep(3)`), false},
-	{"closures in the depth", manyShared(48, `local function deep(n) %s last = function() return %s end if n > 0 then deep(n - 1) return 1 end while true do local x, y, z last = function() return x, y, z end end end deep(3)`), false},
+	{"closures of many", manyLocals(55, `while true do %s local p = last last = function() return p, %s end end`), false},
+	{"closures below", manyLocals(48, `local function deep(n) %s last = function() return %s end if n > 0 then deep(n - 1) return 1 end local function g() end while true do g() end end deep(3)`), false},
+	{"closures in the depth", manyLocals(48, `local function deep(n) %s last = function() return %s end if n > 0 then deep(n - 1) return 1 end while true do local x, y, z last = function() return x, y, z end end end deep(3)`), false},
 	{"iterators kept", `local t, i = {}, 0 while true do i = i + 1 t[i] = ("x"):gmatch("y") end`, false},
 	{"iterators of pairs kept", `local t, i = {}, 0 while true do i = i + 1 t[i] = pairs(t) end`, false},
 	{"hole", `local t = {} for i = 1, 30000 do t[i] = 1 end while true do t[2] = nil t[2] = 1 end`, false},
@@ -167,9 +167,9 @@ var spenders = []spender{
 // longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
-// manyShared returns Lua code that uses n local variables. body is a format string with two verbs:
+// manyLocals returns Lua code that uses n local variables. body is a format string with two verbs:
 // the first is replaced by the variables' declaration, and the second by the list of their names.
-func manyShared(n int, body string) string {
+func manyLocals(n int, body string) string {
 	names := make([]string, n)
 	for i := range names {
 		names[i] = "a" + strconv.Itoa(i)
@@ -191,8 +191,8 @@ const (
 func TestSpendBudget(t *testing.T) {
 	for _, s := range effort.Sample(spenders, 24, 4) {
 		r, twin := newRig(t), newRig(t)
-		r.mustDeploy("t.lua", wrap(s.body))
-		twin.mustDeploy("t.lua", wrap(s.body))
+		r.mustDeploy("t.lua", scriptWithBody(s.body))
+		twin.mustDeploy("t.lua", scriptWithBody(s.body))
 		before := r.m.Charged()
 		var start, end runtime.MemStats
 		runtime.ReadMemStats(&start)

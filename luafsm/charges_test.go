@@ -47,18 +47,18 @@ func TestCharges(t *testing.T) {
 		{"numbers that become text", `local n = 0.5 for i = 1, 1000 do local x = n .. n .. n .. n end`, 1000 * 4 * luastd.TextSteps / 2},
 		{"numbers as texts", `local n = 0.5 for i = 1, 1000 do string.len(n) end`, 1000 * (luastd.TextSteps + 3)},
 		{"metamethod", `local t = setmetatable({}, {__index = rawequal}) for i = 1, 1000 do local x = t[i] end`, 1000 * (luastd.CallSteps + 2)},
-		{"insert before long strings", longStrings(`for i = 1, 10 do table.insert(self, 1, 0) end`), 10 * 20 * 16000 / bytesPerStep},
-		{"remove before long strings", longStrings(`table.insert(self, 1, 0) for i = 1, 10 do table.remove(self, 1) table.insert(self, 1, 0) end`), 20 * 20 * 16000 / bytesPerStep},
-		{"hole before long strings", longStrings(`table.insert(self, 1, nil)`), 20 * 16000 / bytesPerStep},
-		{"sort of long strings", longStrings(`table.sort(self, function() return false end)`), 20 * 2 * 16000 / bytesPerStep},
+		{"insert before long strings", withLongStrings(`for i = 1, 10 do table.insert(self, 1, 0) end`), 10 * 20 * 16000 / bytesPerStep},
+		{"remove before long strings", withLongStrings(`table.insert(self, 1, 0) for i = 1, 10 do table.remove(self, 1) table.insert(self, 1, 0) end`), 20 * 20 * 16000 / bytesPerStep},
+		{"hole before long strings", withLongStrings(`table.insert(self, 1, nil)`), 20 * 16000 / bytesPerStep},
+		{"sort of long strings", withLongStrings(`table.sort(self, function() return false end)`), 20 * 2 * 16000 / bytesPerStep},
 		{"error", `local s = ("x"):rep(16000) for i = 1, 100 do pcall(function() error(s) end) end`, 100 * (16000/bytesPerStep + pcallErrorSteps + 5)},
 		{"refused argument", `local s = {("x"):rep(16000), print} for i = 1, 100 do pcall(emit, "x", s) end`, 100 * (16000/bytesPerStep + pcallErrorSteps + eventSteps)},
 		{"lookups", `local t = {} for i = 1, 1000 do local x = t.a t.a = nil x = #t end`, 1000 * (4 + 3*lookupSteps)},
 		{"tables as keys", `local t = {} for i = 1, 1000 do t[{}] = 1 end`, 1000 * (3 + tableSteps + lookupSteps + 4)},
-		{"index chain", chain("__index", `for i = 1, 1000 do local x = t.a end`), 1000 * (14*metaSteps + 2)},
-		{"newindex chain", chain("__newindex", `for i = 1, 1000 do t.a = nil end`), 1000 * (14*metaSteps + 2)},
-		{"gsub chain", chain("__index", `(("a"):rep(1000)):gsub("a", t)`), 1000 * 14 * metaSteps},
-		{"long key in a chain", chain("__index", `local k = ("x"):rep(3200) local x = t[k]`), 15 * 100},
+		{"index chain", withTableChain("__index", `for i = 1, 1000 do local x = t.a end`), 1000 * (14*metaSteps + 2)},
+		{"newindex chain", withTableChain("__newindex", `for i = 1, 1000 do t.a = nil end`), 1000 * (14*metaSteps + 2)},
+		{"gsub chain", withTableChain("__index", `(("a"):rep(1000)):gsub("a", t)`), 1000 * 14 * metaSteps},
+		{"long key in a chain", withTableChain("__index", `local k = ("x"):rep(3200) local x = t[k]`), 15 * 100},
 		{"json of the smallest", `json.decode("5e-324")`, 400},
 		{"long pattern of find", `local p = ("x"):rep(16000) .. "." for i = 1, 10 do (""):find(p) end`, 10 * 16000 / 8},
 		{"patterns", `local s = "x" for i = 1, 1000 do s:find("^y") s:match("^y") s:gsub("^y", "") end`, 1000 * 3 * (12 + 5)},
@@ -66,28 +66,28 @@ func TestCharges(t *testing.T) {
 		{"long key of a definition", `local k = ("x"):rep(16000) for i = 1, 10 do local f = T[k] f = T.query[k] end`, 20 * 16000 / compareBytes},
 		{"ipairs", `local t = {} for i = 1, 1000 do t[i] = i end for i, v in ipairs(t) do end`, 1000 * (4 + lookupSteps)},
 	} {
-		if got := charged(t, c.name, c.body); got.Steps < c.steps {
+		if got := chargesFor(t, c.name, c.body); got.Steps < c.steps {
 			t.Errorf("%s: %d steps were charged, not %d", c.name, got.Steps, c.steps)
 		}
 	}
 }
 
-// longStrings prefixes body with code that stores 20 strings of 16000 bytes in the state.
-func longStrings(body string) string {
+// withLongStrings prefixes body with code that stores 20 strings of 16000 bytes in the state.
+func withLongStrings(body string) string {
 	return `local a = ("x"):rep(16000) for i = 1, 20 do self[i] = a end ` + body
 }
 
-// chain prefixes body with code that makes the variable t the head of a chain of 14 tables. Each
-// table is linked to the next by the metamethod named by event, such as "__index".
-func chain(event, body string) string {
+// withTableChain prefixes body with code that makes the variable t the head of a chain of 14
+// tables. Each table is linked to the next by the metamethod named by event, such as "__index".
+func withTableChain(event, body string) string {
 	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + event + " = t}) end " + body
 }
 
-// charged returns the charges for a call that runs body.
-func charged(t *testing.T, name, body string) Charges {
+// chargesFor returns the charges for a call that runs body.
+func chargesFor(t *testing.T, name, body string) Charges {
 	t.Helper()
 	r := newRig(t)
-	r.mustDeploy("t.lua", wrap(body))
+	r.mustDeploy("t.lua", scriptWithBody(body))
 	before := r.m.Charged()
 	if res := r.call("t", "run"); res.Code != command.CodeOK {
 		t.Errorf("%s: %.200s", name, show(res))
@@ -116,7 +116,7 @@ func TestClosuresAreCharged(t *testing.T) {
 		{"gmatch", `for i = 1, 10 do ("x"):gmatch("y") end`, 10 * luastd.GmatchBytes},
 		{"pairs", `local t = {} for i = 1, 10 do pairs(t) end`, 11 * tableBytes},
 	} {
-		if got := charged(t, c.name, "local a, b, c "+c.body); got.Bytes != c.bytes {
+		if got := chargesFor(t, c.name, "local a, b, c "+c.body); got.Bytes != c.bytes {
 			t.Errorf("%s: %d bytes were charged, not %d", c.name, got.Bytes, c.bytes)
 		}
 	}
@@ -136,7 +136,7 @@ func TestFunctionDefinitions(t *testing.T) {
 		{`local self = 1 local t = {} function t:f() return self == t end function t.g() return self end return t:f(), t.g()`, "true 1"},
 	} {
 		r := newRig(t)
-		r.mustDeploy("t.lua", wrap(c.body))
+		r.mustDeploy("t.lua", scriptWithBody(c.body))
 		if got := show(r.call("t", "run")); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.body, got, c.want)
 		}
@@ -151,7 +151,7 @@ func TestOpenVariablesAreBounded(t *testing.T) {
 		want  string
 	}{{3, "196"}, {4, "budget: t.lua:4: too many variables are shared with functions"}} {
 		r := newRig(t)
-		r.mustDeploy("t.lua", wrap(manyShared(49, `local deep deep = function(n) %s last = function() return %s end if n == 1 then return 49 end return 49 + deep(n - 1) end return deep(`)+strconv.Itoa(c.depth+1)+`)`))
+		r.mustDeploy("t.lua", scriptWithBody(manyLocals(49, `local deep deep = function(n) %s last = function() return %s end if n == 1 then return 49 end return 49 + deep(n - 1) end return deep(`)+strconv.Itoa(c.depth+1)+`)`))
 		if got := show(r.call("t", "run")); got != c.want {
 			t.Errorf("depth %d: %s", c.depth, got)
 		}
@@ -268,7 +268,7 @@ function T.replicated:cancel(id) cancel(id) error("no") end`)
 func TestFreshTablesAreCharged(t *testing.T) {
 	r, twin := newRig(t), newRig(t)
 	for _, r := range []*rig{r, twin} {
-		r.mustDeploy("t.lua", wrap(`local a = {} for i = 1, 60000 do a[i] = {} end self.a = a`))
+		r.mustDeploy("t.lua", scriptWithBody(`local a = {} for i = 1, 60000 do a[i] = {} end self.a = a`))
 	}
 	if got := show(r.call("t", "run")); got != "budget: t:run: instruction limit reached" {
 		t.Errorf("got %s", got)

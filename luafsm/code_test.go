@@ -20,8 +20,8 @@ function T.query:sink() local function f() return 1 + f() end return f() end
 function T.query:get() return self.x, add(1) end
 `
 
-// large returns a script of n functions that is slow to compile.
-func large(n int) string {
+// largeScript returns a script of n functions that is slow to compile.
+func largeScript(n int) string {
 	return strings.Repeat("do local _ = function(a) local x = a + 1 return x * a - 2 .. 'y' end end\n", n)
 }
 
@@ -59,7 +59,7 @@ func TestOverflowIsCheap(t *testing.T) {
 		r := newRig(t)
 		r.mustDeploy("t.lua", codeScript)
 		for i := range extra {
-			r.mustDeploy(fmt.Sprintf("l%d.lua", i), large(500))
+			r.mustDeploy(fmt.Sprintf("l%d.lua", i), largeScript(500))
 		}
 		r.call("t", "deep")
 		var before, after runtime.MemStats
@@ -113,7 +113,7 @@ func TestDeployIsCharged(t *testing.T) {
 		r.mustDeploy(name, source)
 		return r.m.Charged().Steps - before
 	}
-	if n := deploy("a.lua", large(500)); n < 500*24*tokenSteps {
+	if n := deploy("a.lua", largeScript(500)); n < 500*24*tokenSteps {
 		t.Errorf("12,000 tokens are charged %d steps", n)
 	}
 	if n := deploy("b.lua", strings.Repeat("--\n", 80_000)); n < 100_000 {
@@ -124,7 +124,7 @@ func TestDeployIsCharged(t *testing.T) {
 	}
 	var list []command.Script
 	for i := range 10 {
-		list = append(list, command.Script{Name: fmt.Sprintf("l%d.lua", i), Source: large(1900)})
+		list = append(list, command.Script{Name: fmt.Sprintf("l%d.lua", i), Source: largeScript(1900)})
 	}
 	r.expect("too much at once", show(r.apply(command.AppendDeploy(nil, 0, 0, list))[0]), "budget: instruction limit reached")
 	for i := range 40 {

@@ -468,12 +468,12 @@ function T.replicated:spin() self:all() while true do end end
 		{"garbage", []byte{0xc1}, "bad_argument: "},
 	} {
 		for _, ahead := range []int64{0, 10_000_000, -10_000_000} {
-			before, state := wholeMachine(r.m), dump()
+			before, state := describeMachine(r.m), dump()
 			got := show(decodeResult(t, r.m.DryRun(c.cmd, r.clock+ahead, nil)))
 			if !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s, %d ms ahead: %s, want %s", c.name, ahead, got, c.want)
 			}
-			if after := wholeMachine(r.m); after != before {
+			if after := describeMachine(r.m); after != before {
 				t.Errorf("%s, %d ms ahead:\nbefore %s\nafter  %s", c.name, ahead, before, after)
 			}
 			if dump() != state {

@@ -85,9 +85,9 @@ func runDoc(t testing.TB, page string) *docRun {
 		d.out = append(d.out, line)
 		switch lang := strings.TrimPrefix(line, "```"); lang {
 		case "lua":
-			d.lua(i+2, block, note, strings.Join(d.lines[end:min(end+40, len(d.lines))], "\n"))
+			d.runLuaBlock(i+2, block, note, strings.Join(d.lines[end:min(end+40, len(d.lines))], "\n"))
 		case "text":
-			d.text(i+2, block)
+			d.runTextBlock(i+2, block)
 		default:
 			d.fail(i+1, "a block of language %q", lang)
 		}
@@ -108,10 +108,10 @@ func (d *docRun) fail(line int, format string, args ...any) {
 	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// lua runs a Lua code block of the manual, or saves it for a later command to deploy. The parameter
-// "note" is the line of text before the block, which may say why the block is not run. The
-// parameter "after" is the text that follows the block.
-func (d *docRun) lua(line int, block []string, note, after string) {
+// runLuaBlock runs a Lua code block of the manual, or saves it for a later command to deploy. The
+// parameter "note" is the line of text before the block, which may say why the block is not run.
+// The parameter "after" is the text that follows the block.
+func (d *docRun) runLuaBlock(line int, block []string, note, after string) {
 	text := strings.Join(block, "\n")
 	switch {
 	case docDefines.MatchString(text):
@@ -132,7 +132,7 @@ func (d *docRun) lua(line int, block []string, note, after string) {
 			}
 		}
 	case strings.Contains(text, " --> "):
-		d.out = append(d.out, d.expressions(line, block)...)
+		d.out = append(d.out, d.evalExpressions(line, block)...)
 		return
 	case !strings.HasPrefix(note, notRun) || len(note) < len(notRun)+10:
 		d.fail(line, "a block that is not run, without a reason")
@@ -140,9 +140,9 @@ func (d *docRun) lua(line int, block []string, note, after string) {
 	d.out = append(d.out, block...)
 }
 
-// expressions evaluates the lines of the form "expr --> result" in a code block. It returns the
+// evalExpressions evaluates the lines of the form "expr --> result" in a code block. It returns the
 // block with the actual results filled in.
-func (d *docRun) expressions(line int, block []string) []string {
+func (d *docRun) evalExpressions(line int, block []string) []string {
 	d.ran.WriteString(strings.Join(block, "\n") + "\n")
 	var out, body []string
 	for i, l := range block {
@@ -198,9 +198,9 @@ func showDoc(res command.Result) string {
 	return strings.Join(values, ", ")
 }
 
-// text runs the commands in a text block of the manual, and compares their output with the block's
-// other lines.
-func (d *docRun) text(line int, block []string) {
+// runTextBlock runs the commands in a text block of the manual, and compares their output with the
+// block's other lines.
+func (d *docRun) runTextBlock(line int, block []string) {
 	for i := 0; i < len(block); {
 		command := block[i]
 		end := i + 1
@@ -318,15 +318,15 @@ func (d *docRun) syncsh(line int, name string, args []string) []string {
 		return docLines(res)
 	case "settings":
 		if v, err := strconv.ParseFloat(args[len(args)-1], 64); err == nil && len(args) == 2 {
-			return d.setting(args[0], v)
+			return d.changeSetting(args[0], v)
 		}
 	}
 	d.fail(line, "unknown command: syncsh %s", name)
 	return nil
 }
 
-// setting changes a setting and returns the lines that the CLI would print.
-func (d *docRun) setting(name string, v float64) []string {
+// changeSetting changes a setting and returns the lines that the CLI would print.
+func (d *docRun) changeSetting(name string, v float64) []string {
 	if res := d.rig.apply(command.AppendSetting(nil, 0, 0, name, v))[0]; res.Code != command.CodeOK {
 		return docLines(res)
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// list formats the flag complete, followed by each event's number, log index, topic and values.
-func list(events []Event, complete bool) string {
+// formatEvents formats the flag complete, followed by each event's number, log index, topic and
+// values.
+func formatEvents(events []Event, complete bool) string {
 	out := []string{fmt.Sprint(complete)}
 	for _, e := range events {
 		out = append(out, fmt.Sprintf("%d@%d %s.%s(%s)", e.Seq, e.Index, e.Object, e.Topic, showValues(e.Values)))
@@ -31,12 +32,12 @@ func TestEventRing(t *testing.T) {
 	from := func(i raft.Index, most int) string {
 		v := r.m.Publish()
 		defer v.Release()
-		return list(v.EventsFrom(i, most))
+		return formatEvents(v.EventsFrom(i, most))
 	}
 	after := func(seq uint64, most int) string {
 		v := r.m.Publish()
 		defer v.Release()
-		return list(v.EventsAfter(seq, most))
+		return formatEvents(v.EventsAfter(seq, most))
 	}
 	r.expect("none", from(0, 9), "true")
 	r.call("t", "say", 2)
@@ -54,7 +55,7 @@ func TestEventRing(t *testing.T) {
 	r.expect("the oldest went", from(0, 9), "false; 3@4 t.x(1); 4@6 t.x(1)")
 	r.expect("nothing was missed", from(3, 9), "true; 3@4 t.x(1); 4@6 t.x(1)")
 	r.expect("one was missed", after(1, 9), "false; 3@4 t.x(1); 4@6 t.x(1)")
-	r.expect("an old version", list(old.EventsFrom(0, 9)), "true; 1@2 t.x(1); 2@2 t.x(2); 3@4 t.x(1)")
+	r.expect("an old version", formatEvents(old.EventsFrom(0, 9)), "true; 1@2 t.x(1); 2@2 t.x(2); 3@4 t.x(1)")
 	r.cmd(command.AppendSetting(nil, 0, 0, "events", 0))
 	r.call("t", "say", 1)
 	r.expect("none is kept", after(0, 9), "false")

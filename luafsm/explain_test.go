@@ -144,7 +144,7 @@ function Demo:here() end
 // TestExplainMatchesTheCall checks, in generated programs, that a call has the effects and charges that
 // its explanation predicted.
 func TestExplainMatchesTheCall(t *testing.T) {
-	first, n := programs(t)
+	first, n := programRange(t)
 	changed, failed := 0, 0
 	for seed := first; seed < first+n/5; seed++ {
 		p := generate(uint64(seed))

@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// small returns a state machine with low limits, so that calls finish quickly.
-func small(t testing.TB) *rig {
+// newSmallMachine returns a state machine with low limits, so that calls finish quickly.
+func newSmallMachine(t testing.TB) *rig {
 	r := newRig(t)
 	for name, v := range map[string]float64{"instructions": 5000, "deploy_instructions": 20_000, "call_bytes": 1 << 18, "string_bytes": 1 << 16} {
 		r.cmd(command.AppendSetting(nil, 0, 0, name, v))
@@ -32,7 +32,7 @@ func FuzzScript(f *testing.F) {
 		if len(source) > 4<<10 {
 			return
 		}
-		r, twin := small(t), small(t)
+		r, twin := newSmallMachine(t), newSmallMachine(t)
 		if res := r.deploy("x.lua", source); res.Code != command.CodeOK {
 			twin.deploy("x.lua", "=")
 			if r.m.Digest() != twin.m.Digest() {
@@ -70,7 +70,7 @@ func FuzzBatch(f *testing.F) {
 	f.Add(uint8(3), []byte{0xc1})
 	f.Fuzz(func(t *testing.T, span uint8, data []byte) {
 		span = max(span, 1)
-		r := small(t)
+		r := newSmallMachine(t)
 		r.mustDeploy("counter.lua", counter)
 		other := restored(t, r.m)
 		var a, b Results
@@ -95,7 +95,7 @@ func FuzzBatch(f *testing.F) {
 // FuzzMachineRestore puts arbitrary sections into a well-formed snapshot. The restore must fail, or
 // yield a state machine that can be used and snapshotted again.
 func FuzzMachineRestore(f *testing.F) {
-	r := small(f)
+	r := newSmallMachine(f)
 	r.mustDeploy("t.lua", timed)
 	r.call("t", "set", 0.001, "x")
 	r.call("t", "fire", "now")

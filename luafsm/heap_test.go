@@ -54,7 +54,7 @@ function T:init() self.all = {} end
 function T.replicated:fill(from, to) local all = self.all for i = from, to do `+c.fill+` end end
 function T.replicated:change(from, to) local all = self.all for i = from, to do `+c.change+` end end`)
 		empty := restored(t, r.m)
-		overhead, step := weigh(&empty), max(c.n/100, 1)
+		overhead, step := heapFreedByDrop(&empty), max(c.n/100, 1)
 		for _, method := range []string{"fill", "change"} {
 			for from := 1; from <= c.n; from += step {
 				if res := r.call("t", method, from, from+step-1); res.Code != command.CodeOK {
@@ -64,7 +64,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 		}
 		again, counted := restored(t, r.m), r.m.Usage().Bytes
 		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
-			ratio := float64(weigh(m)-overhead) / float64(counted)
+			ratio := float64(heapFreedByDrop(m)-overhead) / float64(counted)
 			t.Logf("%s, %s: %.2f", c.name, form, ratio)
 			if ratio > 1.3 && c.name != tinyStrings || ratio > 1.65 || ratio < 0.2 {
 				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
@@ -73,9 +73,9 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 	}
 }
 
-// weigh drops a state machine and returns the heap bytes that this frees.
-func weigh(m **Machine) int {
-	with := live()
+// heapFreedByDrop drops a state machine and returns the heap bytes that this frees.
+func heapFreedByDrop(m **Machine) int {
+	with := liveHeapBytes()
 	*m = nil
-	return with - live()
+	return with - liveHeapBytes()
 }

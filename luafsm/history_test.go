@@ -37,7 +37,7 @@ func TestDeployHistory(t *testing.T) {
 		{command.AppendReplace(nil, a2, a1), "bad_argument: a.lua" + command.Conflict, ""},
 		{command.AppendStartup(nil, "n1", a1), "a: new, version 1 (a.lua)", `a.lua 3 "node n1" 0`},
 		{command.AppendReplace(nil, []command.Script{{Name: "a.lua"}}, a2), "bad_argument: a.lua" + command.Conflict, `a.lua 3 "node n1" 0`},
-		{r.as("anna", command.AppendReplace(nil, a1, a2)), "", `a.lua 5 "anna" 10`},
+		{r.wrapAsUser("anna", command.AppendReplace(nil, a1, a2)), "", `a.lua 5 "anna" 10`},
 		{command.AppendReplace(nil, a1, a1), "bad_argument: a.lua" + command.Conflict, `a.lua 5 "anna" 10`},
 		{command.AppendDeploy(nil, 0, 0, a2), "", `a.lua 5 "anna" 10`},
 		{command.AppendSetting(nil, 0, 0, "state_bytes", 1), "", `a.lua 5 "anna" 10`},
@@ -75,7 +75,7 @@ func TestExposureAcrossUpgrade(t *testing.T) {
 	r.mustDeploy("a.lua", source)
 	attempts := func() string {
 		return strings.Join([]string{
-			r.by("anna", command.AppendCall(nil, 0, 0, "a", "name", nil)), show(r.call("a", "name")),
+			r.applyAsUser("anna", command.AppendCall(nil, 0, 0, "a", "name", nil)), show(r.call("a", "name")),
 			show(r.deploy("s.lua", `object("s", {strict = true})`)),
 			show(r.apply(command.AppendReplace(nil, nil, []command.Script{{Name: "a.lua", Source: source + "\n"}}))[0]), r.history(),
 		}, "\n")

@@ -98,8 +98,8 @@ func TestHostileScripts(t *testing.T) {
 		{"deep json", `return json.decode(("["):rep(1e5))`, "script: t.lua:4: JSON at byte 100: nested too deep"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bounded(t, func(r *rig) {
-				got := r.deploy("t.lua", wrap(c.body))
+			checkCostBounded(t, func(r *rig) {
+				got := r.deploy("t.lua", scriptWithBody(c.body))
 				deployed := got.Code == command.CodeOK
 				if deployed {
 					got = r.call("t", "run")
@@ -112,7 +112,7 @@ func TestHostileScripts(t *testing.T) {
 				}
 				twin := newRig(t)
 				if deployed {
-					twin.mustDeploy("t.lua", wrap(c.body))
+					twin.mustDeploy("t.lua", scriptWithBody(c.body))
 					twin.call("t", "nothing")
 				} else {
 					twin.deploy("", "")
@@ -147,12 +147,12 @@ const (
 
 var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
 
-// bounded passes a new rig to the given function, and checks that the function's cost stays within
-// the limits above.
-func bounded(t *testing.T, run func(r *rig)) {
+// checkCostBounded passes a new rig to the given function, and checks that the function's cost
+// stays within the limits above.
+func checkCostBounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
 	r := newRig(t)
-	bytes := allocated(func() { run(r) })
+	bytes := allocatedBytes(func() { run(r) })
 	if steps := r.m.Charged().Steps; steps > hostileStepsMax {
 		t.Errorf("%d steps were charged", steps)
 	}
@@ -165,7 +165,7 @@ func bounded(t *testing.T, run func(r *rig)) {
 	// Time the infinite loop again for each attempt, because the speed of a shared host varies.
 	for range hostileTries {
 		loop, r := newRig(t), newRig(t)
-		loop.mustDeploy("t.lua", wrap("while true do end"))
+		loop.mustDeploy("t.lua", scriptWithBody("while true do end"))
 		endless, took := cpuOf(func() { loop.call("t", "run") }), cpuOf(func() { run(r) })
 		t.Logf("%.1f times an endless loop: %v", float64(took)/float64(endless), took)
 		if took <= hostileLoopsMax*endless {
@@ -181,9 +181,9 @@ func bounded(t *testing.T, run func(r *rig)) {
 func cpuOf(do func()) time.Duration {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	start := cpu()
+	start := cpuTime()
 	do()
-	return cpu() - start
+	return cpuTime() - start
 }
 
 func manyConstants(n int) string {
@@ -216,7 +216,7 @@ func TestHostileScriptFiles(t *testing.T) {
 		{"chunk error", "error('x')", "script: t.lua:1: x"},
 		{"chunk state", "local X = object 'x' X.y = 1", "script: t.lua:1: x: only methods can be defined here; keep data in self"},
 	} {
-		bounded(t, func(r *rig) {
+		checkCostBounded(t, func(r *rig) {
 			if got := show(r.deploy("t.lua", c.source)); got != c.want {
 				t.Errorf("%s: got %.200s, want %s", c.name, got, c.want)
 			}
@@ -245,8 +245,8 @@ func TestHostileArguments(t *testing.T) {
 		{"an array that claims more", 1, []byte{0xdd, 0xff, 0xff, 0xff, 0xff}, "bad_argument: t:%s: arguments: msgpack at byte "},
 	} {
 		list := append(codec.AppendArrayLen(nil, c.count), c.args...)
-		bounded(t, func(r *rig) {
-			r.mustDeploy("t.lua", wrap("")+"\nfunction T.query:ask() end")
+		checkCostBounded(t, func(r *rig) {
+			r.mustDeploy("t.lua", scriptWithBody("")+"\nfunction T.query:ask() end")
 			call := show(r.apply(command.AppendCall(nil, 0, 0, "t", "run", list))[0])
 			ask := show(r.query(command.AppendQuery(nil, "t", "ask", list)))
 			if !strings.HasPrefix(call, fmt.Sprintf(c.want, "run")) || !strings.HasPrefix(ask, fmt.Sprintf(c.want, "ask")) {

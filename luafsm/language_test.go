@@ -10,13 +10,13 @@ import (
 func eval(t testing.TB, body string) (*rig, command.Result) {
 	t.Helper()
 	r := newRig(t)
-	if res := r.deploy("t.lua", wrap(body)); res.Code != command.CodeOK {
+	if res := r.deploy("t.lua", scriptWithBody(body)); res.Code != command.CodeOK {
 		return r, res
 	}
 	return r, r.call("t", "run")
 }
 
-func wrap(body string) string {
+func scriptWithBody(body string) string {
 	return "local T = object 't'\nfunction T:init() self.n = 0 end\nfunction T.replicated:run()\n" + body + "\nend"
 }
 

@@ -48,11 +48,11 @@ for i, kind in ipairs({Relay.replicated, Relay.query}) do
 end
 `
 
-// relayed deploys the built-in script s and runs the given lines of its transcript. It returns all
+// runRelayed deploys the built-in script s and runs the given lines of its transcript. It returns all
 // the output, including the final state. The parameter "way" selects how the relay object forwards
 // each call; if it is empty, the calls are made directly. The name of each method that was called
 // is added to the map "called".
-func relayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
+func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
 	name := strings.TrimSuffix(s.Name, ".lua")
 	d := &docRun{t: t, rig: r}
 	r.expect("deploy", fmt.Sprint(strings.Count(r.deployAll(s.Name, s.Source, "relay.lua", strings.ReplaceAll(relay, "OBJECT", name)), ": new")), "2")
@@ -90,12 +90,12 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 				t.Fatal(err)
 			}
 			lines, called, direct := slices.Clip(strings.Split(string(b), "\n")), map[string]bool{}, newRig(t)
-			want := relayed(t, direct, s, lines, "", called)
+			want := runRelayed(t, direct, s, lines, "", called)
 			for _, c := range []struct {
 				r   *rig
 				way string
 			}{{newRig(t), "tail"}, {newRig(t), "pcall"}, {newRig(t), "callback"}, {newRigV1(t), "tail"}} {
-				for i, got := range relayed(t, c.r, s, lines, c.way, called) {
+				for i, got := range runRelayed(t, c.r, s, lines, c.way, called) {
 					if got != want[i] {
 						t.Fatalf("%s at version %d:\n got %s\nwant %s", c.way, c.r.m.limits.version, got, want[i])
 					}

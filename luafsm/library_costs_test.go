@@ -117,10 +117,10 @@ o:forget(next(o.dead))
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
 )
 
-// charges deploys the built-in script s, and adds n entries to its object by running the Lua code
-// in fill once per entry. It then makes the given calls, and returns the steps that each was
+// measureCharges deploys the built-in script s, and adds n entries to its object by running the Lua
+// code in fill once per entry. It then makes the given calls, and returns the steps that each was
 // charged.
-func charges(t *testing.T, s command.Script, fill string, calls []string, n int) (steps []int) {
+func measureCharges(t *testing.T, s command.Script, fill string, calls []string, n int) (steps []int) {
 	const batch = 100
 	source := fmt.Sprintf(`local P, n = object "probe", %d
 function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do local k = "k" .. i %s end end`, n, batch-1, fill)
@@ -131,7 +131,7 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 	// Replace the random choice in registry:pick with the last entry, which is its worst case.
 	r.mustDeploy(s.Name, strings.ReplaceAll(s.Source, "random(tables.size(", "(tables.size("))
 	r.mustDeploy("probe.lua", strings.ReplaceAll(source, "OBJECT", strings.TrimSuffix(s.Name, ".lua")))
-	r.many(n/batch, "probe", "fill", func(i int) []any { return []any{1 + i*batch} })
+	r.callMany(n/batch, "probe", "fill", func(i int) []any { return []any{1 + i*batch} })
 	for i := range calls {
 		steps = append(steps, r.steps("probe", fmt.Sprint("call", i)))
 	}
@@ -149,7 +149,7 @@ func TestLibraryCosts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := libraryCosts[name]
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
-			few, many := charges(t, s, c.fill, calls, small), charges(t, s, c.fill, calls, large)
+			few, many := measureCharges(t, s, c.fill, calls, small), measureCharges(t, s, c.fill, calls, large)
 			perEntry := 1.0
 			// Some collections, such as lists of waiters and leases, are limited to 1000 entries.
 			// The test fills those with only a tenth of the usual number.

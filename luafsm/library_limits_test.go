@@ -18,9 +18,9 @@ func ints(from, to int) []byte {
 	return b
 }
 
-// many calls a method n times, with 1000 calls per log entry. The function arg returns the
+// callMany calls a method n times, with 1000 calls per log entry. The function arg returns the
 // arguments of call number i. All calls must succeed.
-func (r *rig) many(n int, object, method string, arg func(i int) []any) {
+func (r *rig) callMany(n int, object, method string, arg func(i int) []any) {
 	r.t.Helper()
 	for at := 0; at < n; at += 1000 {
 		var cmds [][]byte
@@ -90,7 +90,7 @@ func TestLibraryAtItsLimits(t *testing.T) {
 	cheaper(1000, "dict", "clear")
 	cheaper(1000, "set", "clear")
 	cheaper(1000, "list", "reset")
-	r.many(most, "dict", "set", func(i int) []any { return []any{fmt.Sprint("k", i), i} })
+	r.callMany(most, "dict", "set", func(i int) []any { return []any{fmt.Sprint("k", i), i} })
 	refuses("dict", "set", "more", 1)
 	cheaper(1000, "dict", "set", "k5", 1)
 	cheaper(1000, "dict", "clear")
@@ -111,7 +111,7 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 	known := func(key string) string {
 		return show(r.query(command.AppendQuery(nil, "ledger", "known", args(key))))
 	}
-	r.many(most, "ledger", "deposit", func(i int) []any { return []any{"a", 1, fmt.Sprint("k", i)} })
+	r.callMany(most, "ledger", "deposit", func(i int) []any { return []any{"a", 1, fmt.Sprint("k", i)} })
 	r.call("ledger", "deposit", "a", 1, "one more")
 	r.clock += 86_399_000
 	r.tick()
@@ -132,7 +132,7 @@ func TestLeaderboardCosts(t *testing.T) {
 	// Call the rank query from a replicated method, so that its steps can be counted.
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const players = 50_000
-	r.many(players, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })
+	r.callMany(players, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })
 	for i := range 100 {
 		if n := r.steps("leaderboard", "add", fmt.Sprint("p", i*100), 1000); n > 20_000 {
 			t.Errorf("add: %d steps", n)
@@ -153,8 +153,8 @@ func TestLibraryLimitsAreSeparate(t *testing.T) {
 	r.mustDeploy("registry.lua", strings.Replace(script(t, "registry.lua"), "100000, 500000", "3, 15", 1))
 	r.call("ratelimiter", "define", "gift", 0.0001, 5)
 	r.call("ratelimiter", "define", "login", 10)
-	r.many(3, "ratelimiter", "allow", func(i int) []any { return []any{"gift", fmt.Sprint(i)} })
-	r.many(3, "registry", "register", func(i int) []any { return []any{"web", fmt.Sprint(i), 1, 9} })
+	r.callMany(3, "ratelimiter", "allow", func(i int) []any { return []any{"gift", fmt.Sprint(i)} })
+	r.callMany(3, "registry", "register", func(i int) []any { return []any{"web", fmt.Sprint(i), 1, 9} })
 	r.expect("a full rule", show(r.call("ratelimiter", "allow", "gift", "x")), "script: ratelimiter:allow(name, key, n): rule gift has 3 buckets already")
 	r.expect("another rule", show(r.call("ratelimiter", "allow", "login", "x")), "true 9")
 	r.expect("a full service", show(r.call("registry", "register", "web", "x", 1, 9)), "script: registry:register(service, id, data, ttl): web has 3 instances already")

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// try is a call or query with the result that the model expects.
-type try struct {
+// modelCall is a call or query with the result that the model expects.
+type modelCall struct {
 	query  bool
 	method string
 	args   []any
@@ -27,7 +27,7 @@ type try struct {
 // model written in Go. newModel returns a function that generates the next call and its expected
 // result. The state machine is periodically restored from a snapshot. At the end, the test lets all
 // deadlines pass and checks that no timer remains.
-func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() try) {
+func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() modelCall) {
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
@@ -68,8 +68,8 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	}
 }
 
-// braces formats a list in the same way as the function show.
-func braces[T any](l []T) string {
+// formatList formats a list in the same way as the function show.
+func formatList[T any](l []T) string {
 	var out []string
 	for _, v := range l {
 		out = append(out, fmt.Sprint(v))
@@ -78,50 +78,50 @@ func braces[T any](l []T) string {
 }
 
 func TestListModel(t *testing.T) {
-	compareWith(t, "list", func(rng *rand.Rand, _ *rig) func() try {
+	compareWith(t, "list", func(rng *rand.Rand, _ *rig) func() modelCall {
 		var l []int
-		return func() try {
+		return func() modelCall {
 			v, n := rng.Intn(8), len(l)
 			switch op := rng.Intn(12); {
 			case op < 3:
 				l = append(l, v)
-				return try{false, "append", []any{v}, fmt.Sprint(n + 1)}
+				return modelCall{false, "append", []any{v}, fmt.Sprint(n + 1)}
 			case op < 5:
 				at := rng.Intn(n + 1)
 				l = slices.Insert(l, at, v)
-				return try{false, "insert", []any{at + 1, v}, fmt.Sprint(n + 1)}
+				return modelCall{false, "insert", []any{at + 1, v}, fmt.Sprint(n + 1)}
 			case op == 5:
 				at := slices.Index(l, v)
 				if at < 0 {
-					return try{false, "remove", []any{v}, "nil"}
+					return modelCall{false, "remove", []any{v}, "nil"}
 				}
 				l = slices.Delete(l, at, at+1)
-				return try{false, "remove", []any{v}, fmt.Sprint(at + 1)}
+				return modelCall{false, "remove", []any{v}, fmt.Sprint(at + 1)}
 			case op == 6 && n > 0:
 				at := []int{0, 0, n - 1, rng.Intn(n)}[rng.Intn(4)]
 				was := l[at]
 				l = slices.Delete(l, at, at+1)
-				return try{false, "pop", []any{at - n}, fmt.Sprint(was)}
+				return modelCall{false, "pop", []any{at - n}, fmt.Sprint(was)}
 			case op == 7 && n > 0:
 				at := rng.Intn(n)
 				was := l[at]
 				l[at] = v
-				return try{false, "set", []any{at + 1, v}, fmt.Sprint(was)}
+				return modelCall{false, "set", []any{at + 1, v}, fmt.Sprint(was)}
 			case op == 8 && n > 0:
 				slices.Sort(l)
-				return try{false, "sort", nil, ""}
+				return modelCall{false, "sort", nil, ""}
 			case op == 9:
-				return try{true, "len", nil, fmt.Sprint(n)}
+				return modelCall{true, "len", nil, fmt.Sprint(n)}
 			case n == 0:
-				return try{false, "pop", nil, "nil"}
+				return modelCall{false, "pop", nil, "nil"}
 			}
-			return try{true, "values", nil, braces(l)}
+			return modelCall{true, "values", nil, formatList(l)}
 		}
 	})
 }
 
 func TestDictModel(t *testing.T) {
-	compareWith(t, "dict", func(rng *rand.Rand, _ *rig) func() try {
+	compareWith(t, "dict", func(rng *rand.Rand, _ *rig) func() modelCall {
 		m := map[string]int{}
 		was := func(k string) string {
 			if v, ok := m[k]; ok {
@@ -129,63 +129,63 @@ func TestDictModel(t *testing.T) {
 			}
 			return "nil"
 		}
-		return func() try {
+		return func() modelCall {
 			k, v := string(rune('a'+rng.Intn(12))), rng.Intn(100)
 			before := was(k)
 			switch rng.Intn(8) {
 			case 0, 1, 2:
 				m[k] = v
-				return try{false, "set", []any{k, v}, before}
+				return modelCall{false, "set", []any{k, v}, before}
 			case 3:
 				delete(m, k)
-				return try{false, "pop", []any{k}, before}
+				return modelCall{false, "pop", []any{k}, before}
 			case 4:
 				if before == "nil" {
 					m[k] = v
 				}
-				return try{false, "setdefault", []any{k, v}, was(k)}
+				return modelCall{false, "setdefault", []any{k, v}, was(k)}
 			case 5:
-				return try{true, "len", nil, fmt.Sprint(len(m))}
+				return modelCall{true, "len", nil, fmt.Sprint(len(m))}
 			case 6:
-				return try{true, "get", []any{k}, before}
+				return modelCall{true, "get", []any{k}, before}
 			}
 			if len(m) == 0 {
-				return try{false, "clear", nil, ""}
+				return modelCall{false, "clear", nil, ""}
 			}
-			return try{true, "keys", nil, braces(slices.Sorted(maps.Keys(m)))}
+			return modelCall{true, "keys", nil, formatList(slices.Sorted(maps.Keys(m)))}
 		}
 	})
 }
 
 func TestSetModel(t *testing.T) {
-	compareWith(t, "set", func(rng *rand.Rand, _ *rig) func() try {
+	compareWith(t, "set", func(rng *rand.Rand, _ *rig) func() modelCall {
 		// Use small integers from 1 up as keys, so that the list part of the Lua table grows and
 		// shrinks.
 		m := map[int]bool{}
-		return func() try {
+		return func() modelCall {
 			k := 1 + rng.Intn(10)
 			had := m[k]
 			switch rng.Intn(6) {
 			case 0, 1:
 				m[k] = true
-				return try{false, "add", []any{k}, fmt.Sprint(!had)}
+				return modelCall{false, "add", []any{k}, fmt.Sprint(!had)}
 			case 2:
 				delete(m, k)
-				return try{false, "discard", []any{k}, fmt.Sprint(had)}
+				return modelCall{false, "discard", []any{k}, fmt.Sprint(had)}
 			case 3:
 				if len(m) == 0 {
-					return try{false, "pop", nil, "nil"}
+					return modelCall{false, "pop", nil, "nil"}
 				}
 				first := slices.Min(slices.Collect(maps.Keys(m)))
 				delete(m, first)
-				return try{false, "pop", nil, fmt.Sprint(first)}
+				return modelCall{false, "pop", nil, fmt.Sprint(first)}
 			case 4:
-				return try{true, "contains", []any{k}, fmt.Sprint(had)}
+				return modelCall{true, "contains", []any{k}, fmt.Sprint(had)}
 			}
 			if len(m) == 0 {
-				return try{true, "len", nil, "0"}
+				return modelCall{true, "len", nil, "0"}
 			}
-			return try{true, "members", nil, braces(slices.Sorted(maps.Keys(m)))}
+			return modelCall{true, "members", nil, formatList(slices.Sorted(maps.Keys(m)))}
 		}
 	})
 }
@@ -197,8 +197,8 @@ type job struct {
 	due       int64
 }
 
-// queues is a model of the queue object and, with priorities enabled, of the pqueue object.
-type queues struct {
+// queueModel is a model of the queue object and, with priorities enabled, of the pqueue object.
+type queueModel struct {
 	rng         *rand.Rand
 	r           *rig
 	priorities  bool
@@ -207,16 +207,16 @@ type queues struct {
 	id, receipt int
 }
 
-func (q *queues) line(j job) {
+func (q *queueModel) enqueue(j job) {
 	q.ready = append(q.ready, j)
 	slices.SortFunc(q.ready, func(a, b job) int {
 		return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.id, b.id))
 	})
 }
 
-func (q *queues) again(j job) {
+func (q *queueModel) requeue(j job) {
 	if j.tries < 3 {
-		q.line(j)
+		q.enqueue(j)
 	} else {
 		q.dead = append(q.dead, j)
 		slices.SortFunc(q.dead, func(a, b job) int { return cmp.Compare(a.id, b.id) })
@@ -225,7 +225,7 @@ func (q *queues) again(j job) {
 }
 
 // expire requeues the jobs whose deadline has passed, in deadline order, as the timers do.
-func (q *queues) expire() {
+func (q *queueModel) expire() {
 	for {
 		first := 0
 		for receipt, j := range q.taken {
@@ -238,13 +238,13 @@ func (q *queues) expire() {
 		}
 		j := q.taken[first]
 		delete(q.taken, first)
-		q.again(j)
+		q.requeue(j)
 	}
 }
 
-func (q *queues) reserve(seconds int) try {
+func (q *queueModel) reserve(seconds int) modelCall {
 	if len(q.ready) == 0 {
-		return try{false, "reserve", []any{seconds}, "nil"}
+		return modelCall{false, "reserve", []any{seconds}, "nil"}
 	}
 	j := q.ready[0]
 	q.ready = q.ready[1:]
@@ -256,10 +256,10 @@ func (q *queues) reserve(seconds int) try {
 	if q.priorities {
 		priority = fmt.Sprintf("priority=%.14g,", j.priority)
 	}
-	return try{false, "reserve", []any{seconds}, fmt.Sprintf("{id=%d,%sreceipt=%d,tries=%d,value=v}", j.id, priority, q.receipt, j.tries)}
+	return modelCall{false, "reserve", []any{seconds}, fmt.Sprintf("{id=%d,%sreceipt=%d,tries=%d,value=v}", j.id, priority, q.receipt, j.tries)}
 }
 
-func (q *queues) next() try {
+func (q *queueModel) next() modelCall {
 	q.expire()
 	seconds, receipt := 1+q.rng.Intn(5), 2+q.rng.Intn(q.receipt)
 	j, valid := q.taken[receipt]
@@ -270,7 +270,7 @@ func (q *queues) next() try {
 		return q.reserve(seconds)
 	case 5:
 		delete(q.taken, receipt)
-		return try{false, "ack", []any{receipt}, fmt.Sprint(valid)}
+		return modelCall{false, "ack", []any{receipt}, fmt.Sprint(valid)}
 	case 6, 7:
 		delay := q.rng.Intn(2) * seconds
 		if valid {
@@ -280,32 +280,32 @@ func (q *queues) next() try {
 				j.due = q.r.clock + int64(delay)*1000
 				q.taken[q.receipt] = j
 			} else {
-				q.again(j)
+				q.requeue(j)
 			}
 		}
-		return try{false, "fail", []any{receipt, delay}, fmt.Sprint(valid)}
+		return modelCall{false, "fail", []any{receipt, delay}, fmt.Sprint(valid)}
 	case 8:
 		if valid {
 			j.due = q.r.clock + int64(seconds)*1000
 			q.taken[receipt] = j
 		}
-		return try{false, "extend", []any{receipt, seconds}, fmt.Sprint(valid)}
+		return modelCall{false, "extend", []any{receipt, seconds}, fmt.Sprint(valid)}
 	case 9:
 		if len(q.ready) == 0 {
-			return try{false, "get", []any{"none"}, "none"}
+			return modelCall{false, "get", []any{"none"}, "none"}
 		}
 		q.ready = q.ready[1:]
-		return try{false, "get", []any{"none"}, "v"}
+		return modelCall{false, "get", []any{"none"}, "v"}
 	case 10:
 		return q.revive()
 	}
-	return try{true, "qsize", nil, fmt.Sprint(len(q.ready), len(q.taken), len(q.dead))}
+	return modelCall{true, "qsize", nil, fmt.Sprint(len(q.ready), len(q.taken), len(q.dead))}
 }
 
-func (q *queues) full() bool { return len(q.ready)+len(q.taken) >= 8 }
+func (q *queueModel) full() bool { return len(q.ready)+len(q.taken) >= 8 }
 
-func (q *queues) put() try {
-	s := try{false, "put", []any{"v"}, "nil"}
+func (q *queueModel) put() modelCall {
+	s := modelCall{false, "put", []any{"v"}, "nil"}
 	priority := 0.0
 	if q.priorities {
 		priority = []float64{-1e300, -2.5, -1, -1e-300, 0, 1e-5, 1, 2, 1e9}[q.rng.Intn(9)]
@@ -313,28 +313,28 @@ func (q *queues) put() try {
 	}
 	if !q.full() {
 		q.id++
-		q.line(job{id: q.id, priority: priority})
+		q.enqueue(job{id: q.id, priority: priority})
 		s.want = fmt.Sprint(q.id)
 	}
 	return s
 }
 
-func (q *queues) revive() try {
+func (q *queueModel) revive() modelCall {
 	if len(q.dead) == 0 || q.full() {
-		return try{true, "full", nil, fmt.Sprint(q.full())}
+		return modelCall{true, "full", nil, fmt.Sprint(q.full())}
 	}
 	j := q.dead[0]
-	s := try{false, "revive", []any{j.id}, fmt.Sprint(q.id + 1)}
+	s := modelCall{false, "revive", []any{j.id}, fmt.Sprint(q.id + 1)}
 	q.dead = q.dead[1:]
 	q.id++
 	j.id, j.tries = q.id, 0
-	q.line(j)
+	q.enqueue(j)
 	return s
 }
 
 func testQueueModel(t *testing.T, object string) {
-	compareWith(t, object, func(rng *rand.Rand, r *rig) func() try {
-		q := &queues{rng: rng, r: r, priorities: object == "pqueue", taken: map[int]job{}, id: 1, receipt: 1}
+	compareWith(t, object, func(rng *rand.Rand, r *rig) func() modelCall {
+		q := &queueModel{rng: rng, r: r, priorities: object == "pqueue", taken: map[int]job{}, id: 1, receipt: 1}
 		options := codec.AppendMapLen(nil, 3)
 		for _, o := range []struct {
 			name string
@@ -351,22 +351,22 @@ func TestQueueModel(t *testing.T)  { testQueueModel(t, "queue") }
 func TestPQueueModel(t *testing.T) { testQueueModel(t, "pqueue") }
 
 func TestLedgerModel(t *testing.T) {
-	compareWith(t, "ledger", func(rng *rand.Rand, r *rig) func() try {
+	compareWith(t, "ledger", func(rng *rand.Rand, r *rig) func() modelCall {
 		names := []string{"a", "b", "c"}
 		balance, total, serial := map[string]int{}, 0, 0
-		answers := map[string]try{}
+		answers := map[string]modelCall{}
 		for _, n := range names {
 			r.call("ledger", "open", n)
 		}
-		refuse := func(s try, who string, n int) try {
+		refuse := func(s modelCall, who string, n int) modelCall {
 			s.want = fmt.Sprintf("script: ledger:%s: %s has %d, not %d", map[string]string{"withdraw": "withdraw(account, amount, key)", "transfer": "transfer(from, to, amount, key)"}[s.method], who, balance[who], n)
 			return s
 		}
-		return func() try {
+		return func() modelCall {
 			serial++
 			key, n := fmt.Sprint("k", serial), 1+rng.Intn(50)
 			from, to := names[rng.Intn(3)], names[rng.Intn(3)]
-			s := try{method: "deposit", args: []any{from, n, key}}
+			s := modelCall{method: "deposit", args: []any{from, n, key}}
 			switch op := rng.Intn(7); {
 			case op == 0:
 				balance[from] += n
@@ -392,9 +392,9 @@ func TestLedgerModel(t *testing.T) {
 			case op == 4 && len(answers) > 0:
 				return answers[slices.Sorted(maps.Keys(answers))[rng.Intn(len(answers))]]
 			case op == 5:
-				return try{true, "balance", []any{from}, fmt.Sprint(balance[from])}
+				return modelCall{true, "balance", []any{from}, fmt.Sprint(balance[from])}
 			default:
-				return try{true, "sum", nil, fmt.Sprint(total, 3)}
+				return modelCall{true, "sum", nil, fmt.Sprint(total, 3)}
 			}
 			answers[key] = s
 			return s
@@ -403,25 +403,25 @@ func TestLedgerModel(t *testing.T) {
 }
 
 func TestRateLimiterModel(t *testing.T) {
-	compareWith(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() try {
+	compareWith(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() modelCall {
 		// Both numbers are exact in binary, so the model need not reproduce rounding errors.
 		const rate, burst = 0.5, 4
 		r.call("ratelimiter", "define", "r", rate, burst)
 		tokens, at := map[string]float64{}, map[string]int64{}
-		return func() try {
+		return func() modelCall {
 			key, n := string(rune('a'+rng.Intn(3))), float64(1+rng.Intn(4))
 			have := float64(burst)
 			if _, ok := tokens[key]; ok {
 				have = min(burst, tokens[key]+(float64(r.clock)/1000-float64(at[key])/1000)*rate)
 			}
 			if rng.Intn(3) == 0 {
-				return try{true, "left", []any{"r", key}, fmt.Sprintf("%.14g 0.5 4", have)}
+				return modelCall{true, "left", []any{"r", key}, fmt.Sprintf("%.14g 0.5 4", have)}
 			}
 			if have < n {
-				return try{false, "allow", []any{"r", key, n}, fmt.Sprintf("false %.14g", (n-have)/rate)}
+				return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("false %.14g", (n-have)/rate)}
 			}
 			tokens[key], at[key] = have-n, r.clock
-			return try{false, "allow", []any{"r", key, n}, fmt.Sprintf("true %.14g", have-n)}
+			return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("true %.14g", have-n)}
 		}
 	})
 }
@@ -444,7 +444,7 @@ func TestLeaderboardModel(t *testing.T) {
 		for _, p := range order {
 			want = append(want, fmt.Sprintf("{%s,%.14g}", p, scores[p]))
 		}
-		if got := show(r.query(command.AppendQuery(nil, "leaderboard", "top", args(100_000)))); got != braces(want) {
+		if got := show(r.query(command.AppendQuery(nil, "leaderboard", "top", args(100_000)))); got != formatList(want) {
 			t.Fatalf("step %d: the order of %d players differs", step, len(order))
 		}
 		for range 20 {

@@ -50,7 +50,7 @@ end`)); got != "t: new, version 1 (t.lua)" {
 			}
 			r.apply(command.AppendSetting(nil, 0, 0, "instructions", 100_000_000))
 			session := command.OpenedSession(r.apply(command.AppendOpen(nil))[0])
-			start := live()
+			start := liveHeapBytes()
 			const calls = 12
 			for i := range calls {
 				res := r.apply(command.AppendIn(nil, command.AppendCall(nil, 0, 0, "t", "run", args()), session, uint64(i+1), 0))[0]
@@ -60,7 +60,7 @@ end`)); got != "t: new, version 1 (t.lua)" {
 			}
 			// Allow for the strings that the last call may have left on the Lua stack.
 			const most = 16 << 20
-			if n := live() - start; n > most {
+			if n := liveHeapBytes() - start; n > most {
 				t.Errorf("%d calls pin %d MB", calls, n>>20)
 			}
 			runtime.KeepAlive(r)
@@ -75,7 +75,7 @@ func TestQuerierHoldsNoState(t *testing.T) {
 		"query": command.AppendQuery(nil, "t", "ask", args()), "error": command.AppendQuery(nil, "t", "fail", args()),
 		"keys": command.AppendKeys(nil, "t", args(), ""), "description": command.AppendDescribe(nil), "explanation": command.AppendExplain(nil, "t", "ask", args()),
 	} {
-		q, start := NewQuerier(), live()
+		q, start := NewQuerier(), liveHeapBytes()
 		func() {
 			r := newRig(t)
 			r.mustDeploy("t.lua", `local T = object 't'
@@ -86,15 +86,15 @@ function T.query:fail() error(self) end`)
 			defer v.Release()
 			q.Query(v, query, nil)
 		}()
-		if n := live() - start; n > 4<<20 {
+		if n := liveHeapBytes() - start; n > 4<<20 {
 			t.Errorf("%s: %d MB are held", name, n>>20)
 		}
 		runtime.KeepAlive(q)
 	}
 }
 
-// live returns the heap bytes in use.
-func live() int {
+// liveHeapBytes returns the heap bytes in use.
+func liveHeapBytes() int {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -27,7 +27,7 @@ const (
 	envOut      = "SYNCSH_PROGRAMS_OUT"
 )
 
-func programs(t testing.TB) (first, n int) {
+func programRange(t testing.TB) (first, n int) {
 	n = effort.Pick(30, 100, 300)
 	for env, v := range map[string]*int{envPrograms: &n, envSeed: &first} {
 		if s := os.Getenv(env); s != "" {
@@ -43,8 +43,8 @@ func programs(t testing.TB) (first, n int) {
 
 const entriesOfProgram = 16
 
-// generated is a generated program: the entries to apply, and a query to run after each.
-type generated struct {
+// generatedProgram is a generated program: the entries to apply, and a query to run after each.
+type generatedProgram struct {
 	entries []raft.Entry
 	queries [][]byte
 	restore int // the state machine is snapshotted and restored before this entry
@@ -55,14 +55,14 @@ type generated struct {
 const upgradeEntry = 2
 
 // generate returns a program for one of the machine versions. Half of the programs are for the current one.
-func generate(seed uint64) generated {
+func generate(seed uint64) generatedProgram {
 	return generateAt(seed, min(1+int(seed%(2*MachineVersion-2)), MachineVersion))
 }
 
-func generateAt(seed uint64, machine int) generated {
+func generateAt(seed uint64, machine int) generatedProgram {
 	g := newGenerator(seed)
 	version := 1
-	var p generated
+	var p generatedProgram
 	add := func(clock int64, cmds ...[]byte) {
 		last := raft.Index(0)
 		if n := len(p.entries); n > 0 {
@@ -127,11 +127,11 @@ func (r *runner) restore() error {
 	return nil
 }
 
-// tryOut does work that only some nodes would do: it dry-runs the entry's commands, as a leader
-// does, and runs an extra query. Neither may change the state machine.
-func (r *runner) tryOut(e raft.Entry, query []byte) error {
+// doNodeLocalWork does work that only some nodes would do: it dry-runs the entry's commands, as a
+// leader does, and runs an extra query. Neither may change the state machine.
+func (r *runner) doNodeLocalWork(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
-	before := wholeMachine(r.m)
+	before := describeMachine(r.m)
 	d := codec.NewDecoder(e.Data)
 	if h, err := command.DecodeBatchHead(&d); err == nil {
 		for i := range h.Count {
@@ -142,7 +142,7 @@ func (r *runner) tryOut(e raft.Entry, query []byte) error {
 			}
 		}
 	}
-	if after := wholeMachine(r.m); after != before {
+	if after := describeMachine(r.m); after != before {
 		return fmt.Errorf("a dry run leaves %s, before it was %s", after, before)
 	}
 	now := r.m.Charged()
@@ -157,15 +157,15 @@ func (r *runner) tryOut(e raft.Entry, query []byte) error {
 // dryAhead lists the offsets, in milliseconds, that dry runs add to the entry's timestamp.
 var dryAhead = [...]int64{100_000, -100_000, 1, 0}
 
-// wholeMachine describes every part of a state machine that a command can change.
-func wholeMachine(m *Machine) string {
+// describeMachine describes every part of a state machine that a command can change.
+func describeMachine(m *Machine) string {
 	due, waits := m.NextTimer()
 	return fmt.Sprintf("digest %v, index %d, clock %d, version %d, limits %v, timer %d %v, objects %v, scripts %p, program %p, charges %v, described %d, error %v",
 		m.Digest(), m.index, m.clock, m.Version(), *m.limits, due, waits, m.roots.names(), m.code, m.prog, m.charged, m.described, m.err)
 }
 
-// report holds every observable effect of one entry.
-type report struct {
+// entryEffects holds every observable effect of one entry.
+type entryEffects struct {
 	results, query []byte
 	digest         Digest
 	steps, bytes   uint64
@@ -173,7 +173,7 @@ type report struct {
 	events         string
 }
 
-func (r *runner) apply(e raft.Entry, query []byte) report {
+func (r *runner) apply(e raft.Entry, query []byte) entryEffects {
 	r.res.Reset()
 	r.printed = r.printed[:0]
 	if r.between == nil {
@@ -187,24 +187,24 @@ func (r *runner) apply(e raft.Entry, query []byte) report {
 	v := r.m.Publish()
 	defer v.Release()
 	c := r.m.Charged()
-	out := report{results: bytes.Clone(r.res.Buf), query: r.q.Query(v, query, nil), digest: v.Digest(), printed: strings.Join(r.printed, "\n"),
+	out := entryEffects{results: bytes.Clone(r.res.Buf), query: r.q.Query(v, query, nil), digest: v.Digest(), printed: strings.Join(r.printed, "\n"),
 		steps: r.base.Steps + c.Steps, bytes: r.base.Bytes + c.Bytes}
-	out.events = list(v.EventsAfter(r.seen, 1000))
+	out.events = formatEvents(v.EventsAfter(r.seen, 1000))
 	r.seen = v.LastEvent()
 	return out
 }
 
-func (a report) equal(b report) bool {
+func (a entryEffects) equal(b entryEffects) bool {
 	return bytes.Equal(a.results, b.results) && bytes.Equal(a.query, b.query) && a.digest == b.digest && a.steps == b.steps && a.bytes == b.bytes &&
 		a.printed == b.printed && a.events == b.events
 }
 
-func (a report) String() string {
+func (a entryEffects) String() string {
 	return fmt.Sprintf("digest %v, %d steps, %d bytes, results %q, query %q, printed %q, events %s", a.digest, a.steps, a.bytes, a.results, a.query, a.printed, a.events)
 }
 
-// line summarizes the reports of a program.
-func line(seed int, reports []report) string {
+// summarizeEffects summarizes the reports of a program.
+func summarizeEffects(seed int, reports []entryEffects) string {
 	h := xxh3.New()
 	for _, r := range reports {
 		fmt.Fprintln(h, r)
@@ -213,8 +213,8 @@ func line(seed int, reports []report) string {
 	return fmt.Sprintf("%d digest %v all %016x steps %d bytes %d\n", seed, last.digest, h.Sum64(), last.steps, last.bytes)
 }
 
-func straight(p generated) []report {
-	var out []report
+func runUninterrupted(p generatedProgram) []entryEffects {
+	var out []entryEffects
 	r := newRunner()
 	for i, e := range p.entries {
 		out = append(out, r.apply(e, p.queries[i]))
@@ -230,12 +230,12 @@ var straightLines map[int]string
 // random index. Results, errors, charges, digests, events and queries must match after each entry.
 // The test also checks that rare outcomes, such as a failed deploy or a fired timer, do occur.
 func TestGeneratedPrograms(t *testing.T) {
-	first, n := programs(t)
+	first, n := programRange(t)
 	seen := map[string]int{}
 	var lines strings.Builder
 	for seed := first; seed < first+n; seed++ {
 		p := generate(uint64(seed))
-		a := straight(p)
+		a := runUninterrupted(p)
 		r := newRunner()
 		for i, e := range p.entries {
 			if i == p.restore {
@@ -244,7 +244,7 @@ func TestGeneratedPrograms(t *testing.T) {
 				}
 			}
 			if i%3 == 0 {
-				if err := r.tryOut(e, p.queries[i]); err != nil {
+				if err := r.doNodeLocalWork(e, p.queries[i]); err != nil {
 					t.Fatalf("program %d, entry %d: %v", seed, i, err)
 				}
 			}
@@ -253,8 +253,8 @@ func TestGeneratedPrograms(t *testing.T) {
 					seed, i, len(p.entries), p.restore, envSeed, seed, envPrograms, a[i], b)
 			}
 		}
-		count(t, seen, p, a)
-		lines.WriteString(line(seed, a))
+		tallyOutcomes(t, seen, p, a)
+		lines.WriteString(summarizeEffects(seed, a))
 	}
 	t.Logf("%v", seen)
 	straightLines = map[int]string{}
@@ -277,9 +277,9 @@ func TestGeneratedPrograms(t *testing.T) {
 
 var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
-// count tallies the notable outcomes of one program in the map "seen", so that the test can check
-// that rare outcomes occurred.
-func count(t *testing.T, seen map[string]int, p generated, reports []report) {
+// tallyOutcomes tallies the notable outcomes of one program in the map "seen", so that the test can
+// check that rare outcomes occurred.
+func tallyOutcomes(t *testing.T, seen map[string]int, p generatedProgram, reports []entryEffects) {
 	for i, r := range reports {
 		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {
 			res, n := resultAt(t, r.results[at:])
@@ -320,7 +320,7 @@ func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, n := programs(t)
+	first, n := programRange(t)
 	out := filepath.Join(t.TempDir(), "programs.txt")
 	cmd := osexec.Command(self, "-test.run=^TestProgramsWritten$", "-test.timeout=60m")
 	cmd.Env = append(os.Environ(), envOut+"="+out, envPrograms+"="+strconv.Itoa(n), envSeed+"="+strconv.Itoa(first))
@@ -334,7 +334,7 @@ func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	for i, want := range strings.SplitAfter(strings.TrimSpace(string(other))+"\n", "\n")[:n] {
 		got := straightLines[first+i]
 		if got == "" {
-			got = line(first+i, straight(generate(uint64(first+i))))
+			got = summarizeEffects(first+i, runUninterrupted(generate(uint64(first+i))))
 		}
 		if got != want {
 			t.Fatalf("the processes differ; replay with %s=%d %s=1\nthis  %sother %s", envSeed, first+i, envPrograms, got, want)
@@ -353,9 +353,9 @@ func TestProgramsWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, n := programs(t)
+	first, n := programRange(t)
 	for seed := first; seed < first+n; seed++ {
-		if _, e := io.WriteString(f, line(seed, straight(generate(uint64(seed))))); err == nil {
+		if _, e := io.WriteString(f, summarizeEffects(seed, runUninterrupted(generate(uint64(seed))))); err == nil {
 			err = e
 		}
 	}

@@ -27,9 +27,9 @@ func smallRig(t *testing.T) *rig {
 	return r
 }
 
-// atBound checks that the named memory pool has been under pressure. The pool must be within its
-// limit, be at least half full, and have evicted something.
-func (r *rig) atBound(name string) {
+// checkPoolAtLimit checks that the named memory pool has been under pressure. The pool must be
+// within its limit, be at least half full, and have evicted something.
+func (r *rig) checkPoolAtLimit(name string) {
 	r.t.Helper()
 	all := r.m.Memory().Holders
 	h := all[slices.IndexFunc(all, func(h Holder) bool { return h.Name == name })]
@@ -44,18 +44,18 @@ func TestSmallResultsAreBounded(t *testing.T) {
 	var first, last uint64
 	for c := range clients {
 		r.clock += 1000
-		if last = r.open(); c == 0 {
+		if last = r.openSession(); c == 0 {
 			first = last
 		}
 		// Use the highest sequence number that the session accepts, so that its buffer of cached
 		// results grows to its full size.
-		r.apply(in(last, window, 0, "flood", "count"))
+		r.apply(sessionCall(last, window, 0, "flood", "count"))
 	}
-	r.atBound("sessions")
-	if res := r.apply(in(first, window, 0, "flood", "count"))[0]; res.Code != command.CodeSession {
+	r.checkPoolAtLimit("sessions")
+	if res := r.apply(sessionCall(first, window, 0, "flood", "count"))[0]; res.Code != command.CodeSession {
 		t.Errorf("a retry in an evicted session: %s", show(res))
 	}
-	if got := show(r.apply(in(last, window, 0, "flood", "count"))[0]); got != fmt.Sprint(clients) {
+	if got := show(r.apply(sessionCall(last, window, 0, "flood", "count"))[0]); got != fmt.Sprint(clients) {
 		t.Errorf("a retry in the newest session: %s", got)
 	}
 }
@@ -66,10 +66,10 @@ func TestLargeResultsAreBounded(t *testing.T) {
 	r := smallRig(t)
 	var ids []uint64
 	for range 100 {
-		ids = append(ids, r.open())
-		r.apply(in(ids[len(ids)-1], 1, 0, "flood", "text", 60_000))
+		ids = append(ids, r.openSession())
+		r.apply(sessionCall(ids[len(ids)-1], 1, 0, "flood", "text", 60_000))
 	}
-	retries := r.apply(in(ids[0], 1, 0, "flood", "text", 60_000), in(ids[99], 1, 0, "flood", "text", 60_000))
+	retries := r.apply(sessionCall(ids[0], 1, 0, "flood", "text", 60_000), sessionCall(ids[99], 1, 0, "flood", "text", 60_000))
 	if retries[0].Code != command.CodeOK || retries[1].Code != command.CodeHappened {
 		t.Errorf("retries of the first and the last call: %v, %v", retries[0].Code, retries[1].Code)
 	}
@@ -80,9 +80,9 @@ func TestEventsAreBoundedInBytes(t *testing.T) {
 	for range 30 {
 		r.call("flood", "tell", 1000, 1)
 	}
-	r.atBound("events")
+	r.checkPoolAtLimit("events")
 	r.call("flood", "tell", 10, 60_000) // each large event evicts hundreds of small ones
-	r.atBound("events")
+	r.checkPoolAtLimit("events")
 }
 
 func TestFailedTimersAreBoundedInBytes(t *testing.T) {
@@ -91,7 +91,7 @@ func TestFailedTimersAreBoundedInBytes(t *testing.T) {
 		r.call("flood", "later", 100_000)
 		r.apply(command.AppendTick(nil))
 	}
-	r.atBound("failed_timers")
+	r.checkPoolAtLimit("failed_timers")
 }
 
 func TestCallLimitsFollowTheQuota(t *testing.T) {

@@ -10,14 +10,14 @@ func TestRebase(t *testing.T) {
 	for _, r := range []*rig{newRigV1(t), newRig(t)} {
 		r.mustDeploy("b.lua", `local B = object "b"
 function B.replicated:ring() emit("ring") return after(60, "ring") end`)
-		session := r.open()
-		r.apply(in(session, 1, 0, "b", "ring"), in(session, 2, 0, "b", "ring"))
+		session := r.openSession()
+		r.apply(sessionCall(session, 1, 0, "b", "ring"), sessionCall(session, 2, 0, "b", "ring"))
 		before := r.m.Index()
 		if err := r.m.Rebase(1000); err != nil {
 			t.Fatal(err)
 		}
 		r.m = restored(t, r.m)
-		if res := r.apply(in(session, 2, 0, "b", "ring"))[0]; res.Code != command.CodeSession || res.Index != uint64(before)+1001 {
+		if res := r.apply(sessionCall(session, 2, 0, "b", "ring"))[0]; res.Code != command.CodeSession || res.Index != uint64(before)+1001 {
 			t.Errorf("old session at index %d: %s", res.Index, show(res))
 		}
 		r.expect("timer id", show(r.call("b", "ring")), "1003")

@@ -19,8 +19,8 @@ func instances(n int) string {
 	return b.String()
 }
 
-// allocated returns the number of bytes that the given function allocates.
-func allocated(do func()) uint64 {
+// allocatedBytes returns the number of bytes that the given function allocates.
+func allocatedBytes(do func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	do()
@@ -36,7 +36,7 @@ func TestManyObjectsAreLinear(t *testing.T) {
 	deployed := func(n int) uint64 {
 		r := newRig(t)
 		src := instances(n)
-		return allocated(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
+		return allocatedBytes(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
 	}
 	created := func(n int) uint64 {
 		r := newRig(t)
@@ -45,13 +45,13 @@ func TestManyObjectsAreLinear(t *testing.T) {
 		for i := range n {
 			cmds = append(cmds, command.AppendCreate(nil, 0, 0, fmt.Sprint("a_", i), "c"))
 		}
-		return allocated(func() { r.apply(cmds...) }) / uint64(n)
+		return allocatedBytes(func() { r.apply(cmds...) }) / uint64(n)
 	}
 	migrated := func(n int) uint64 {
 		r := newRig(t)
 		r.mustDeploy("c.lua", instances(n))
 		src := strings.Replace(instances(n), "object 'c'", "object('c', {version = 2})", 1)
-		return allocated(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
+		return allocatedBytes(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
 	}
 	for name, do := range map[string]func(int) uint64{"deploy": deployed, "create": created, "migrate": migrated} {
 		if a, b := do(few), do(many); b > slack*a {

@@ -40,11 +40,11 @@ func TestReachable(t *testing.T) {
 	for k, f := range stringMethods {
 		walk("(string):"+k, f)
 	}
-	golden(t, "testdata/reachable.txt", lines)
+	checkGolden(t, "testdata/reachable.txt", lines)
 }
 
-// golden sorts lines and compares them with a golden file.
-func golden(t *testing.T, golden string, lines []string) {
+// checkGolden sorts lines and compares them with a golden file.
+func checkGolden(t *testing.T, golden string, lines []string) {
 	t.Helper()
 	sort.Strings(lines)
 	got := strings.Join(lines, "\n") + "\n"
@@ -240,6 +240,6 @@ func TestReachableFromValues(t *testing.T) {
 		}
 		return out
 	}
-	golden(t, "testdata/reachable-replicated.txt", lines(r.apply(command.AppendCall(nil, 0, 0, "t", "write", given))[0]))
-	golden(t, "testdata/reachable-query.txt", lines(r.query(command.AppendQuery(nil, "t", "read", given))))
+	checkGolden(t, "testdata/reachable-replicated.txt", lines(r.apply(command.AppendCall(nil, 0, 0, "t", "write", given))[0]))
+	checkGolden(t, "testdata/reachable-query.txt", lines(r.query(command.AppendQuery(nil, "t", "read", given))))
 }

@@ -19,7 +19,7 @@ type step struct {
 	want    string
 }
 
-func (r *rig) story(object string, steps []step) {
+func (r *rig) runSteps(object string, steps []step) {
 	r.t.Helper()
 	for i, s := range steps {
 		r.clock += s.advance
@@ -73,7 +73,7 @@ func TestLibraryScriptsAreClean(t *testing.T) {
 func TestKV(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("kv.lua", script(t, "kv.lua"))
-	r.story("kv", []step{
+	r.runSteps("kv", []step{
 		{0, false, "set", []any{"a", 1}, "nil"},
 		{0, false, "set", []any{"a", 2}, "1"},
 		{0, false, "set", []any{"b", "x"}, "nil"},
@@ -98,7 +98,7 @@ func TestKV(t *testing.T) {
 func TestLock(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("lock.lua", script(t, "lock.lua"))
-	r.story("lock", []step{
+	r.runSteps("lock", []step{
 		{0, false, "try_acquire", []any{"l", "ann", 10}, "2"},
 		{0, false, "try_acquire", []any{"l", "bob", 10}, "nil ann"},
 		{5000, false, "try_acquire", []any{"l", "ann", 10}, "2"},

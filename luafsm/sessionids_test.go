@@ -10,7 +10,7 @@ func TestChosenSession(t *testing.T) {
 	const id = 1<<52 + 7
 	r, _ := sessionRig(t)
 	open := command.AppendOpenChosen(nil, id, uint64(r.m.Index()))
-	call := in(id, 1, 0, "t", "inc")
+	call := sessionCall(id, 1, 0, "t", "inc")
 	for range 2 {
 		res := r.apply(open, call)
 		if command.OpenedSession(res[0]) != id || show(res[1]) != "1" {
@@ -21,13 +21,13 @@ func TestChosenSession(t *testing.T) {
 	// End the session by evicting it. A delayed retry of the command that opened it must not bring
 	// it back.
 	r.apply(command.AppendSetting(nil, 0, 0, "sessions", 1))
-	r.open()
+	r.openSession()
 	for i, res := range r.apply(open, call) {
 		if res.Code != command.CodeSession {
 			t.Errorf("command %d after the session ended: %s", i, show(res))
 		}
 	}
-	if n := r.n(); n != "1" {
+	if n := r.counterValue(); n != "1" {
 		t.Errorf("the call ran %s times", n)
 	}
 

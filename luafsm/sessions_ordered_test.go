@@ -31,7 +31,7 @@ func TestOrderedSession(t *testing.T) {
 			if version == 1 && want == command.CodeOverloaded {
 				want = command.CodeOK
 			}
-			if res := r.apply(in(id, step.serial, 0, "t", step.method))[0]; res.Code != want {
+			if res := r.apply(sessionCall(id, step.serial, 0, "t", step.method))[0]; res.Code != want {
 				t.Errorf("version %d, call %d: %s, want %v", version, step.serial, show(res), want)
 			}
 		}

@@ -20,7 +20,7 @@ func BenchmarkApplyIncSession(b *testing.B) {
 		b.Run(map[uint64]string{0: "none", 1: "window=1", 16: "window=16", 1000: "window=1000"}[window], func(b *testing.B) {
 			r := newRig(b)
 			r.mustDeploy("counter.lua", script(b, "counter.lua"))
-			id := r.open()
+			id := r.openSession()
 			const n = 1000
 			inc := command.AppendCall(nil, 0, 0, "counter", "inc", args(1))
 			cmds := make([][]byte, n)
@@ -44,8 +44,8 @@ func BenchmarkApplyIncSession(b *testing.B) {
 	}
 }
 
-// open opens a session.
-func (r *rig) open() uint64 {
+// openSession opens a session.
+func (r *rig) openSession() uint64 {
 	r.t.Helper()
 	res := r.apply(command.AppendOpen(nil))[0]
 	if res.Code != command.CodeOK {
@@ -54,9 +54,10 @@ func (r *rig) open() uint64 {
 	return command.OpenedSession(res)
 }
 
-// in encodes a call that belongs to the session with the given ID and has the sequence number
-// serial. The call also acknowledges the results of earlier calls, up to the sequence number acked.
-func in(id, serial, acked uint64, object, method string, values ...any) []byte {
+// sessionCall encodes a call that belongs to the session with the given ID and has the sequence
+// number serial. The call also acknowledges the results of earlier calls, up to the sequence number
+// acked.
+func sessionCall(id, serial, acked uint64, object, method string, values ...any) []byte {
 	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
 }
 
@@ -75,12 +76,12 @@ function T.query:get() return self.n end
 func sessionRig(t *testing.T) (*rig, uint64) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", sessionScript)
-	return r, r.open()
+	return r, r.openSession()
 }
 
-// once applies a command twice in one batch and again in a later one, and
+// checkAppliedOnce applies a command twice in one batch and again in a later one, and
 // expects the same result each time.
-func (r *rig) once(cmd []byte) command.Result {
+func (r *rig) checkAppliedOnce(cmd []byte) command.Result {
 	r.t.Helper()
 	res := r.apply(cmd, cmd)
 	r.seed++
@@ -93,7 +94,7 @@ func (r *rig) once(cmd []byte) command.Result {
 	return res[0]
 }
 
-func (r *rig) n() string {
+func (r *rig) counterValue() string {
 	r.t.Helper()
 	return show(r.query(command.AppendQuery(nil, "t", "get", nil)))
 }
@@ -123,12 +124,12 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 	} {
 		// The result is the same whether or not the earlier results have been acknowledged.
 		for _, acked := range []uint64{0, uint64(i)} {
-			res := r.once(command.AppendIn(nil, c.cmd, id, uint64(i)+1, acked))
+			res := r.checkAppliedOnce(command.AppendIn(nil, c.cmd, id, uint64(i)+1, acked))
 			if got := show(res); !strings.HasPrefix(got, c.want) {
 				t.Errorf("call %d: %s, want %s", i+1, got, c.want)
 			}
 		}
-		if got := r.n(); got != c.n {
+		if got := r.counterValue(); got != c.n {
 			t.Errorf("after call %d the counter is %s, want %s", i+1, got, c.n)
 		}
 	}
@@ -137,18 +138,18 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 // Retries of a call that failed with not_found get the same error, even after the object is created.
 func TestSessionRepeatsNotFound(t *testing.T) {
 	r, id := sessionRig(t)
-	call := in(id, 1, 0, "late", "inc")
-	r.expect("before", show(r.once(call)), `not_found: no object "late"`)
+	call := sessionCall(id, 1, 0, "late", "inc")
+	r.expect("before", show(r.checkAppliedOnce(call)), `not_found: no object "late"`)
 	r.cmd(command.AppendCreate(nil, 0, 0, "late", "t"))
-	r.expect("after", show(r.once(call)), `not_found: no object "late"`)
-	r.expect("a new call", show(r.once(in(id, 2, 1, "late", "inc"))), "1")
+	r.expect("after", show(r.checkAppliedOnce(call)), `not_found: no object "late"`)
+	r.expect("a new call", show(r.checkAppliedOnce(sessionCall(id, 2, 1, "late", "inc"))), "1")
 }
 
 func TestSessionFloorAndWindow(t *testing.T) {
 	r, id := sessionRig(t)
 	call := func(serial, acked uint64) string {
 		t.Helper()
-		return show(r.apply(in(id, serial, acked, "t", "inc"))[0])
+		return show(r.apply(sessionCall(id, serial, acked, "t", "inc"))[0])
 	}
 	for _, c := range []struct {
 		serial, acked uint64
@@ -173,7 +174,7 @@ func TestSessionFloorAndWindow(t *testing.T) {
 			t.Errorf("call %d, acknowledged %d: %s, want %s", c.serial, c.acked, got, c.want)
 		}
 	}
-	r.expect("counter", r.n(), "7")
+	r.expect("counter", r.counterValue(), "7")
 }
 
 // A session allows a limited number of calls in flight, called its window. Each call in a full
@@ -186,7 +187,7 @@ func TestSessionWindowInAnyOrder(t *testing.T) {
 	for range 20_000 {
 		serial := floor + 1 + rng.Uint64N(command.SessionWindow)
 		top = max(top, serial)
-		got := show(r.apply(in(id, serial, floor, "t", "inc"))[0])
+		got := show(r.apply(sessionCall(id, serial, floor, "t", "inc"))[0])
 		if want, again := first[serial]; again && got != want {
 			t.Fatalf("call %d: %s, the first time %s", serial, got, want)
 		}
@@ -198,26 +199,26 @@ func TestSessionWindowInAnyOrder(t *testing.T) {
 			r.m = restored(t, r.m)
 		}
 	}
-	r.expect("counter", r.n(), fmt.Sprint(len(first)))
+	r.expect("counter", r.counterValue(), fmt.Sprint(len(first)))
 }
 
 func TestSessionExpires(t *testing.T) {
 	r, id := sessionRig(t)
 	gone := fmt.Sprintf("session: session %016x has expired; this try of the call had no effect", id)
-	r.expect("never opened", show(r.apply(in(1<<40, 1, 0, "t", "inc"))[0]), "session: session 0000010000000000 has expired; this try of the call had no effect")
+	r.expect("never opened", show(r.apply(sessionCall(1<<40, 1, 0, "t", "inc"))[0]), "session: session 0000010000000000 has expired; this try of the call had no effect")
 	r.cmd(command.AppendSetting(nil, 0, 0, "session_ttl", 10))
 	for i := range 5 { // each command renews the session
 		r.clock += 10_000
-		r.expect("in time", show(r.once(in(id, 1, 0, "t", "inc"))), "1")
-		other := r.open()
-		r.expect("another", show(r.once(in(other, 1, 0, "t", "inc"))), fmt.Sprint(i+2))
+		r.expect("in time", show(r.checkAppliedOnce(sessionCall(id, 1, 0, "t", "inc"))), "1")
+		other := r.openSession()
+		r.expect("another", show(r.checkAppliedOnce(sessionCall(other, 1, 0, "t", "inc"))), fmt.Sprint(i+2))
 	}
 	r.clock -= 1_000_000 // a leader with a slow clock does not move the log clock back
-	r.expect("clock back", show(r.once(in(id, 1, 0, "t", "inc"))), "1")
+	r.expect("clock back", show(r.checkAppliedOnce(sessionCall(id, 1, 0, "t", "inc"))), "1")
 	r.clock += 1_011_000
-	r.expect("too late", show(r.apply(in(id, 1, 0, "t", "inc"))[0]), gone)
-	r.expect("a new call", show(r.apply(in(id, 2, 0, "t", "inc"))[0]), gone)
-	r.expect("counter", r.n(), "6")
+	r.expect("too late", show(r.apply(sessionCall(id, 1, 0, "t", "inc"))[0]), gone)
+	r.expect("a new call", show(r.apply(sessionCall(id, 2, 0, "t", "inc"))[0]), gone)
+	r.expect("counter", r.counterValue(), "6")
 	if n := r.m.store.Section(sectionSessions).Count(nil); n != 0 {
 		t.Errorf("%d entries are left", n)
 	}
@@ -229,11 +230,11 @@ func TestSessionExpiryIsBounded(t *testing.T) {
 	r, _ := sessionRig(t)
 	var ids []uint64
 	for range 3 * sessionsDropMax {
-		ids = append(ids, r.open())
+		ids = append(ids, r.openSession())
 	}
 	r.clock += 3601 * 1000
 	last := ids[len(ids)-1]
-	r.expect("expired, not removed", strings.SplitN(show(r.apply(in(last, 1, 0, "t", "inc"))[0]), " ", 2)[0], "session:")
+	r.expect("expired, not removed", strings.SplitN(show(r.apply(sessionCall(last, 1, 0, "t", "inc"))[0]), " ", 2)[0], "session:")
 	if n, want := r.m.store.Section(sectionSessions).Count(nil)/2, 1+len(ids)-sessionsDropMax; n != want {
 		t.Errorf("%d sessions are left, want %d", n, want)
 	}
@@ -242,16 +243,16 @@ func TestSessionExpiryIsBounded(t *testing.T) {
 func TestSessionsAreBounded(t *testing.T) {
 	r, a := sessionRig(t)
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 3))
-	b, c := r.open(), r.open()
+	b, c := r.openSession(), r.openSession()
 	r.clock += 5000
-	r.expect("a is used", show(r.once(in(a, 1, 0, "t", "inc"))), "1")
-	d := r.open()
-	ok := func(id uint64) bool { return r.apply(in(id, 9, 0, "t", "get"))[0].Code != command.CodeSession }
+	r.expect("a is used", show(r.checkAppliedOnce(sessionCall(a, 1, 0, "t", "inc"))), "1")
+	d := r.openSession()
+	ok := func(id uint64) bool { return r.apply(sessionCall(id, 9, 0, "t", "get"))[0].Code != command.CodeSession }
 	if !ok(a) || ok(b) || !ok(c) || !ok(d) {
 		t.Errorf("%v %v %v %v, want all but the second, which was used least recently", ok(a), ok(b), ok(c), ok(d))
 	}
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 1))
-	e := r.open()
+	e := r.openSession()
 	if ok(a) || ok(c) || ok(d) || !ok(e) {
 		t.Errorf("%v %v %v %v, want the last alone", ok(a), ok(c), ok(d), ok(e))
 	}
@@ -263,25 +264,25 @@ func TestSessionLargeResults(t *testing.T) {
 		v, _ := r.m.store.Section(sectionMachine).GetString(nil, "session_bytes").(lua.LNumber)
 		return v.String()
 	}
-	r.expect("first try", show(r.apply(in(id, 1, 0, "t", "big", resultBytesMax))[0])[:3], "xxx")
-	r.expect("further try", show(r.once(in(id, 1, 0, "t", "big", resultBytesMax))), "happened: too large to be given again")
-	r.apply(in(id, 2, 1, "t", "fail", strings.Repeat("long ", 1000)))
-	r.apply(in(id, 3, 1, "t", "big", 10_000), in(id, 4, 1, "t", "big", 20_000))
-	r.expect("kept", show(r.once(in(id, 4, 1, "t", "big", 20_000)))[:3], "xxx")
-	r.expect("happened", r.n(), "3")
+	r.expect("first try", show(r.apply(sessionCall(id, 1, 0, "t", "big", resultBytesMax))[0])[:3], "xxx")
+	r.expect("further try", show(r.checkAppliedOnce(sessionCall(id, 1, 0, "t", "big", resultBytesMax))), "happened: too large to be given again")
+	r.apply(sessionCall(id, 2, 1, "t", "fail", strings.Repeat("long ", 1000)))
+	r.apply(sessionCall(id, 3, 1, "t", "big", 10_000), sessionCall(id, 4, 1, "t", "big", 20_000))
+	r.expect("kept", show(r.checkAppliedOnce(sessionCall(id, 4, 1, "t", "big", 20_000)))[:3], "xxx")
+	r.expect("happened", r.counterValue(), "3")
 	if bytes() == "0" {
 		t.Error("no bytes are counted")
 	}
-	r.apply(in(id, 5, 4, "t", "inc"))
+	r.apply(sessionCall(id, 5, 4, "t", "inc"))
 	r.expect("acknowledged", bytes(), "0")
 	serial := uint64(5)
 	for range sessionBytesMax/60_000 + 1 {
 		serial++
-		r.apply(in(id, serial, 5, "t", "big", 60_000))
+		r.apply(sessionCall(id, serial, 5, "t", "big", 60_000))
 	}
-	r.expect("beyond the session's share", show(r.apply(in(id, serial, 5, "t", "big", 60_000))[0]), "happened: too large to be given again")
+	r.expect("beyond the session's share", show(r.apply(sessionCall(id, serial, 5, "t", "big", 60_000))[0]), "happened: too large to be given again")
 	r.clock += 3601 * 1000
-	r.open()
+	r.openSession()
 	r.expect("expired", bytes(), "0")
 }
 
@@ -292,7 +293,7 @@ func TestSessionsInDumpAndReplay(t *testing.T) {
 	b, _ := sessionRig(t)
 	var want []string
 	for i := range uint64(40) {
-		cmd := in(id, i+1, i/2, "t", []string{"inc", "fail", "draw"}[i%3])
+		cmd := sessionCall(id, i+1, i/2, "t", []string{"inc", "fail", "draw"}[i%3])
 		a.clock += 700
 		b.clock = a.clock
 		want = append(want, show(a.apply(cmd)[0]))
@@ -303,7 +304,7 @@ func TestSessionsInDumpAndReplay(t *testing.T) {
 	}
 	c := &rig{t: t, m: restored(t, a.m), clock: a.clock, seed: 99}
 	for i := uint64(20); i < 40; i++ {
-		if got := show(c.apply(in(id, i+1, 0, "t", []string{"inc", "fail", "draw"}[i%3]))[0]); got != want[i] {
+		if got := show(c.apply(sessionCall(id, i+1, 0, "t", []string{"inc", "fail", "draw"}[i%3]))[0]); got != want[i] {
 			t.Errorf("call %d after a restore: %s, want %s", i+1, got, want[i])
 		}
 	}
@@ -329,11 +330,11 @@ func TestSessionDryRun(t *testing.T) {
 	if r.m.Digest() != before {
 		t.Error("a dry run has changed the state")
 	}
-	r.expect("real", show(r.once(deploy)), "v: new, version 1 (v.lua)")
+	r.expect("real", show(r.checkAppliedOnce(deploy)), "v: new, version 1 (v.lua)")
 	r.expect("dry again", dry(), "v: new, version 1 (v.lua)")
 	other := command.AppendIn(nil, command.AppendCall(nil, 0, 0, "t", "inc", nil), 1<<30, 1, 0)
 	r.expect("unknown session", show(decodeResult(t, r.m.DryRun(other, r.clock, nil))), "1")
-	r.expect("nothing happened", r.n(), "0")
+	r.expect("nothing happened", r.counterValue(), "0")
 }
 
 // A command in a session can't open another session. At the session limit, that could evict the
@@ -355,18 +356,18 @@ func TestSessionOpensNoSession(t *testing.T) {
 	if n := r.m.store.Section(sectionSessions).Count(nil); n != 2 {
 		t.Errorf("one session has %d entries", n)
 	}
-	r.expect("the session is still there", show(r.once(in(id, 1, 0, "t", "inc"))), "1")
+	r.expect("the session is still there", show(r.checkAppliedOnce(sessionCall(id, 1, 0, "t", "inc"))), "1")
 }
 
 // A cached result is returned only for the request that produced it.
 func TestSessionRejectsAnotherRequest(t *testing.T) {
 	r, id := sessionRig(t)
-	first := in(id, 1, 0, "t", "inc", 5)
+	first := sessionCall(id, 1, 0, "t", "inc", 5)
 	r.expect("first", show(r.apply(first)[0]), "5")
 	r.m = restored(t, r.m)
 	for _, other := range [][]byte{
-		in(id, 1, 0, "t", "inc", 6),
-		in(id, 1, 0, "t", "draw"),
+		sessionCall(id, 1, 0, "t", "inc", 6),
+		sessionCall(id, 1, 0, "t", "draw"),
 		command.AppendIn(nil, command.AppendDrop(nil, 0, 0, "t"), id, 1, 0),
 	} {
 		if res := r.apply(other)[0]; res.Code != command.CodeMismatch {
@@ -374,14 +375,14 @@ func TestSessionRejectsAnotherRequest(t *testing.T) {
 		}
 	}
 	r.expect("retry", show(r.apply(first)[0]), "5")
-	r.expect("counter", r.n(), "5")
+	r.expect("counter", r.counterValue(), "5")
 }
 
 // A call executed under version 1 is not executed again by a retry after the upgrade.
 func TestSessionSurvivesTheUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))
-	call := in(r.open(), 1, 0, "counter", "inc", 5)
+	call := sessionCall(r.openSession(), 1, 0, "counter", "inc", 5)
 	r.expect("first", show(r.apply(call)[0]), "5")
 	r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, 2)), "")
 	r.expect("retry", show(r.apply(call)[0]), "5")
@@ -395,9 +396,9 @@ func TestSessionBelongsToOneCluster(t *testing.T) {
 		rigs[i] = newRig(t)
 		rigs[i].seed = uint64(i)
 		rigs[i].mustDeploy("counter.lua", script(t, "counter.lua"))
-		ids[i] = rigs[i].open()
+		ids[i] = rigs[i].openSession()
 	}
-	if res := rigs[1].apply(in(ids[0], 1, 0, "counter", "inc"))[0]; res.Code != command.CodeSession {
+	if res := rigs[1].apply(sessionCall(ids[0], 1, 0, "counter", "inc"))[0]; res.Code != command.CodeSession {
 		t.Errorf("sessions %x: %s", ids, show(res))
 	}
 }

@@ -60,10 +60,10 @@ func TestStepwiseMigration(t *testing.T) {
 	r := inventoryRig(t)
 	r.cmd(command.AppendCreate(nil, 0, 0, "inv2", "inv"))
 	r.call("inv", "arm")
-	session := r.open()
+	session := r.openSession()
 	r.expect("deploy", r.cmd(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "inv.lua", Source: inventory(2, 0)}}))[:19], "inv: version 1 to 2")
 
-	ring := in(session, 1, 0, "inv", "ring")
+	ring := sessionCall(session, 1, 0, "inv", "ring")
 	for what, res := range map[string]command.Result{
 		"call":           r.apply(ring)[0],
 		"query":          r.query(command.AppendQuery(nil, "inv", "sum", nil)),

@@ -19,7 +19,7 @@ func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 		var sessions [2]struct{ id, serial, acked uint64 }
 		for _, r := range []*rig{deferred, eager} {
 			r.mustDeploy("t.lua", sessionScript)
-			sessions[0].id = r.open()
+			sessions[0].id = r.openSession()
 			sessions[1].id = command.OpenedSession(r.apply(command.AppendOpenOrdered(nil))[0])
 		}
 		rnd := rand.New(rand.NewPCG(seed, 0))
@@ -28,7 +28,7 @@ func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 			for s := &sessions[0]; len(cmds) < 60; {
 				s.serial++
 				s.acked = max(s.acked, s.serial-min(s.serial, 1+rnd.Uint64N(uint64(2+8*entry))))
-				cmd := in(s.id, s.serial, s.acked, "t", "inc")
+				cmd := sessionCall(s.id, s.serial, s.acked, "t", "inc")
 				switch n := rnd.IntN(40); {
 				case n < 2:
 					s = &sessions[n]
@@ -39,9 +39,9 @@ func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 					cmds = append(cmds, cmd)
 					cmd = command.AppendOpen(nil)
 				case n < 8:
-					cmd = in(s.id, s.serial, s.acked, "t", "big", rnd.IntN(100))
+					cmd = sessionCall(s.id, s.serial, s.acked, "t", "big", rnd.IntN(100))
 				case n == 8 && (s == &sessions[0] || entry > 30):
-					cmd = in(s.id, s.serial, s.acked, "t", "fail")
+					cmd = sessionCall(s.id, s.serial, s.acked, "t", "fail")
 				}
 				cmds = append(cmds, cmd)
 			}

@@ -23,17 +23,17 @@ func setUser(name string, key byte, rights ...string) []byte {
 
 func removeUser(name string) []byte { return command.AppendSetUser(nil, 0, 0, name, nil, nil, nil) }
 
-// as wraps cmd as a command sent by user, under the user's current login.
-func (r *rig) as(user string, cmd []byte) []byte {
+// wrapAsUser wraps cmd as a command sent by user, under the user's current login.
+func (r *rig) wrapAsUser(user string, cmd []byte) []byte {
 	u := (*r.m.Users())[user]
 	u.Name = user // sets the name even if the user does not exist
 	return command.AppendBy(nil, u.Login(), cmd)
 }
 
-// by applies one command as the given user.
-func (r *rig) by(user string, cmd []byte) string {
+// applyAsUser applies one command as the given user.
+func (r *rig) applyAsUser(user string, cmd []byte) string {
 	r.t.Helper()
-	return show(r.apply(r.as(user, cmd))[0])
+	return show(r.apply(r.wrapAsUser(user, cmd))[0])
 }
 
 func (r *rig) users() string {
@@ -198,12 +198,12 @@ func TestPermissionsAreCheckedOnApply(t *testing.T) {
 		{"root", removeUser("anna"), ""},
 		{"anna", inc, "denied: there is no user anna any more"},
 	} {
-		was := r.n()
-		got := r.by(c.user, c.cmd)
+		was := r.counterValue()
+		got := r.applyAsUser(c.user, c.cmd)
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: % x: %q, want %q", c.user, c.cmd, got, c.want)
 		}
-		if strings.Contains(got, ": ") && r.n() != was {
+		if strings.Contains(got, ": ") && r.counterValue() != was {
 			t.Errorf("%s: % x: %q, and it had an effect", c.user, c.cmd, got)
 		}
 	}
@@ -217,15 +217,15 @@ func TestPermissionsAreCheckedOnApply(t *testing.T) {
 func TestSessionsHaveOwners(t *testing.T) {
 	r, members := sessionRig(t)
 	r.apply(setUser("anna", 1, "call"), setUser("ben", 3, "call"))
-	res := r.apply(r.as("anna", command.AppendOpen(nil)))[0]
+	res := r.apply(r.wrapAsUser("anna", command.AppendOpen(nil)))[0]
 	annas := command.OpenedSession(res)
 	serial := uint64(0)
 	try := func(user string, session uint64, want string) {
 		t.Helper()
 		serial++
-		cmd := in(session, serial, 0, "t", "who")
+		cmd := sessionCall(session, serial, 0, "t", "who")
 		if user != "" {
-			cmd = r.as(user, cmd)
+			cmd = r.wrapAsUser(user, cmd)
 		}
 		twin := restored(t, r.m)
 		got := show(r.apply(cmd)[0])
@@ -250,7 +250,7 @@ func TestSessionsHaveOwners(t *testing.T) {
 
 	// A retry gets the original result even if the permission has since been revoked. A deleted user
 	// gets no result.
-	call := r.as("anna", in(annas, 100, 0, "t", "inc"))
+	call := r.wrapAsUser("anna", sessionCall(annas, 100, 0, "t", "inc"))
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Fatal(got)
 	}
@@ -284,12 +284,12 @@ function T.query:ask() return caller() end`)
 	who := command.AppendCall(nil, 0, 0, "t", "who", nil)
 	for _, c := range []struct{ what, got, want string }{
 		{"a member", show(r.apply(who)[0]), "nil nil"},
-		{"a user", r.by("anna", who), "nil anna"},
+		{"a user", r.applyAsUser("anna", who), "nil anna"},
 		{"a member behind a user", show(r.apply(who)[0]), "nil nil"},
 		{"a query", show(r.query(command.AppendQuery(nil, "t", "ask", nil))), "nil nil"},
-		{"init", r.by("anna", command.AppendCreate(nil, 0, 0, "u", "t")) + show(r.query(command.AppendQuery(nil, "u", "name", nil))), "anna"},
+		{"init", r.applyAsUser("anna", command.AppendCreate(nil, 0, 0, "u", "t")) + show(r.query(command.AppendQuery(nil, "u", "name", nil))), "anna"},
 		{"init of a member", name(), "none"},
-		{"a timer", r.by("anna", command.AppendCall(nil, 0, 0, "t", "later", nil)) + show(r.apply(command.AppendTick(nil))[0]) + name(), "1timer nil"},
+		{"a timer", r.applyAsUser("anna", command.AppendCall(nil, 0, 0, "t", "later", nil)) + show(r.apply(command.AppendTick(nil))[0]) + name(), "1timer nil"},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: %q, want %q", c.what, c.got, c.want)
@@ -304,7 +304,7 @@ func TestDryRunOfUnknownUser(t *testing.T) {
 	r, _ := sessionRig(t)
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "u.lua", Source: `local U = object "u"`}})
 	for _, cmd := range [][]byte{deploy, command.AppendIn(nil, deploy, 1<<40, 1, 0)} {
-		cmd = r.as("anna", cmd)
+		cmd = r.wrapAsUser("anna", cmd)
 		if got := show(decodeResult(t, r.m.DryRun(cmd, r.clock, nil))); got != "u: new, version 1 (u.lua)" {
 			t.Error(got)
 		}
@@ -323,7 +323,7 @@ func TestSessionsOfAUser(t *testing.T) {
 	open := func(user string) (id uint64) {
 		t.Helper()
 		r.clock += 2000
-		if _, err := fmt.Sscanf(r.by(user, command.AppendOpen(nil)), "%d", &id); err != nil {
+		if _, err := fmt.Sscanf(r.applyAsUser(user, command.AppendOpen(nil)), "%d", &id); err != nil {
 			t.Fatal(err)
 		}
 		return id
@@ -333,7 +333,7 @@ func TestSessionsOfAUser(t *testing.T) {
 		if user == "" {
 			return !strings.HasPrefix(show(r.apply(cmd)[0]), "session:")
 		}
-		return !strings.HasPrefix(r.by(user, cmd), "session:")
+		return !strings.HasPrefix(r.applyAsUser(user, cmd), "session:")
 	}
 	bens, first := open("ben"), open("anna")
 	for range 20 {
@@ -372,7 +372,7 @@ func TestUsersOfEarlierVersions(t *testing.T) {
 			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}
-	if got := r.by("anna", removeUser("anna")); got != "denied: anna is no administrator" {
+	if got := r.applyAsUser("anna", removeUser("anna")); got != "denied: anna is no administrator" {
 		t.Error(got)
 	}
 	if _, known := (*restored(t, r.m).Users())["anna"]; !known {

@@ -19,12 +19,12 @@ import (
 // must cost no more steps or bytes. The comparison stops at the first call that exceeds its budget
 // under version 2.
 func TestVMAgreesOnGeneratedPrograms(t *testing.T) {
-	first, n := programs(t)
+	first, n := programRange(t)
 	compared := 0
 program:
 	for seed := first; seed < first+n/2; seed++ {
 		p := generateAt(uint64(seed), 2)
-		old, now := straight(p), straight(generateAt(uint64(seed), 3))
+		old, now := runUninterrupted(p), runUninterrupted(generateAt(uint64(seed), 3))
 		for i := upgradeEntry + 1; i < len(old); i++ {
 			if bytes.Contains(old[i].results, []byte("limit")) || bytes.Contains(old[i].query, []byte("limit")) {
 				continue program

@@ -26,7 +26,7 @@ func (r *rig) deployScripts(scripts ...command.Script) string {
 	return r.cmd(command.AppendDeploy(nil, 0, 0, scripts))
 }
 
-func (r *rig) ticks(n int) {
+func (r *rig) applyTicks(n int) {
 	for range n {
 		r.apply(command.AppendTick(nil))
 	}
@@ -41,9 +41,9 @@ func (r *rig) migrations() command.MigrationList {
 	return l
 }
 
-// stepped returns a script for an object whose migration takes three steps. The second step runs
-// the given Lua code, and the third multiplies the object's field n by 100.
-func stepped(name string, version int, body string) command.Script {
+// stepwiseScript returns a script for an object whose migration takes three steps. The second step
+// runs the given Lua code, and the third multiplies the object's field n by 100.
+func stepwiseScript(name string, version int, body string) command.Script {
 	return command.Script{Name: name + ".lua", Source: fmt.Sprintf(`local T = object(%q, {version = %d, stepwise = true})
 function T:init() self.n, self.log = 10, "" end
 function T:migrate(_, i)
@@ -63,13 +63,13 @@ func TestDeployCannotUseWhatItMigratesInSteps(t *testing.T) {
 		"b":   `local T = object("b", {version = 2, stepwise = true}) function T:migrate() m:add(5) end`,
 	} {
 		r := newRig(t)
-		r.deployScripts(stepped("m", 1, ""), stepped("a", 1, ""), stepped("b", 1, ""), stepped("z", 1, ""))
+		r.deployScripts(stepwiseScript("m", 1, ""), stepwiseScript("a", 1, ""), stepwiseScript("b", 1, ""), stepwiseScript("z", 1, ""))
 		other := command.Script{Name: name + ".lua", Source: source}
-		if got := r.deployScripts(stepped("m", 2, ""), other); !strings.HasPrefix(got, "bad_argument: "+name+" uses m in init or migrate") {
+		if got := r.deployScripts(stepwiseScript("m", 2, ""), other); !strings.HasPrefix(got, "bad_argument: "+name+" uses m in init or migrate") {
 			t.Errorf("%s: %s", name, got)
 		}
 		r.expect("unchanged", r.field("m", "n"), "10")
-		r.deployScripts(stepped("m", 2, ""))
+		r.deployScripts(stepwiseScript("m", 2, ""))
 		if got := r.deployScripts(other); !strings.HasPrefix(got, "overloaded: ") {
 			t.Errorf("%s during the migration: %s", name, got)
 		}
@@ -79,8 +79,8 @@ func TestDeployCannotUseWhatItMigratesInSteps(t *testing.T) {
 func TestStepWaitsForAnotherMigration(t *testing.T) {
 	start := func(aBody, bBody string) *rig {
 		r := newRig(t)
-		r.deployScripts(stepped("a", 1, ""), stepped("b", 1, ""))
-		r.deployScripts(stepped("a", 2, aBody), stepped("b", 2, bBody))
+		r.deployScripts(stepwiseScript("a", 1, ""), stepwiseScript("b", 1, ""))
+		r.deployScripts(stepwiseScript("a", 2, aBody), stepwiseScript("b", 2, bBody))
 		r.settle()
 		return r
 	}
@@ -91,7 +91,7 @@ func TestStepWaitsForAnotherMigration(t *testing.T) {
 	r.expect("halted too", r.migrations().Migrations[0].Error, "it uses b, whose migration has halted: a bug")
 	dropped := *r
 	dropped.m = restored(t, r.m)
-	r.deployScripts(stepped("b", 2, ""))
+	r.deployScripts(stepwiseScript("b", 2, ""))
 	r.settle()
 	r.expect("both resumed", r.field("a", "n")+" "+r.field("b", "n"), "1000 1005")
 	dropped.cmd(command.AppendDrop(nil, 0, 0, "b"))
@@ -101,7 +101,7 @@ func TestStepWaitsForAnotherMigration(t *testing.T) {
 
 	r = start("b:add(5)", "a:add(5)")
 	r.expect("a cycle", r.migrations().Migrations[1].Error, "the migrations of b and a wait for each other")
-	r.deployScripts(stepped("a", 2, "b:add(5)"), stepped("b", 2, ""))
+	r.deployScripts(stepwiseScript("a", 2, "b:add(5)"), stepwiseScript("b", 2, ""))
 	r.settle()
 	r.expect("cycle removed", r.field("a", "n")+" "+r.field("b", "n"), "1000 1005")
 }
@@ -112,7 +112,7 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 		return command.Script{Name: "inner.lua", Source: "return function() " + body + " end"}
 	}
 	script := func(version int) command.Script {
-		s := stepped("a", version, "convert()")
+		s := stepwiseScript("a", version, "convert()")
 		s.Source = `local convert = require("outer") ` + s.Source
 		return s
 	}
@@ -135,16 +135,16 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)
-		r.deployScripts(stepped("a", 1, ""), stepped("b", 1, ""))
+		r.deployScripts(stepwiseScript("a", 1, ""), stepwiseScript("b", 1, ""))
 		r.call("a", "arm", 0, "1")
 		r.call("a", "arm", 1, "2")
-		r.deployScripts(stepped("a", 2, ""), stepped("b", 2, "return 1"))
+		r.deployScripts(stepwiseScript("a", 2, ""), stepwiseScript("b", 2, "return 1"))
 		r.apply(command.AppendTick(nil), command.AppendTick(nil))
 		r.expect("parked", r.timerCounts(), "1 pending, 1 failed, 0 evicted")
 		r.cmd(command.AppendUpgrade(nil, MachineVersion))
-		r.ticks(2)
+		r.applyTicks(2)
 		r.clock += 1000
-		r.ticks(3)
+		r.applyTicks(3)
 		r.expect("order", r.field("a", "log"), "12")
 	}
 }
@@ -207,8 +207,8 @@ function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 
 func TestMigrationWaitsForRoom(t *testing.T) {
 	r := newRig(t)
-	r.deployScripts(stepped("a", 1, ""))
-	r.deployScripts(stepped("a", 2, `self.log = ("x"):rep(500)`))
+	r.deployScripts(stepwiseScript("a", 1, ""))
+	r.deployScripts(stepwiseScript("a", 2, `self.log = ("x"):rep(500)`))
 	r.fillQuota()
 	if r.settle(); r.migrations().Failed != 1 {
 		t.Fatal("the migration did not halt")

@@ -45,10 +45,10 @@ func newTwins(t *testing.T, name string, memo *Memo, edges map[string]int) *twin
 
 func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	w.t.Helper()
-	if err := w.warm.tryOut(e, query); err != nil {
+	if err := w.warm.doNodeLocalWork(e, query); err != nil {
 		w.t.Fatalf("%s: %v", w.name, err)
 	}
-	w.chill()
+	w.restoreCold()
 	var partial []*Version
 	w.warm.between = func() {
 		if w.calls++; w.calls%5 == 0 {
@@ -88,8 +88,8 @@ func (w *twins) tryQuery(query, want []byte) {
 	}
 }
 
-// chill replaces the cold machine with a restored one.
-func (w *twins) chill() {
+// restoreCold replaces the cold machine with a restored one.
+func (w *twins) restoreCold() {
 	if err := w.cold.restore(); err != nil {
 		w.t.Fatalf("%s: %v", w.name, err)
 	}
@@ -264,7 +264,7 @@ func TestWarmAgainstCold(t *testing.T) {
 // This is TestWarmAgainstCold for generated programs, which also have deploys, timers and
 // sessions.
 func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
-	first, n := programs(t)
+	first, n := programRange(t)
 	memo, edges := &Memo{}, map[string]int{}
 	for seed := first; seed < first+(n+19)/20; seed++ {
 		w := newTwins(t, fmt.Sprintf("program %d; replay with %s=%[1]d %[3]s=1", seed, envSeed, envPrograms), memo, edges)

@@ -39,9 +39,9 @@ func newWatchRig(t *testing.T) *watchRig {
 	return &watchRig{r, map[*Watch]string{}}
 }
 
-// place starts a watch on a path of the form object.key.key. A key that is a digit is treated as a
-// number.
-func (r *watchRig) place(name string) *Watch {
+// watchPath starts a watch on a path of the form object.key.key. A key that is a digit is treated
+// as a number.
+func (r *watchRig) watchPath(name string) *Watch {
 	parts := strings.Split(name, ".")
 	var keys []lua.LValue
 	for _, p := range parts[1:] {
@@ -57,14 +57,14 @@ func (r *watchRig) place(name string) *Watch {
 	return w
 }
 
-func (r *watchRig) topic(name string) *Watch {
+func (r *watchRig) watchTopic(name string) *Watch {
 	w := r.m.WatchTopic(name)
 	r.names[w] = "@" + name
 	return w
 }
 
-// told formats the changes made by the last entry.
-func (r *watchRig) told() string {
+// lastChanges formats the changes made by the last entry.
+func (r *watchRig) lastChanges() string {
 	var out []string
 	for _, c := range r.m.Changes() {
 		line := fmt.Sprintf("%d %s", c.Index, r.names[c.Watch])
@@ -87,53 +87,53 @@ func (r *watchRig) told() string {
 func TestWatchCalls(t *testing.T) {
 	r := newWatchRig(t)
 	r.call("t", "inc")
-	r.expect("nobody watches", r.told(), "")
-	r.place("t")
+	r.expect("nobody watches", r.lastChanges(), "")
+	r.watchPath("t")
 	call := func(m string, a ...any) []byte { return command.AppendCall(nil, 0, 0, "t", m, args(a...)) }
 	r.apply(call("inc"), call("fail"), call("inc"), call("caught"))
-	r.expect("a batch", r.told(), "3 t[n]=2; 5 t[n]=3; 6 t[n]=51")
-	r.expect("they are given once", r.told(), "")
+	r.expect("a batch", r.lastChanges(), "3 t[n]=2; 5 t[n]=3; 6 t[n]=51")
+	r.expect("they are given once", r.lastChanges(), "")
 	r.call("t", "fail")
-	r.expect("rolled back", r.told(), "")
+	r.expect("rolled back", r.lastChanges(), "")
 	r.m.DryRun(call("inc"), r.clock, nil)
-	r.expect("tried only", r.told(), "")
+	r.expect("tried only", r.lastChanges(), "")
 	r.call("t", "put", "colour", "red")
-	r.expect("the same value", r.told(), "")
+	r.expect("the same value", r.lastChanges(), "")
 	r.call("t", "put", "colour", nil)
-	r.expect("removed", r.told(), "9 t[data colour] gone")
+	r.expect("removed", r.lastChanges(), "9 t[data colour] gone")
 	r.call("t", "push", "c")
-	r.expect("appended", r.told(), `10 t[list 3]=c`)
+	r.expect("appended", r.lastChanges(), `10 t[list 3]=c`)
 	r.call("t", "front", "z")
-	r.expect("moved", r.told(), `11 t[list]={z,a,b,c}`)
+	r.expect("moved", r.lastChanges(), `11 t[list]={z,a,b,c}`)
 }
 
 func TestWatchPlaces(t *testing.T) {
 	r := newWatchRig(t)
 	for _, p := range []string{"t.data.colour", "t.data.size.w", "t.data", "t.list.1", "t.none", "u"} {
-		r.place(p)
+		r.watchPath(p)
 	}
 	r.call("t", "inc")
-	r.expect("elsewhere", r.told(), "")
+	r.expect("elsewhere", r.lastChanges(), "")
 	r.call("t", "put", "colour", "blue")
-	r.expect("there", r.told(), "3 t.data[colour]=blue; 3 t.data.colour[]=blue")
+	r.expect("there", r.lastChanges(), "3 t.data[colour]=blue; 3 t.data.colour[]=blue")
 	r.call("t", "data_is", nil)
-	r.expect("above, gone", r.told(), "4 t.data[] gone; 4 t.data.colour[] gone; 4 t.data.size.w[] gone")
+	r.expect("above, gone", r.lastChanges(), "4 t.data[] gone; 4 t.data.colour[] gone; 4 t.data.size.w[] gone")
 	r.call("t", "data_is", 5)
-	r.expect("above, no table", r.told(), "5 t.data[]=5")
+	r.expect("above, no table", r.lastChanges(), "5 t.data[]=5")
 	r.call("t", "data_is", []byte{0x81, 0xa6, 'c', 'o', 'l', 'o', 'u', 'r', 1})
-	r.expect("above, back", r.told(), "6 t.data[]={colour=1}; 6 t.data.colour[]=1")
+	r.expect("above, back", r.lastChanges(), "6 t.data[]={colour=1}; 6 t.data.colour[]=1")
 	r.call("t", "fix", 2)
-	r.expect("written, then replaced by a copy", r.told(), "7 t.data[]={colour=2}; 7 t.data.colour[]=2")
+	r.expect("written, then replaced by a copy", r.lastChanges(), "7 t.data[]={colour=2}; 7 t.data.colour[]=2")
 	r.call("t", "fix", 2)
-	r.expect("a copy with the same", r.told(), "8 t.data[]={colour=2}")
+	r.expect("a copy with the same", r.lastChanges(), "8 t.data[]={colour=2}")
 	r.call("t", "front", "z")
-	r.expect("a sequence that moved", r.told(), "9 t.list.1[]=z")
+	r.expect("a sequence that moved", r.lastChanges(), "9 t.list.1[]=z")
 	r.cmd(command.AppendCreate(nil, 0, 0, "u", "t"))
-	r.expect("an object that comes", r.told(), "10 u[]={data={colour=red,size={w=1}},list={a,b},n=0}")
+	r.expect("an object that comes", r.lastChanges(), "10 u[]={data={colour=red,size={w=1}},list={a,b},n=0}")
 	r.call("u", "inc")
-	r.expect("another instance", r.told(), "11 u[n]=1")
+	r.expect("another instance", r.lastChanges(), "11 u[n]=1")
 	r.cmd(command.AppendDrop(nil, 0, 0, "u"))
-	r.expect("an object that goes", r.told(), "12 u[] gone")
+	r.expect("an object that goes", r.lastChanges(), "12 u[] gone")
 }
 
 // When several watches cover the same data, each watch gets all of a call's changes in a row, not
@@ -144,12 +144,12 @@ func TestWatchOrder(t *testing.T) {
 	r.mustDeploy("u.lua", `local U = object "u"
 function U:init() self.d = {} end
 function U.replicated:both() self.d.a, self.d.b = 1, 1; self.d.c = 2 end`)
-	r.place("u")
-	r.place("u.d")
-	r.place("u.none")
+	r.watchPath("u")
+	r.watchPath("u.d")
+	r.watchPath("u.none")
 	r.names[r.m.WatchDrop("u")] = "drop"
 	r.call("u", "both")
-	if got := r.told(); strings.Count(got[:strings.Index(got, "u.d[")], "u[d ") != 3 {
+	if got := r.lastChanges(); strings.Count(got[:strings.Index(got, "u.d[")], "u[d ") != 3 {
 		t.Errorf("interleaved: %s", got)
 	}
 	r.cmd(command.AppendDrop(nil, 0, 0, "u"))
@@ -162,53 +162,53 @@ function U.replicated:both() self.d.a, self.d.b = 1, 1; self.d.c = 2 end`)
 
 func TestWatchEvents(t *testing.T) {
 	r := newWatchRig(t)
-	r.topic("e")
-	r.topic(TopicAll)
+	r.watchTopic("e")
+	r.watchTopic(TopicAll)
 	r.call("t", "say", "e", 1, "x")
-	r.expect("both", r.told(), "2 @e #1@2 t.e(1 x); 2 @* #1@2 t.e(1 x)")
+	r.expect("both", r.lastChanges(), "2 @e #1@2 t.e(1 x); 2 @* #1@2 t.e(1 x)")
 	r.call("t", "say", "f")
-	r.expect("one", r.told(), "3 @* #2@3 t.f()")
+	r.expect("one", r.lastChanges(), "3 @* #2@3 t.f()")
 	r.call("t", "fail")
-	r.expect("rolled back", r.told(), "")
+	r.expect("rolled back", r.lastChanges(), "")
 	r.call("t", "bad")
-	r.expect("refused by the commit", r.told(), "")
+	r.expect("refused by the commit", r.lastChanges(), "")
 	r.m.DryRun(command.AppendCall(nil, 0, 0, "t", "say", args("e")), r.clock, nil)
-	r.expect("tried only", r.told(), "")
-	r.place("t.n")
+	r.expect("tried only", r.lastChanges(), "")
+	r.watchPath("t.n")
 	r.call("t", "later")
 	r.clock++
 	r.apply(command.AppendTick(nil), command.AppendTick(nil), command.AppendTick(nil))
-	r.expect("timers, one of which fails", r.told(), "7 t.n[]=1; 9 t.n[]=2")
+	r.expect("timers, one of which fails", r.lastChanges(), "7 t.n[]=1; 9 t.n[]=2")
 }
 
 // A released watch gets no more changes and costs nothing.
 func TestWatchRelease(t *testing.T) {
 	r := newWatchRig(t)
-	a, b := r.place("t.n"), r.place("t.n")
+	a, b := r.watchPath("t.n"), r.watchPath("t.n")
 	if a != b {
 		t.Fatal("two watches of one place")
 	}
 	a.Release()
 	r.call("t", "inc")
-	r.expect("one holds it", r.told(), "2 t.n[]=1")
+	r.expect("one holds it", r.lastChanges(), "2 t.n[]=1")
 	a.Release()
-	e := r.topic("e")
+	e := r.watchTopic("e")
 	e.Release()
 	r.call("t", "inc")
 	r.call("t", "say", "e")
-	r.expect("nobody holds it", r.told(), "")
+	r.expect("nobody holds it", r.lastChanges(), "")
 	if len(r.m.watches.objects) != 0 || len(r.m.watches.topics) != 0 {
 		t.Errorf("%d objects and %d topics are watched", len(r.m.watches.objects), len(r.m.watches.topics))
 	}
-	r.place("t.n")
+	r.watchPath("t.n")
 	r.call("t", "inc")
-	r.expect("again", r.told(), "5 t.n[]=3")
-	r.place("t.data.size.w").Release()
-	r.place("t.data.size.w").Release()
-	r.place("t.data.colour").Release()
-	r.place("t.data.colour")
+	r.expect("again", r.lastChanges(), "5 t.n[]=3")
+	r.watchPath("t.data.size.w").Release()
+	r.watchPath("t.data.size.w").Release()
+	r.watchPath("t.data.colour").Release()
+	r.watchPath("t.data.colour")
 	r.call("t", "put", "colour", "blue")
-	r.expect("released, and taken again", r.told(), "6 t.data.colour[]=blue")
+	r.expect("released, and taken again", r.lastChanges(), "6 t.data.colour[]=blue")
 	if below := r.m.watches.objects["t"].below[state.KeyOf(lua.LString("data"))].below; len(below) != 1 {
 		t.Errorf("%d places below data", len(below))
 	}
@@ -217,11 +217,11 @@ func TestWatchRelease(t *testing.T) {
 // The cost that a watch can add to a call is bounded.
 func TestWatchTooLarge(t *testing.T) {
 	r := newWatchRig(t)
-	r.place("t.blob")
+	r.watchPath("t.blob")
 	r.call("t", "big", changeBytesMax)
-	r.expect("bytes", r.told(), "2 t.blob[] too large")
+	r.expect("bytes", r.lastChanges(), "2 t.blob[] too large")
 	r.call("t", "wide", changeEntriesMax+1)
-	r.expect("entries", r.told(), "3 t.blob[] too large")
+	r.expect("entries", r.lastChanges(), "3 t.blob[] too large")
 	const each = changeBytesMax - 100
 	var cmds [][]byte
 	for i := range changesBytesMax/each + 2 {

@@ -68,7 +68,7 @@ func TestAnnotationsAreTrue(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")
 	}
-	d := described(t)
+	d := describeBuiltins(t)
 	signatures := signature.Read(&d)
 	dir, called := t.TempDir(), map[string]bool{}
 	for _, o := range d.Objects {
@@ -115,7 +115,7 @@ func TestAnnotationsAreTrue(t *testing.T) {
 			}
 			called[o.Name+":"+method] = true
 			s := signatures.Of(o.Name, m)
-			if m.Kind != command.Local && !(fit(signatures.Types, s.Params, given) && fit(signatures.Types, s.Returns, returned)) {
+			if m.Kind != command.Local && !(valuesMatchFields(signatures.Types, s.Params, given) && valuesMatchFields(signatures.Types, s.Returns, returned)) {
 				t.Errorf("%s:%s%s is not so: %s", o.Name, method, s, line)
 			}
 		}
@@ -129,21 +129,21 @@ func TestAnnotationsAreTrue(t *testing.T) {
 	}
 }
 
-// fit reports whether a method's arguments or results have the types declared in fields. Missing
-// values at the end are treated as nil.
-func fit(types signature.Types, fields []signature.Field, values []any) bool {
+// valuesMatchFields reports whether a method's arguments or results have the types declared in
+// fields. Missing values at the end are treated as nil.
+func valuesMatchFields(types signature.Types, fields []signature.Field, values []any) bool {
 	for len(values) < len(fields) {
 		values = append(values, nil)
 	}
 	for i, v := range values {
-		if i >= len(fields) || !(v == nil && fields[i].Optional) && !fits(types, fields[i].Type, v) {
+		if i >= len(fields) || !(v == nil && fields[i].Optional) && !valueMatchesType(types, fields[i].Type, v) {
 			return false
 		}
 	}
 	return true
 }
 
-func fits(types signature.Types, t signature.Type, v any) bool {
+func valueMatchesType(types signature.Types, t signature.Type, v any) bool {
 	t = types.Resolve(t)
 	list, isList := v.([]any)
 	table, isTable := v.(map[string]any)
@@ -165,7 +165,7 @@ func fits(types signature.Types, t signature.Type, v any) bool {
 		return err == nil && string(b) == t.Text
 	case signature.List:
 		for _, x := range list {
-			if !fits(types, t.Of[0], x) {
+			if !valueMatchesType(types, t.Of[0], x) {
 				return false
 			}
 		}
@@ -176,7 +176,7 @@ func fits(types signature.Types, t signature.Type, v any) bool {
 		known := 0
 		for _, f := range t.Fields {
 			x, ok := table[f.Name]
-			if !ok && !f.Optional && f.Type.Kind != signature.Any || ok && !fits(types, f.Type, x) {
+			if !ok && !f.Optional && f.Type.Kind != signature.Any || ok && !valueMatchesType(types, f.Type, x) {
 				return false
 			}
 			if ok {
@@ -186,7 +186,7 @@ func fits(types signature.Types, t signature.Type, v any) bool {
 		return isTable && known == len(table)
 	case signature.Union:
 		for _, o := range t.Of {
-			if fits(types, o, v) {
+			if valueMatchesType(types, o, v) {
 				return true
 			}
 		}

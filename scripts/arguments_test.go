@@ -58,7 +58,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"queue:configure":  {"capacity", "tries", "dead", "backoff", "backoff_max"},
 	}
 	l := newLibrary(t)
-	for _, o := range described(t).Objects {
+	for _, o := range describeBuiltins(t).Objects {
 		for _, m := range o.Methods {
 			name := o.Name + ":" + m.Name
 			if slices.Contains(m.Params, "options") != (known[name] != nil) {

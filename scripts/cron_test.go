@@ -77,12 +77,12 @@ func TestCronNext(t *testing.T) {
 		{"either day is enough", "0 0 20 * 1", "Asia/Kathmandu", "2027-01-15T00:00:00Z", []string{"2027-01-18T00:00:00+05:45", "2027-01-20T00:00:00+05:45"}},
 		{"the longest search fits in a call", "0 0 29 2 *", "Asia/Gaza", "2096-03-01T00:00:00Z", []string{"2104-02-29T00:00:00+02:00"}},
 	} {
-		at := unix(t, step.from)
+		at := parseUnixTime(t, step.from)
 		for _, want := range step.want {
-			if got := c.query("next", step.spec, at, step.zone); got != unix(t, want) {
-				t.Errorf("%s: got %v, want %s (%d)", step.name, got, want, unix(t, want))
+			if got := c.query("next", step.spec, at, step.zone); got != parseUnixTime(t, want) {
+				t.Errorf("%s: got %v, want %s (%d)", step.name, got, want, parseUnixTime(t, want))
 			}
-			at = unix(t, want)
+			at = parseUnixTime(t, want)
 		}
 	}
 	for want, args := range map[string][]any{
@@ -103,7 +103,7 @@ func TestCronNext(t *testing.T) {
 	}
 }
 
-func unix(t *testing.T, text string) int64 {
+func parseUnixTime(t *testing.T, text string) int64 {
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, years := range [][2]int{{2010, 2040}, {2100, 2101}} {
-			for at := time.Date(years[0], 1, 2, 0, 0, 0, 0, zone); !at.IsZero() && at.Year() < years[1]; at = nextChange(at) {
+			for at := time.Date(years[0], 1, 2, 0, 0, 0, 0, zone); !at.IsZero() && at.Year() < years[1]; at = nextOffsetChange(at) {
 				for _, side := range []time.Time{at.Add(-time.Second), at} {
 					_, offset := side.Zone()
 					want := fmt.Sprintf("%s %d %d %d", side.Format(time.DateTime), side.Weekday(), side.YearDay(), offset)
@@ -158,10 +158,10 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 	}
 }
 
-// nextChange returns the first time after "at" at which the zone's UTC offset changes, or the zero
-// time if it never changes again. It searches only a year or two ahead. If it finds no change by
-// then, it returns the time at which it stopped.
-func nextChange(at time.Time) time.Time {
+// nextOffsetChange returns the first time after "at" at which the zone's UTC offset changes, or the
+// zero time if it never changes again. It searches only a year or two ahead. If it finds no change
+// by then, it returns the time at which it stopped.
+func nextOffsetChange(at time.Time) time.Time {
 	_, offset := at.Zone()
 	for next := at; ; {
 		_, end := next.ZoneBounds()

@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "write docs/OBJECTS.md")
 
-// described returns the description of a cluster with all built-in objects deployed.
-func described(t *testing.T) command.Description {
+// describeBuiltins returns the description of a cluster with all built-in objects deployed.
+func describeBuiltins(t *testing.T) command.Description {
 	t.Helper()
 	f := shelltest.New()
 	_, _, err := f.Deploy(context.Background(), scripts.All())
@@ -43,7 +43,7 @@ func pageHead(t *testing.T) string {
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(pageHead(t))
-	for _, o := range described(t).Objects {
+	for _, o := range describeBuiltins(t).Objects {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| method | kind | what it does |\n|---|---|---|\n", o.Name, paragraphs(signature.Text(o.Doc)))
 		for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {
 			for _, m := range o.Methods {
@@ -80,7 +80,7 @@ func paragraphs(doc string) string {
 }
 
 func TestEveryMethodIsDocumented(t *testing.T) {
-	d := described(t)
+	d := describeBuiltins(t)
 	for _, o := range d.Objects {
 		if o.Doc == "" {
 			t.Errorf("%s has no documentation", o.Name)
@@ -99,7 +99,7 @@ func TestEveryMethodIsDocumented(t *testing.T) {
 // The built-in objects have the methods of PySyncObj's ready-made objects (its "batteries"), as
 // docs/PYSYNCOBJ.md promises.
 func TestBatteriesAreCovered(t *testing.T) {
-	d := described(t)
+	d := describeBuiltins(t)
 	for object, methods := range map[string]string{
 		"counter": "set add sub inc get",
 		"list":    "reset set append extend insert remove pop sort index count get len values",

@@ -36,25 +36,25 @@ import (
 // variable INPUT supplies the standard input of COMMAND.
 func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
 	return map[string]func(ts *testscript.TestScript, neg bool, args []string){
-		"mute": func(ts *testscript.TestScript, _ bool, _ []string) { mute(ts) },
+		"mute": func(ts *testscript.TestScript, _ bool, _ []string) { startMuteNode(ts) },
 		"refusing": func(ts *testscript.TestScript, _ bool, _ []string) {
-			listen(ts, &wiretest.Node{Refuse: "no clients today"})
+			startFakeNode(ts, &wiretest.Node{Refuse: "no clients today"})
 		},
-		"signals": signals,
-		"until":   until,
+		"signals": cmdSignals,
+		"until":   cmdUntil,
 	}
 }
 
 // requestsMax is the capacity of the channel on which the fake node reports each request (see
-// mute). It is large enough that the channel never fills during a test.
+// startMuteNode). It is large enough that the channel never fills during a test.
 const requestsMax = 1 << 12
 
 // sessionID is the id of every session opened by the fake node that mute starts.
 const sessionID = 2
 
-// mute starts a node that opens sessions but responds to nothing else. The
+// startMuteNode starts a node that opens sessions but responds to nothing else. The
 // returned channel receives a value for each request.
-func mute(ts *testscript.TestScript) <-chan struct{} {
+func startMuteNode(ts *testscript.TestScript) <-chan struct{} {
 	asked := make(chan struct{}, requestsMax)
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: strings.Repeat("c", 32), NodeName: "mute", NodeID: 1, Build: "test"}}
 	n.Handle = func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -67,20 +67,20 @@ func mute(ts *testscript.TestScript) <-chan struct{} {
 		id := codec.AppendUint(codec.AppendArrayLen(nil, 1), sessionID)
 		return wire.AppendReply(b, r.ID, command.AppendOK(nil, sessionID, id))
 	}
-	listen(ts, n)
+	startFakeNode(ts, n)
 	return asked
 }
 
-// listen starts a fake node and sets SYNCSH_CONNECT, so that the script's commands connect to it by
-// default.
-func listen(ts *testscript.TestScript, n *wiretest.Node) {
+// startFakeNode starts a fake node and sets SYNCSH_CONNECT, so that the script's commands connect
+// to it by default.
+func startFakeNode(ts *testscript.TestScript, n *wiretest.Node) {
 	addr, err := n.Start()
 	ts.Check(err)
 	ts.Defer(n.Stop)
 	ts.Setenv("SYNCSH_CONNECT", addr)
 }
 
-func signals(ts *testscript.TestScript, neg bool, args []string) {
+func cmdSignals(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 {
 		ts.Fatalf("usage: signals INT|TERM|HUP CODE N COMMAND...")
 	}
@@ -88,8 +88,8 @@ func signals(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	// Use a new node, because the previous one may still have unread requests from
 	// an earlier command.
-	asked := mute(ts)
-	signalled(ts, args[0], args[1], args[3:], func(*output) bool {
+	asked := startMuteNode(ts)
+	checkExitOnSignal(ts, args[0], args[1], args[3:], func(*output) bool {
 		for range requests {
 			select {
 			case <-asked:
@@ -101,11 +101,11 @@ func signals(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-func until(ts *testscript.TestScript, neg bool, args []string) {
+func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 {
 		ts.Fatalf("usage: until TEXT INT|TERM|HUP CODE COMMAND...")
 	}
-	signalled(ts, args[1], args[2], args[3:], func(out *output) bool {
+	checkExitOnSignal(ts, args[1], args[2], args[3:], func(out *output) bool {
 		for deadline := time.After(patience); ; {
 			wrote := out.has(args[0])
 			if wrote == nil {
@@ -120,10 +120,10 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// signalled runs a command, sends it the signal with the given name, and checks that it exits with
-// the given code. Before sending the signal, it calls the function "busy". That function must block
-// until the command is ready to be interrupted, and return false if it never is.
-func signalled(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
+// checkExitOnSignal runs a command, sends it the signal with the given name, and checks that it
+// exits with the given code. Before sending the signal, it calls the function "busy". That function
+// must block until the command is ready to be interrupted, and return false if it never is.
+func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
 	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
 	want, err := strconv.Atoi(code)
 	if !ok || err != nil {

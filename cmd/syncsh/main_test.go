@@ -31,17 +31,17 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(tests{m}, map[string]func(){"syncsh": func() {
+	testscript.Main(testRunner{m}, map[string]func(){"syncsh": func() {
 		shell.CompleteTimeout = wiretest.Patience
 		main()
 	}})
 }
 
-// tests wraps testing.M with setup that only the tests need. The setup is skipped when testscript
-// runs this binary as the syncsh command.
-type tests struct{ *testing.M }
+// testRunner wraps testing.M with setup that only the tests need. The setup is skipped when
+// testscript runs this binary as the syncsh command.
+type testRunner struct{ *testing.M }
 
-func (m tests) Run() int {
+func (m testRunner) Run() int {
 	wiretest.ForgetEnv()
 	wiretest.Waiting()
 	// Under nohup, SIGHUP is ignored and child processes would inherit that. Installing a handler
@@ -76,12 +76,12 @@ func (m tests) Run() int {
 // The variable $NOBODY holds an address at which nothing listens.
 func TestScripts(t *testing.T) {
 	cmds := map[string]func(ts *testscript.TestScript, neg bool, args []string){
-		"exits":   exits,
-		"late":    late,
-		"cutoff":  cutoff,
-		"cluster": withCluster((*testCluster).found),
-		"lie":     withCluster((*testCluster).lie),
-		"secured": secured,
+		"exits":   cmdExits,
+		"late":    cmdLate,
+		"cutoff":  cmdCutoff,
+		"cluster": withCluster((*testCluster).bootstrap),
+		"lie":     withCluster((*testCluster).sendInvalidRaftMessage),
+		"secured": cmdSecured,
 		"off":     withCluster(func(c *testCluster, _ *testscript.TestScript, _ []string) error { c.kill(); return nil }),
 		"on":      withCluster(func(c *testCluster, _ *testscript.TestScript, _ []string) error { return c.start() }),
 	}
@@ -110,17 +110,17 @@ func scriptsDir(t *testing.T) string {
 	return dir
 }
 
-func exits(ts *testscript.TestScript, neg bool, args []string) {
+func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
 	want, err := strconv.Atoi(args[0])
 	if err != nil || neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND...")
 	}
-	if got := codeOf(ts, args[1:]); got != want {
+	if got := exitCodeOf(ts, args[1:]); got != want {
 		ts.Fatalf("exit code %d, want %d\n%s%s", got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 	}
 }
 
-func codeOf(ts *testscript.TestScript, command []string) int {
+func exitCodeOf(ts *testscript.TestScript, command []string) int {
 	err := ts.Exec(command[0], command[1:]...)
 	var exit *exec.ExitError
 	switch {
@@ -132,7 +132,7 @@ func codeOf(ts *testscript.TestScript, command []string) int {
 	return exit.ExitCode()
 }
 
-func late(ts *testscript.TestScript, neg bool, args []string) {
+func cmdLate(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 || !slices.Contains(args, "TIME") {
 		ts.Fatalf("usage: late CODE TEXT COMMAND... TIME...")
 	}
@@ -140,7 +140,7 @@ func late(ts *testscript.TestScript, neg bool, args []string) {
 	for limit := 100 * time.Millisecond; ; limit *= 3 {
 		command := slices.Clone(args[2:])
 		command[slices.Index(command, "TIME")] = limit.String()
-		code := strconv.Itoa(codeOf(ts, command))
+		code := strconv.Itoa(exitCodeOf(ts, command))
 		if code == args[0] && text.MatchString(ts.ReadFile("stderr")) {
 			return
 		}
@@ -150,7 +150,7 @@ func late(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-func cutoff(ts *testscript.TestScript, _ bool, args []string) {
+func cmdCutoff(ts *testscript.TestScript, _ bool, args []string) {
 	file := ts.MkAbs(args[0])
 	st, err := os.Stat(file)
 	ts.Check(err)
@@ -172,7 +172,7 @@ func withCluster(f func(c *testCluster, ts *testscript.TestScript, args []string
 	}
 }
 
-func (c *testCluster) found(ts *testscript.TestScript, files []string) error {
+func (c *testCluster) bootstrap(ts *testscript.TestScript, files []string) error {
 	if err := c.start(); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (c *testCluster) found(ts *testscript.TestScript, files []string) error {
 	return err
 }
 
-func (c *testCluster) lie(*testscript.TestScript, []string) error {
+func (c *testCluster) sendInvalidRaftMessage(*testscript.TestScript, []string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	conn, err := c.node.Dial(ctx)

@@ -33,10 +33,10 @@ import (
 // Each command must report each fault, in its output and its exit code, with and without
 // --json.
 
-// reports checks that a syncsh command reports a fault, by running it with and without --json. It
-// returns an error unless both runs exit with the given code and print something that matches the
-// pattern.
-func reports(code int, pattern string, args ...string) error {
+// checkFaultReported checks that a syncsh command reports a fault, by running it with and without
+// --json. It returns an error unless both runs exit with the given code and print something that
+// matches the pattern.
+func checkFaultReported(code int, pattern string, args ...string) error {
 	for _, args := range [][]string{args, append(slices.Clone(args), "--json")} {
 		var stdout, stderr bytes.Buffer
 		cmd := exec.Command("syncsh", args...)
@@ -58,9 +58,9 @@ func reports(code int, pattern string, args ...string) error {
 	return nil
 }
 
-// plantedCluster is a cluster of in-process nodes into which the tests inject ("plant") faults. It
+// faultCluster is a cluster of in-process nodes into which the tests inject ("plant") faults. It
 // has the Lua objects of scripts.Default deployed.
-type plantedCluster struct {
+type faultCluster struct {
 	*testing.T
 	dir    string
 	addrs  []string
@@ -70,8 +70,8 @@ type plantedCluster struct {
 	skew   atomic.Int64 // offset that is added to the last node's clock
 }
 
-func newPlantedCluster(t *testing.T, size int, conf node.Config) *plantedCluster {
-	c := &plantedCluster{T: t, dir: t.TempDir(), addrs: wiretest.Addrs(t, size)}
+func newFaultCluster(t *testing.T, size int, conf node.Config) *faultCluster {
+	c := &faultCluster{T: t, dir: t.TempDir(), addrs: wiretest.Addrs(t, size)}
 	for i, addr := range c.addrs {
 		conf.Name, conf.Addr, conf.Expect, conf.Join = fmt.Sprint("n", i+1), addr, size, c.addrs
 		conf.Data = filepath.Join(c.dir, conf.Name)
@@ -93,7 +93,7 @@ func newPlantedCluster(t *testing.T, size int, conf node.Config) *plantedCluster
 	return c
 }
 
-func (c *plantedCluster) check(err error) {
+func (c *faultCluster) check(err error) {
 	c.Helper()
 	if err != nil {
 		c.Fatal(err)
@@ -101,7 +101,7 @@ func (c *plantedCluster) check(err error) {
 }
 
 // eventually retries until the attempt succeeds.
-func (c *plantedCluster) eventually(attempt func() error) {
+func (c *faultCluster) eventually(attempt func() error) {
 	c.Helper()
 	poll := time.NewTicker(100 * time.Millisecond)
 	defer poll.Stop()
@@ -115,7 +115,7 @@ func (c *plantedCluster) eventually(attempt func() error) {
 
 // restart starts a killed node again. It retries, because a child process of another test may
 // briefly hold copies of the node's lock and port.
-func (c *plantedCluster) restart(i int) {
+func (c *faultCluster) restart(i int) {
 	c.eventually(func() (err error) {
 		c.nodes[i], err = node.Start(c.confs[i])
 		return err
@@ -123,7 +123,7 @@ func (c *plantedCluster) restart(i int) {
 	c.Cleanup(c.nodes[i].Kill)
 }
 
-func (c *plantedCluster) run(args ...string) {
+func (c *faultCluster) run(args ...string) {
 	c.Helper()
 	if out, err := exec.Command("syncsh", append(args, "-c", c.addrs[0], "--timeout", patience.String())...).CombinedOutput(); err != nil {
 		c.Fatalf("syncsh %v: %v\n%s", args, err, out)
@@ -131,13 +131,13 @@ func (c *plantedCluster) run(args ...string) {
 }
 
 // set stores a value of the given size under one key.
-func (c *plantedCluster) set(size int) {
+func (c *faultCluster) set(size int) {
 	c.Helper()
 	_, err := c.client.Call(c.Context(), "kv", "set", "k", strings.Repeat("x", size))
 	c.check(err)
 }
 
-func (c *plantedCluster) scheduleBackups(to string) {
+func (c *faultCluster) scheduleBackups(to string) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var running sync.WaitGroup
 	s := &backup.Schedule{Store: backup.Dir(to), Every: time.Second, Keep: 1, Log: slog.New(slog.DiscardHandler)}
@@ -148,15 +148,15 @@ func (c *plantedCluster) scheduleBackups(to string) {
 // corruptions lists the ways in which the tests corrupt a file. Each function receives a copy of
 // the file's content and returns the corrupted content.
 var corruptions = map[string]func([]byte) []byte{
-	"first byte":  func(b []byte) []byte { return flip(b, 0) },
-	"middle byte": func(b []byte) []byte { return flip(b, usedBytes(b)/2) },
-	"last byte":   func(b []byte) []byte { return flip(b, usedBytes(b)-1) },
+	"first byte":  func(b []byte) []byte { return flipByte(b, 0) },
+	"middle byte": func(b []byte) []byte { return flipByte(b, usedBytes(b)/2) },
+	"last byte":   func(b []byte) []byte { return flipByte(b, usedBytes(b)-1) },
 	"truncated":   func(b []byte) []byte { return b[:len(b)-1] },
 	"extended":    func(b []byte) []byte { return append(b, 'x') },
 	"emptied":     func([]byte) []byte { return nil },
 }
 
-func flip(b []byte, at int) []byte {
+func flipByte(b []byte, at int) []byte {
 	b[at] ^= 0x04
 	return b
 }
@@ -166,7 +166,7 @@ func flip(b []byte, at int) []byte {
 func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
 // corruptInTurn applies each corruption to a file, calls check, and restores the file.
-func (c *plantedCluster) corruptInTurn(file string, check func() error) {
+func (c *faultCluster) corruptInTurn(file string, check func() error) {
 	c.Helper()
 	content, err := os.ReadFile(file)
 	c.check(err)
@@ -184,7 +184,7 @@ func (c *plantedCluster) corruptInTurn(file string, check func() error) {
 // kinds of file that are added later.
 func TestPlantedFaultsVerify(t *testing.T) {
 	t.Parallel()
-	c := newPlantedCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
+	c := newFaultCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
 	// Write enough data to fill the first log segment.
 	for range 3 {
 		c.set(400 << 10)
@@ -207,7 +207,7 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		c.check(os.WriteFile(filepath.Join(dir, stray), []byte("not ours"), 0o600))
 	}
 	// Retry, because a child process of another test may briefly hold the directory's lock.
-	c.eventually(func() error { return reports(0, "", "verify", dir) })
+	c.eventually(func() error { return checkFaultReported(0, "", "verify", dir) })
 
 	notChecked := []string{"async", "notes.txt", "history/notes.txt"}
 	var kinds []string
@@ -222,9 +222,9 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		// A node never reads the content of these files, so there is nothing to verify.
 		case name == "lock" || kind == "N.free":
 		case slices.Contains(notChecked, name) || strings.HasSuffix(name, ".tmp"):
-			return reports(0, `not checked: `+quoted+`|"not_checked":\[[^]]*"`+quoted, "verify", dir)
+			return checkFaultReported(0, `not checked: `+quoted+`|"not_checked":\[[^]]*"`+quoted, "verify", dir)
 		default:
-			c.corruptInTurn(file, func() error { return reports(1, `(damaged: |"text":")(wal )?`+quoted, "verify", dir) })
+			c.corruptInTurn(file, func() error { return checkFaultReported(1, `(damaged: |"text":")(wal )?`+quoted, "verify", dir) })
 		}
 		return nil
 	}))
@@ -234,22 +234,22 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		}
 	}
 
-	c.check(reports(0, `2 segments|"segments":2`, "verify", sealed))
-	c.corruptInTurn(filepath.Join(sealed, "000001.wal"), func() error { return reports(1, `000001\.wal`, "verify", sealed) })
+	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", sealed))
+	c.corruptInTurn(filepath.Join(sealed, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", sealed) })
 
 	c.check(os.Mkdir(filepath.Join(dir, "built"), 0o700))
 	c.check(os.Link(filepath.Join(dir, persist.IdentityFile), filepath.Join(dir, "built", persist.IdentityFile)))
-	c.check(reports(1, `was interrupted here`, "verify", dir))
+	c.check(checkFaultReported(1, `was interrupted here`, "verify", dir))
 }
 
 // syncsh restore creates nothing from a corrupt backup, and never falls back to an older backup.
 // syncsh verify must reach the same verdict on the same backup.
 func TestPlantedFaultsRestore(t *testing.T) {
 	t.Parallel()
-	c := newPlantedCluster(t, 1, node.Config{})
+	c := newFaultCluster(t, 1, node.Config{})
 	backups, target := filepath.Join(c.dir, "backups"), filepath.Join(c.dir, "restored")
 	refused := func(code int, pattern, source string) error {
-		err := errors.Join(reports(code, pattern, "restore", source, "--data", target, "--name", "n1"), reports(code, pattern, "verify", source))
+		err := errors.Join(checkFaultReported(code, pattern, "restore", source, "--data", target, "--name", "n1"), checkFaultReported(code, pattern, "verify", source))
 		if _, statErr := os.Stat(target); statErr == nil {
 			err = errors.Join(err, errors.New("the data directory was created"), os.RemoveAll(target))
 		}
@@ -263,22 +263,22 @@ func TestPlantedFaultsRestore(t *testing.T) {
 	c.set(10)
 	newest := filepath.Join(backups, "newest.snap")
 	c.run("backup", newest)
-	c.check(reports(0, `newest\.snap`, "verify", backups))
+	c.check(checkFaultReported(0, `newest\.snap`, "verify", backups))
 	c.corruptInTurn(newest, func() error { return refused(1, `newest\.snap`, backups) })
 
-	c.check(reports(2, `not empty`, "restore", newest, "--data", backups, "--name", "n1"))
+	c.check(checkFaultReported(2, `not empty`, "restore", newest, "--data", backups, "--name", "n1"))
 
 	c.set(15)
 	c.run("backup", filepath.Join(backups, "nightly"))
-	c.check(reports(0, `backups.nightly`, "verify", backups))
+	c.check(checkFaultReported(0, `backups.nightly`, "verify", backups))
 	c.check(os.WriteFile(filepath.Join(backups, "later.snap.gz"), []byte("\x1f\x8b"), 0o600))
-	c.check(reports(0, `ignoring files .*: later\.snap\.gz`, "verify", backups))
+	c.check(checkFaultReported(0, `ignoring files .*: later\.snap\.gz`, "verify", backups))
 	c.check(os.Mkdir(filepath.Join(backups, "2026"), 0o700))
-	c.check(reports(0, `ignoring subdirectories: 2026`, "verify", backups))
+	c.check(checkFaultReported(0, `ignoring subdirectories: 2026`, "verify", backups))
 
 	c.set(20)
 	c.run("backup", backups)
-	bootstrappedByMistake := newPlantedCluster(t, 1, node.Config{})
+	bootstrappedByMistake := newFaultCluster(t, 1, node.Config{})
 	bootstrappedByMistake.run("backup", filepath.Join(backups, "other.snap"))
 	c.check(refused(2, `backups of 2 clusters`, backups))
 }
@@ -287,23 +287,23 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]struct {
 		nodes int
-		plant func(c *plantedCluster)
+		plant func(c *faultCluster)
 		want  string
 	}{
-		"a member is down":   {3, func(c *plantedCluster) { c.nodes[2].Kill() }, `degraded.*n3 does not respond`},
-		"the quorum is lost": {2, func(c *plantedCluster) { c.nodes[1].Kill() }, `unhealthy.*(no leader|no quorum)`},
-		"a clock is wrong":   {3, func(c *plantedCluster) { c.skew.Store(int64(time.Hour)) }, `clock_skew`},
-		"the log was deleted": {1, func(c *plantedCluster) {
+		"a member is down":   {3, func(c *faultCluster) { c.nodes[2].Kill() }, `degraded.*n3 does not respond`},
+		"the quorum is lost": {2, func(c *faultCluster) { c.nodes[1].Kill() }, `unhealthy.*(no leader|no quorum)`},
+		"a clock is wrong":   {3, func(c *faultCluster) { c.skew.Store(int64(time.Hour)) }, `clock_skew`},
+		"the log was deleted": {1, func(c *faultCluster) {
 			c.check(os.Remove(filepath.Join(c.dir, "n1", "000001.wal")))
 		}, `log_missing`},
-		"the state is near its quota": {1, func(c *plantedCluster) {
+		"the state is near its quota": {1, func(c *faultCluster) {
 			c.run("settings", "state_bytes", fmt.Sprint(1<<20))
 			c.set(900 << 10)
 		}, `state_quota`},
-		"backups can't be written": {1, func(c *plantedCluster) {
+		"backups can't be written": {1, func(c *faultCluster) {
 			c.scheduleBackups(filepath.Join(c.dir, "n1", persist.IdentityFile, "backups"))
 		}, `backup_failed`},
-		"the newest backup is truncated": {1, func(c *plantedCluster) {
+		"the newest backup is truncated": {1, func(c *faultCluster) {
 			c.scheduleBackups(filepath.Join(c.dir, "backups"))
 			c.eventually(func() error {
 				s, err := c.client.Status(c.Context())
@@ -316,13 +316,13 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newPlantedCluster(t, f.nodes, node.Config{})
+			c := newFaultCluster(t, f.nodes, node.Config{})
 			for _, command := range []string{"status", "doctor"} {
-				c.eventually(func() error { return reports(0, "", command, "-c", c.addrs[0]) })
+				c.eventually(func() error { return checkFaultReported(0, "", command, "-c", c.addrs[0]) })
 			}
 			f.plant(c)
 			for _, command := range []string{"status", "doctor"} {
-				c.eventually(func() error { return reports(1, f.want, command, "-c", c.addrs[0]) })
+				c.eventually(func() error { return checkFaultReported(1, f.want, command, "-c", c.addrs[0]) })
 			}
 		})
 	}
@@ -332,14 +332,14 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 // healthy.
 func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	t.Parallel()
-	c, other := newPlantedCluster(t, 2, node.Config{}), newPlantedCluster(t, 1, node.Config{})
+	c, other := newFaultCluster(t, 2, node.Config{}), newFaultCluster(t, 1, node.Config{})
 	warns := func(pattern string, addrs ...string) {
 		t.Helper()
 		c.eventually(func() error {
-			return reports(0, `(warning: |"warnings":\[")`+pattern, "status", "-c", strings.Join(addrs, ","))
+			return checkFaultReported(0, `(warning: |"warnings":\[")`+pattern, "status", "-c", strings.Join(addrs, ","))
 		})
 	}
-	c.eventually(func() error { return reports(0, "", "status", "-c", c.addrs[0]) })
+	c.eventually(func() error { return checkFaultReported(0, "", "status", "-c", c.addrs[0]) })
 	if out, _ := exec.Command("syncsh", "status", "-c", strings.Join(c.addrs, ",")).Output(); bytes.Contains(out, []byte("warning")) {
 		t.Errorf("a sound setup has warnings:\n%s", out)
 	}
@@ -357,7 +357,7 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 // error.
 func TestWatchOfReplacedCluster(t *testing.T) {
 	t.Parallel()
-	c := newPlantedCluster(t, 1, node.Config{})
+	c := newFaultCluster(t, 1, node.Config{})
 	c.nodes[0].Kill()
 	n, err := node.Start(node.Config{Name: "n1", Addr: c.addrs[0], Expect: 1})
 	c.check(err)

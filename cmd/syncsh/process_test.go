@@ -144,12 +144,13 @@ func TestFailedTimerIsLogged(t *testing.T) {
 }
 
 // A call to a paused node times out with an unknown outcome.
-func TestExitTimeout(t *testing.T) { inTime(t, time.Second, exitsWithTimeout) }
+func TestExitTimeout(t *testing.T) { retryWithLongerTimeout(t, time.Second, exitsWithTimeout) }
 
-// inTime runs a test of what happens when a timeout expires. The test is the function "try", which
-// receives the timeout to use. On a slow host, the timeout may expire too early, during the test's
-// setup. try then returns false, and inTime runs it again with a longer timeout.
-func inTime(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
+// retryWithLongerTimeout runs a test of what happens when a timeout expires. The test is the
+// function "try", which receives the timeout to use. On a slow host, the timeout may expire too
+// early, during the test's setup. try then returns false, and retryWithLongerTimeout runs it again
+// with a longer timeout.
+func retryWithLongerTimeout(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {
 			t.Fatalf("not within %v either", timeout)

@@ -17,9 +17,9 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// endsWith waits for the terminal's process to exit, and checks its exit code and
+// checkExit waits for the terminal's process to exit, and checks its exit code and
 // the state in which it leaves the terminal.
-func (p *person) endsWith(cmd *exec.Cmd, code int) {
+func (p *terminalUser) checkExit(cmd *exec.Cmd, code int) {
 	p.t.Helper()
 	// Kill the process if it hangs. The check of its exit code then fails.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
@@ -61,14 +61,14 @@ func TestTerminalOnSignal(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			dir := t.TempDir()
 			t.Setenv("TMPDIR", dir)
-			p, cmd := sit(t, k.args...)
-			p.sees("> ")
-			p.types(k.keys)
-			p.sees(k.seen)
+			p, cmd := startREPL(t, k.args...)
+			p.awaitText("> ")
+			p.typeKeys(k.keys)
+			p.awaitText(k.seen)
 			if err := cmd.Process.Signal(k.signal); err != nil {
 				t.Fatal(err)
 			}
-			p.endsWith(cmd, 128+int(k.signal))
+			p.checkExit(cmd, 128+int(k.signal))
 			if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 				t.Errorf("left behind: %v, %v", left, err)
 			}
@@ -79,16 +79,16 @@ func TestTerminalOnSignal(t *testing.T) {
 // A secret typed at a terminal is not echoed, and Ctrl-C restores the terminal.
 func TestLoginAtTerminal(t *testing.T) {
 	secret := secure.NewSecret().String()
-	p, cmd := sit(t, "login")
-	p.sees("connection string: ")
-	p.types("syncsh://anna:" + secret + "@nowhere\r")
-	p.until(func() bool { return bytes.Contains(p.seen, []byte("nowhere: expected host:port")) }, func() string { return string(p.seen) })
-	p.endsWith(cmd, exitUsage)
+	p, cmd := startREPL(t, "login")
+	p.awaitText("connection string: ")
+	p.typeKeys("syncsh://anna:" + secret + "@nowhere\r")
+	p.await(func() bool { return bytes.Contains(p.seen, []byte("nowhere: expected host:port")) }, func() string { return string(p.seen) })
+	p.checkExit(cmd, exitUsage)
 	if bytes.Contains(p.seen, []byte(secret)) {
 		t.Errorf("the secret is shown: %s", p.seen)
 	}
-	p, cmd = sit(t, "login")
-	p.sees("connection string: ")
-	p.types("\x03")
-	p.endsWith(cmd, exitInterrupted)
+	p, cmd = startREPL(t, "login")
+	p.awaitText("connection string: ")
+	p.typeKeys("\x03")
+	p.checkExit(cmd, exitInterrupted)
 }

@@ -7,18 +7,18 @@ import "testing"
 // At a terminal, the REPL command .exec shows how the given Lua code would change the replicated
 // state, and applies the changes only after the user confirms them.
 func TestPromptExecAsksFirst(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.enters("counter.value = 5", "or repair the data with .exec\n")
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.enterLine("counter.value = 5", "or repair the data with .exec\n")
 	for _, c := range []struct{ answer, value string }{{"n", "0"}, {"y", "5"}} {
-		p.types(".exec counter.value = 5\r")
-		p.sees("counter.value  0 -> 5")
-		p.sees("[y/N] ")
-		p.types(c.answer + "\r")
-		p.sees(prompt)
-		p.enters("counter:get()", "\n"+c.value+"\n")
+		p.typeKeys(".exec counter.value = 5\r")
+		p.awaitText("counter.value  0 -> 5")
+		p.awaitText("[y/N] ")
+		p.typeKeys(c.answer + "\r")
+		p.awaitText(prompt)
+		p.enterLine("counter:get()", "\n"+c.value+"\n")
 	}
 	// Code that only reads the state makes no changes, so .exec asks for no confirmation.
-	p.enters(".exec return counter.value + 1", "nothing was changed\n")
-	p.leave(cmd)
+	p.enterLine(".exec return counter.value + 1", "nothing was changed\n")
+	p.exitREPL(cmd)
 }

@@ -15,17 +15,17 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// enters types a line at the prompt, then waits for each string in want and for the next prompt.
-func (p *person) enters(line string, want ...string) {
+// enterLine types a line at the prompt, then waits for each string in want and for the next prompt.
+func (p *terminalUser) enterLine(line string, want ...string) {
 	p.t.Helper()
-	p.types(line + "\r")
+	p.typeKeys(line + "\r")
 	for _, text := range want {
-		p.sees(text)
+		p.awaitText(text)
 	}
-	p.sees("> ")
+	p.awaitText("> ")
 }
 
-func save(t *testing.T, file, text string) {
+func writeFile(t *testing.T, file, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		t.Fatal(err)
@@ -39,101 +39,101 @@ func TestPromptRedeploysOnSave(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	const script = "local step = require 'lib.step'\nlocal N = object 'n'\nfunction N:init() self.n = 0 end\nfunction N.replicated:up() self.n = self.n + step.by return self.n end\n"
-	save(t, dir+"/n.lua", script)
-	save(t, dir+"/lib/step.lua", "return {by = 1}\n")
-	p, cmd := sit(t, "dev", "--nodes", "1", dir)
-	p.sees("> ")
-	p.enters("n:up()", "\n1\n")
-	save(t, dir+"/lib/step.lua", "return {by = 10}\n")
-	p.sees("deployed lib.step.lua\n")
-	p.enters("n:up()", "\n11\n")
-	save(t, dir+"/n.lua", script+"x = = 1\n")
-	p.sees("not deployed: ")
-	p.sees("    5 | x = = 1\n")
-	p.enters("n:up()", "\n21\n")
-	save(t, dir+"/n.lua", script+"function N.query:twice() return 2 * self.n end\n")
-	p.sees("deployed n.lua\n")
-	p.enters("n:twice()", "\n42\n")
-	save(t, dir+"/m.lua", "object 'm'\n")
-	p.sees("deployed m.lua\n")
-	p.leave(cmd)
+	writeFile(t, dir+"/n.lua", script)
+	writeFile(t, dir+"/lib/step.lua", "return {by = 1}\n")
+	p, cmd := startREPL(t, "dev", "--nodes", "1", dir)
+	p.awaitText("> ")
+	p.enterLine("n:up()", "\n1\n")
+	writeFile(t, dir+"/lib/step.lua", "return {by = 10}\n")
+	p.awaitText("deployed lib.step.lua\n")
+	p.enterLine("n:up()", "\n11\n")
+	writeFile(t, dir+"/n.lua", script+"x = = 1\n")
+	p.awaitText("not deployed: ")
+	p.awaitText("    5 | x = = 1\n")
+	p.enterLine("n:up()", "\n21\n")
+	writeFile(t, dir+"/n.lua", script+"function N.query:twice() return 2 * self.n end\n")
+	p.awaitText("deployed n.lua\n")
+	p.enterLine("n:twice()", "\n42\n")
+	writeFile(t, dir+"/m.lua", "object 'm'\n")
+	p.awaitText("deployed m.lua\n")
+	p.exitREPL(cmd)
 }
 
 func TestPromptAsksBeforeLosing(t *testing.T) {
 	t.Parallel()
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	const retyped = "\x1b[200~local C = object 'counter'\rfunction C.query:get() return 'new' end\x1b[201~\r"
 	for _, k := range []struct{ answer, outcome, get string }{{"", "not deployed", "0"}, {"y", "deployed counter.lua", `"new"`}} {
-		p.types(retyped)
-		p.sees("counter: removes methods add, inc")
-		p.sees("Deploy anyway? [y/N] ")
-		p.enters(k.answer, k.outcome)
-		p.enters("counter:get()", "\n"+k.get+"\n")
+		p.typeKeys(retyped)
+		p.awaitText("counter: removes methods add, inc")
+		p.awaitText("Deploy anyway? [y/N] ")
+		p.enterLine(k.answer, k.outcome)
+		p.enterLine("counter:get()", "\n"+k.get+"\n")
 	}
 	// Deploying the same script again removes no methods, so the REPL does not ask for
 	// confirmation.
-	p.types(retyped)
-	p.sees("deployed counter.lua\n" + prompt)
+	p.typeKeys(retyped)
+	p.awaitText("deployed counter.lua\n" + prompt)
 
-	p.enters("object('mine', 'kv'):set('a', 1)", "\nnil\n")
-	p.types(".drop mine\r")
-	p.sees("permanently deletes mine, its state (count, data)")
-	p.sees("[y/N] ")
-	p.types("\x03")
-	p.sees("not dropped\n" + prompt)
-	p.enters("mine:get('a')", "\n1\n")
-	p.leave(cmd)
+	p.enterLine("object('mine', 'kv'):set('a', 1)", "\nnil\n")
+	p.typeKeys(".drop mine\r")
+	p.awaitText("permanently deletes mine, its state (count, data)")
+	p.awaitText("[y/N] ")
+	p.typeKeys("\x03")
+	p.awaitText("not dropped\n" + prompt)
+	p.enterLine("mine:get('a')", "\n1\n")
+	p.exitREPL(cmd)
 }
 
 func TestPromptRemembers(t *testing.T) {
 	t.Setenv("PAGER", "tail -n 2")
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.enters("counter:inc(20)", "\n20\n")
-	p.enters("nil", "\nnil\n")
-	p.enters("_ + 1", "\n21\n")
-	p.enters("counter:inc(300)", "\n320\n")
-	p.enters("counter:inc(300)", "\n620\n")
-	p.enters("_ * 2", "\n1240\n")
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.enterLine("counter:inc(20)", "\n20\n")
+	p.enterLine("nil", "\nnil\n")
+	p.enterLine("_ + 1", "\n21\n")
+	p.enterLine("counter:inc(300)", "\n320\n")
+	p.enterLine("counter:inc(300)", "\n620\n")
+	p.enterLine("_ * 2", "\n1240\n")
 
 	const up, down = "\x1b[A", "\x1b[B"
 	// Pressing Up goes through the earlier inputs that start with "cou". It skips duplicates and
 	// stops at the oldest one.
-	p.enters("cou"+up+up+up, "\n640\n")
-	p.enters("_"+up+up+down, "\n1280\n")
-	p.enters("_"+up+down+" + 5", "\n1285\n")
-	p.enters(".history 2", "\n_ * 2\n_ + 5\n")
-	p.enters(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
+	p.enterLine("cou"+up+up+up, "\n640\n")
+	p.enterLine("_"+up+up+down, "\n1280\n")
+	p.enterLine("_"+up+down+" + 5", "\n1285\n")
+	p.enterLine(".history 2", "\n_ * 2\n_ + 5\n")
+	p.enterLine(".history (20", "\ncounter:inc(20)\ncounter:inc(20)\n")
 
 	// The REPL truncates this table after its first rows, which are narrow. The REPL command .page
 	// must show the whole table, including rows 90 to 99, which are wider than the terminal.
-	p.enters("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
-	p.enters(".page", "\n99  "+strings.Repeat("x", 90))
-	p.leave(cmd)
+	p.enterLine("t = {} for i = 1, 99 do t[i] = {id = i, name = ('x'):rep(i < 90 and 1 or 90)} end return t", "\nid  name\n", "truncated")
+	p.enterLine(".page", "\n99  "+strings.Repeat("x", 90))
+	p.exitREPL(cmd)
 }
 
 func TestPromptEditsBlocks(t *testing.T) {
 	editor := t.TempDir() + "/editor"
-	save(t, editor, "#!/bin/sh\nsed s/wrong/right/ \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n")
+	writeFile(t, editor, "#!/bin/sh\nsed s/wrong/right/ \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n")
 	t.Setenv("EDITOR", editor)
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	block := func(lines ...string) {
 		for _, line := range lines {
-			p.types(line + "\r")
-			p.sees("\n" + strings.Repeat(" ", len(prompt)-4) + "... ")
+			p.typeKeys(line + "\r")
+			p.awaitText("\n" + strings.Repeat(" ", len(prompt)-4) + "... ")
 		}
 	}
 	block("if kv then", "endless = [[", "a]]", "pcall(print, {", "#endless,", "})", "else", "x = 1")
-	p.enters("end", "\n{1}\n")
-	p.enters(".history 1", "\nif kv then\n  endless = [[\na]]\n  pcall(print, {\n    #endless,\n  })\nelse\n  x = 1\nend\n")
+	p.enterLine("end", "\n{1}\n")
+	p.enterLine(".history 1", "\nif kv then\n  endless = [[\na]]\n  pcall(print, {\n    #endless,\n  })\nelse\n  x = 1\nend\n")
 
 	block("do", "s = 'wrong'")
-	p.enters("print(s) end\x0f", "\nright\n")
+	p.enterLine("print(s) end\x0f", "\nright\n")
 	block("do", "s = 'wrong' .. 2", ".edit")
-	p.enters("print(s) end", "\nright2\n")
-	p.leave(cmd)
+	p.enterLine("print(s) end", "\nright2\n")
+	p.exitREPL(cmd)
 }
 
 // This test connects the REPL to a separate cluster and checks two things. First, a watch must
@@ -142,68 +142,68 @@ func TestPromptEditsBlocks(t *testing.T) {
 func TestPromptOnCluster(t *testing.T) {
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
 	price := func(n string) {
-		save(t, dir+"/price.lua", "local P = object 'price'\nfunction P.query:get() return "+n+" end\nfunction P.replicated:set(n) self.n = n end\n")
+		writeFile(t, dir+"/price.lua", "local P = object 'price'\nfunction P.query:get() return "+n+" end\nfunction P.replicated:set(n) self.n = n end\n")
 	}
 	price("1")
 	start := func() *exec.Cmd {
-		node, cmd := sit(t, "node", "--addr", addr, "--expect", "1", "--name", "n1", "--data", dir+"/data", dir+"/price.lua")
-		node.sees("msg=ready")
+		node, cmd := startREPL(t, "node", "--addr", addr, "--expect", "1", "--name", "n1", "--data", dir+"/data", dir+"/price.lua")
+		node.awaitText("msg=ready")
 		return cmd
 	}
 	node := start()
-	save(t, dir+"/editor", "#!/bin/sh\ngrep -q mine \"$1\" && exit\nsyncsh deploy -c "+addr+" "+dir+"/price.lua >/dev/null && echo '-- mine' >>\"$1\"\n")
+	writeFile(t, dir+"/editor", "#!/bin/sh\ngrep -q mine \"$1\" && exit\nsyncsh deploy -c "+addr+" "+dir+"/price.lua >/dev/null && echo '-- mine' >>\"$1\"\n")
 	t.Setenv("EDITOR", dir+"/editor")
 	t.Setenv("TMPDIR", t.TempDir())
-	p, cmd := sit(t, "repl", "-c", addr, "--timeout", "3s")
-	p.sees("> ")
-	p.enters("watch('price.n', function(n) print('n is', n) end)", "n is\tnil\n")
+	p, cmd := startREPL(t, "repl", "-c", addr, "--timeout", "3s")
+	p.awaitText("> ")
+	p.enterLine("watch('price.n', function(n) print('n is', n) end)", "n is\tnil\n")
 	_ = node.Process.Kill()
 	_ = node.Wait()
-	p.sees("; retrying\n")
+	p.awaitText("; retrying\n")
 	start()
 	// The watch and the prompt reconnect independently, so accept their output in either order.
-	p.until(func() bool {
+	p.await(func() bool {
 		plain := escapes.ReplaceAll(p.seen, nil)
 		return bytes.Contains(plain, []byte("n is\tnil\n")) && bytes.Contains(plain, []byte("reconnected"))
 	}, func() string { return "did not reconnect: " + string(p.seen) })
-	p.enters("price:set(7)", "n is\t7\n")
+	p.enterLine("price:set(7)", "n is\t7\n")
 
 	price("2")
-	p.enters(".edit price", "to resume editing\n", "your text is saved in ")
-	p.enters("price:get()", "\n2\n")
+	p.enterLine(".edit price", "to resume editing\n", "your text is saved in ")
+	p.enterLine("price:get()", "\n2\n")
 	if saved, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/price.lua"); len(saved) != 1 {
 		t.Errorf("saved: %q", saved)
 	} else if text, err := os.ReadFile(saved[0]); !bytes.HasSuffix(text, []byte("-- mine\n")) {
 		t.Errorf("saved %q, %v", text, err)
 	}
-	p.types(".edit price\r")
-	p.sees("The script was redeployed while you were editing. Overwrite it? [y/N] ")
-	p.enters("y", "deployed price.lua\n")
-	p.enters("price:get()", "\n1\n")
-	p.leave(cmd)
+	p.typeKeys(".edit price\r")
+	p.awaitText("The script was redeployed while you were editing. Overwrite it? [y/N] ")
+	p.enterLine("y", "deployed price.lua\n")
+	p.enterLine("price:get()", "\n1\n")
+	p.exitREPL(cmd)
 }
 
 func TestPromptInterrupts(t *testing.T) {
 	t.Parallel()
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.types("after(0, function() print('be' .. 'gun') end) io.read()\r")
-	p.sees("begun\n")
-	p.types("\x03")
-	p.sees("interrupted\n" + prompt)
-	p.enters("6 * 7", "\n42\n") // the interrupted io.read must not consume this line
-	p.enters(`io.write("\27]0;title\27[8m\n")`, `\027]0;title\027[8m`)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys("after(0, function() print('be' .. 'gun') end) io.read()\r")
+	p.awaitText("begun\n")
+	p.typeKeys("\x03")
+	p.awaitText("interrupted\n" + prompt)
+	p.enterLine("6 * 7", "\n42\n") // the interrupted io.read must not consume this line
+	p.enterLine(`io.write("\27]0;title\27[8m\n")`, `\027]0;title\027[8m`)
 
 	// Interrupt a command that ignores signals and has changed the terminal's
 	// modes.
-	p.types(`os.execute("trap '' TERM HUP; stty raw; echo be''gun; while kill -0 $PPID; do sleep 0.05; done 2>/dev/null")` + "\r")
-	p.sees("begun")
+	p.typeKeys(`os.execute("trap '' TERM HUP; stty raw; echo be''gun; while kill -0 $PPID; do sleep 0.05; done 2>/dev/null")` + "\r")
+	p.awaitText("begun")
 	for _, signal := range []os.Signal{syscall.SIGHUP, syscall.SIGTERM} {
 		if err := cmd.Process.Signal(signal); err != nil {
 			t.Fatal(err)
 		}
 	}
-	p.endsWith(cmd, 128+int(syscall.SIGTERM))
+	p.checkExit(cmd, 128+int(syscall.SIGTERM))
 }
 
 func TestLostOutputFails(t *testing.T) {
@@ -228,10 +228,10 @@ func TestLostOutputFails(t *testing.T) {
 // that output.
 func TestPromptSurvivesTimers(t *testing.T) {
 	t.Parallel()
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	for i := range 300 {
-		p.enters(fmt.Sprintf("after(%f, function() print(-%d - 1) end)", float64(i%30)/1e5, i), fmt.Sprintf("%d\n", -i-1))
+		p.enterLine(fmt.Sprintf("after(%f, function() print(-%d - 1) end)", float64(i%30)/1e5, i), fmt.Sprintf("%d\n", -i-1))
 	}
-	p.leave(cmd)
+	p.exitREPL(cmd)
 }

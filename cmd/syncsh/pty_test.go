@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// person simulates a user at a terminal.
-type person struct {
+// terminalUser simulates a user at a terminal.
+type terminalUser struct {
 	t    *testing.T
 	tty  *os.File
 	mu   sync.Mutex
@@ -32,14 +32,14 @@ type person struct {
 // escapes matches the control sequences that readline uses to redraw the input line.
 var escapes = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
 
-// sit starts a REPL in an 80-column pseudo-terminal, and returns a simulated user at that terminal.
-// If args is empty, the REPL runs its own in-process node.
-func sit(t *testing.T, args ...string) (*person, *exec.Cmd) {
+// startREPL starts a REPL in an 80-column pseudo-terminal, and returns a simulated user at that
+// terminal. If args is empty, the REPL runs its own in-process node.
+func startREPL(t *testing.T, args ...string) (*terminalUser, *exec.Cmd) {
 	t.Helper()
-	return sitAt(t, 80, args...)
+	return startREPLWithWidth(t, 80, args...)
 }
 
-func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
+func startREPLWithWidth(t *testing.T, columns uint16, args ...string) (*terminalUser, *exec.Cmd) {
 	t.Helper()
 	// Run the test binary itself, which testscript makes act as the syncsh command.
 	exe, err := os.Executable()
@@ -56,17 +56,17 @@ func sitAt(t *testing.T, columns uint16, args ...string) (*person, *exec.Cmd) {
 	if err != nil {
 		t.Skipf("no pseudo-terminal here: %v", err)
 	}
-	p := &person{t: t, tty: tty}
+	p := &terminalUser{t: t, tty: tty}
 	p.cond = sync.NewCond(&p.mu)
 	t.Cleanup(func() {
 		tty.Close()
 		cmd.Process.Kill() // stops the process if the test fails before it has exited
 	})
-	go p.look()
+	go p.readOutput()
 	return p, cmd
 }
 
-func (p *person) look() {
+func (p *terminalUser) readOutput() {
 	b := make([]byte, 4096)
 	for {
 		n, err := p.tty.Read(b)
@@ -82,8 +82,8 @@ func (p *person) look() {
 	}
 }
 
-// count returns the number of bytes of output that the terminal has received.
-func (p *person) count() int {
+// outputLen returns the number of bytes of output that the terminal has received.
+func (p *terminalUser) outputLen() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.all)
@@ -91,10 +91,10 @@ func (p *person) count() int {
 
 var patience = wiretest.Patience
 
-// until blocks until the function "ok" returns true. It calls ok with p.mu held, each time more
+// await blocks until the function "ok" returns true. It calls ok with p.mu held, each time more
 // output arrives. On a timeout or at the end of the output, it fails the test with the message that
 // complaint returns.
-func (p *person) until(ok func() bool, complaint func() string) {
+func (p *terminalUser) await(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
 		p.mu.Lock()
@@ -113,18 +113,19 @@ func (p *person) until(ok func() bool, complaint func() string) {
 	}
 }
 
-// sees waits until text appears in the terminal's output, after whatever the previous call matched.
-func (p *person) sees(text string) {
+// awaitText waits until text appears in the terminal's output, after whatever the previous call
+// matched.
+func (p *terminalUser) awaitText(text string) {
 	p.t.Helper()
-	p.seesOne(text)
+	p.awaitAnyText(text)
 }
 
-// seesOne waits until one of the texts appears, and returns which.
-func (p *person) seesOne(texts ...string) string {
+// awaitAnyText waits until one of the texts appears, and returns which.
+func (p *terminalUser) awaitAnyText(texts ...string) string {
 	p.t.Helper()
 	var plain []byte
 	seen := ""
-	p.until(func() bool {
+	p.await(func() bool {
 		plain = escapes.ReplaceAll(p.seen, nil)
 		for _, text := range texts {
 			if _, after, found := bytes.Cut(plain, []byte(text)); found {
@@ -140,7 +141,7 @@ func (p *person) seesOne(texts ...string) string {
 	return seen
 }
 
-func (p *person) types(keys string) {
+func (p *terminalUser) typeKeys(keys string) {
 	p.t.Helper()
 	written := make(chan error, 1)
 	// Write from a goroutine so that the test can time out: the write blocks after a few KiB if the
@@ -162,49 +163,49 @@ func (p *person) types(keys string) {
 const prompt = "syncsh local leader t2> "
 
 func TestTerminal(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees("Ctrl-D to exit.")
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText("Ctrl-D to exit.")
+	p.awaitText(prompt)
 
-	p.types("counter:inc()\r")
-	p.sees("inc()\n1\n")
-	p.sees(prompt)
+	p.typeKeys("counter:inc()\r")
+	p.awaitText("inc()\n1\n")
+	p.awaitText(prompt)
 
 	// Tab completes the object, then the method.
-	p.types("cou\t")
-	p.sees("counter")
-	p.types(":i\t")
-	p.sees("counter:inc(")
-	p.types("5)\r")
-	p.sees("6\n")
+	p.typeKeys("cou\t")
+	p.awaitText("counter")
+	p.typeKeys(":i\t")
+	p.awaitText("counter:inc(")
+	p.typeKeys("5)\r")
+	p.awaitText("6\n")
 
 	// The REPL shows a continuation prompt until the lines form a complete Lua statement.
-	p.types("for i = 1, 2 do\r")
-	p.sees("... ")
-	p.types("\r")
-	p.sees("the input is incomplete: press Ctrl-O to edit it, Ctrl-C to cancel\n")
-	p.sees("... ")
-	p.types("counter:inc(i) end\r")
-	p.sees(prompt)
-	p.types("counter.value\r")
-	p.sees("9\n" + prompt)
+	p.typeKeys("for i = 1, 2 do\r")
+	p.awaitText("... ")
+	p.typeKeys("\r")
+	p.awaitText("the input is incomplete: press Ctrl-O to edit it, Ctrl-C to cancel\n")
+	p.awaitText("... ")
+	p.typeKeys("counter:inc(i) end\r")
+	p.awaitText(prompt)
+	p.typeKeys("counter.value\r")
+	p.awaitText("9\n" + prompt)
 
 	// Ctrl-C clears the current line, discards unfinished multi-line input, and interrupts running
 	// code.
-	p.types("nonsense\x03")
-	p.sees("^C")
-	p.sees(prompt)
-	p.types("counter:inc(\r")
-	p.sees("... ")
-	p.types("\x03")
-	p.sees(prompt)
+	p.typeKeys("nonsense\x03")
+	p.awaitText("^C")
+	p.awaitText(prompt)
+	p.typeKeys("counter:inc(\r")
+	p.awaitText("... ")
+	p.typeKeys("\x03")
+	p.awaitText(prompt)
 	for _, endless := range []string{"sleep(1000)", "while true do end"} {
-		p.types("print('be' .. 'gun') " + endless + "\r")
+		p.typeKeys("print('be' .. 'gun') " + endless + "\r")
 		// Once the code is running, readline no longer reads the terminal, so Ctrl-C sends SIGINT.
-		p.sees("begun\n")
-		p.types("\x03")
-		p.sees("interrupted\n")
-		p.sees(prompt)
+		p.awaitText("begun\n")
+		p.typeKeys("\x03")
+		p.awaitText("interrupted\n")
+		p.awaitText(prompt)
 	}
 
 	// An interrupt while no code is running, such as a Ctrl-C before the prompt
@@ -217,16 +218,16 @@ func TestTerminal(t *testing.T) {
 	// busy host, the SIGINT sent above may arrive late and interrupt this input instead, so repeat
 	// the input if that happens.
 	const wrong, late = "no object or variable 'countr'; did you mean 'counter'?\n", "interrupted\n"
-	for p.types("countr\r"); p.seesOne(wrong, late) == late; p.types("countr\r") {
-		p.sees(prompt)
+	for p.typeKeys("countr\r"); p.awaitAnyText(wrong, late) == late; p.typeKeys("countr\r") {
+		p.awaitText(prompt)
 	}
-	p.types("after(0, function() print('from the timer') end)\r")
-	p.sees("from the timer\n")
-	p.types("?counter.inc\r")
-	p.sees("Adds `by` (default 1) and returns the new value.\n")
+	p.typeKeys("after(0, function() print('from the timer') end)\r")
+	p.awaitText("from the timer\n")
+	p.typeKeys("?counter.inc\r")
+	p.awaitText("Adds `by` (default 1) and returns the new value.\n")
 
-	p.sees(prompt)
-	p.types("\x04")
+	p.awaitText(prompt)
+	p.typeKeys("\x04")
 	// Kill the REPL if it hangs. cmd.Wait then returns an error, which fails the test.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
@@ -238,10 +239,10 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
-// leave exits the REPL, which must be at its prompt, and returns its history.
-func (p *person) leave(cmd *exec.Cmd) string {
+// exitREPL exits the REPL, which must be at its prompt, and returns its history.
+func (p *terminalUser) exitREPL(cmd *exec.Cmd) string {
 	p.t.Helper()
-	p.types("\x04")
+	p.typeKeys("\x04")
 	// Kill the REPL if it hangs. cmd.Wait then returns an error, which fails the test.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
@@ -256,100 +257,100 @@ func (p *person) leave(cmd *exec.Cmd) string {
 
 func TestTerminalShows(t *testing.T) {
 	t.Setenv("PAGER", "wc -l")
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 
 	// While the user types a call's arguments, the REPL shows the method's signature as a hint. Tab
 	// must not insert the parameter name from that hint.
-	p.types("counter:inc(")
-	p.sees("counter:inc(by?: number) -> number  Adds `by` (default 1) and returns the new v")
-	p.types("\t")
-	p.types("2)\r")
-	p.sees("counter:inc(2)\n2\n")
+	p.typeKeys("counter:inc(")
+	p.awaitText("counter:inc(by?: number) -> number  Adds `by` (default 1) and returns the new v")
+	p.typeKeys("\t")
+	p.typeKeys("2)\r")
+	p.awaitText("counter:inc(2)\n2\n")
 
 	// After the REPL command .as selects a user to act for, the prompt shows that user's name.
-	p.types(".as shop:zoë\r")
-	p.sees(" as shop:zoë> ")
-	p.types(".as\r")
-	p.sees(prompt)
+	p.typeKeys(".as shop:zoë\r")
+	p.awaitText(" as shop:zoë> ")
+	p.typeKeys(".as\r")
+	p.awaitText(prompt)
 
 	// A list of Lua tables with the same fields is shown in columns. Long values are truncated, and
 	// the REPL command .all shows them in full.
-	p.types("{{id = 1, owner = 'ann'}, {id = 20, owner = 'bob'}}\r")
-	p.sees("}}\nid  owner\n 1  ann\n20  bob\n")
-	p.types("(function() local t = {} for i = 1, 500 do t[i] = 'tea' end return t end)()\r")
-	p.sees("{  -- 500 values\n  \"tea\", \"tea\", ")
-	p.sees(",\n}\n" + prompt)
-	p.types("(function() local t = {} for i = 1, 5000 do t[i] = i end return t end)()\r")
-	p.sees("truncated; .all shows everything, .page opens a pager)\n")
-	p.types(".all\r")
-	p.sees("5000,\n}\n")
-	p.types(".page\r")
-	p.sees("387\n")
-	p.sees(prompt)
+	p.typeKeys("{{id = 1, owner = 'ann'}, {id = 20, owner = 'bob'}}\r")
+	p.awaitText("}}\nid  owner\n 1  ann\n20  bob\n")
+	p.typeKeys("(function() local t = {} for i = 1, 500 do t[i] = 'tea' end return t end)()\r")
+	p.awaitText("{  -- 500 values\n  \"tea\", \"tea\", ")
+	p.awaitText(",\n}\n" + prompt)
+	p.typeKeys("(function() local t = {} for i = 1, 5000 do t[i] = i end return t end)()\r")
+	p.awaitText("truncated; .all shows everything, .page opens a pager)\n")
+	p.typeKeys(".all\r")
+	p.awaitText("5000,\n}\n")
+	p.typeKeys(".page\r")
+	p.awaitText("387\n")
+	p.awaitText(prompt)
 
 	// The REPL shows the position of an error, and the source of a method.
-	p.types("x = = 3\r")
-	p.sees("syntax error near '='\n    1 | x = = 3\n      |     ^\n")
-	p.types("kv:set('id', 1234567890123456789)\r")
-	p.sees("write it as text, in quotes\n    1 | kv:set('id', 1234567890123456789)\n      |              ^\n")
-	p.types("??counter.get\r")
-	p.sees("function Counter.query:get()")
-	p.sees("end\n")
-	p.types(".stale\r")
-	p.sees(".stale is off\n")
+	p.typeKeys("x = = 3\r")
+	p.awaitText("syntax error near '='\n    1 | x = = 3\n      |     ^\n")
+	p.typeKeys("kv:set('id', 1234567890123456789)\r")
+	p.awaitText("write it as text, in quotes\n    1 | kv:set('id', 1234567890123456789)\n      |              ^\n")
+	p.typeKeys("??counter.get\r")
+	p.awaitText("function Counter.query:get()")
+	p.awaitText("end\n")
+	p.typeKeys(".stale\r")
+	p.awaitText(".stale is off\n")
 
 	// One Ctrl-C clears the line, even if a list of completions is open.
-	p.types("counter:\t")
-	p.sees("get( inc( set(")
-	p.types("\x03")
-	p.sees("^C")
-	p.types("counter.value\r")
-	p.sees("> counter.value\n2\n" + prompt)
+	p.typeKeys("counter:\t")
+	p.awaitText("get( inc( set(")
+	p.typeKeys("\x03")
+	p.awaitText("^C")
+	p.typeKeys("counter.value\r")
+	p.awaitText("> counter.value\n2\n" + prompt)
 
 	// A line recalled with the Up key runs exactly as it was typed.
-	p.types("kv:set('key1', 'hello')\r")
-	p.sees("\nnil\n" + prompt)
-	p.types("\x1b[A\r")
-	p.sees("\n\"hello\"\n" + prompt) // set returns the previous value
-	p.types("kv:get('ke\t")
-	p.sees("kv:get('key1'")
-	p.types(")\r")
-	p.sees("\n\"hello\"\n" + prompt)
-	p.types("kv?\r")
-	p.sees("kv: ")
-	p.sees(prompt)
+	p.typeKeys("kv:set('key1', 'hello')\r")
+	p.awaitText("\nnil\n" + prompt)
+	p.typeKeys("\x1b[A\r")
+	p.awaitText("\n\"hello\"\n" + prompt) // set returns the previous value
+	p.typeKeys("kv:get('ke\t")
+	p.awaitText("kv:get('key1'")
+	p.typeKeys(")\r")
+	p.awaitText("\n\"hello\"\n" + prompt)
+	p.typeKeys("kv?\r")
+	p.awaitText("kv: ")
+	p.awaitText(prompt)
 
 	// Ctrl-R searches the history. Lines that contain a secret can be recalled in the same session,
 	// but are never written to the history file, even after they are recalled and edited.
-	p.types("\x12inc(2\r")
-	p.sees("counter:inc(2)\n4\n")
-	p.types("db_password = 'hunter2'\r")
-	p.sees("'hunter2'\n" + prompt)
-	p.types("\x1b[Ax\x7f\r")
-	p.sees("'hunter2'\n" + prompt)
-	p.types("\x10\x10 token = 'hunter3'\r")
-	p.sees(prompt)
+	p.typeKeys("\x12inc(2\r")
+	p.awaitText("counter:inc(2)\n4\n")
+	p.typeKeys("db_password = 'hunter2'\r")
+	p.awaitText("'hunter2'\n" + prompt)
+	p.typeKeys("\x1b[Ax\x7f\r")
+	p.awaitText("'hunter2'\n" + prompt)
+	p.typeKeys("\x10\x10 token = 'hunter3'\r")
+	p.awaitText(prompt)
 
-	p.types("t = {password =\r")
-	p.sees("... ")
-	p.types("'hunter4'}\r")
-	p.sees(prompt)
+	p.typeKeys("t = {password =\r")
+	p.awaitText("... ")
+	p.typeKeys("'hunter4'}\r")
+	p.awaitText(prompt)
 	// Up recalls both lines as one history entry. Append a statement to it.
-	p.types("\x1b[A; t.n = 1\r")
-	p.sees(prompt)
+	p.typeKeys("\x1b[A; t.n = 1\r")
+	p.awaitText(prompt)
 
 	// In a narrower terminal the hint is truncated, but the input line is not.
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 24, Cols: 40}); err != nil {
 		t.Fatal(err)
 	}
-	p.sees(prompt)
-	p.types("counter:inc(1")
-	p.sees("counter:inc(by?: number) -> number  Add")
-	p.types(")\r")
-	p.sees("7\n")
-	p.sees(prompt)
-	history := p.leave(cmd)
+	p.awaitText(prompt)
+	p.typeKeys("counter:inc(1")
+	p.awaitText("counter:inc(by?: number) -> number  Add")
+	p.typeKeys(")\r")
+	p.awaitText("7\n")
+	p.awaitText(prompt)
+	history := p.exitREPL(cmd)
 	if strings.Contains(history, "password") || strings.Contains(history, "hunter") || !strings.Contains(history, "kv:set('key1', 'hello')\n") {
 		t.Fatalf("history: %q", history)
 	}
@@ -359,8 +360,8 @@ func TestTerminalShows(t *testing.T) {
 // instead. The test also checks that an error caught by Lua code is printed as readable text, and
 // that help fits the terminal's width.
 func TestTerminalSuggestions(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	for _, k := range []struct{ input, want string }{
 		{"object counter", "    1 | object counter\n      |        ^\n?counter lists its methods; object("},
 		{"help counter", "?counter shows its documentation\n"},
@@ -403,45 +404,45 @@ func TestTerminalSuggestions(t *testing.T) {
 		{"?lock", "  lock:release(name, owner, token?)              replicated\n        Releases a lock or leaves the line.\n"},
 		{"counter:inc(2) counter:nosuch()", "no method 'nosuch' in counter"},
 	} {
-		p.types(k.input + "\r")
-		p.sees(k.want)
-		p.sees(prompt)
+		p.typeKeys(k.input + "\r")
+		p.awaitText(k.want)
+		p.awaitText(prompt)
 	}
-	p.types("quit = 5\r")
-	p.sees(prompt)
-	p.types("quit\r")
-	p.sees("\n5\n" + prompt)
-	p.types("exit\r")
-	p.leaves(cmd)
+	p.typeKeys("quit = 5\r")
+	p.awaitText(prompt)
+	p.typeKeys("quit\r")
+	p.awaitText("\n5\n" + prompt)
+	p.typeKeys("exit\r")
+	p.awaitExit(cmd)
 }
 
 // TestTerminalTools checks three features of the REPL. The commands .explain and .time print the
 // expected output. A periodic .watch redraws in place until the user presses Ctrl-C. If the user
 // presses Ctrl-D while code is running, the REPL exits after the code has finished.
 func TestTerminalTools(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.types(".explain counter:inc(5)\r")
-	p.sees("changes  counter.value  0 -> 5\nnothing was changed\n")
-	p.sees(prompt)
-	p.types(".time on\r")
-	p.sees(prompt)
-	p.types("counter:inc(1)\r")
-	p.sees("\n1\n(")
-	p.sees(": queue ")
-	p.sees(", replicate ")
-	p.sees(", rest ")
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys(".explain counter:inc(5)\r")
+	p.awaitText("changes  counter.value  0 -> 5\nnothing was changed\n")
+	p.awaitText(prompt)
+	p.typeKeys(".time on\r")
+	p.awaitText(prompt)
+	p.typeKeys("counter:inc(1)\r")
+	p.awaitText("\n1\n(")
+	p.awaitText(": queue ")
+	p.awaitText(", replicate ")
+	p.awaitText(", rest ")
+	p.awaitText(prompt)
 
-	p.types("every(0.05, function() counter:inc(1) end) and nil\r")
-	p.sees(prompt)
-	p.types(".watch 100ms counter.value > 5\r")
-	p.sees("every 100ms: counter.value > 5")
-	p.sees("Ctrl-C to stop\ntrue\n")
-	p.types("\x03")
-	p.sees(prompt)
-	p.types(".stop\r")
-	p.sees(prompt)
+	p.typeKeys("every(0.05, function() counter:inc(1) end) and nil\r")
+	p.awaitText(prompt)
+	p.typeKeys(".watch 100ms counter.value > 5\r")
+	p.awaitText("every 100ms: counter.value > 5")
+	p.awaitText("Ctrl-C to stop\ntrue\n")
+	p.typeKeys("\x03")
+	p.awaitText(prompt)
+	p.typeKeys(".stop\r")
+	p.awaitText(prompt)
 
 	// Deploy a file that has a syntax error and the same name as a deployed script. The error
 	// message must quote the line from the new file, not from the deployed script.
@@ -450,62 +451,62 @@ func TestTerminalTools(t *testing.T) {
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.types(".load " + file + "\r")
-	p.sees("    3 |   self.n = = by\n      |            ^\n")
-	p.sees(prompt)
+	p.typeKeys(".load " + file + "\r")
+	p.awaitText("    3 |   self.n = = by\n      |            ^\n")
+	p.awaitText(prompt)
 
 	// A traceback includes functions that were defined by earlier inputs at the prompt.
-	p.types("function inner() error('boom') end function outer() inner() end\r")
-	p.sees(prompt)
-	p.types("outer() print('no')\r")
-	p.sees("input:1: boom\n")
-	p.sees("  input:1: in function 'inner'\n  input:1: in function 'outer'\n")
-	p.sees(prompt)
+	p.typeKeys("function inner() error('boom') end function outer() inner() end\r")
+	p.awaitText(prompt)
+	p.typeKeys("outer() print('no')\r")
+	p.awaitText("input:1: boom\n")
+	p.awaitText("  input:1: in function 'inner'\n  input:1: in function 'outer'\n")
+	p.awaitText(prompt)
 
-	p.types("print('be' .. 'gun') sleep(0.3)\r")
-	p.sees("begun\n")
-	p.leave(cmd)
+	p.typeKeys("print('be' .. 'gun') sleep(0.3)\r")
+	p.awaitText("begun\n")
+	p.exitREPL(cmd)
 }
 
 // A script that is pasted or typed line by line is deployed as a single script.
 func TestTerminalDefines(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	const source = "-- A tank.\rlocal T = object \"%s\"\r\rfunction T:init()\r  self.left = 9\rend\r\rfunction T.query:get() return self.left end\r"
-	p.types("\x1b[200~" + fmt.Sprintf(source, "tank") + "\x1b[201~")
-	p.types("\r")
-	p.sees("tank: new, version 1 (tank.lua)\ndeployed tank.lua\n" + prompt)
-	p.types("tank:get()\r")
-	p.sees("\n9\n" + prompt)
-	p.types(fmt.Sprintf(source, "pool"))
-	p.sees("defining a script: type .deploy")
-	p.types(".deploy\r")
-	p.sees("deployed pool.lua\n" + prompt)
-	p.types("pool:get()\r")
-	p.sees("\n9\n" + prompt)
-	p.leave(cmd)
+	p.typeKeys("\x1b[200~" + fmt.Sprintf(source, "tank") + "\x1b[201~")
+	p.typeKeys("\r")
+	p.awaitText("tank: new, version 1 (tank.lua)\ndeployed tank.lua\n" + prompt)
+	p.typeKeys("tank:get()\r")
+	p.awaitText("\n9\n" + prompt)
+	p.typeKeys(fmt.Sprintf(source, "pool"))
+	p.awaitText("defining a script: type .deploy")
+	p.typeKeys(".deploy\r")
+	p.awaitText("deployed pool.lua\n" + prompt)
+	p.typeKeys("pool:get()\r")
+	p.awaitText("\n9\n" + prompt)
+	p.exitREPL(cmd)
 }
 
 // Pressing Up repeatedly stops at the oldest input, even if there is no history from an earlier
 // session.
 func TestTerminalRecallsFirst(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.types("\rcounter:inc()\r")
-	p.sees("\n1\n" + prompt)
-	p.types("\x1b[A\x1b[A\x1b[A\r")
-	p.sees("\n2\n" + prompt)
-	p.types(".connect local\r")
-	p.sees("this is the only node")
-	p.sees(prompt)
-	p.types("string.\t")
-	if p.sees("string."); p.seesOne("__add", "byte") != "byte" {
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys("\rcounter:inc()\r")
+	p.awaitText("\n1\n" + prompt)
+	p.typeKeys("\x1b[A\x1b[A\x1b[A\r")
+	p.awaitText("\n2\n" + prompt)
+	p.typeKeys(".connect local\r")
+	p.awaitText("this is the only node")
+	p.awaitText(prompt)
+	p.typeKeys("string.\t")
+	if p.awaitText("string."); p.awaitAnyText("__add", "byte") != "byte" {
 		t.Error("Tab shows what no person calls")
 	}
-	p.types("\x03")
-	p.sees("^C")
-	p.sees(prompt)
-	p.leave(cmd)
+	p.typeKeys("\x03")
+	p.awaitText("^C")
+	p.awaitText(prompt)
+	p.exitREPL(cmd)
 }
 
 // .edit deploys what the editor saves, and keeps the edited text if the deploy fails. The fake
@@ -518,19 +519,19 @@ func TestTerminalEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("EDITOR", editor)
-	p, cmd := sit(t)
-	p.sees(prompt)
-	p.types(".edit counter\r")
-	p.sees("not deployed; run '.edit counter' to resume editing\n")
-	p.sees("syntax error near '='\n")
-	p.sees(prompt)
-	p.types("counter:inc()\r")
-	p.sees("\n1\n" + prompt)
-	p.types(".edit counter\r")
-	p.sees("deployed counter.lua\n" + prompt)
-	p.types("counter:inc()\r")
-	p.sees("\n11\n" + prompt)
-	p.leave(cmd)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys(".edit counter\r")
+	p.awaitText("not deployed; run '.edit counter' to resume editing\n")
+	p.awaitText("syntax error near '='\n")
+	p.awaitText(prompt)
+	p.typeKeys("counter:inc()\r")
+	p.awaitText("\n1\n" + prompt)
+	p.typeKeys(".edit counter\r")
+	p.awaitText("deployed counter.lua\n" + prompt)
+	p.typeKeys("counter:inc()\r")
+	p.awaitText("\n11\n" + prompt)
+	p.exitREPL(cmd)
 
 	// .edit can also create a new object, or edit a script that was loaded from a file. In the
 	// second case it writes the changes back to the file, unless the file no longer matches the
@@ -543,39 +544,39 @@ func TestTerminalEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("EDITOR", editor)
-	p, cmd = sit(t, file)
-	p.sees(prompt)
-	p.types(".edit new\r")
-	p.sees("goods: new, version 1 (goods.lua)\n")
-	p.sees(prompt)
-	p.types("goods:add('tea')\r")
-	p.sees("\n10\n" + prompt)
-	p.types(".edit tins\r")
-	p.sees("written to " + file + "\n" + prompt)
+	p, cmd = startREPL(t, file)
+	p.awaitText(prompt)
+	p.typeKeys(".edit new\r")
+	p.awaitText("goods: new, version 1 (goods.lua)\n")
+	p.awaitText(prompt)
+	p.typeKeys("goods:add('tea')\r")
+	p.awaitText("\n10\n" + prompt)
+	p.typeKeys(".edit tins\r")
+	p.awaitText("written to " + file + "\n" + prompt)
 	if got, err := os.ReadFile(file); err != nil || string(got) != strings.ReplaceAll(source, "or 1", "or 10") {
 		t.Errorf("%s has %q, %v", file, got, err)
 	}
 	if err := os.WriteFile(file, []byte("-- changed\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.types(".edit tins\r")
-	p.sees("was not updated because it differs from the previously deployed script\n" + prompt)
-	p.types(".drop tins\r")
-	p.sees("Drop it? [y/N] ")
-	p.types("y\r")
-	p.sees("dropped tins\n" + prompt)
-	p.types("tins\r")
-	p.sees("no object or variable 'tins'")
-	p.sees(prompt)
-	p.leave(cmd)
+	p.typeKeys(".edit tins\r")
+	p.awaitText("was not updated because it differs from the previously deployed script\n" + prompt)
+	p.typeKeys(".drop tins\r")
+	p.awaitText("Drop it? [y/N] ")
+	p.typeKeys("y\r")
+	p.awaitText("dropped tins\n" + prompt)
+	p.typeKeys("tins\r")
+	p.awaitText("no object or variable 'tins'")
+	p.awaitText(prompt)
+	p.exitREPL(cmd)
 
 	// The command "false" acts as an editor that fails without saving anything.
 	t.Setenv("EDITOR", "false")
-	p, cmd = sit(t)
-	p.sees(prompt)
-	p.types(".edit counter\r")
-	p.sees("false: exit status 1; set $EDITOR to use another program; nothing was deployed\n" + prompt)
-	p.leave(cmd)
+	p, cmd = startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys(".edit counter\r")
+	p.awaitText("false: exit status 1; set $EDITOR to use another program; nothing was deployed\n" + prompt)
+	p.exitREPL(cmd)
 
 	// If the editor saves and then exits with an error, as vi does after :w and :cq, the REPL keeps
 	// the saved file so that the work is not lost.
@@ -584,12 +585,12 @@ func TestTerminalEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("EDITOR", editor)
-	p, cmd = sit(t)
-	p.sees(prompt)
-	p.types(".edit counter\r")
-	p.sees("your text is saved in " + os.TempDir())
-	p.sees("/counter.lua; nothing was deployed\n" + prompt)
-	p.leave(cmd)
+	p, cmd = startREPL(t)
+	p.awaitText(prompt)
+	p.typeKeys(".edit counter\r")
+	p.awaitText("your text is saved in " + os.TempDir())
+	p.awaitText("/counter.lua; nothing was deployed\n" + prompt)
+	p.exitREPL(cmd)
 	left, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/counter.lua")
 	if len(left) != 1 {
 		t.Fatalf("files: %q", left)
@@ -608,29 +609,29 @@ func TestTerminalEscapesUntrustedText(t *testing.T) {
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, cmd := sit(t, file)
-	p.sees(prompt)
+	p, cmd := startREPL(t, file)
+	p.awaitText(prompt)
 	for _, input := range []string{"?evil", "??evil", "evil:go()", "print('\\27]0;evil\\7')", "{{['\\27]0;evil\\7'] = 1}, {x = 1}}"} {
-		p.types(input + "\r")
-		p.sees(`\027]0;evil`)
-		p.sees(prompt)
+		p.typeKeys(input + "\r")
+		p.awaitText(`\027]0;evil`)
+		p.awaitText(prompt)
 		p.mu.Lock()
 		if bytes.Contains(p.all, []byte("\x1b]0;")) {
 			t.Errorf("%s: %q", input, p.all)
 		}
 		p.mu.Unlock()
 	}
-	p.leave(cmd)
+	p.exitREPL(cmd)
 
 	c := wiretest.Addrs(t, 1)[0]
-	node, _ := sit(t, "node", "--addr", c, "--expect", "1", "--name", "n1", file)
-	node.sees("msg=deployed")
+	node, _ := startREPL(t, "node", "--addr", c, "--expect", "1", "--name", "n1", file)
+	node.awaitText("msg=deployed")
 	if out, err := exec.Command("syncsh", "call", "evil", "tell", "-c", c).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, args := range [][]string{{"watch", "--topic", "*", "--from", "0"}, {"call", "evil", "go"}} {
-		p, _ := sit(t, append(args, "-c", c)...)
-		p.sees(`\027]0;evil\007`)
+		p, _ := startREPL(t, append(args, "-c", c)...)
+		p.awaitText(`\027]0;evil\007`)
 	}
 }
 
@@ -639,42 +640,42 @@ func TestTerminalEscapesUntrustedText(t *testing.T) {
 // is killed after the other two have restarted, and calls must still succeed.
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
-	p, cmd := sit(t, "dev")
-	p.sees("Ctrl-D to exit.")
+	p, cmd := startREPL(t, "dev")
+	p.awaitText("Ctrl-D to exit.")
 	for _, name := range []string{"n3", "n2", "n1"} {
-		p.types(".connect " + name + "\r")
-		p.sees("connected to " + name + ", ")
+		p.typeKeys(".connect " + name + "\r")
+		p.awaitText("connected to " + name + ", ")
 	}
-	p.types(".connect n9\r")
-	p.sees("no node 'n9'; the nodes are n1, n2, n3\n")
-	p.types(".kill n1\r")
-	p.sees("kill n1\n")
-	p.types(".kill n2\r")
-	p.sees("is waiting for an election\n")
-	p.types(".restart n1\r")
-	p.sees(" is the leader, term ")
-	p.types("counter:inc(7)\r")
-	p.sees("\n7\n")
-	p.types(".restart n2\r")
-	p.sees("restart n2\n")
-	p.types(".kill n3\r")
-	p.sees("kill n3\n")
+	p.typeKeys(".connect n9\r")
+	p.awaitText("no node 'n9'; the nodes are n1, n2, n3\n")
+	p.typeKeys(".kill n1\r")
+	p.awaitText("kill n1\n")
+	p.typeKeys(".kill n2\r")
+	p.awaitText("is waiting for an election\n")
+	p.typeKeys(".restart n1\r")
+	p.awaitText(" is the leader, term ")
+	p.typeKeys("counter:inc(7)\r")
+	p.awaitText("\n7\n")
+	p.typeKeys(".restart n2\r")
+	p.awaitText("restart n2\n")
+	p.typeKeys(".kill n3\r")
+	p.awaitText("kill n3\n")
 	// This call waits until a new leader has been elected.
-	p.types("counter:inc(1)\r")
-	p.sees("\n8\n")
-	p.sees("> ")
-	p.leave(cmd)
+	p.typeKeys("counter:inc(1)\r")
+	p.awaitText("\n8\n")
+	p.awaitText("> ")
+	p.exitREPL(cmd)
 }
 
 // At a terminal, commands other than the REPL also print strings in quotes, so that strings can be
 // told apart from numbers.
 func TestTerminalQuotesText(t *testing.T) {
 	c := wiretest.Addrs(t, 1)[0]
-	node, _ := sit(t, "node", "--addr", c, "--expect", "1", "--name", "n1")
-	node.sees("msg=ready")
+	node, _ := startREPL(t, "node", "--addr", c, "--expect", "1", "--name", "n1")
+	node.awaitText("msg=ready")
 	for _, v := range []string{`5`, `"5"`, `nil`, `"nil"`} {
-		p, _ := sit(t, "eval", "-c", c, v)
-		p.sees(v + "\n")
+		p, _ := startREPL(t, "eval", "-c", c, v)
+		p.awaitText(v + "\n")
 	}
 }
 
@@ -682,22 +683,23 @@ func TestTerminalQuotesText(t *testing.T) {
 func TestTerminalColours(t *testing.T) {
 	for _, none := range []string{"", "1"} {
 		t.Setenv("NO_COLOR", none)
-		p, cmd := sit(t)
-		p.sees(prompt)
-		p.types("counter:inc(5)\r")
+		p, cmd := startREPL(t)
+		p.awaitText(prompt)
+		p.typeKeys("counter:inc(5)\r")
 		// Unless NO_COLOR is set, both the echoed input line and its result are coloured.
-		p.sawRaw(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n")
-		p.sees(prompt)
-		p.leave(cmd)
+		p.checkRawOutput(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n")
+		p.awaitText(prompt)
+		p.exitREPL(cmd)
 	}
 }
 
-// sawRaw waits until the terminal shows the call inc(5) and its result, 5. If want is true, the raw
-// output must contain all of the given escape sequences. Otherwise it must contain none of them.
-func (p *person) sawRaw(want bool, sequences ...string) {
+// checkRawOutput waits until the terminal shows the call inc(5) and its result, 5. If want is true,
+// the raw output must contain all of the given escape sequences. Otherwise it must contain none of
+// them.
+func (p *terminalUser) checkRawOutput(want bool, sequences ...string) {
 	p.t.Helper()
 	result := regexp.MustCompile(`inc\((\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\)\r\n(?:\x1b\[\?2004l)?(\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\r\n`)
-	p.until(func() bool {
+	p.await(func() bool {
 		at := result.FindIndex(p.seen)
 		if at == nil {
 			return false
@@ -715,32 +717,32 @@ func (p *person) sawRaw(want bool, sequences ...string) {
 // The amount of output that the REPL writes for pasted text grows linearly with the text's length,
 // not quadratically.
 func TestTerminalPastes(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	for _, k := range []struct{ keys, want string }{
 		{"#'" + strings.Repeat("0123456789 語", 3500) + "'", "\n49000\n"},
 		{"n = 0\r" + strings.Repeat("n = n + 1 -- this line has fifty characters or so..\r", 200) + "n", "\n200\n"},
 		{"\x1b[200~#'" + strings.Repeat("cou\t語", 10000) + "'\x1b[201~", "\n70000\n"},
 		{"\x1b[200~n = 0\r" + strings.Repeat("n = n + 1 -- this line has fifty characters or so..\r", 1000) + "n\x1b[201~", "\n1000\n"},
 	} {
-		before := p.count()
-		p.types(k.keys + "\r")
-		p.sees(k.want)
-		if wrote := p.count() - before; wrote > 30*len(k.keys) {
+		before := p.outputLen()
+		p.typeKeys(k.keys + "\r")
+		p.awaitText(k.want)
+		if wrote := p.outputLen() - before; wrote > 30*len(k.keys) {
 			t.Errorf("%d bytes were written to the terminal for %d", wrote, len(k.keys))
 		}
 	}
-	p.types("\x1b[200~counter:inc()\rx = = 3\rcounter:inc()\r\x1b[201~\r")
-	p.sees("\n1\n")
-	p.sees("syntax error near '='\n    1 | x = = 3\n      |     ^\n1 remaining line skipped\n" + prompt)
-	p.leave(cmd)
+	p.typeKeys("\x1b[200~counter:inc()\rx = = 3\rcounter:inc()\r\x1b[201~\r")
+	p.awaitText("\n1\n")
+	p.awaitText("syntax error near '='\n    1 | x = = 3\n      |     ^\n1 remaining line skipped\n" + prompt)
+	p.exitREPL(cmd)
 }
 
 // Home, End, word left and word right work with the sequences that different
 // terminals send.
 func TestTerminalKeys(t *testing.T) {
-	p, cmd := sit(t)
-	p.sees(prompt)
+	p, cmd := startREPL(t)
+	p.awaitText(prompt)
 	for i, k := range []struct{ home, end, left, right string }{
 		{"\x1b[H", "\x1b[F", "\x1bb", "\x1bf"},
 		{"\x1b[1~", "\x1b[4~", "\x1b[1;5D", "\x1b[1;5C"},
@@ -748,11 +750,11 @@ func TestTerminalKeys(t *testing.T) {
 	} {
 		// Send each key or word in a separate write, as a person typing would.
 		for _, keys := range []string{fmt.Sprint("b", i, " c"), k.home, "a ", k.right, "x", k.end, " d", k.left, "5 "} {
-			p.types(keys)
+			p.typeKeys(keys)
 		}
-		p.types("\r")
-		p.sees(fmt.Sprintf("a b%d xc 5 d", i))
-		p.sees(prompt)
+		p.typeKeys("\r")
+		p.awaitText(fmt.Sprintf("a b%d xc 5 d", i))
+		p.awaitText(prompt)
 	}
-	p.leave(cmd)
+	p.exitREPL(cmd)
 }

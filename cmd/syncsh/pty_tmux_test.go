@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// window is the REPL running in a real terminal, tmux. Tests check the contents of
+// tmuxWindow is the REPL running in a real terminal, tmux. Tests check the contents of
 // its screen, not the bytes written to it.
-type window struct {
+type tmuxWindow struct {
 	t      *testing.T
 	socket string
 }
 
 // openWindow starts the REPL with an embedded node in a terminal of the given width.
 // The REPL keeps its history in home.
-func openWindow(t *testing.T, columns, home string) *window {
+func openWindow(t *testing.T, columns, home string) *tmuxWindow {
 	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {
 		t.Skip("tmux is not installed")
@@ -32,15 +32,15 @@ func openWindow(t *testing.T, columns, home string) *window {
 	if err := os.Symlink(exe, filepath.Join(home, "syncsh")); err != nil && !os.IsExist(err) {
 		t.Fatal(err)
 	}
-	w := &window{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
+	w := &tmuxWindow{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(home, "state"), filepath.Join(home, "syncsh"))
 	// The error is ignored, because the tmux server may have exited already.
 	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() })
-	w.shows(prompt)
+	w.awaitScreen(prompt)
 	return w
 }
 
-func (w *window) tmux(args ...string) string {
+func (w *tmuxWindow) tmux(args ...string) string {
 	w.t.Helper()
 	out, err := exec.Command("tmux", append([]string{"-S", w.socket}, args...)...).CombinedOutput()
 	if err != nil {
@@ -49,14 +49,14 @@ func (w *window) tmux(args ...string) string {
 	return string(out)
 }
 
-// keys presses keys given by their tmux names, such as Home and End. Other strings are typed as
+// sendKeys presses keys given by their tmux names, such as Home and End. Other strings are typed as
 // text.
-func (w *window) keys(keys ...string) {
+func (w *tmuxWindow) sendKeys(keys ...string) {
 	w.t.Helper()
 	w.tmux(append([]string{"send-keys"}, keys...)...)
 }
 
-func (w *window) paste(text string) {
+func (w *tmuxWindow) paste(text string) {
 	w.t.Helper()
 	file := filepath.Join(w.t.TempDir(), "paste")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -66,8 +66,8 @@ func (w *window) paste(text string) {
 	w.tmux("paste-buffer", "-p")
 }
 
-// shows waits until the screen ends with the given text.
-func (w *window) shows(text string) {
+// awaitScreen waits until the screen ends with the given text.
+func (w *tmuxWindow) awaitScreen(text string) {
 	w.t.Helper()
 	var screen string
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
@@ -87,48 +87,48 @@ func TestWindowHistory(t *testing.T) {
 	home := t.TempDir()
 	w := openWindow(t, "80", home)
 	w.paste(source)
-	w.shows(screen)
-	w.keys("Enter", "double(4)", "Enter")
-	w.shows("\n8\n" + prompt)
-	w.keys("Up", "Up")
-	w.shows(screen)
+	w.awaitScreen(screen)
+	w.sendKeys("Enter", "double(4)", "Enter")
+	w.awaitScreen("\n8\n" + prompt)
+	w.sendKeys("Up", "Up")
+	w.awaitScreen(screen)
 	// Move left across the line break, and replace the y at the end of the previous line with 8.
-	w.keys("Left", "Left", "Left", "Left", "BSpace", "8")
-	w.shows("\n  return x + 8\nend")
+	w.sendKeys("Left", "Left", "Left", "Left", "BSpace", "8")
+	w.awaitScreen("\n  return x + 8\nend")
 	// The first Home moves to the start of the line, and the second to the start of the whole
 	// input.
-	w.keys("Home", "Home", "M-f", "re")
-	w.shows("\n" + prompt + "function redouble(x)\n    local y = x -- 語\n  return x + 8\nend")
-	w.keys("Enter", "redouble(4)", "Enter")
-	w.shows("\n12\n" + prompt)
-	w.keys("function typed()", "Enter", "return 5", "Enter", "en", "d", "Enter", "typed()", "Enter")
-	w.shows("\n5\n" + prompt)
-	w.keys("C-d")
+	w.sendKeys("Home", "Home", "M-f", "re")
+	w.awaitScreen("\n" + prompt + "function redouble(x)\n    local y = x -- 語\n  return x + 8\nend")
+	w.sendKeys("Enter", "redouble(4)", "Enter")
+	w.awaitScreen("\n12\n" + prompt)
+	w.sendKeys("function typed()", "Enter", "return 5", "Enter", "en", "d", "Enter", "typed()", "Enter")
+	w.awaitScreen("\n5\n" + prompt)
+	w.sendKeys("C-d")
 
 	w = openWindow(t, "60", home)
-	w.keys("Up", "Up")
-	w.shows(prompt + "function typed()\n  return 5\nend")
+	w.sendKeys("Up", "Up")
+	w.awaitScreen(prompt + "function typed()\n  return 5\nend")
 	// Within multi-line input, Up moves the cursor up a line instead of recalling older input.
-	w.keys("Up", "End", "M-Enter", " -- five")
-	w.shows(prompt + "function typed()\n  return 5\n -- five\nend")
-	w.keys("Enter", "typed()", "Enter")
-	w.shows("\n5\n" + prompt)
-	w.keys("Up", "Up", "Up", "Up", "Home", "  ", "Up", "Down", "Down", "Home", "-")
-	w.shows(prompt + "function typed()\n    return 5\n- -- five\nend")
+	w.sendKeys("Up", "End", "M-Enter", " -- five")
+	w.awaitScreen(prompt + "function typed()\n  return 5\n -- five\nend")
+	w.sendKeys("Enter", "typed()", "Enter")
+	w.awaitScreen("\n5\n" + prompt)
+	w.sendKeys("Up", "Up", "Up", "Up", "Home", "  ", "Up", "Down", "Down", "Home", "-")
+	w.awaitScreen(prompt + "function typed()\n    return 5\n- -- five\nend")
 }
 
 // A long paste is abbreviated on the screen, but none of it is lost.
 func TestWindowPaste(t *testing.T) {
 	w := openWindow(t, "60", t.TempDir())
 	w.paste(strings.Repeat("0123456789 語", 4000) + "'")
-	w.shows("exit.\n" + prompt + "0123456789 語0123456789 語0123... [4\n8001 characters]")
-	w.keys("Home", "#'", "Enter")
-	w.shows("\n56000\n" + prompt)
+	w.awaitScreen("exit.\n" + prompt + "0123456789 語0123456789 語0123... [4\n8001 characters]")
+	w.sendKeys("Home", "#'", "Enter")
+	w.awaitScreen("\n56000\n" + prompt)
 	w.paste("n = 0\n" + strings.Repeat("n = n + 1 -- this line has fifty characters or so..\n", 1000) + "n\n")
-	w.shows("n = 0... [1002 lines]")
-	w.keys("Enter")
-	w.shows("\n1000\n" + prompt)
+	w.awaitScreen("n = 0... [1002 lines]")
+	w.sendKeys("Enter")
+	w.awaitScreen("\n1000\n" + prompt)
 	w.paste("語語\tcou\t")
-	w.keys("Left", "Left", "x", "BSpace", "BSpace", "B")
-	w.shows("語語    cBu")
+	w.sendKeys("Left", "Left", "x", "BSpace", "BSpace", "B")
+	w.awaitScreen("語語    cBu")
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// frame waits until `syncsh top` has drawn a complete screen for which ok returns true. It discards
-// the output up to that point. The parameter "what" describes the expected screen for the failure
-// message.
-func (p *person) frame(what string, ok func(lines []string) bool) {
+// awaitFrame waits until `syncsh top` has drawn a complete screen for which ok returns true. It
+// discards the output up to that point. The parameter "what" describes the expected screen for the
+// failure message.
+func (p *terminalUser) awaitFrame(what string, ok func(lines []string) bool) {
 	p.t.Helper()
-	p.until(func() bool {
+	p.await(func() bool {
 		for {
 			begin, end := bytes.Index(p.seen, []byte("\x1b[H")), bytes.Index(p.seen, []byte("\x1b[J"))
 			if begin < 0 || end < 0 {
@@ -38,9 +38,9 @@ func (p *person) frame(what string, ok func(lines []string) bool) {
 	}, func() string { return fmt.Sprintf("did not see %s; after the last picture %q", what, p.seen) })
 }
 
-// line returns a predicate that reports whether any line of the screen contains all the given
+// hasLineWith returns a predicate that reports whether any line of the screen contains all the given
 // words, in order.
-func line(words ...string) func(lines []string) bool {
+func hasLineWith(words ...string) func(lines []string) bool {
 	return func(lines []string) bool {
 		for _, l := range lines {
 			rest, found := l, true
@@ -60,8 +60,8 @@ func line(words ...string) func(lines []string) bool {
 	}
 }
 
-// leaves waits for the command to exit and returns its final output.
-func (p *person) leaves(cmd *exec.Cmd) string {
+// awaitExit waits for the command to exit and returns its final output.
+func (p *terminalUser) awaitExit(cmd *exec.Cmd) string {
 	p.t.Helper()
 	// Kill the command if it hangs. cmd.Wait then returns an error, which fails the test.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
@@ -77,10 +77,10 @@ func (p *person) leaves(cmd *exec.Cmd) string {
 	return string(p.seen)
 }
 
-// nodesIn starts a cluster of n in-memory nodes inside the test process, and deploys the default
-// objects, such as counter and kv. If the function "change" is not nil, it can modify each node's
-// configuration first.
-func nodesIn(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
+// startInProcessNodes starts a cluster of n in-memory nodes inside the test process, and deploys
+// the default objects, such as counter and kv. If the function "change" is not nil, it can modify
+// each node's configuration first.
+func startInProcessNodes(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
 	t.Helper()
 	for i := range n {
 		conf := node.Config{Name: fmt.Sprintf("n%d", i+1), Addr: "127.0.0.1:0", Expect: n, Build: "test"}
@@ -128,33 +128,33 @@ const leftScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 // keep running when all nodes are down, and must restore the terminal when it exits.
 func TestTop(t *testing.T) {
 	t.Parallel()
-	nodes := nodesIn(t, 3, nil)
+	nodes := startInProcessNodes(t, 3, nil)
 	cl := dialNode(t, nodes[0])
 	// call returns a predicate on the screen's lines. As a side effect, the predicate calls the
 	// given method. Waiting on it therefore repeats the call until the screen shows the method.
 	call := func(method string) func([]string) bool {
 		return func(lines []string) bool {
 			cl.Call(context.Background(), "counter", method) // the error is ignored: some calls are meant to fail
-			return line("counter  "+method, " 1")(lines)
+			return hasLineWith("counter  "+method, " 1")(lines)
 		}
 	}
-	p, cmd := sit(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
-	p.sawScreen()
-	p.frame("three nodes", func(lines []string) bool {
-		return line("healthy: leader n")(lines) && line("n1 ", " ok")(lines) && line("n2 ", " ok")(lines) && line("n3 ", " ok")(lines) &&
+	p, cmd := startREPL(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
+	p.awaitAltScreen()
+	p.awaitFrame("three nodes", func(lines []string) bool {
+		return hasLineWith("healthy: leader n")(lines) && hasLineWith("n1 ", " ok")(lines) && hasLineWith("n2 ", " ok")(lines) && hasLineWith("n3 ", " ok")(lines) &&
 			len(lines) == 24 && lines[23] == "q to quit"
 	})
-	p.frame("calls of inc", call("inc"))
+	p.awaitFrame("calls of inc", call("inc"))
 	if _, err := cl.Call(context.Background(), "counter", "inc", "much"); client.CodeOf(err) != client.CodeScript {
 		t.Fatal(err)
 	}
-	p.frame("a call that failed", line("counter:inc", "n1 ", "script: "))
-	p.frame("the slowest", line("SLOWEST"))
+	p.awaitFrame("a call that failed", hasLineWith("counter:inc", "n1 ", "script: "))
+	p.awaitFrame("the slowest", hasLineWith("SLOWEST"))
 
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 10, Cols: 30}); err != nil {
 		t.Fatal(err)
 	}
-	p.frame("a small picture", func(lines []string) bool {
+	p.awaitFrame("a small picture", func(lines []string) bool {
 		for _, l := range lines {
 			if len(l) > 30 {
 				return false
@@ -165,49 +165,49 @@ func TestTop(t *testing.T) {
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 40, Cols: 120}); err != nil {
 		t.Fatal(err)
 	}
-	p.frame("a large picture", func(lines []string) bool { return len(lines) == 40 })
+	p.awaitFrame("a large picture", func(lines []string) bool { return len(lines) == 40 })
 
 	nodes[2].Kill()
-	p.frame("a lost node", line("n3 ", "lost"))
+	p.awaitFrame("a lost node", hasLineWith("n3 ", "lost"))
 	nodes[1].Kill()
-	p.frame("that nobody leads", func(lines []string) bool {
-		return line("unhealthy: no leader")(lines) && line("n1 ", "no leader")(lines) && line("n2 ", "lost")(lines)
+	p.awaitFrame("that nobody leads", func(lines []string) bool {
+		return hasLineWith("unhealthy: no leader")(lines) && hasLineWith("n1 ", "no leader")(lines) && hasLineWith("n2 ", "lost")(lines)
 	})
 	nodes[0].Kill()
-	p.frame("that nobody answers", line("no response: "))
-	p.types("q")
-	if rest := p.leaves(cmd); !strings.HasSuffix(rest, leftScreen) {
+	p.awaitFrame("that nobody answers", hasLineWith("no response: "))
+	p.typeKeys("q")
+	if rest := p.awaitExit(cmd); !strings.HasSuffix(rest, leftScreen) {
 		t.Errorf("the terminal is left with %q", rest)
 	}
 }
 
-// sawScreen waits until the command has switched the terminal to its alternate screen.
-func (p *person) sawScreen() {
+// awaitAltScreen waits until the command has switched the terminal to its alternate screen.
+func (p *terminalUser) awaitAltScreen() {
 	p.t.Helper()
-	p.frame("a picture", func([]string) bool { return true })
+	p.awaitFrame("a picture", func([]string) bool { return true })
 }
 
 // Ctrl-C and SIGTERM exit syncsh top just as the q key does. With NO_COLOR set, top prints no
 // colours.
 func TestTopExits(t *testing.T) {
-	nodes := nodesIn(t, 1, nil)
+	nodes := startInProcessNodes(t, 1, nil)
 	for _, way := range []struct {
 		name, none string
-		leave      func(p *person, cmd *exec.Cmd)
+		leave      func(p *terminalUser, cmd *exec.Cmd)
 	}{
-		{"Ctrl-C", "", func(p *person, _ *exec.Cmd) { p.types("\x03") }},
-		{"SIGTERM", "1", func(p *person, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }},
+		{"Ctrl-C", "", func(p *terminalUser, _ *exec.Cmd) { p.typeKeys("\x03") }},
+		{"SIGTERM", "1", func(p *terminalUser, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }},
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Setenv("NO_COLOR", way.none)
-			p, cmd := sit(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
+			p, cmd := startREPL(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
 			var picture []byte
-			p.frame("a node", func(lines []string) bool {
+			p.awaitFrame("a node", func(lines []string) bool {
 				picture = append([]byte(nil), p.seen...)
-				return line("n1 ", " ok")(lines)
+				return hasLineWith("n1 ", " ok")(lines)
 			})
 			way.leave(p, cmd)
-			rest := p.leaves(cmd)
+			rest := p.awaitExit(cmd)
 			if !strings.HasSuffix(rest, leftScreen) {
 				t.Errorf("the terminal is left with %q", rest)
 			}
@@ -224,20 +224,20 @@ func TestWatchedStatus(t *testing.T) {
 	for _, name := range []string{"status", "members"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := nodesIn(t, 1, nil)
-			p, cmd := sit(t, name, "--watch", "--timeout", "1s", "-c", nodes[0].Addr())
-			p.frameAgain(regexp.MustCompile("\x1b\\[[0-9]+A\r\x1b\\[J(?s:.*)n1  "))
+			nodes := startInProcessNodes(t, 1, nil)
+			p, cmd := startREPL(t, name, "--watch", "--timeout", "1s", "-c", nodes[0].Addr())
+			p.awaitRawMatch(regexp.MustCompile("\x1b\\[[0-9]+A\r\x1b\\[J(?s:.*)n1  "))
 			nodes[0].Kill()
-			p.sees("no_leader: no node reachable: " + nodes[0].Addr())
-			p.frameAgain(regexp.MustCompile("\x1b\\[1A\r\x1b\\[J"))
-			p.types("\x03")
-			p.leaves(cmd)
+			p.awaitText("no_leader: no node reachable: " + nodes[0].Addr())
+			p.awaitRawMatch(regexp.MustCompile("\x1b\\[1A\r\x1b\\[J"))
+			p.typeKeys("\x03")
+			p.awaitExit(cmd)
 		})
 	}
 }
 
-// frameAgain waits until the raw output, with its escape sequences, matches the pattern.
-func (p *person) frameAgain(want *regexp.Regexp) {
+// awaitRawMatch waits until the raw output, with its escape sequences, matches the pattern.
+func (p *terminalUser) awaitRawMatch(want *regexp.Regexp) {
 	p.t.Helper()
-	p.until(func() bool { return want.Match(p.seen) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.seen) })
+	p.await(func() bool { return want.Match(p.seen) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.seen) })
 }

@@ -26,15 +26,15 @@ import (
 // "history DIR FAULT..." creates a data directory with 41 log entries and the given faults, which
 // are described at writeHistory.
 func reportCmds() map[string]func(ts *testscript.TestScript, neg bool, args []string) {
-	return map[string]func(ts *testscript.TestScript, neg bool, args []string){"reports": reportsBothWays, "history": writeHistory}
+	return map[string]func(ts *testscript.TestScript, neg bool, args []string){"reports": cmdReports, "history": writeHistory}
 }
 
-func reportsBothWays(ts *testscript.TestScript, neg bool, args []string) {
+func cmdReports(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 {
 		ts.Fatalf("usage: reports CODE TEXT JSON COMMAND...")
 	}
 	run := func(pattern string, flags ...string) {
-		exits(ts, false, append(append([]string{args[0]}, args[3:]...), flags...))
+		cmdExits(ts, false, append(append([]string{args[0]}, args[3:]...), flags...))
 		if output := ts.ReadFile("stdout") + ts.ReadFile("stderr"); !regexp.MustCompile("(?m)" + pattern).MatchString(output) {
 			ts.Fatalf("no match for %#q with flags %v", pattern, flags)
 		}

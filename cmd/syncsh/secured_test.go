@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// secured starts a single-node cluster and sets the script's variable $SECURED to its address.
+// cmdSecured starts a single-node cluster and sets the script's variable $SECURED to its address.
 // Clients must authenticate, either with the key in the file cluster.key or with a user's login.
-func secured(ts *testscript.TestScript, _ bool, _ []string) {
+func cmdSecured(ts *testscript.TestScript, _ bool, _ []string) {
 	n, err := node.Start(node.Config{Name: "s1", Addr: "127.0.0.1:0", Single: true, KeyFile: ts.MkAbs("cluster.key"), Build: "test"})
 	ts.Check(err)
 	ts.Defer(n.Kill)

@@ -44,7 +44,7 @@ func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []s
 	return map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"damage": damageFile,
 		"tear":   tearSegment,
-		"differ": differ,
+		"differ": cmdDiffer,
 		"three":  three(func(c *threeNodes, ts *testscript.TestScript, _ []string) { ts.Defer(c.kill); c.start(ts) }),
 		"off3":   three(func(c *threeNodes, _ *testscript.TestScript, _ []string) { c.kill() }),
 		"join":   three(func(c *threeNodes, ts *testscript.TestScript, args []string) { c.join(ts, args[0]) }),
@@ -56,7 +56,7 @@ func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []s
 			}
 			ts.Setenv("SYNCSH_CONNECT", c.add(ts, conf).Addr())
 		}),
-		"alone": three(func(c *threeNodes, ts *testscript.TestScript, args []string) { c.alone(ts, args[0]) }),
+		"alone": three(func(c *threeNodes, ts *testscript.TestScript, args []string) { c.startStandalone(ts, args[0]) }),
 	}
 }
 
@@ -78,7 +78,7 @@ func tearSegment(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(path, b, 0o600))
 }
 
-func differ(ts *testscript.TestScript, _ bool, args []string) {
+func cmdDiffer(ts *testscript.TestScript, _ bool, args []string) {
 	seen := map[string]string{}
 	for _, dir := range args {
 		c, err := persist.Inspect(ts.MkAbs(dir), persist.InspectOptions{})
@@ -122,7 +122,7 @@ func (c *threeNodes) start(ts *testscript.TestScript) {
 		join = append(join, n.Addr())
 	}
 	for _, n := range c.nodes {
-		ready(ts, n)
+		awaitReady(ts, n)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -132,16 +132,16 @@ func (c *threeNodes) start(ts *testscript.TestScript) {
 }
 
 func (c *threeNodes) join(ts *testscript.TestScript, name string) {
-	ready(ts, c.add(ts, node.Config{Name: name, Join: []string{c.nodes[0].Addr()}}))
+	awaitReady(ts, c.add(ts, node.Config{Name: name, Join: []string{c.nodes[0].Addr()}}))
 }
 
-func (c *threeNodes) alone(ts *testscript.TestScript, name string) {
+func (c *threeNodes) startStandalone(ts *testscript.TestScript, name string) {
 	n := c.add(ts, node.Config{Name: name})
-	ready(ts, n)
+	awaitReady(ts, n)
 	ts.Setenv("SYNCSH_CONNECT", n.Addr())
 }
 
-func ready(ts *testscript.TestScript, n *node.Node) {
+func awaitReady(ts *testscript.TestScript, n *node.Node) {
 	select {
 	case <-n.Ready():
 	case <-n.Done():

@@ -15,9 +15,9 @@ function C:init() self.value = 0 end
 function C.replicated:inc() self.value = self.value - 1 return self.value end
 `
 
-// oneTest returns the source of a spec (a Lua test file) that has a single test with the given
-// body. The body starts on line 2.
-func oneTest(body string) string { return "test('a', function(t)\n" + body + "\nend)\n" }
+// specWithOneTest returns the source of a spec (a Lua test file) that has a single test with the
+// given body. The body starts on line 2.
+func specWithOneTest(body string) string { return "test('a', function(t)\n" + body + "\nend)\n" }
 
 type sources = map[string]string
 
@@ -35,7 +35,7 @@ var plantedSpecFaults = []struct {
 	{name: "a wrong result", body: `t:equal(counter:inc(), 2)`, code: 1, want: "got 1, want 2"},
 
 	{name: "the project's broken namesake of a built-in object", code: 1, want: "got -1, want 1",
-		files: sources{"mine.lua": brokenCounter, "spec/deep/b_spec.lua": oneTest(`t:equal(counter:inc(), 1)`)}},
+		files: sources{"mine.lua": brokenCounter, "spec/deep/b_spec.lua": specWithOneTest(`t:equal(counter:inc(), 1)`)}},
 	{name: "a namesake that doesn't parse", body: `counter:inc()`, files: sources{"counter.lua": "local C = = 1"}, code: 1, want: "counter.lua:1:"},
 	{name: "a namesake that only a script uses", body: `t:equal(a:m(), 1)`, code: 1, want: "got -1, want 1",
 		files: sources{"counter.lua": brokenCounter, "a.lua": `local A = object "a" function A.replicated:m() return counter:inc() end`}},
@@ -45,16 +45,16 @@ var plantedSpecFaults = []struct {
 	{name: "a built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object "a" object("outbox", "queue")`}, want: "queue"},
 	{name: "a given built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object("outbox", "queue")`}, args: "a.lua queue", want: "passed"},
 
-	{name: "a spec with another name", files: sources{"spec/test_limits.lua": oneTest(`t:fail("found")`)}, code: 1, want: "found"},
-	{name: "such a spec that doesn't parse", files: sources{"limits.lua": oneTest(`= 1`)}, code: 1, want: "limits.lua:2:"},
-	{name: "a script's second spec", files: sources{"a.lua": `object "a"`, "spec/a_test.lua": oneTest(`t:fail("found")`)}, args: "a.lua", code: 1, want: "found"},
-	{name: "a directory named like a pattern", files: sources{"[a]/b_spec.lua": oneTest(`t:fail("found")`)}, args: "[a]", code: 1, want: "found"},
-	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": oneTest(`t:fail()`)}, want: "tests/b_spec.lua was not run", json: `"not_run":["tests/b_spec.lua"]`},
+	{name: "a spec with another name", files: sources{"spec/test_limits.lua": specWithOneTest(`t:fail("found")`)}, code: 1, want: "found"},
+	{name: "such a spec that doesn't parse", files: sources{"limits.lua": specWithOneTest(`= 1`)}, code: 1, want: "limits.lua:2:"},
+	{name: "a script's second spec", files: sources{"a.lua": `object "a"`, "spec/a_test.lua": specWithOneTest(`t:fail("found")`)}, args: "a.lua", code: 1, want: "found"},
+	{name: "a directory named like a pattern", files: sources{"[a]/b_spec.lua": specWithOneTest(`t:fail("found")`)}, args: "[a]", code: 1, want: "found"},
+	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": specWithOneTest(`t:fail()`)}, want: "tests/b_spec.lua was not run", json: `"not_run":["tests/b_spec.lua"]`},
 	{name: "files that only look like specs", want: "1 test passed", json: `"counts":{"passed":1,"failed":0,"skipped":0}}`,
 		files: sources{"tool.lua": "function test() error('ran') end\ntest()", "spec/shared.lua": `return function(name) test(name, print) end`}},
 	{name: "a spec for another test framework", files: sources{"spec/busted.lua": `describe("a", function() end)`},
 		want: "spec/busted.lua was not run", json: `"unrecognized":["spec/busted.lua"]`},
-	{name: "specs with a wrong ending", files: sources{"spec/b_spec": oneTest(""), "spec/deep/c_spec.lua.txt": oneTest(""), "spec/d.LUA": oneTest("")},
+	{name: "specs with a wrong ending", files: sources{"spec/b_spec": specWithOneTest(""), "spec/deep/c_spec.lua.txt": specWithOneTest(""), "spec/d.LUA": specWithOneTest("")},
 		want: "spec/b_spec was not run", json: `"unrecognized":["spec/b_spec","spec/d.LUA","spec/deep/c_spec.lua.txt"]`},
 	{name: "files that support the specs", body: `if false then require("spec.setup") end`, want: "1 test passed", json: `"skipped":0}}`,
 		files: sources{"spec/setup.lua": `limit = 1`, "spec/fake.lua": `object "fake"`, "spec/rows_test.csv": "id"}},
@@ -112,7 +112,7 @@ func TestPlantedSpecFaults(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		write("a_spec.lua", oneTest(c.body))
+		write("a_spec.lua", specWithOneTest(c.body))
 		for name, source := range c.files {
 			write(name, source)
 		}

@@ -27,7 +27,7 @@ function T.query:who() return (select(2, caller())) end
 
 // syncsh watch survives an outage of any length. It reports that no node is available, and resumes
 // when a node is back.
-func TestWatchOutage(t *testing.T) { inTime(t, 200*time.Millisecond, watchOutage) }
+func TestWatchOutage(t *testing.T) { retryWithLongerTimeout(t, 200*time.Millisecond, watchOutage) }
 
 func watchOutage(t *testing.T, timeout string) bool {
 	data, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]

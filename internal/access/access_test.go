@@ -13,14 +13,14 @@ import (
 func TestUnknownIsDenied(t *testing.T) {
 	all := Rights{{Right: Admin}}
 	for _, b := range [][]byte{nil, {0x90}, {0x91, 0}, {0x93, 99, 0, 0}, {0x91, 99}, {0xc1}, {0x96, 1, 0, 0, 7, 7, 7}, codec.AppendString(nil, "x")} {
-		if need, err := ofCommand(b); err == nil && all.Allow(need) {
+		if need, err := needOfCommand(b); err == nil && all.Allow(need) {
 			t.Errorf("command % x is allowed", b)
 		}
-		if need, err := ofQuery(b); err == nil && all.Allow(need) {
+		if need, err := needOfQuery(b); err == nil && all.Allow(need) {
 			t.Errorf("query % x is allowed", b)
 		}
 	}
-	if need, err := ofQuery(command.AppendQuery(nil, "", "m", nil)); err != nil || (Rights{{Right: Read, Objects: []string{"o"}}}).Allow(need) {
+	if need, err := needOfQuery(command.AppendQuery(nil, "", "m", nil)); err != nil || (Rights{{Right: Read, Objects: []string{"o"}}}).Allow(need) {
 		t.Errorf("an object without a name is allowed: %v", err)
 	}
 }
@@ -65,13 +65,13 @@ func TestRights(t *testing.T) {
 	}
 }
 
-func ofCommand(cmd []byte) (Need, error) {
+func needOfCommand(cmd []byte) (Need, error) {
 	h, fields, unreadable := command.Split(cmd)
 	need, err := OfCommand(h.Kind, fields)
 	return need, errors.Join(unreadable, err)
 }
 
-func ofQuery(query []byte) (Need, error) {
+func needOfQuery(query []byte) (Need, error) {
 	d := codec.NewDecoder(query)
 	kind, unreadable := command.DecodeQueryKind(&d)
 	need, err := OfQuery(kind, query[d.Offset():])

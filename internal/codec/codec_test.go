@@ -52,8 +52,8 @@ func appendAny(b []byte, v any) []byte {
 	panic(fmt.Sprintf("%T", v))
 }
 
-// library encodes v with the third-party MessagePack library, using the shortest formats.
-func library(t *testing.T, v any) []byte {
+// encodeWithLibrary encodes v with the third-party MessagePack library, using the shortest formats.
+func encodeWithLibrary(t *testing.T, v any) []byte {
 	t.Helper()
 	var buf bytes.Buffer
 	e := msgpack.NewEncoder(&buf)
@@ -66,8 +66,8 @@ func library(t *testing.T, v any) []byte {
 	return buf.Bytes()
 }
 
-// edges returns the boundary values of the integer formats, and their neighbours.
-func edges() []int64 {
+// boundaryInts returns the boundary values of the integer formats, and their neighbours.
+func boundaryInts() []int64 {
 	var out []int64
 	for _, e := range []int64{0, -32, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, -1 << 7, -1 << 15, -1 << 31, -1 << 53,
 		math.MaxInt64 - 2, math.MinInt64 + 2} {
@@ -127,36 +127,36 @@ func TestEncodingMatchesLibrary(t *testing.T) {
 			t.Errorf("%s: %x, the library writes %x", name, got, want)
 		}
 	}
-	for _, v := range edges() {
-		check(fmt.Sprint(v), AppendInt(nil, v), library(t, v))
+	for _, v := range boundaryInts() {
+		check(fmt.Sprint(v), AppendInt(nil, v), encodeWithLibrary(t, v))
 		if v >= 0 {
-			check(fmt.Sprint(v), AppendUint(nil, uint64(v)), library(t, uint64(v)))
+			check(fmt.Sprint(v), AppendUint(nil, uint64(v)), encodeWithLibrary(t, uint64(v)))
 		}
 		if f := float64(v); f < intMax {
-			check(fmt.Sprint(f), AppendNumber(nil, f), library(t, f))
+			check(fmt.Sprint(f), AppendNumber(nil, f), encodeWithLibrary(t, f))
 		}
 	}
 	for _, v := range []uint64{1 << 63, math.MaxUint64} {
-		check(fmt.Sprint(v), AppendUint(nil, v), library(t, v))
+		check(fmt.Sprint(v), AppendUint(nil, v), encodeWithLibrary(t, v))
 	}
 	for _, v := range []float64{0.5, -0.1, math.Pi, math.Inf(1), math.Inf(-1), math.SmallestNonzeroFloat64, 1e300, intMin} {
-		check(fmt.Sprint(v), AppendNumber(nil, v), library(t, v))
+		check(fmt.Sprint(v), AppendNumber(nil, v), encodeWithLibrary(t, v))
 	}
 	for _, n := range []int{0, 1, 15, 16, 31, 32, 255, 256, 65535, 65536} {
 		s := strings.Repeat("x", n)
-		check(fmt.Sprintf("string of %d", n), AppendString(nil, s), library(t, s))
-		check(fmt.Sprintf("string of %d", n), AppendStringBytes(nil, []byte(s)), library(t, s))
-		check(fmt.Sprintf("binary of %d", n), AppendBytes(nil, []byte(s)), library(t, []byte(s)))
+		check(fmt.Sprintf("string of %d", n), AppendString(nil, s), encodeWithLibrary(t, s))
+		check(fmt.Sprintf("string of %d", n), AppendStringBytes(nil, []byte(s)), encodeWithLibrary(t, s))
+		check(fmt.Sprintf("binary of %d", n), AppendBytes(nil, []byte(s)), encodeWithLibrary(t, []byte(s)))
 		a, m := make([]any, n), make(map[string]any, n)
 		for i := range n {
 			m[fmt.Sprintf("%07d", i)] = nil
 		}
-		check(fmt.Sprintf("array of %d", n), appendAny(nil, a), library(t, a))
-		check(fmt.Sprintf("map of %d", n), appendAny(nil, m), library(t, m))
+		check(fmt.Sprintf("array of %d", n), appendAny(nil, a), encodeWithLibrary(t, a))
+		check(fmt.Sprintf("map of %d", n), appendAny(nil, m), encodeWithLibrary(t, m))
 	}
-	check("nil", AppendNil(nil), library(t, nil))
-	check("true", AppendBool(nil, true), library(t, true))
-	check("false", AppendBool(nil, false), library(t, false))
+	check("nil", AppendNil(nil), encodeWithLibrary(t, nil))
+	check("true", AppendBool(nil, true), encodeWithLibrary(t, true))
+	check("false", AppendBool(nil, false), encodeWithLibrary(t, false))
 }
 
 func TestRandomValuesMatchLibrary(t *testing.T) {
@@ -164,7 +164,7 @@ func TestRandomValuesMatchLibrary(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		v := randomValue(r, 3)
 		got := appendAny(nil, v)
-		if want := library(t, v); !bytes.Equal(got, want) {
+		if want := encodeWithLibrary(t, v); !bytes.Equal(got, want) {
 			t.Fatalf("seed %d: %x, the library writes %x", seed, got, want)
 		}
 		var back any

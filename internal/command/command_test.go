@@ -295,9 +295,9 @@ func TestResultsRoundTrip(t *testing.T) {
 		{"message", AppendError(nil, 8, CodeScript, "no", "a.lua:3", nil), Result{Index: 8, Code: CodeScript, Message: "no", Traceback: "a.lua:3"}},
 		{"value", AppendError(nil, 0, CodeDenied, "", "", value), Result{Code: CodeDenied, Value: value}},
 		{"unknown code", AppendError(nil, 9, 255, "new", "", nil), Result{Index: 9, Code: 255, Message: "new"}},
-		{"ok with times", timed(AppendOK(nil, 7, twoArgs), Times{}), Result{Index: 7, Values: twoArgs, Times: &Times{}}},
-		{"times again", timed(timed(AppendOK(nil, 7, twoArgs), Times{Queue: 9}), Times{1, 2, 3, 4, 5}), Result{Index: 7, Values: twoArgs, Times: &Times{1, 2, 3, 4, 5}}},
-		{"message with times", timed(AppendError(nil, 8, CodeScript, "no", "", nil), Times{Apply: 1}), Result{Index: 8, Code: CodeScript, Message: "no", Times: &Times{Apply: 1}}},
+		{"ok with times", mustAppendTimed(AppendOK(nil, 7, twoArgs), Times{}), Result{Index: 7, Values: twoArgs, Times: &Times{}}},
+		{"times again", mustAppendTimed(mustAppendTimed(AppendOK(nil, 7, twoArgs), Times{Queue: 9}), Times{1, 2, 3, 4, 5}), Result{Index: 7, Values: twoArgs, Times: &Times{1, 2, 3, 4, 5}}},
+		{"message with times", mustAppendTimed(AppendError(nil, 8, CodeScript, "no", "", nil), Times{Apply: 1}), Result{Index: 8, Code: CodeScript, Message: "no", Times: &Times{Apply: 1}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := codec.NewDecoder(c.encoded)
@@ -318,7 +318,7 @@ func TestResultsRoundTrip(t *testing.T) {
 	}
 }
 
-func timed(result []byte, t Times) []byte {
+func mustAppendTimed(result []byte, t Times) []byte {
 	b, err := AppendTimed(nil, result, t)
 	if err != nil {
 		panic(err)

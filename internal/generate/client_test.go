@@ -96,7 +96,7 @@ func TestClients(t *testing.T) {
 		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh; syncsh.Map(syncsh.Cluster()).submit_.submit; syncsh.LocalNode_.close", dir},
 	} {
 		t.Run(command[0], func(t *testing.T) {
-			needs(t, command[0], tsc)
+			requirePrograms(t, command[0], tsc)
 			if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
@@ -193,8 +193,8 @@ func TestSizeFollowsPrototypes(t *testing.T) {
 	}
 }
 
-// needs skips the test if one of the programs is missing.
-func needs(t *testing.T, programs ...string) {
+// requirePrograms skips the test if one of the programs is missing.
+func requirePrograms(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {

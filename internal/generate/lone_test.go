@@ -17,7 +17,7 @@ import (
 // Every kind of response must have the same outcome on the fast path as on the normal one, and a
 // retried call must keep its sequence number.
 func TestPythonLoneCaller(t *testing.T) {
-	needs(t, "python3")
+	requirePrograms(t, "python3")
 	var mu sync.Mutex
 	var keys []string
 	seen := map[string]bool{}

@@ -28,7 +28,7 @@ func (n *sharingNode) result(where string) string {
 	return fmt.Sprintf(`data: [{"kind":"result","index":1,"values":["%s-%s"]},{"kind":"progress","index":1,"elapsed":0,"stream":"w"}]`+"\n\n", n.name, where)
 }
 
-func (n *sharingNode) tell(r *http.Request, message string) {
+func (n *sharingNode) sendMessage(r *http.Request, message string) {
 	n.messages <- "event: " + r.URL.Query().Get("item") + "\n" + message
 }
 
@@ -45,7 +45,7 @@ func (n *sharingNode) serve(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	case r.URL.Query().Has("item"):
-		n.tell(r, n.result("shared"))
+		n.sendMessage(r, n.result("shared"))
 		w.WriteHeader(http.StatusNoContent)
 	case strings.HasPrefix(r.URL.Path, "/v1/live/"):
 		io.Copy(io.Discard, r.Body)
@@ -119,8 +119,8 @@ while live.value == "a-ended":
 print(live.value)`,
 		intercept: func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool {
 			if n.name == "a" && r.URL.Query().Has("item") {
-				n.tell(r, "id: c.1\n"+n.result("ended"))
-				n.tell(r, "data: [{\"kind\":\"end\"}]\n\n")
+				n.sendMessage(r, "id: c.1\n"+n.result("ended"))
+				n.sendMessage(r, "data: [{\"kind\":\"end\"}]\n\n")
 				return true
 			}
 			return r.URL.Query().Has("item") && r.Header.Get("Last-Event-ID") != "c.1" && refuseWith(w, 400, "bad_argument", "no id")
@@ -183,7 +183,7 @@ print(syncsh._Waiter(cluster, ["queue", "ready_count"], bool, "ready").until(lam
 // The Python client's streams work behind load balancers, and cope with nodes that are too old for
 // streams or that refuse them.
 func TestPythonStreams(t *testing.T) {
-	needs(t, "python3")
+	requirePrograms(t, "python3")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "syncsh.py"), []byte(joinPython(pythonModules+" waiter")), 0o600); err != nil {
 		t.Fatal(err)

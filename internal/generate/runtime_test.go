@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// nodes is a set of three mock nodes whose responses come from the test case. Each request gets its
-// own connection, as it would behind some proxies.
-type nodes struct {
+// mockNodes is a set of three mock nodes whose responses come from the test case. Each request gets
+// its own connection, as it would behind some proxies.
+type mockNodes struct {
 	servers  [3]*httptest.Server
 	sessions atomic.Int32  // number of sessions opened
 	calls    atomic.Int32  // number of requests to /v1/calls
@@ -30,8 +30,8 @@ type nodes struct {
 	left     chan struct{} // receives a value when a watch has ended
 }
 
-func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWriter, r *http.Request)) (c *nodes, connect string) {
-	c = &nodes{left: make(chan struct{}, 1), released: make(chan struct{})}
+func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)) (c *mockNodes, connect string) {
+	c = &mockNodes{left: make(chan struct{}, 1), released: make(chan struct{})}
 	c.release = sync.OnceFunc(func() { close(c.released) })
 	var addrs []string
 	for i := range c.servers {
@@ -59,8 +59,8 @@ func startNodes(t *testing.T, serve func(c *nodes, node int, w http.ResponseWrit
 	return c, strings.Join(addrs, ",")
 }
 
-// tell sends an event, and keeps the watch open until the client disconnects.
-func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
+// sendEvent sends an event, and keeps the watch open until the client disconnects.
+func (c *mockNodes) sendEvent(w http.ResponseWriter, r *http.Request, value any) {
 	fmt.Fprintf(w, "retry: 1000\nid: 1\ndata: [{\"kind\":\"event\",\"number\":1,\"values\":[\"%v\"]}]\n\n", value)
 	w.(http.Flusher).Flush()
 	<-r.Context().Done()
@@ -72,7 +72,7 @@ func (c *nodes) tell(w http.ResponseWriter, r *http.Request, value any) {
 
 // execute responds to a batch of calls, one per line. If accept returns true for a line, its result
 // is the number of lines executed so far. Otherwise the line is refused.
-func (c *nodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
+func (c *mockNodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
 	body, _ := io.ReadAll(r.Body)
 	var out strings.Builder
 	refused := false
@@ -97,15 +97,15 @@ func refusal(code string, status int, happened string) string {
 // expected output.
 var runtimes = []struct {
 	name, ts, py string
-	serve        func(c *nodes, node int, w http.ResponseWriter, r *http.Request)
+	serve        func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)
 	want         string
 }{
 	{
 		name: "a line separator in an event",
 		ts:   `console.log((await cluster.events("t").next()).value.values[0])`,
 		py:   `print(next(cluster.events("t"))["values"][0])`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
-			c.tell(w, r, "a\u2028b\u2029c")
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			c.sendEvent(w, r, "a\u2028b\u2029c")
 		},
 		want: "a\u2028b\u2029c",
 	},
@@ -121,7 +121,7 @@ logging.getLogger("syncsh").addFilter(lambda record: logged.append("syncsh: " + 
 for _ in range(3):
     cluster.call("o", "m")
 print(len(logged), logged[0], logged[1], logged[-1])`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			warnings := `"same"`
 			for i := range 60 {
 				warnings += fmt.Sprintf(`,"w%d.%d"`, c.calls.Load(), i)
@@ -134,12 +134,12 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 		name: "watches at a node that says nothing",
 		ts:   `console.log(...(await Promise.all([1, 2, 3].map(() => cluster.events("t").next()))).map((e) => e.value.values[0]))`,
 		py:   `print(*pool.map(lambda _: next(cluster.events("t"))["values"][0], range(3)))`,
-		serve: func(c *nodes, node int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
 			if node == 0 {
 				<-r.Context().Done()
 				return
 			}
-			c.tell(w, r, node)
+			c.sendEvent(w, r, node)
 		},
 		want: "1 1 1",
 	},
@@ -147,13 +147,13 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 		name: "an error that is a proxy's",
 		ts:   `console.log((await cluster.events("t").next()).value.values[0])`,
 		py:   `print(next(cluster.events("t"))["values"][0])`,
-		serve: func(c *nodes, node int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
 			if node == 0 {
 				w.WriteHeader(http.StatusBadGateway)
 				io.WriteString(w, `{"message":"no upstream"}`)
 				return
 			}
-			c.tell(w, r, node)
+			c.sendEvent(w, r, node)
 		},
 		want: "1",
 	},
@@ -161,7 +161,7 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 		name: "two calls",
 		ts:   `console.log(await cluster.call("o", "m", []), await cluster.call("o", "m", []))`,
 		py:   `print(cluster.call("o", "m"), cluster.call("o", "m"))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, "{\"values\":[%d]}\n", c.calls.Load())
 		},
 		want: "1 2",
@@ -170,7 +170,7 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 		name: "a node that is gone, and a session too",
 		ts:   `console.log(await cluster.call("o", "m", []), await cluster.call("o", "m", []))`,
 		py:   `print(cluster.call("o", "m"), cluster.call("o", "m"))`,
-		serve: func(c *nodes, node int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
 			if node > 0 && strings.HasPrefix(r.Header.Get("Idempotency-Key"), "1.") {
 				io.WriteString(w, refusal("session", 409, "null"))
 				return
@@ -190,7 +190,7 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 calls = together([], [])
 for e in [c.exception() or c.result() for c in calls]:
     print(e.code, "unknown" if e.happened is None else e.happened, "undefined")`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			switch c.calls.Load() {
 			case 1:
 				panic(http.ErrAbortHandler)
@@ -206,7 +206,7 @@ for e in [c.exception() or c.result() for c in calls]:
 		name: "a large call",
 		ts:   `console.log(await cluster.call("o", "m", ["x".repeat(2e6)]))`,
 		py:   `print(cluster.call("o", "m", "x" * 2_000_000))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			time.Sleep(5 * time.Second) // simulate a slow upload
 			fmt.Fprintf(w, "{\"values\":[%d]}\n", c.calls.Load())
@@ -217,7 +217,7 @@ for e in [c.exception() or c.result() for c in calls]:
 		name: "a large result",
 		ts:   `console.log(await cluster.query("o", "m", []))`,
 		py:   `print(cluster.query("o", "m"))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, "{\"values\":[\"%d", c.calls.Load())
 			for range 6 {
 				w.(http.Flusher).Flush()
@@ -243,9 +243,9 @@ waits = pool.submit(next, watch, "end")
 time.sleep(0.5)
 watch.close()
 print(waits.result(), cluster.call("o", "m"))`,
-		serve: func(c *nodes, node int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/calls" {
-				c.tell(w, r, "")
+				c.sendEvent(w, r, "")
 				return
 			}
 			<-c.left
@@ -257,7 +257,7 @@ print(waits.result(), cluster.call("o", "m"))`,
 		name: "a node gets a third of the timeout",
 		ts:   `console.log(await new Cluster(undefined, 6000).query("o", "m", []))`,
 		py:   `print(Cluster(timeout=6).query("o", "m"))`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			timeout, _ := time.ParseDuration(r.URL.Query().Get("timeout"))
 			fmt.Fprintf(w, "{\"values\":[%q]}\n", timeout)
 		},
@@ -269,7 +269,7 @@ print(waits.result(), cluster.call("o", "m"))`,
 		py: `
 calls = together(*[["x" * 900]] * 4)
 print(*(c.result() for c in calls))`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.ContentLength > 1000 {
 				http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
 				return
@@ -288,7 +288,7 @@ console.log(await cluster.call("other", "m", [0]), ...(await Promise.all([...row
 rows = together([1], [2], object="rows")
 rows.append(cluster.submit("rows", "m", 3))
 print(cluster.submit("other", "m", 0).result(), *(r.result() for r in rows))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			c.execute(w, r, func(line string) bool { return strings.Contains(line, "other") || c.executed.Load() > 0 })
 		},
 		want: "1 2 3 4",
@@ -301,7 +301,7 @@ console.log((await Promise.all(calls)).every((n, i) => n === i + 1))`,
 		py: `
 calls = [cluster.submit(f"o{i >> 9}", "m") for i in range(3000)]
 print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.Header.Get("Idempotency-Key"), "1.1") {
 				// Delay the first batch for longer than the client lets a batch hold up calls to
 				// other objects.
@@ -321,7 +321,7 @@ cluster._sender("query").hold_until(gate := Future())
 slow, quick = cluster._submit_query("o", "slow"), cluster._submit_query("o", "quick")
 gate.set_result(None)
 print(quick.result(), cluster.query("o", "last"), slow.result())`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "last") {
 				io.WriteString(w, "{\"values\":[2]}\n")
 				c.release()
@@ -348,13 +348,13 @@ async def main():
     events = cluster.events("t")
     print(await cluster.acall("o", "m"), (await events.__anext__())["values"][0])
 asyncio.run(main())`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/calls" {
 				c.execute(w, r, func(string) bool { return true })
 				return
 			}
 			time.Sleep(300 * time.Millisecond)
-			c.tell(w, r, c.executed.Add(1))
+			c.sendEvent(w, r, c.executed.Add(1))
 		},
 		want: "2 1",
 	},
@@ -372,7 +372,7 @@ while not cluster._sender("write")._dispatcher._stalled:
 cluster.timeout = 0.2
 e = cluster.submit("o", "m").exception()
 print(e.code, str(e.happened).lower())`,
-		serve: func(_ *nodes, _ int, _ http.ResponseWriter, r *http.Request) {
+		serve: func(_ *mockNodes, _ int, _ http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
 		},
@@ -383,7 +383,7 @@ print(e.code, str(e.happened).lower())`,
 		py: `
 futures = together(*[()] * 3000)
 print([f.result() for f in futures] == list(range(1, 3001)))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			c.execute(w, r, func(string) bool { return true })
 		},
 		want: "True",
@@ -393,7 +393,7 @@ print([f.result() for f in futures] == list(range(1, 3001)))`,
 		py: `
 futures = together(*[()] * 400)
 print(futures[249].result(), futures[250].done())`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if c.executed.Load() == 0 {
 				c.execute(w, r, func(string) bool { return true })
 				return
@@ -407,7 +407,7 @@ print(futures[249].result(), futures[250].done())`,
 		name: "a mirror of an older node",
 		ts:   `await cluster.mirror("o").catch((e) => console.log(e.detail))`,
 		py:   `print(pool.submit(cluster.mirror, "o").exception().detail)`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusNotFound)
 			io.WriteString(w, strings.Replace(refusal("not_found", 404, "false"), "a text", "there is nothing at "+r.URL.Path, 1))
 		},
@@ -424,7 +424,7 @@ m = cluster.mirror("o")
 while m.index < 2:
     time.sleep(0.01)
 print(*m.value, sep=",")`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Last-Event-ID") != "" {
 				io.WriteString(w, "id: c.2\n"+`data: [{"kind":"progress","index":2,"elapsed":0,"stream":"third"}]`+"\n\n")
 				return
@@ -445,7 +445,7 @@ cluster._sender("write").hold_until(gate := Future())
 futures = [user.submit(f"o{i}", "m") for i, user in enumerate(users)]
 gate.set_result(None)
 print(*(future.result() for future in futures))`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			for range strings.Lines(string(body)) {
 				fmt.Fprintf(w, "{\"values\":[\"%d/%d:%s:%s\"]}\n", c.executed.Add(1), c.calls.Load(), r.Header.Get("Syncsh-As"), r.URL.Query().Get("acting"))
@@ -462,7 +462,7 @@ console.log(await cluster.actingAs("ben").call("o", "m", []), await slow)`,
 		py: `
 slow = pool.submit(cluster.acting_as("ann").submit, "o", "m").result()
 print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			switch r.Header.Get("Syncsh-As") {
 			case "ann":
 				<-c.released
@@ -477,7 +477,7 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 		name: "a mirror whose first request is slow to arrive",
 		ts:   `console.log((await cluster.mirror("o", { maxStaleness: 1000 })).value)`,
 		py:   `print(cluster.mirror("o", max_staleness=1).snapshot()[0])`,
-		serve: func(c *nodes, _ int, w http.ResponseWriter, r *http.Request) {
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			value := "resumed"
 			if r.Header.Get("Last-Event-ID") != "c.1" {
 				value = "first"
@@ -496,7 +496,7 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 		name: "an error's index and traceback",
 		ts:   `await cluster.call("o", "m", []).catch((e) => console.log(e.index, e.traceback))`,
 		py:   `e = pickle.loads(pickle.dumps(cluster.submit("o", "m").exception())); print(e.index, e.traceback)`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, refusal("script", 422, `false,"index":7,"traceback":"o.lua:3"`))
 		},
 		want: "7 o.lua:3",
@@ -509,7 +509,7 @@ try:
 except SyncshError as e:
     e = pickle.loads(pickle.dumps(e))
     print(e, e.code, e.happened)`,
-		serve: func(_ *nodes, _ int, w http.ResponseWriter, _ *http.Request) {
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, refusal("script", 422, "false"))
 		},
 		want: "script: a text script False",
@@ -535,7 +535,7 @@ def together(*calls, object="o"):  # in one batch
 // TestRuntimes checks how the clients handle nodes that are down, slow or
 // behind a proxy.
 func TestRuntimes(t *testing.T) {
-	needs(t, "node", "python3", tsc)
+	requirePrograms(t, "node", "python3", tsc)
 	dir := t.TempDir()
 	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules), "syncsh.py": joinPython(pythonModules), "package.json": `{"type":"module"}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -552,7 +552,7 @@ func TestRuntimes(t *testing.T) {
 			}
 			t.Run(c.name+"/"+command, func(t *testing.T) {
 				t.Parallel()
-				_, connect := startNodes(t, c.serve)
+				_, connect := startMockNodes(t, c.serve)
 				args := []string{"--input-type=module", "-e", tsHead + program + tsFoot}
 				if command == "python3" {
 					args = []string{"-B", "-c", pyHead + program + pyFoot}

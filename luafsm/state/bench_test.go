@@ -10,8 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// filled returns a store with one object that maps n strings to numbers.
-func filled(n int) (*Store, *Table, []lua.LValue) {
+// newFilledStore returns a store with one object that maps n strings to numbers.
+func newFilledStore(n int) (*Store, *Table, []lua.LValue) {
 	s := NewStore()
 	s.Begin()
 	x := s.NewTable(0, 0)
@@ -48,7 +48,7 @@ func BenchmarkCounter(b *testing.B) {
 const million = 1_000_000
 
 func BenchmarkSet1M(b *testing.B) {
-	s, x, keys := filled(million)
+	s, x, keys := newFilledStore(million)
 	values := [2]lua.LValue{lua.LNumber(1e7), lua.LNumber(2e7)}
 	b.Run("alone", func(b *testing.B) {
 		b.ReportAllocs()
@@ -96,7 +96,7 @@ func BenchmarkSet1M(b *testing.B) {
 
 // BenchmarkRecord replaces one three-field record in a table of 10,000.
 func BenchmarkRecord(b *testing.B) {
-	s, x, keys := filled(10_000)
+	s, x, keys := newFilledStore(10_000)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		s.Begin()
@@ -110,7 +110,7 @@ func BenchmarkRecord(b *testing.B) {
 }
 
 func BenchmarkDump1M(b *testing.B) {
-	s, _, _ := filled(million)
+	s, _, _ := newFilledStore(million)
 	v := s.Publish()
 	for b.Loop() {
 		must(v.Dump(io.Discard))
@@ -119,7 +119,7 @@ func BenchmarkDump1M(b *testing.B) {
 }
 
 func BenchmarkRestore1M(b *testing.B) {
-	s, _, _ := filled(million)
+	s, _, _ := newFilledStore(million)
 	dump := dumpOf(b, s.Publish())
 	s = nil
 	for b.Loop() {
@@ -146,7 +146,7 @@ func BenchmarkPushPop(b *testing.B) {
 }
 
 func BenchmarkValue(b *testing.B) {
-	g := newGrove()
+	g := newTreeFixture()
 	var buf []byte
 	b.Run("encode", func(b *testing.B) {
 		b.ReportAllocs()

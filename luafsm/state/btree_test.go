@@ -10,9 +10,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// drawKey returns a random key. Some keys share long prefixes, some short ones and some none, so
+// randomKey returns a random key. Some keys share long prefixes, some short ones and some none, so
 // that B-tree nodes gain, lose and regain a common prefix.
-func drawKey(r *rand.Rand) key {
+func randomKey(r *rand.Rand) key {
 	switch r.IntN(8) {
 	case 0:
 		return stringKey(strings.Repeat("p", r.IntN(20)))
@@ -66,7 +66,7 @@ func TestSearchAfterCommonPrefix(t *testing.T) {
 		c := wideLayout(trees{})
 		var keys []key
 		for step := range 3000 {
-			k := drawKey(r)
+			k := randomKey(r)
 			i, found := slices.BinarySearchFunc(keys, k, compareKeys)
 			if grows := step < 2000; r.IntN(4) > 0 == grows {
 				s.treeSet(c, k, lua.LTrue)
@@ -79,7 +79,7 @@ func TestSearchAfterCommonPrefix(t *testing.T) {
 					keys = slices.Delete(keys, i, i+1)
 				}
 			}
-			probe := drawKey(r)
+			probe := randomKey(r)
 			i, found = slices.BinarySearchFunc(keys, probe, compareKeys)
 			if got := c.tree.get(probe) != nil; got != found {
 				t.Fatalf("seed %d, step %d: %v is there: %v, want %v", seed, step, probe, got, found)

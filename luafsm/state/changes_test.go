@@ -10,16 +10,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// told is an observer that records its notifications as text and replays them on a copy of the state.
-type told struct {
+// replayObserver is an observer that records its notifications as text and replays them on a copy
+// of the state.
+type replayObserver struct {
 	only  string // the object to observe; empty for all
 	lines []string
 	copy  *Store
 }
 
-func (o *told) Wants(path []Key) bool { return o.only == "" || o.only == path[0].Text() }
+func (o *replayObserver) Wants(path []Key) bool { return o.only == "" || o.only == path[0].Text() }
 
-func (o *told) Changed(path []lua.LValue, new lua.LValue) {
+func (o *replayObserver) Changed(path []lua.LValue, new lua.LValue) {
 	line := ""
 	for _, k := range path {
 		kk, _, _ := (&Table{}).keyOf(k)
@@ -43,54 +44,54 @@ func TestObserve(t *testing.T) {
 	n := func(f float64) lua.LValue { return lua.LNumber(f) }
 	for _, k := range []struct {
 		name string
-		call func(g *grove)
+		call func(g *treeFixture)
 		want string
 	}{
-		{"nothing", func(*grove) {}, ""},
-		{"a field", func(g *grove) { set(g.a, "x", n(1)) }, "a.x=01"},
-		{"the same value", func(g *grove) { set(at(g.a, "p"), "x", lua.LNil); set(at(g.a, "p", "q"), "n", n(1)) }, ""},
-		{"deep, and the last of two", func(g *grove) { set(at(g.a, "p", "q"), "n", n(2)); set(at(g.a, "p", "q"), "n", n(3)) }, "a.p.q.n=03"},
-		{"there and back", func(g *grove) { set(g.a, "x", n(2)); set(g.a, "x", lua.LNil) }, ""},
-		{"gone", func(g *grove) { set(at(g.a, "p"), "q", lua.LNil) }, "a.p.q=c0"},
-		{"written, then gone", func(g *grove) { set(at(g.a, "p", "q"), "n", n(2)); set(g.a, "p", lua.LNil) }, "a.p=c0"},
-		{"gone and put back", func(g *grove) {
-			p := at(g.a, "p")
+		{"nothing", func(*treeFixture) {}, ""},
+		{"a field", func(g *treeFixture) { set(g.a, "x", n(1)) }, "a.x=01"},
+		{"the same value", func(g *treeFixture) { set(tableAt(g.a, "p"), "x", lua.LNil); set(tableAt(g.a, "p", "q"), "n", n(1)) }, ""},
+		{"deep, and the last of two", func(g *treeFixture) { set(tableAt(g.a, "p", "q"), "n", n(2)); set(tableAt(g.a, "p", "q"), "n", n(3)) }, "a.p.q.n=03"},
+		{"there and back", func(g *treeFixture) { set(g.a, "x", n(2)); set(g.a, "x", lua.LNil) }, ""},
+		{"gone", func(g *treeFixture) { set(tableAt(g.a, "p"), "q", lua.LNil) }, "a.p.q=c0"},
+		{"written, then gone", func(g *treeFixture) { set(tableAt(g.a, "p", "q"), "n", n(2)); set(g.a, "p", lua.LNil) }, "a.p=c0"},
+		{"gone and put back", func(g *treeFixture) {
+			p := tableAt(g.a, "p")
 			set(g.a, "p", lua.LNil)
-			set(at(p, "q"), "n", n(2))
+			set(tableAt(p, "q"), "n", n(2))
 			set(g.a, "p", p.UserData())
 		}, "a.p.q.n=02"},
-		{"moved", func(g *grove) {
-			q := at(g.a, "p", "q")
-			set(at(g.a, "p"), "q", lua.LNil)
+		{"moved", func(g *treeFixture) {
+			q := tableAt(g.a, "p", "q")
+			set(tableAt(g.a, "p"), "q", lua.LNil)
 			set(g.b, "q", q.UserData())
 			set(q, "n", n(2))
 		}, "a.p.q=c0;b.q=81a16e02"},
-		{"a new table, filled later", func(g *grove) {
+		{"a new table, filled later", func(g *treeFixture) {
 			v := g.tab()
 			set(g.a, "x", v)
 			sub, _ := TableOf(v)
 			set(sub, "y", n(1))
 		}, "a.x=81a17901"},
-		{"appended", func(g *grove) { must(at(g.a, "list").SetIndex(3, n(9))) }, "a.list[3]=09"},
-		{"inserted", func(g *grove) { must(at(g.a, "list").Insert(1, n(9))) }, "a.list=930981a16e0181a16e02"},
-		{"gone, put back, and inserted", func(g *grove) {
-			l := at(g.a, "list")
+		{"appended", func(g *treeFixture) { must(tableAt(g.a, "list").SetIndex(3, n(9))) }, "a.list[3]=09"},
+		{"inserted", func(g *treeFixture) { must(tableAt(g.a, "list").Insert(1, n(9))) }, "a.list=930981a16e0181a16e02"},
+		{"gone, put back, and inserted", func(g *treeFixture) {
+			l := tableAt(g.a, "list")
 			set(g.a, "list", lua.LNil)
 			set(g.a, "list", l.UserData())
 			must(l.Insert(1, n(9)))
 		}, "a.list=930981a16e0181a16e02"},
-		{"removed, and written where it moved", func(g *grove) {
-			second, _ := TableOf(at(g.a, "list").GetIndex(nil, 2))
-			_, err := at(g.a, "list").Remove(1)
+		{"removed, and written where it moved", func(g *treeFixture) {
+			second, _ := TableOf(tableAt(g.a, "list").GetIndex(nil, 2))
+			_, err := tableAt(g.a, "list").Remove(1)
 			must(err)
 			set(second, "n", n(5))
 		}, "a.list=9181a16e05"},
-		{"an object", func(g *grove) { set(g.Root(), "b", lua.LNil); set(g.Root(), "c", g.tab("x", n(1))) }, "b=c0;c=81a17801"},
-		{"another section", func(g *grove) { set(g.Section("other"), "x", n(1)) }, ""},
+		{"an object", func(g *treeFixture) { set(g.Root(), "b", lua.LNil); set(g.Root(), "c", g.tab("x", n(1))) }, "b=c0;c=81a17801"},
+		{"another section", func(g *treeFixture) { set(g.Section("other"), "x", n(1)) }, ""},
 	} {
 		t.Run(k.name, func(t *testing.T) {
-			g := newGrove()
-			o := &told{}
+			g := newTreeFixture()
+			o := &replayObserver{}
 			g.Observe(o)
 			g.Begin()
 			k.call(g)
@@ -114,8 +115,8 @@ func TestObserve(t *testing.T) {
 }
 
 func TestObserveOneObject(t *testing.T) {
-	g := newGrove()
-	o := &told{only: "b"}
+	g := newTreeFixture()
+	o := &replayObserver{only: "b"}
 	g.Observe(o)
 	g.Begin()
 	set(g.a, "x", lua.LTrue)
@@ -131,7 +132,7 @@ func TestObserveOneObject(t *testing.T) {
 func TestObserveRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 7))
-		s, o := NewStore(), &told{copy: NewStore()}
+		s, o := NewStore(), &replayObserver{copy: NewStore()}
 		s.Observe(o)
 		for call := range 60 {
 			before := s.Digest()

@@ -159,7 +159,7 @@ func TestDecodeErrors(t *testing.T) {
 
 // TestCopy checks that a copy equals the original, shares no table with it, and is charged.
 func TestCopy(t *testing.T) {
-	g := newGrove()
+	g := newTreeFixture()
 	spent := 0
 	c, err := g.Copy(nil, g.a.UserData(), Limits{}, func(n int) error { spent += n; return nil })
 	if err != nil || spent != 8 {
@@ -212,7 +212,7 @@ const goldenDigest = "1e861ebfdce330ad73fe66bee4914194"
 
 // TestDumpDamaged checks that every truncation of a snapshot, and many bit flips, are rejected.
 func TestDumpDamaged(t *testing.T) {
-	g := newGrove()
+	g := newTreeFixture()
 	v := g.Publish()
 	dump := dumpOf(t, v)
 	for i := range dump {
@@ -277,7 +277,7 @@ func TestDumpChunks(t *testing.T) {
 	set(o, "long", lua.LString(strings.Repeat("x", 3*dumpChunk)))
 	must(s.Commit())
 	v := s.Publish()
-	sizes := &writes{}
+	sizes := &recordingWriter{}
 	must(v.Dump(sizes))
 	if len(sizes.n) < 5 {
 		t.Errorf("writes %v", sizes.n)
@@ -292,17 +292,17 @@ func TestDumpChunks(t *testing.T) {
 		t.Fatal(err)
 	}
 	failing := errors.New("disk full")
-	if err := v.Dump(&writes{fail: failing}); err != failing {
+	if err := v.Dump(&recordingWriter{fail: failing}); err != failing {
 		t.Error(err)
 	}
 }
 
-type writes struct {
+type recordingWriter struct {
 	n    []int
 	fail error
 }
 
-func (w *writes) Write(p []byte) (int, error) {
+func (w *recordingWriter) Write(p []byte) (int, error) {
 	if w.n = append(w.n, len(p)); w.fail != nil && len(w.n) > 2 {
 		return 0, w.fail
 	}

@@ -32,7 +32,7 @@ func TestFork(t *testing.T) {
 				done <- err
 				return
 			}
-			done <- same(view, s.Root(), f.m)
+			done <- checkMatchesModel(view, s.Root(), f.m)
 		}()
 		for range 10 {
 			w.call()
@@ -40,10 +40,10 @@ func TestFork(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Fatalf("seed %d: fork: %v", seed, err)
 		}
-		if err := same(nil, w.s.Root(), w.m); err != nil {
+		if err := checkMatchesModel(nil, w.s.Root(), w.m); err != nil {
 			t.Fatalf("seed %d: store: %v", seed, err)
 		}
-		if err := same(v, v.Root(), was); err != nil {
+		if err := checkMatchesModel(v, v.Root(), was); err != nil {
 			t.Fatalf("seed %d: version: %v", seed, err)
 		}
 		v.Release()
@@ -55,33 +55,36 @@ func TestFork(t *testing.T) {
 func TestForkCommit(t *testing.T) {
 	n := func(f float64) lua.LValue { return lua.LNumber(f) }
 	for name, call := range map[string]func(s *Store, a *Table){
-		"two places": func(s *Store, a *Table) { set(a, "again", at(a, "p").UserData()) },
-		"inside":     func(s *Store, a *Table) { set(at(a, "p", "q"), "up", a.UserData()) },
-		"function":   func(s *Store, a *Table) { set(at(a, "p"), "f", &lua.LFunction{}) },
-		"moved":      func(s *Store, a *Table) { p := at(a, "p"); set(a, "p", lua.LNil); set(a, "r", p.UserData()) },
+		"two places": func(s *Store, a *Table) { set(a, "again", tableAt(a, "p").UserData()) },
+		"inside":     func(s *Store, a *Table) { set(tableAt(a, "p", "q"), "up", a.UserData()) },
+		"function":   func(s *Store, a *Table) { set(tableAt(a, "p"), "f", &lua.LFunction{}) },
+		"moved":      func(s *Store, a *Table) { p := tableAt(a, "p"); set(a, "p", lua.LNil); set(a, "r", p.UserData()) },
 		"replaced":   func(s *Store, a *Table) { set(a, "p", n(1)) },
-		"untouched":  func(s *Store, a *Table) { set(a, "p", at(a, "p").UserData()) },
-		"inserted":   func(s *Store, a *Table) { must(at(a, "list").Insert(1, n(7))); set(at(a, "list", 3), "x", n(2)) },
+		"untouched":  func(s *Store, a *Table) { set(a, "p", tableAt(a, "p").UserData()) },
+		"inserted": func(s *Store, a *Table) {
+			must(tableAt(a, "list").Insert(1, n(7)))
+			set(tableAt(a, "list", 3), "x", n(2))
+		},
 		"shifted": func(s *Store, a *Table) {
-			_, err := at(a, "list").Remove(1)
+			_, err := tableAt(a, "list").Remove(1)
 			must(err)
-			set(at(a, "list", 1), "x", n(3))
+			set(tableAt(a, "list", 1), "x", n(3))
 		},
 		"sorted": func(s *Store, a *Table) {
-			l := at(a, "list")
+			l := tableAt(a, "list")
 			one, two := l.GetIndex(nil, 1), l.GetIndex(nil, 2)
 			must(l.SetIndex(1, two))
 			must(l.SetIndex(2, one))
 		},
 	} {
-		g := newGrove()
+		g := newTreeFixture()
 		g.Begin()
 		set(g.a, "list", g.list(n(1), g.tab("x", n(1)), g.tab("x", n(5))))
 		must(g.Commit())
 		v := g.Publish()
 		s, view := v.Fork()
 		outcome := func(s *Store, view *Version) string {
-			seen := &toldBy{view: view}
+			seen := &textObserver{view: view}
 			s.Observe(seen)
 			root, _ := TableOf(s.Root().GetString(nil, "a"))
 			s.Begin()
@@ -102,16 +105,16 @@ func TestForkCommit(t *testing.T) {
 	}
 }
 
-// toldBy is an observer that records its notifications as text. It reads the changed values from
-// the given version of the state.
-type toldBy struct {
+// textObserver is an observer that records its notifications as text. It reads the changed values
+// from the given version of the state.
+type textObserver struct {
 	view  *Version
 	lines []string
 }
 
-func (o *toldBy) Wants([]Key) bool { return true }
+func (o *textObserver) Wants([]Key) bool { return true }
 
-func (o *toldBy) Changed(path []lua.LValue, value lua.LValue) {
+func (o *textObserver) Changed(path []lua.LValue, value lua.LValue) {
 	b, err := AppendValue(nil, o.view, value, Limits{Depth: DepthMax + 1})
 	must(err)
 	o.lines = append(o.lines, fmt.Sprintf("%v=%x", path, b))

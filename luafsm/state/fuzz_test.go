@@ -40,7 +40,7 @@ func FuzzDecodeValue(f *testing.F) {
 // FuzzRestore checks that any input yields an error or a state that survives a snapshot and
 // restore. The input's digest is not checked, because a fuzzer can't guess it.
 func FuzzRestore(f *testing.F) {
-	v := newGrove().Publish()
+	v := newTreeFixture().Publish()
 	var b bytes.Buffer
 	must(v.Dump(&b))
 	f.Add(b.Bytes())
@@ -56,7 +56,7 @@ func FuzzRestore(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, sec := range s.sections {
-			if err := sameHeaders(sec.t, again.Section(sec.name)); err != nil {
+			if err := checkSameHeaders(sec.t, again.Section(sec.name)); err != nil {
 				t.Fatal(err)
 			}
 		}

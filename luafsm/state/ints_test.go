@@ -38,8 +38,8 @@ func sequenceLength(model map[int]int) (n int) {
 	return n
 }
 
-// sameInts compares a table with a model through Len, Count, Get and Range.
-func sameInts(t *testing.T, v *Version, x *Table, model map[int]int) {
+// checkIntsMatchModel compares a table with a model through Len, Count, Get and Range.
+func checkIntsMatchModel(t *testing.T, v *Version, x *Table, model map[int]int) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(model))
 	if x.Len(v) != sequenceLength(model) || x.Count(v) != len(keys) {
@@ -68,7 +68,7 @@ func sameInts(t *testing.T, v *Version, x *Table, model map[int]int) {
 func TestIndexesMatchModel(t *testing.T) {
 	const most = 3 * intsMax * intsMax / 2
 	r := rand.New(rand.NewPCG(1, 1))
-	s, x, _ := filled(0)
+	s, x, _ := newFilledStore(0)
 	model := map[int]int{}
 	calls := 48
 	if testing.Short() {
@@ -110,8 +110,8 @@ func TestIndexesMatchModel(t *testing.T) {
 		} else {
 			must(s.Commit())
 		}
-		sameInts(t, nil, x, model)
-		sameInts(t, version, x, before)
+		checkIntsMatchModel(t, nil, x, model)
+		checkIntsMatchModel(t, version, x, before)
 		version.Release()
 	}
 }
@@ -162,7 +162,7 @@ func TestRecordsShareTheirKeys(t *testing.T) {
 }
 
 func TestAdmit(t *testing.T) {
-	s, x, _ := filled(3)
+	s, x, _ := newFilledStore(3)
 	before, refused := s.Size(), fmt.Errorf("refused")
 	s.Admit = func() error {
 		if want := int64(EntryBytes + len("key") + len("value")); s.Size() != before+want {

@@ -9,8 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// mixed returns the table {10, 20, 30, [true]=1, [-1]=1, [2.5]=1, a=1, b=1}.
-func mixed(s *Store) *Table {
+// newMixedTable returns the table {10, 20, 30, [true]=1, [-1]=1, [2.5]=1, a=1, b=1}.
+func newMixedTable(s *Store) *Table {
 	t := s.NewTable(0, 0)
 	for i := range 3 {
 		must(t.SetIndex(i+1, lua.LNumber(10*(i+1))))
@@ -83,7 +83,7 @@ func TestTraversal(t *testing.T) {
 		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the doc comment of Table.Next describes this case
 	} {
 		s := NewStore()
-		tb := mixed(s)
+		tb := newMixedTable(s)
 		var got []string
 		it := tb.Iter(nil)
 		for k, _, ok := it.Next(); ok; k, _, ok = it.Next() {
@@ -93,7 +93,7 @@ func TestTraversal(t *testing.T) {
 		if g := strings.Join(got, " "); g != c.iter {
 			t.Errorf("%s: Iter %s, want %s", c.name, g, c.iter)
 		}
-		tb, got = mixed(s), nil
+		tb, got = newMixedTable(s), nil
 		for k, _, ok, err := tb.Next(nil, nil); ok; k, _, ok, err = tb.Next(nil, k) {
 			must(err)
 			got = append(got, k.String())

@@ -11,17 +11,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// mTable is a table in a simple model of the state, built from Go maps.
-type mTable struct {
-	vals map[any]any // keys are bool, float64 or string; values may also be *mTable
+// modelTable is a table in a simple model of the state, built from Go maps.
+type modelTable struct {
+	vals map[any]any // keys are bool, float64 or string; values may also be *modelTable
 }
 
-func newModel() *mTable { return &mTable{vals: map[any]any{}} }
+func newModel() *modelTable { return &modelTable{vals: map[any]any{}} }
 
-func (m *mTable) clone() *mTable {
+func (m *modelTable) clone() *modelTable {
 	c := newModel()
 	for k, v := range m.vals {
-		if sub, ok := v.(*mTable); ok {
+		if sub, ok := v.(*modelTable); ok {
 			v = sub.clone()
 		}
 		c.vals[k] = v
@@ -29,7 +29,7 @@ func (m *mTable) clone() *mTable {
 	return c
 }
 
-func (m *mTable) len() int {
+func (m *modelTable) len() int {
 	n := 0
 	for m.vals[float64(n+1)] != nil {
 		n++
@@ -37,13 +37,13 @@ func (m *mTable) len() int {
 	return n
 }
 
-func (m *mTable) size() int64 {
+func (m *modelTable) size() int64 {
 	n := int64(128)
 	for k, v := range m.vals {
 		key, _ := k.(string)
 		text, _ := v.(string)
 		n += int64(64 + len(key) + len(text))
-		if sub, ok := v.(*mTable); ok {
+		if sub, ok := v.(*modelTable); ok {
 			n += sub.size()
 		}
 	}
@@ -51,7 +51,7 @@ func (m *mTable) size() int64 {
 }
 
 // keys returns the keys in canonical order. It is written from the specification, independently of key.go.
-func (m *mTable) keys() []any {
+func (m *modelTable) keys() []any {
 	var keys []any
 	for k := range m.vals {
 		keys = append(keys, k)
@@ -104,9 +104,9 @@ func toLua(v any) lua.LValue {
 	panic(v)
 }
 
-// same checks that a table, as of the given version, matches its model. It reads the table in every
-// available way: with Get, Len, Count, Next, Iter and Each.
-func same(view *Version, t *Table, m *mTable) error {
+// checkMatchesModel checks that a table, as of the given version, matches its model. It reads the
+// table in every available way: with Get, Len, Count, Next, Iter and Each.
+func checkMatchesModel(view *Version, t *Table, m *modelTable) error {
 	if t.Len(view) != m.len() {
 		return fmt.Errorf("len %d, model %d", t.Len(view), m.len())
 	}
@@ -130,12 +130,12 @@ func same(view *Version, t *Table, m *mTable) error {
 			return fmt.Errorf("get %v: %v, next gave %v", next, t.Get(view, next), v)
 		}
 		mv := m.vals[mk]
-		if sub, ok := mv.(*mTable); ok {
+		if sub, ok := mv.(*modelTable); ok {
 			st, ok := TableOf(v)
 			if !ok {
 				return fmt.Errorf("%v: %v, model has a table", mk, v)
 			}
-			if err := same(view, st, sub); err != nil {
+			if err := checkMatchesModel(view, st, sub); err != nil {
 				return fmt.Errorf("%v: %w", mk, err)
 			}
 		} else if v != toLua(mv) {
@@ -152,8 +152,8 @@ func same(view *Version, t *Table, m *mTable) error {
 	return nil
 }
 
-// build returns a store with the model's content, inserted in a random order.
-func build(t testing.TB, m *mTable, r *rand.Rand) *Store {
+// buildStore returns a store with the model's content, inserted in a random order.
+func buildStore(t testing.TB, m *modelTable, r *rand.Rand) *Store {
 	s := NewStore()
 	s.Begin()
 	fillFrom(s, s.Root(), m, r)
@@ -163,12 +163,12 @@ func build(t testing.TB, m *mTable, r *rand.Rand) *Store {
 	return s
 }
 
-func fillFrom(s *Store, t *Table, m *mTable, r *rand.Rand) {
+func fillFrom(s *Store, t *Table, m *modelTable, r *rand.Rand) {
 	keys := m.keys()
 	r.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	for _, k := range keys {
 		v := m.vals[k]
-		if sub, ok := v.(*mTable); ok {
+		if sub, ok := v.(*modelTable); ok {
 			st := s.NewTable(0, 0)
 			fillFrom(s, st, sub, r)
 			must(t.Set(toLua(k), st.UserData()))
@@ -195,7 +195,7 @@ func dumpOf(t testing.TB, v *Version) []byte {
 // world is a store and its model, to which random calls are applied.
 type world struct {
 	s *Store
-	m *mTable
+	m *modelTable
 	r *rand.Rand
 }
 
@@ -224,12 +224,12 @@ func (w *world) scalar() any {
 }
 
 // pick returns a random table of the state, never the root.
-func (w *world) pick() (*Table, *mTable) {
+func (w *world) pick() (*Table, *modelTable) {
 	t, m := w.s.Root(), w.m
 	for depth := 0; ; depth++ {
 		var subs []any
 		for _, k := range m.keys() {
-			if _, ok := m.vals[k].(*mTable); ok {
+			if _, ok := m.vals[k].(*modelTable); ok {
 				subs = append(subs, k)
 			}
 		}
@@ -238,7 +238,7 @@ func (w *world) pick() (*Table, *mTable) {
 		}
 		k := subs[w.r.IntN(len(subs))]
 		t, _ = TableOf(t.Get(nil, toLua(k)))
-		m = m.vals[k].(*mTable)
+		m = m.vals[k].(*modelTable)
 	}
 }
 
@@ -309,7 +309,7 @@ func (w *world) write() {
 	}
 }
 
-func assignModel(m *mTable, k, v any) {
+func assignModel(m *modelTable, k, v any) {
 	if v == nil {
 		delete(m.vals, k)
 	} else {
@@ -377,7 +377,7 @@ func TestModel(t *testing.T) {
 			} else {
 				w.call()
 			}
-			if err := same(nil, w.s.Root(), w.m); err != nil {
+			if err := checkMatchesModel(nil, w.s.Root(), w.m); err != nil {
 				t.Fatalf("seed %d step %d: %v", seed, step, err)
 			}
 			if step%10 == 9 {
@@ -402,7 +402,7 @@ func (w *world) checkContent(t *testing.T, at string) {
 	if err != nil {
 		t.Fatalf("%s: %v", at, err)
 	}
-	for _, o := range []*Store{build(t, w.m, w.r), restored} {
+	for _, o := range []*Store{buildStore(t, w.m, w.r), restored} {
 		if o.Digest() != w.s.Digest() || o.Size() != w.s.Size() {
 			t.Fatalf("%s: digest or size depends on the history", at)
 		}
@@ -416,18 +416,18 @@ func (w *world) checkContent(t *testing.T, at string) {
 		if err1 != nil || err2 != nil || !bytes.Equal(a, b) {
 			t.Fatalf("%s: encoding depends on the history: %v %v", at, err1, err2)
 		}
-		if err := same(nil, o.Root(), w.m); err != nil {
+		if err := checkMatchesModel(nil, o.Root(), w.m); err != nil {
 			t.Fatalf("%s: %v", at, err)
 		}
-		if err := sameHeaders(w.s.Root(), o.Root()); err != nil {
+		if err := checkSameHeaders(w.s.Root(), o.Root()); err != nil {
 			t.Fatalf("%s: %v", at, err)
 		}
 	}
 }
 
-// sameHeaders checks that the tables of two equal states also have the same bookkeeping data, such
-// as each table's key in its parent and its contribution to the digest.
-func sameHeaders(a, b *Table) error {
+// checkSameHeaders checks that the tables of two equal states also have the same bookkeeping data,
+// such as each table's key in its parent and its contribution to the digest.
+func checkSameHeaders(a, b *Table) error {
 	if a.h.sum != b.h.sum || a.h.place != b.h.place || a.rare().kids.low != b.rare().kids.low ||
 		!slices.Equal(a.rare().kids.tall(), b.rare().kids.tall()) || a.inState != b.inState {
 		return fmt.Errorf("headers %+v and %+v", a.h, b.h)
@@ -441,7 +441,7 @@ func sameHeaders(a, b *Table) error {
 		sb, _ := TableOf(b.Get(nil, k))
 		if sa.h.parent != a || sb.h.parent != b {
 			err = fmt.Errorf("%v: wrong parent", k)
-		} else if err = sameHeaders(sa, sb); err != nil {
+		} else if err = checkSameHeaders(sa, sb); err != nil {
 			err = fmt.Errorf("%v: %w", k, err)
 		}
 		return err == nil

@@ -91,7 +91,7 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 			t.Fatal(name, ": ", err)
 		}
 		checkNodes(t, restored.Root().cur.Load().tree)
-		if err := same(nil, restored.Root(), modelOf(original.Root())); err != nil {
+		if err := checkMatchesModel(nil, restored.Root(), modelOf(original.Root())); err != nil {
 			t.Fatal(name, ": ", err)
 		}
 		var results [2]string
@@ -147,12 +147,12 @@ func TestRestoreLeavesLittleGarbage(t *testing.T) {
 			}
 		}
 		var before, after runtime.MemStats
-		empty := heap()
+		empty := liveHeapBytes()
 		runtime.ReadMemStats(&before)
 		s, err := Restore(bytes.NewReader(dump))
 		must(err)
 		runtime.ReadMemStats(&after)
-		allocated, live := after.TotalAlloc-before.TotalAlloc, heap()-empty
+		allocated, live := after.TotalAlloc-before.TotalAlloc, liveHeapBytes()-empty
 		if buffers := uint64(5 * dumpChunk); allocated > live*3/2+buffers {
 			t.Errorf("%s: %d bytes allocated for a state of %d", name, allocated, live)
 		}

@@ -47,13 +47,13 @@ func TestRetained(t *testing.T) {
 		for _, i := range []int{1, 0, 2} {
 			for s.Sweep(rows) {
 			}
-			booked, with := s.Retained(), int64(heap())
+			booked, with := s.Retained(), int64(liveHeapBytes())
 			held[i].Release()
 			for s.Sweep(rows) {
 			}
 			booked -= s.Retained()
 			const noise = 32 << 10
-			if freed := with - int64(heap()); booked < freed*3/4-noise || booked > freed*3/2+noise {
+			if freed := with - int64(liveHeapBytes()); booked < freed*3/4-noise || booked > freed*3/2+noise {
 				t.Errorf("%s: version %d was booked with %d bytes and freed %d", name, i, booked, freed)
 			}
 		}

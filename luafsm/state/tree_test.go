@@ -11,27 +11,27 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// grove is a small store for testing Commit's check that the state is a tree. It holds two objects,
-// named "a" and "b". Each has a field "p" with a nested table "q", and a field "list" with two
-// tables.
-type grove struct {
+// treeFixture is a small store for testing Commit's check that the state is a tree. It holds two
+// objects, named "a" and "b". Each has a field "p" with a nested table "q", and a field "list" with
+// two tables.
+type treeFixture struct {
 	*Store
 	a, b *Table
 }
 
-func newGrove() *grove {
-	g := &grove{Store: NewStore()}
+func newTreeFixture() *treeFixture {
+	g := &treeFixture{Store: NewStore()}
 	g.Begin()
 	for _, name := range []string{"a", "b"} {
 		o := g.tab("p", g.tab("q", g.tab("n", lua.LNumber(1))), "list", g.list(g.tab("n", lua.LNumber(1)), g.tab("n", lua.LNumber(2))))
 		must(g.Root().SetString(name, o))
 	}
 	must(g.Commit())
-	g.a, g.b = at(g.Root(), "a"), at(g.Root(), "b")
+	g.a, g.b = tableAt(g.Root(), "a"), tableAt(g.Root(), "b")
 	return g
 }
 
-func (g *grove) tab(kv ...any) *lua.LUserData {
+func (g *treeFixture) tab(kv ...any) *lua.LUserData {
 	t := g.NewTable(0, 0)
 	for i := 0; i < len(kv); i += 2 {
 		must(t.SetString(kv[i].(string), kv[i+1].(lua.LValue)))
@@ -39,7 +39,7 @@ func (g *grove) tab(kv ...any) *lua.LUserData {
 	return t.UserData()
 }
 
-func (g *grove) list(vs ...lua.LValue) *lua.LUserData {
+func (g *treeFixture) list(vs ...lua.LValue) *lua.LUserData {
 	t := g.NewTable(0, 0)
 	for i, v := range vs {
 		must(t.SetIndex(i+1, v))
@@ -47,8 +47,8 @@ func (g *grove) list(vs ...lua.LValue) *lua.LUserData {
 	return t.UserData()
 }
 
-// at follows a path of names and indexes.
-func at(t *Table, path ...any) *Table {
+// tableAt follows a path of names and indexes.
+func tableAt(t *Table, path ...any) *Table {
 	for _, k := range path {
 		v := lua.LValue(lua.LNumber(0))
 		switch k := k.(type) {
@@ -72,164 +72,164 @@ var fn lua.LValue = &lua.LFunction{}
 
 var treeCases = []struct {
 	name string
-	do   func(g *grove)
+	do   func(g *treeFixture)
 	want string // the expected error, or "" for none
 }{
-	{"nothing", func(g *grove) {}, ""},
-	{"a scalar", func(g *grove) { set(g.a, "x", lua.LNumber(1)) }, ""},
-	{"a new table", func(g *grove) { set(g.a, "x", g.tab("y", g.tab())) }, ""},
-	{"two places, new", func(g *grove) {
+	{"nothing", func(g *treeFixture) {}, ""},
+	{"a scalar", func(g *treeFixture) { set(g.a, "x", lua.LNumber(1)) }, ""},
+	{"a new table", func(g *treeFixture) { set(g.a, "x", g.tab("y", g.tab())) }, ""},
+	{"two places, new", func(g *treeFixture) {
 		x := g.tab()
 		set(g.a, "x", x)
 		set(g.a, "y", x)
 	}, "a table sits in two places: a.x and a.y; use copy(t)"},
-	{"two places, new, within", func(g *grove) {
+	{"two places, new, within", func(g *treeFixture) {
 		x := g.tab()
 		set(g.a, "x", g.tab("l", g.list(lua.LNumber(1), x)))
 		set(g.b, "y", x)
 	}, "a table sits in two places: b.y and a.x.l[2]; use copy(t)"},
-	{"two places, twice in a new table", func(g *grove) {
+	{"two places, twice in a new table", func(g *treeFixture) {
 		x := g.tab()
 		set(g.a, "x", g.list(x, x))
 	}, "a table sits in two places: a.x[1] and a.x[2]; use copy(t)"},
-	{"two places, old", func(g *grove) { set(g.a, "x", at(g.b, "p").UserData()) },
+	{"two places, old", func(g *treeFixture) { set(g.a, "x", tableAt(g.b, "p").UserData()) },
 		"a table sits in two places: a.x and b.p; use copy(t)"},
-	{"two places, old in the same table", func(g *grove) { set(g.a, "x", at(g.a, "p").UserData()) },
+	{"two places, old in the same table", func(g *treeFixture) { set(g.a, "x", tableAt(g.a, "p").UserData()) },
 		"a table sits in two places: a.p and a.x; use copy(t)"},
-	{"two places, old in a new table", func(g *grove) { set(g.a, "x", g.tab("y", at(g.b, "p", "q").UserData())) },
+	{"two places, old in a new table", func(g *treeFixture) { set(g.a, "x", g.tab("y", tableAt(g.b, "p", "q").UserData())) },
 		"a table sits in two places: b.p.q and a.x.y; use copy(t)"},
-	{"inside itself, old", func(g *grove) { set(g.a, "x", g.a.UserData()) },
+	{"inside itself, old", func(g *treeFixture) { set(g.a, "x", g.a.UserData()) },
 		"a table sits inside itself: a and a.x; use copy(t)"},
-	{"inside itself, deeper", func(g *grove) { set(at(g.a, "p", "q"), "x", at(g.a, "p").UserData()) },
+	{"inside itself, deeper", func(g *treeFixture) { set(tableAt(g.a, "p", "q"), "x", tableAt(g.a, "p").UserData()) },
 		"a table sits inside itself: a.p and a.p.q.x; use copy(t)"},
-	{"inside itself, new", func(g *grove) {
+	{"inside itself, new", func(g *treeFixture) {
 		x := g.tab("y", g.tab())
 		tx, _ := TableOf(x)
-		set(at(tx, "y"), "z", x)
+		set(tableAt(tx, "y"), "z", x)
 		set(g.a, "x", x)
 	}, "a table sits inside itself: a.x and a.x.y.z; use copy(t)"},
-	{"a section in the state", func(g *grove) { set(g.a, "x", g.Root().UserData()) },
+	{"a section in the state", func(g *treeFixture) { set(g.a, "x", g.Root().UserData()) },
 		"a table sits inside itself: objects and a.x; use copy(t)"},
-	{"moved", func(g *grove) {
-		set(g.b, "x", at(g.a, "p").UserData())
+	{"moved", func(g *treeFixture) {
+		set(g.b, "x", tableAt(g.a, "p").UserData())
 		set(g.a, "p", lua.LNil)
 	}, ""},
-	{"moved down into a new table in its own place", func(g *grove) {
-		set(g.a, "p", g.tab("wrapped", at(g.a, "p").UserData()))
+	{"moved down into a new table in its own place", func(g *treeFixture) {
+		set(g.a, "p", g.tab("wrapped", tableAt(g.a, "p").UserData()))
 	}, ""},
-	{"moved up", func(g *grove) { set(g.a, "p", at(g.a, "p", "q").UserData()) }, ""},
-	{"moved below a table that moves below it", func(g *grove) {
-		p, q := at(g.a, "p"), at(g.a, "p", "q")
+	{"moved up", func(g *treeFixture) { set(g.a, "p", tableAt(g.a, "p", "q").UserData()) }, ""},
+	{"moved below a table that moves below it", func(g *treeFixture) {
+		p, q := tableAt(g.a, "p"), tableAt(g.a, "p", "q")
 		set(p, "q", lua.LNil)
 		set(g.a, "p", q.UserData())
 		set(q, "p", p.UserData())
 	}, ""},
-	{"cycle that nothing reaches", func(g *grove) {
-		set(at(g.a, "p", "q"), "x", at(g.a, "p").UserData())
+	{"cycle that nothing reaches", func(g *treeFixture) {
+		set(tableAt(g.a, "p", "q"), "x", tableAt(g.a, "p").UserData())
 		set(g.a, "p", lua.LNil)
 	}, ""},
-	{"swapped", func(g *grove) {
-		a, b := at(g.a, "p"), at(g.b, "p")
+	{"swapped", func(g *treeFixture) {
+		a, b := tableAt(g.a, "p"), tableAt(g.b, "p")
 		set(g.a, "p", b.UserData())
 		set(g.b, "p", a.UserData())
 	}, ""},
-	{"swapped in a list", func(g *grove) {
-		l := at(g.a, "list")
+	{"swapped in a list", func(g *treeFixture) {
+		l := tableAt(g.a, "list")
 		x, y := l.GetIndex(nil, 1), l.GetIndex(nil, 2)
 		must(l.SetIndex(1, y))
 		must(l.SetIndex(2, x))
 	}, ""},
-	{"shifted in a list", func(g *grove) { must(at(g.a, "list").Insert(1, lua.LNumber(0))) }, ""},
-	{"shifted, then cut by a hole", func(g *grove) {
-		must(at(g.a, "list").Insert(1, g.tab()))
-		must(at(g.a, "list").SetIndex(2, lua.LNil))
+	{"shifted in a list", func(g *treeFixture) { must(tableAt(g.a, "list").Insert(1, lua.LNumber(0))) }, ""},
+	{"shifted, then cut by a hole", func(g *treeFixture) {
+		must(tableAt(g.a, "list").Insert(1, g.tab()))
+		must(tableAt(g.a, "list").SetIndex(2, lua.LNil))
 	}, ""},
-	{"taken from a list and put back at its end", func(g *grove) {
-		v, err := at(g.a, "list").Remove(1)
+	{"taken from a list and put back at its end", func(g *treeFixture) {
+		v, err := tableAt(g.a, "list").Remove(1)
 		must(err)
-		must(at(g.a, "list").SetIndex(2, v))
+		must(tableAt(g.a, "list").SetIndex(2, v))
 	}, ""},
-	{"doubled in a list", func(g *grove) {
-		l := at(g.a, "list")
+	{"doubled in a list", func(g *treeFixture) {
+		l := tableAt(g.a, "list")
 		must(l.Insert(1, l.GetIndex(nil, 2)))
 	}, "a table sits in two places: a.list[1] and a.list[3]; use copy(t)"},
-	{"detached and attached again", func(g *grove) {
-		p := at(g.a, "p")
+	{"detached and attached again", func(g *treeFixture) {
+		p := tableAt(g.a, "p")
 		set(g.a, "p", lua.LNil)
-		set(at(p, "q"), "n", lua.LNumber(7))
+		set(tableAt(p, "q"), "n", lua.LNumber(7))
 		set(g.a, "p", p.UserData())
 	}, ""},
-	{"a table out of one that goes", func(g *grove) {
-		p := at(g.a, "p")
-		set(g.b, "x", at(p, "q").UserData())
+	{"a table out of one that goes", func(g *treeFixture) {
+		p := tableAt(g.a, "p")
+		set(g.b, "x", tableAt(p, "q").UserData())
 		set(g.a, "p", lua.LNil)
-		set(at(p, "q"), "n", lua.LNumber(7))
+		set(tableAt(p, "q"), "n", lua.LNumber(7))
 	}, ""},
-	{"a table out of one that goes and comes back", func(g *grove) {
-		p := at(g.a, "p")
+	{"a table out of one that goes and comes back", func(g *treeFixture) {
+		p := tableAt(g.a, "p")
 		set(g.a, "p", lua.LNil)
-		set(g.b, "x", at(p, "q").UserData())
+		set(g.b, "x", tableAt(p, "q").UserData())
 		set(g.b, "y", p.UserData())
 	}, "a table sits in two places: b.x and b.y.q; use copy(t)"},
-	{"a reference from a table that goes", func(g *grove) {
-		p := at(g.a, "p")
-		set(p, "x", at(g.b, "p").UserData())
+	{"a reference from a table that goes", func(g *treeFixture) {
+		p := tableAt(g.a, "p")
+		set(p, "x", tableAt(g.b, "p").UserData())
 		set(g.a, "p", lua.LNil)
 	}, ""},
-	{"written in a table that goes", func(g *grove) {
-		p := at(g.a, "p")
+	{"written in a table that goes", func(g *treeFixture) {
+		p := tableAt(g.a, "p")
 		set(g.a, "p", lua.LNil)
 		set(p, "f", fn)
-		set(at(p, "q"), "x", p.UserData())
+		set(tableAt(p, "q"), "x", p.UserData())
 	}, ""},
-	{"a function", func(g *grove) { set(at(g.a, "p"), "x", fn) }, "a.p.x: functions can't be replicated"},
-	{"a function that is gone at the end", func(g *grove) {
+	{"a function", func(g *treeFixture) { set(tableAt(g.a, "p"), "x", fn) }, "a.p.x: functions can't be replicated"},
+	{"a function that is gone at the end", func(g *treeFixture) {
 		set(g.a, "x", fn)
 		set(g.a, "x", lua.LNumber(1))
 	}, ""},
-	{"a function in a list", func(g *grove) {
-		must(at(g.a, "list").Insert(1, fn))
-		must(at(g.a, "list").Insert(1, lua.LTrue))
+	{"a function in a list", func(g *treeFixture) {
+		must(tableAt(g.a, "list").Insert(1, fn))
+		must(tableAt(g.a, "list").Insert(1, lua.LTrue))
 	}, "a.list[2]: functions can't be replicated"},
-	{"a function deep in a new table", func(g *grove) {
+	{"a function deep in a new table", func(g *treeFixture) {
 		set(g.a, "x", g.tab("y y", g.list(lua.LTrue, g.tab("f", fn))))
 	}, `a.x["y y"][2].f: functions can't be replicated`},
-	{"userdata", func(g *grove) { set(g.a, "x", &lua.LUserData{}) }, "a.x: userdata can't be replicated"},
-	{"a thread", func(g *grove) { set(g.a, "x", &lua.LState{}) }, "a.x: threads can't be replicated"},
-	{"a table as a key", func(g *grove) {
+	{"userdata", func(g *treeFixture) { set(g.a, "x", &lua.LUserData{}) }, "a.x: userdata can't be replicated"},
+	{"a thread", func(g *treeFixture) { set(g.a, "x", &lua.LState{}) }, "a.x: threads can't be replicated"},
+	{"a table as a key", func(g *treeFixture) {
 		x := g.NewTable(0, 0)
 		must(x.Set(g.tab(), lua.LTrue))
 		set(g.a, "x", x.UserData())
 	}, "a.x: tables can't be keys in replicated state"},
-	{"a metatable", func(g *grove) {
+	{"a metatable", func(g *treeFixture) {
 		x := g.NewTable(0, 0)
 		must(x.SetMetatable(g.NewTable(0, 0)))
 		set(g.a, "x", x.UserData())
 	}, "a.x: tables with a metatable can't be replicated"},
-	{"a table of the script", func(g *grove) {
+	{"a table of the script", func(g *treeFixture) {
 		x := g.NewTable(0, 0)
 		x.Freeze()
 		set(g.a, "x", g.tab("y", x.UserData()))
 	}, "a.x.y: tables of the script can't be replicated; use copy(t)"},
-	{"as deep as may be", func(g *grove) { set(g.a, "x", g.chain(DepthMax-1)) }, ""},
-	{"too deep", func(g *grove) { set(g.a, "x", g.chain(DepthMax)) }, "a: tables are nested deeper than 100"},
-	{"a chain without end", func(g *grove) { set(g.a, "x", g.chain(100_000)) }, "a: tables are nested deeper than 100"},
-	{"an object too deep", func(g *grove) { set(g.Root(), "c", g.chain(DepthMax+1)) }, "c: tables are nested deeper than 100"},
-	{"an old table moved too deep", func(g *grove) {
+	{"as deep as may be", func(g *treeFixture) { set(g.a, "x", g.chain(DepthMax-1)) }, ""},
+	{"too deep", func(g *treeFixture) { set(g.a, "x", g.chain(DepthMax)) }, "a: tables are nested deeper than 100"},
+	{"a chain without end", func(g *treeFixture) { set(g.a, "x", g.chain(100_000)) }, "a: tables are nested deeper than 100"},
+	{"an object too deep", func(g *treeFixture) { set(g.Root(), "c", g.chain(DepthMax+1)) }, "c: tables are nested deeper than 100"},
+	{"an old table moved too deep", func(g *treeFixture) {
 		c := g.chain(DepthMax - 2)
 		t, _ := TableOf(c)
 		for t.Count(nil) > 0 {
-			t = at(t, "t")
+			t = tableAt(t, "t")
 		}
-		set(t, "t", at(g.a, "p").UserData())
+		set(t, "t", tableAt(g.a, "p").UserData())
 		set(g.a, "p", lua.LNil)
 		set(g.a, "x", c)
 	}, "a: tables are nested deeper than 100"},
-	{"an object that goes", func(g *grove) { set(g.Root(), "a", lua.LNil) }, ""},
+	{"an object that goes", func(g *treeFixture) { set(g.Root(), "a", lua.LNil) }, ""},
 }
 
 // chain returns n nested tables.
-func (g *grove) chain(n int) *lua.LUserData {
+func (g *treeFixture) chain(n int) *lua.LUserData {
 	v := g.tab()
 	for range n - 1 {
 		v = g.tab("t", v)
@@ -240,7 +240,7 @@ func (g *grove) chain(n int) *lua.LUserData {
 func TestTree(t *testing.T) {
 	for _, c := range treeCases {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
-			g := newGrove()
+			g := newTreeFixture()
 			digest := g.Digest()
 			model := modelOf(g.Root())
 			g.Begin()
@@ -265,10 +265,10 @@ func TestTree(t *testing.T) {
 			}
 			(&world{s: g.Store, m: model, r: newWorld(1).r}).checkContent(t, c.name)
 			g.Begin() // the state must still be usable
-			set(at(g.a, "p", "q"), "n", lua.LNumber(2))
+			set(tableAt(g.a, "p", "q"), "n", lua.LNumber(2))
 			must(g.Commit())
 			g.Begin()
-			set(at(g.a, "p", "q"), "n", lua.LNumber(1))
+			set(tableAt(g.a, "p", "q"), "n", lua.LNumber(1))
 			must(g.Commit())
 			if g.Digest() != digest {
 				t.Fatal("digest went astray after a Rollback")
@@ -278,7 +278,7 @@ func TestTree(t *testing.T) {
 }
 
 // modelOf makes a model of a table.
-func modelOf(t *Table) *mTable {
+func modelOf(t *Table) *modelTable {
 	m := newModel()
 	t.Each(nil, func(k, v lua.LValue) bool {
 		m.vals[fromLua(k)] = fromLua(v)
@@ -302,7 +302,7 @@ func fromLua(v lua.LValue) any {
 
 // TestWritesRefused covers the writes that fail immediately, not at Commit.
 func TestWritesRefused(t *testing.T) {
-	g := newGrove()
+	g := newTreeFixture()
 	nan := lua.LNumber(0) / lua.LNumber(negZero())
 	outside := g.NewTable(0, 0)
 	frozen := g.NewTable(0, 0)
@@ -363,11 +363,11 @@ func TestTreeRandom(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		r := rand.New(rand.NewPCG(seed, 4))
-		g := newGrove()
+		g := newTreeFixture()
 		for range 4 {
 			digest, model := g.Digest(), modelOf(g.Root())
 			var pool []*Table
-			for t := range collect(g.Root()) {
+			for t := range collectTables(g.Root()) {
 				pool = append(pool, t)
 			}
 			slices.SortFunc(pool, func(a, b *Table) int { return strings.Compare(g.pathOf(a, noKey), g.pathOf(b, noKey)) })
@@ -409,8 +409,8 @@ func TestTreeRandom(t *testing.T) {
 				accepted++
 				model = modelOf(g.Root())
 			}
-			b := build(t, model, r)
-			if err := sameHeaders(g.Root(), b.Root()); err != nil || b.Digest() != g.Digest() {
+			b := buildStore(t, model, r)
+			if err := checkSameHeaders(g.Root(), b.Root()); err != nil || b.Digest() != g.Digest() {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
@@ -420,13 +420,13 @@ func TestTreeRandom(t *testing.T) {
 	}
 }
 
-// collect returns the set of tables in t.
-func collect(t *Table) map[*Table]bool {
+// collectTables returns the set of tables in t.
+func collectTables(t *Table) map[*Table]bool {
 	all := map[*Table]bool{}
 	t.Each(nil, func(_, v lua.LValue) bool {
 		if sub, ok := TableOf(v); ok {
 			all[sub] = true
-			for t := range collect(sub) {
+			for t := range collectTables(sub) {
 				all[t] = true
 			}
 		}

@@ -31,12 +31,12 @@ func TestVersionsConcurrent(t *testing.T) {
 			readers.Go(func() {
 				defer func() { v.Release(); <-slots }()
 				for i := range again {
-					err := same(v, v.Root(), m)
+					err := checkMatchesModel(v, v.Root(), m)
 					if err == nil && v.Digest() != digest {
 						err = fmt.Errorf("digest of a version changed")
 					}
 					if err == nil && i == 0 {
-						err = restoresTo(v)
+						err = checkRestore(v)
 					}
 					if err != nil {
 						select {
@@ -59,7 +59,7 @@ func TestVersionsConcurrent(t *testing.T) {
 	}
 }
 
-func restoresTo(v *Version) error {
+func checkRestore(v *Version) error {
 	var b bytes.Buffer
 	if err := v.Dump(&b); err != nil {
 		return err
@@ -94,16 +94,16 @@ func (w *world) checkIdle(t *testing.T) {
 	walk(w.s.Root())
 }
 
-// large is a table with number and string keys, and its model.
-type large struct {
+// largeTableFixture is a table with number and string keys, and its model.
+type largeTableFixture struct {
 	s *Store
 	t *Table
-	m *mTable
+	m *modelTable
 	r *rand.Rand
 }
 
-func newLarge(seed uint64) *large {
-	l := &large{s: NewStore(), m: newModel(), r: rand.New(rand.NewPCG(seed, 2))}
+func newLargeTableFixture(seed uint64) *largeTableFixture {
+	l := &largeTableFixture{s: NewStore(), m: newModel(), r: rand.New(rand.NewPCG(seed, 2))}
 	l.s.Begin()
 	l.t = l.s.NewTable(0, 0)
 	must(l.s.Root().SetString("x", l.t.UserData()))
@@ -111,14 +111,14 @@ func newLarge(seed uint64) *large {
 	return l
 }
 
-func (l *large) set(k, v any) {
+func (l *largeTableFixture) set(k, v any) {
 	must(l.t.Set(toLua(k), toLua(v)))
 	assignModel(l.m, k, v)
 }
 
-// phase makes n random writes. If grow is true, most of them set a key. Otherwise most of them
-// delete one.
-func (l *large) phase(n int, grow bool) {
+// writeRandomly makes n random writes. If grow is true, most of them set a key. Otherwise most of
+// them delete one.
+func (l *largeTableFixture) writeRandomly(n int, grow bool) {
 	for range n {
 		var v any
 		if (l.r.IntN(5) > 0) == grow {
@@ -144,15 +144,15 @@ func (l *large) phase(n int, grow bool) {
 func TestLarge(t *testing.T) {
 	type held struct {
 		v *Version
-		m *mTable
+		m *modelTable
 	}
 	for seed := range uint64(4) {
-		l := newLarge(seed)
+		l := newLargeTableFixture(seed)
 		var old []held
 		for i, grow := range []bool{true, true, false, true, false, false, false} {
 			l.s.Begin()
 			before := l.m.clone()
-			l.phase(500, !grow)
+			l.writeRandomly(500, !grow)
 			l.s.Rollback()
 			l.m = before
 			l.s.Begin()
@@ -164,15 +164,15 @@ func TestLarge(t *testing.T) {
 					l.set(float64(n), nil)
 				}
 			}
-			l.phase(1500, grow)
+			l.writeRandomly(1500, grow)
 			must(l.s.Commit())
 			old = append(old, held{l.s.Publish(), l.m.clone()})
 			for _, h := range old {
-				if x, _ := TableOf(h.v.Root().GetString(h.v, "x")); same(h.v, x, h.m) != nil {
-					t.Fatalf("seed %d phase %d: %v", seed, i, same(h.v, x, h.m))
+				if x, _ := TableOf(h.v.Root().GetString(h.v, "x")); checkMatchesModel(h.v, x, h.m) != nil {
+					t.Fatalf("seed %d phase %d: %v", seed, i, checkMatchesModel(h.v, x, h.m))
 				}
 			}
-			if err := same(nil, l.t, l.m); err != nil {
+			if err := checkMatchesModel(nil, l.t, l.m); err != nil {
 				t.Fatalf("seed %d phase %d: %v", seed, i, err)
 			}
 			if l.r.IntN(2) == 0 {
@@ -243,12 +243,12 @@ func TestShift(t *testing.T) {
 	model := newModel()
 	model.vals["x"] = newModel()
 	for i, v := range m {
-		model.vals["x"].(*mTable).vals[float64(i+1)] = v
+		model.vals["x"].(*modelTable).vals[float64(i+1)] = v
 	}
 	(&world{s: s, m: model, r: r}).checkContent(t, "end")
 }
 
-func heap() uint64 {
+func liveHeapBytes() uint64 {
 	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats
@@ -266,7 +266,7 @@ func TestChurn(t *testing.T) {
 	must(s.Root().SetString("x", x.UserData()))
 	must(s.Commit())
 	held := s.Publish()
-	start := heap()
+	start := liveHeapBytes()
 	n := 1_000_000
 	if testing.Short() {
 		n = 100_000
@@ -287,7 +287,7 @@ func TestChurn(t *testing.T) {
 	if x.Count(nil) != 200 {
 		t.Fatal(x.Count(nil))
 	}
-	if end := heap(); end > start+1<<20 {
+	if end := liveHeapBytes(); end > start+1<<20 {
 		t.Errorf("%d bytes more after the churn", end-start)
 	}
 	chain := 0
@@ -334,11 +334,11 @@ func TestReplacedTablesAreFreed(t *testing.T) {
 		for range 5 {
 			round()
 		}
-		start := heap()
+		start := liveHeapBytes()
 		for range rounds {
 			round()
 		}
-		if end := heap(); end > start+4<<20 {
+		if end := liveHeapBytes(); end > start+4<<20 {
 			t.Errorf("always one held: %v: %d MB more after %d rounds", always, (end-start)>>20, rounds)
 		}
 		runtime.KeepAlive(s)
@@ -352,7 +352,7 @@ func TestMemory(t *testing.T) {
 	}
 	const n = 1_000_000
 	for _, order := range []string{"ascending", "random"} {
-		start := heap()
+		start := liveHeapBytes()
 		s := NewStore()
 		s.Begin()
 		x := s.NewTable(0, 0)
@@ -368,7 +368,7 @@ func TestMemory(t *testing.T) {
 			must(s.Commit())
 		}
 		perm = nil
-		per := (heap() - start) / n
+		per := (liveHeapBytes() - start) / n
 		t.Logf("%s: %d bytes per entry", order, per)
 		if per > 160 {
 			t.Errorf("%s: %d bytes per entry, want at most 160", order, per)

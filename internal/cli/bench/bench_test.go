@@ -78,8 +78,9 @@ func appendNumber(b []byte, id uint64, n int64) []byte {
 	return codec.AppendInt(codec.AppendArrayLen(b, 1), n)
 }
 
-// load runs the benchmark until the counter has received a thousand calls, however long that takes.
-func (k *counter) load(t *testing.T, clients, pipeline int) (*Report, error) {
+// runLoad runs the benchmark until the counter has received a thousand calls, however long that
+// takes.
+func (k *counter) runLoad(t *testing.T, clients, pipeline int) (*Report, error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	k.enough = cancel
@@ -89,7 +90,7 @@ func (k *counter) load(t *testing.T, clients, pipeline int) (*Report, error) {
 func TestRun(t *testing.T) {
 	k := &counter{}
 	k.value.Store(7)
-	r, err := k.load(t, 3, 4)
+	r, err := k.runLoad(t, 3, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func TestCheckFails(t *testing.T) {
 				}
 				return nil, false
 			}
-			r, err := k.load(t, 2, 2)
+			r, err := k.runLoad(t, 2, 2)
 			if !errors.Is(err, ErrCheck) || r.Check != CheckFailed || r.Grew != float64(r.Acknowledged)+float64(by) {
 				t.Errorf("%+v, %v", r, err)
 			}
@@ -185,7 +186,7 @@ func TestErrorsAreCounted(t *testing.T) {
 		}
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeOverloaded, "full", "", nil)), true
 	}
-	r, err := k.load(t, 2, 2)
+	r, err := k.runLoad(t, 2, 2)
 	if err != nil || r.Check != CheckOK || r.Errors["overloaded"] == 0 || r.Unknown != 0 {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// echo is a Deployer that reports the names of the scripts that it was sent.
-type echo struct{ deployed []command.Script }
+// echoDeployer is a Deployer that reports the names of the scripts that it was sent.
+type echoDeployer struct{ deployed []command.Script }
 
-func (e echo) Describe(context.Context) (command.Description, error) {
+func (e echoDeployer) Describe(context.Context) (command.Description, error) {
 	return command.Description{Scripts: e.deployed}, nil
 }
 
-func (echo) Deploy(_ context.Context, scripts []command.Script) ([]string, uint64, error) {
+func (echoDeployer) Deploy(_ context.Context, scripts []command.Script) ([]string, uint64, error) {
 	return ScriptNames(scripts), 0, nil
 }
 
@@ -32,7 +32,7 @@ func TestRunAddsOnlyMissingLibraryModules(t *testing.T) {
 		{"-- " + requires, nil, "a.lua b.lua"},
 	} {
 		given := []command.Script{{Name: "a.lua", Source: c.line + "\nobject 'a'"}, {Name: "b.lua", Source: c.line + "\nobject 'b'"}}
-		sent, err := Run(t.Context(), echo{c.deployed}, given)
+		sent, err := Run(t.Context(), echoDeployer{c.deployed}, given)
 		if got := strings.Join(sent, " "); err != nil || got != c.want {
 			t.Errorf("%s with %v deployed: sent %s (%v), want %s", c.line, ScriptNames(c.deployed), got, err, c.want)
 		}

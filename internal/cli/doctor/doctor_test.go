@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-func of(n int, most time.Duration, worst time.Duration) []time.Duration {
+func latencies(n int, most time.Duration, worst time.Duration) []time.Duration {
 	took := make([]time.Duration, n)
 	for i := range took {
 		took[i] = most
@@ -27,10 +27,10 @@ func TestDiskCheck(t *testing.T) {
 		got  Check
 		want Status
 	}{
-		"an SSD":              {judge("d", of(100, 200*time.Microsecond, 5*time.Millisecond)), OK},
-		"a disk that turns":   {judge("d", of(100, 12*time.Millisecond, 20*time.Millisecond)), Warn},
-		"a stall":             {judge("d", of(100, time.Millisecond, 400*time.Millisecond)), Warn},
-		"slower than beats":   {judge("d", of(10, 150*time.Millisecond, 200*time.Millisecond)), Fail},
+		"an SSD":              {judge("d", latencies(100, 200*time.Microsecond, 5*time.Millisecond)), OK},
+		"a disk that turns":   {judge("d", latencies(100, 12*time.Millisecond, 20*time.Millisecond)), Warn},
+		"a stall":             {judge("d", latencies(100, time.Millisecond, 400*time.Millisecond)), Warn},
+		"slower than beats":   {judge("d", latencies(10, 150*time.Millisecond, 200*time.Millisecond)), Fail},
 		"space":               {judgeSpace("d", 5<<30, 1<<20, 0), OK},
 		"less than the state": {judgeSpace("d", 5<<30, 6<<30, 0), Warn},
 		"little space":        {judgeSpace("d", 900<<20, 0, 0), Warn},
@@ -46,10 +46,10 @@ func TestDiskCheck(t *testing.T) {
 	}
 }
 
-// full is a fake file system that has no free space.
-type full struct{ persist.FS }
+// fullFS is a fake file system that has no free space.
+type fullFS struct{ persist.FS }
 
-func (full) Create(string) (persist.File, error) { return nil, fs.ErrPermission }
+func (fullFS) Create(string) (persist.File, error) { return nil, fs.ErrPermission }
 
 func TestMeasureLeavesNothing(t *testing.T) {
 	mem := persist.NewMemFS()
@@ -63,12 +63,12 @@ func TestMeasureLeavesNothing(t *testing.T) {
 	if names, err := mem.List("d"); err != nil || len(names) != 0 {
 		t.Errorf("left behind: %v, %v", names, err)
 	}
-	if c := fsync(full{mem}, "d", "d"); c.Status != Fail || c.Advice == "" {
+	if c := fsync(fullFS{mem}, "d", "d"); c.Status != Fail || c.Advice == "" {
 		t.Errorf("not writable: %+v", c)
 	}
 }
 
-func at(name string, offset, trip float64) client.StatusNode {
+func nodeWithOffset(name string, offset, trip float64) client.StatusNode {
 	return client.StatusNode{Name: name, ID: name, Alive: true, ClockOffsetMs: &offset, RoundTripMs: trip, Version: "v1", Machine: 1, Arch: "linux/amd64"}
 }
 
@@ -80,12 +80,12 @@ func TestClocks(t *testing.T) {
 		want  Status
 		says  string
 	}{
-		"together":          {[]client.StatusNode{at("n1", 3, 2), at("n2", -4, 2)}, OK, "n1 +3 ms (±1), n2 -4 ms"},
-		"rounds to none":    {[]client.StatusNode{at("n1", -0.3, 2)}, OK, "n1 +0 ms (±1)"},
-		"a slow answer":     {[]client.StatusNode{at("n1", 0, 2), at("n2", 900, 1800)}, OK, "n2 +900 ms (±900)"},
-		"apart":             {[]client.StatusNode{at("n1", 0, 2), at("n2", 700, 2)}, Warn, "clock skew between the nodes"},
-		"far apart":         {[]client.StatusNode{at("n1", -6000, 2), at("n2", 6000, 2)}, Fail, "clock skew between the nodes"},
-		"all far from here": {[]client.StatusNode{at("n1", 60000, 2), at("n2", 60010, 2)}, Warn, "this host's clock differs"},
+		"together":          {[]client.StatusNode{nodeWithOffset("n1", 3, 2), nodeWithOffset("n2", -4, 2)}, OK, "n1 +3 ms (±1), n2 -4 ms"},
+		"rounds to none":    {[]client.StatusNode{nodeWithOffset("n1", -0.3, 2)}, OK, "n1 +0 ms (±1)"},
+		"a slow answer":     {[]client.StatusNode{nodeWithOffset("n1", 0, 2), nodeWithOffset("n2", 900, 1800)}, OK, "n2 +900 ms (±900)"},
+		"apart":             {[]client.StatusNode{nodeWithOffset("n1", 0, 2), nodeWithOffset("n2", 700, 2)}, Warn, "clock skew between the nodes"},
+		"far apart":         {[]client.StatusNode{nodeWithOffset("n1", -6000, 2), nodeWithOffset("n2", 6000, 2)}, Fail, "clock skew between the nodes"},
+		"all far from here": {[]client.StatusNode{nodeWithOffset("n1", 60000, 2), nodeWithOffset("n2", 60010, 2)}, Warn, "this host's clock differs"},
 		"an old node":       {[]client.StatusNode{{Name: "n1", Alive: true}}, Warn, "no node reported its clock"},
 	} {
 		c := clocks(k.nodes)
@@ -93,14 +93,14 @@ func TestClocks(t *testing.T) {
 			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.says)
 		}
 	}
-	near := nearest(&client.Status{Nodes: []client.StatusNode{at("n1", 5, 1)}}, &client.Status{Nodes: []client.StatusNode{at("n1", 90, 400)}})
+	near := nearest(&client.Status{Nodes: []client.StatusNode{nodeWithOffset("n1", 5, 1)}}, &client.Status{Nodes: []client.StatusNode{nodeWithOffset("n1", 90, 400)}})
 	if n := near.Nodes[0]; *n.ClockOffsetMs != 5 || n.RoundTripMs != 1 {
 		t.Errorf("nearest: %v, %v", *n.ClockOffsetMs, n.RoundTripMs)
 	}
 }
 
 func TestMixedMembers(t *testing.T) {
-	n1, n2, n3 := at("n1", 0, 1), at("n2", 0, 1), at("n3", 0, 1)
+	n1, n2, n3 := nodeWithOffset("n1", 0, 1), nodeWithOffset("n2", 0, 1), nodeWithOffset("n3", 0, 1)
 	nodes := []client.StatusNode{n1, n2, n3}
 	if v, a := versions(nodes), architectures(nodes); v.Status != OK || a.Status != OK {
 		t.Errorf("equal: %+v, %+v", v, a)
@@ -131,7 +131,7 @@ func TestDurability(t *testing.T) {
 		"all in memory":         {[3]string{"memory", "memory", "memory"}, "follower", Warn, "memory"},
 		"an observer in memory": {[3]string{"fsync", "fsync", "memory"}, "observer", OK, "fsync"},
 	} {
-		nodes := []client.StatusNode{at("n1", 0, 1), at("n2", 0, 1), at("n3", 0, 1)}
+		nodes := []client.StatusNode{nodeWithOffset("n1", 0, 1), nodeWithOffset("n2", 0, 1), nodeWithOffset("n3", 0, 1)}
 		for i, mode := range k.modes {
 			nodes[i].Durability = mode
 		}

@@ -7,9 +7,9 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// typist simulates readline's editing of an input line. Like readline, it calls cells.changed after
-// every key.
-type typist struct {
+// fakeLineEditor simulates readline's editing of an input line. Like readline, it calls
+// cells.changed after every key.
+type fakeLineEditor struct {
 	cells cells
 	line  []rune
 	pos   int
@@ -17,7 +17,7 @@ type typist struct {
 
 const typistColumns = 10
 
-func (p *typist) key(r rune) {
+func (p *fakeLineEditor) key(r rune) {
 	switch {
 	case r == readline.CharBackward:
 		p.pos = max(p.pos-1, 0)
@@ -40,7 +40,7 @@ func (p *typist) key(r rune) {
 // at the left margin.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
-	p := &typist{}
+	p := &fakeLineEditor{}
 	p.key(p.cells.standIn(text))
 	if got := p.cells.text(p.line); got != text || p.pos != len(p.line) || (2+p.pos)%typistColumns != 0 {
 		t.Fatalf("%q, cursor at %d of %d", got, p.pos, len(p.line))
@@ -76,7 +76,7 @@ func TestCells(t *testing.T) {
 
 func TestGraphemeIsOneStep(t *testing.T) {
 	for text, columns := range map[string]int{"😀": 2, "👍🏽": 2, "🇩🇪": 2, "👩\u200d💻": 2, "❤\ufe0f": 2, "。": 2, "ｱ": 1} {
-		p := &typist{}
+		p := &fakeLineEditor{}
 		for _, r := range text + "x" {
 			p.key(r)
 		}

@@ -23,15 +23,15 @@ func newTestConsole(t *testing.T) (*Console, *shelltest.Cluster, *shelltest.Buff
 	return NewConsole(s, f, "input", nil), f, out
 }
 
-// longTab raises the timeout of Tab completion to suit a busy host.
-func longTab() (undo func()) {
+// extendTabTimeout raises the timeout of Tab completion to suit a busy host.
+func extendTabTimeout() (undo func()) {
 	usual := shell.CompleteTimeout
 	shell.CompleteTimeout = wiretest.Patience
 	return func() { shell.CompleteTimeout = usual }
 }
 
 func TestCompletion(t *testing.T) {
-	t.Cleanup(longTab())
+	t.Cleanup(extendTabTimeout())
 	c, _, _ := newTestConsole(t)
 	for _, tc := range []struct{ in, want string }{
 		{"cou", "nter"},
@@ -75,7 +75,7 @@ func TestCompletion(t *testing.T) {
 // Lua code to finish.
 func TestTabIsBounded(t *testing.T) {
 	c, f, out := newTestConsole(t)
-	undo := longTab()
+	undo := extendTabTimeout()
 	_, names := c.candidates("kv.data.")
 	undo()
 	if strings.Join(names, " ") != "x y" {

@@ -27,15 +27,15 @@ end
 function Inv.replicated:rename(i, who) self.rows[i].who = who return i end
 function Inv.query:last() return #self.rows end`
 
-// metering is a fake cluster that counts the bytes of its responses. It keeps no older versions of
-// the state, like a node that the client has just connected to.
-type metering struct {
+// meteredCluster is a fake cluster that counts the bytes of its responses. It keeps no older
+// versions of the state, like a node that the client has just connected to.
+type meteredCluster struct {
 	*shelltest.Cluster
 	bytes atomic.Int64
 	old   bool // act as an old node, which rejects Page and api.Catalog queries
 }
 
-func (c *metering) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
+func (c *meteredCluster) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if c.old && op == wire.OpQuery && command.QueryKind(payload[1]) >= command.Page {
 		payload = append([]byte{payload[0], 99}, payload[2:]...)
 	}
@@ -45,9 +45,9 @@ func (c *metering) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload
 	})
 }
 
-func inventorySession(t *testing.T, old bool, pretty *Pretty) (*Session, *metering, func(string) string) {
+func inventorySession(t *testing.T, old bool, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
 	t.Helper()
-	c, out := &metering{Cluster: shelltest.New(), old: old}, shelltest.NewBuffer()
+	c, out := &meteredCluster{Cluster: shelltest.New(), old: old}, shelltest.NewBuffer()
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "inv.lua", Source: inventory}}); err != nil {
 		t.Fatal(err)
 	}

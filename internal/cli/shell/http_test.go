@@ -42,7 +42,7 @@ func TestHTTP(t *testing.T) {
 		// A timer must be able to run while an HTTP request waits for its response.
 		{"local done = false after(0, function() done = true end) pcall(http.get, url .. '/never', {timeout = 1, headers = {}}) print(done)", "true"},
 	} {
-		got := strings.ReplaceAll(typed(t, "url = '"+server.URL+"'\n"+c.in), server.URL, "URL")
+		got := strings.ReplaceAll(runREPLInput(t, "url = '"+server.URL+"'\n"+c.in), server.URL, "URL")
 		if got != c.want {
 			t.Errorf("%s: got %s, want %s", c.in, got, c.want)
 		}

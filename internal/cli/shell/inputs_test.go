@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// typed runs the given text as if it had been typed into the REPL. It returns the output, followed
-// by the error that stopped the input, if any.
-func typed(t *testing.T, in string) string {
+// runREPLInput runs the given text as if it had been typed into the REPL. It returns the output,
+// followed by the error that stopped the input, if any.
+func runREPLInput(t *testing.T, in string) string {
 	t.Helper()
 	out := shelltest.NewBuffer()
 	f := shelltest.New()
@@ -115,7 +115,7 @@ func TestInputs(t *testing.T) {
 		{"recursion", "local function f() return 1 + f() end\nf()", "! stdin:1: stack overflow"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := typed(t, c.in)
+			got := runREPLInput(t, c.in)
 			want := c.want
 			switch c.name {
 			// The callback of the asynchronous call prints its result before the response to the

@@ -33,7 +33,7 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 // therefore never be sent as a renewal. Here a renewal finds that the lock was lost, which runs a
 // callback. The call that the callback makes must be sent as an ordinary call.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
-	c := &renewalSpy{Client: withLibrary(t)}
+	c := &renewalSpy{Client: newLibraryClient(t)}
 	out := shelltest.NewBuffer()
 	s := New(Config{Cluster: c, Out: out, Err: out})
 	defer s.Close()
@@ -48,7 +48,7 @@ func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 }
 
 func TestCampaignReportsDroppedObject(t *testing.T) {
-	c, out := withLibrary(t), shelltest.NewBuffer()
+	c, out := newLibraryClient(t), shelltest.NewBuffer()
 	s := New(Config{Cluster: c, Out: out, Err: out, KeepGoing: true})
 	defer s.Close()
 	if err := s.Input(t.Context(), "input", 1, `election:stand("o", "a", 3600) h = election:campaign("o", "b")`); err != nil {

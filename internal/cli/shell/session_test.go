@@ -130,13 +130,13 @@ func TestMissingWithoutLeader(t *testing.T) {
 	}
 }
 
-// timed is a fake cluster that records the timeout of each call.
-type timed struct {
+// timeoutSpy is a fake cluster that records the timeout of each call.
+type timeoutSpy struct {
 	*shelltest.Cluster
 	calls []time.Duration
 }
 
-func (c *timed) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
+func (c *timeoutSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if op == wire.OpPropose {
 		c.calls = append(c.calls, timeout)
 	}
@@ -146,7 +146,7 @@ func (c *timed) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []
 // The time spent fetching the list of objects counts toward the call's timeout. Otherwise, without
 // a leader, the fetch and the call would each wait for the full timeout.
 func TestTimeoutIncludesObjectLookup(t *testing.T) {
-	c := &timed{Cluster: shelltest.New()}
+	c := &timeoutSpy{Cluster: shelltest.New()}
 	s := New(Config{Cluster: c, Timeout: time.Hour, Out: io.Discard, Err: io.Discard})
 	t.Cleanup(s.Close)
 	for range 2 {

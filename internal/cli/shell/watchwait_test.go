@@ -17,16 +17,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// watched is a fake cluster whose watches deliver the events that the test
+// watchCluster is a fake cluster whose watches deliver the events that the test
 // sends.
-type watched struct {
+type watchCluster struct {
 	*shelltest.Cluster
 	told  chan client.WatchEvent
 	asked chan client.WatchOptions
 	ended chan error
 }
 
-func (w *watched) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error] {
+func (w *watchCluster) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error] {
 	return func(yield func(client.WatchEvent, error) bool) {
 		w.asked <- o
 		o.OnStart(1, 0)
@@ -50,7 +50,7 @@ func (w *watched) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[cl
 // expires. It returns at once if an update has already arrived. If the cluster can't provide a
 // watch, wait falls back to polling.
 func TestWatchWait(t *testing.T) {
-	w := &watched{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
+	w := &watchCluster{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
 	s := New(Config{Cluster: w, Out: out, Err: out})
 	defer s.Close()
@@ -100,13 +100,13 @@ func TestWatchWait(t *testing.T) {
 	}
 }
 
-// counted is a client that counts the requests that it sends.
-type counted struct {
+// countingClient is a client that counts the requests that it sends.
+type countingClient struct {
 	*client.Client
 	asked atomic.Int64
 }
 
-func (c *counted) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
+func (c *countingClient) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	c.asked.Add(1)
 	c.Client.Do(op, mode, timeout, payload, done)
 }
@@ -115,7 +115,7 @@ func (c *counted) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload 
 // sends no requests while it waits. It must still resume when the job or lock becomes available.
 func TestWaitingSendsNoRequests(t *testing.T) {
 	ctx := context.Background()
-	c := &counted{Client: withLibrary(t)}
+	c := &countingClient{Client: newLibraryClient(t)}
 	out := shelltest.NewBuffer()
 	s := New(Config{Cluster: c, Out: out, Err: out})
 	defer s.Close()
@@ -141,7 +141,7 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 		before := c.asked.Load()
 		go func() { ended <- s.Input(ctx, "input", 1, k.wait) }()
 		// Wait until the script has established its watch.
-		settled(t, func() bool {
+		awaitCondition(t, func() bool {
 			n := make(chan bool)
 			s.sched.post(func() {
 				told := false
@@ -172,8 +172,8 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 	}
 }
 
-// withLibrary returns a client of a node that has the library objects deployed.
-func withLibrary(t *testing.T) *client.Client {
+// newLibraryClient returns a client of a node that has the library objects deployed.
+func newLibraryClient(t *testing.T) *client.Client {
 	t.Helper()
 	ctx := context.Background()
 	n, err := node.Start(node.Config{Name: "n1", Single: true})
@@ -203,7 +203,7 @@ func withLibrary(t *testing.T) *client.Client {
 func TestWaitersTakeOverAfterTTL(t *testing.T) {
 	ctx := context.Background()
 	out := shelltest.NewBuffer()
-	s := New(Config{Cluster: withLibrary(t), Out: out, Err: out})
+	s := New(Config{Cluster: newLibraryClient(t), Out: out, Err: out})
 	defer s.Close()
 	for _, src := range []string{
 		`lock:acquire("l", "dead", 0.5) rwlock:acquire("l", "dead", "write", 0.5) semaphore:configure("s", 1) semaphore:acquire("s", "dead", 0.5)`,
@@ -221,8 +221,8 @@ func TestWaitersTakeOverAfterTTL(t *testing.T) {
 	}
 }
 
-// settled waits until ok returns true.
-func settled(t *testing.T, ok func() bool) {
+// awaitCondition waits until ok returns true.
+func awaitCondition(t *testing.T, ok func() bool) {
 	t.Helper()
 	for began := time.Now(); !ok(); time.Sleep(time.Millisecond) {
 		if time.Since(began) > 30*time.Second {

@@ -12,27 +12,27 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// hourglass implements World, the interface that supplies a session's time and randomness. Its
+// fakeWorld implements World, the interface that supplies a session's time and randomness. Its
 // clock is simulated, and its only events are timers.
-type hourglass struct {
+type fakeWorld struct {
 	now    time.Duration
-	timers []*grain
+	timers []*fakeTimer
 }
 
-type grain struct {
+type fakeTimer struct {
 	at time.Duration
 	f  func()
 }
 
-func (h *hourglass) Now() time.Time { return time.Unix(1_800_000_000, 0).UTC().Add(h.now) }
+func (h *fakeWorld) Now() time.Time { return time.Unix(1_800_000_000, 0).UTC().Add(h.now) }
 
-func (h *hourglass) After(d time.Duration, f func()) (stop func()) {
-	g := &grain{h.now + d, f}
+func (h *fakeWorld) After(d time.Duration, f func()) (stop func()) {
+	g := &fakeTimer{h.now + d, f}
 	h.timers = append(h.timers, g)
 	return func() { g.f = func() {} }
 }
 
-func (h *hourglass) Step() bool {
+func (h *fakeWorld) Step() bool {
 	if len(h.timers) == 0 {
 		return false
 	}
@@ -49,13 +49,13 @@ func (h *hourglass) Step() bool {
 	return true
 }
 
-func (h *hourglass) Rand(n int) int { return n - 1 }
+func (h *fakeWorld) Rand(n int) int { return n - 1 }
 
-func (h *hourglass) Float() float64 { return 0.25 }
+func (h *fakeWorld) Float() float64 { return 0.25 }
 
-func deliverInWorld(t *testing.T, conf Config) (*Session, *hourglass, *shelltest.Buffer) {
+func deliverInWorld(t *testing.T, conf Config) (*Session, *fakeWorld, *shelltest.Buffer) {
 	t.Helper()
-	h, out := &hourglass{}, shelltest.NewBuffer()
+	h, out := &fakeWorld{}, shelltest.NewBuffer()
 	conf.World, conf.Cluster, conf.Out, conf.Err = h, shelltest.New(), out, out
 	s := New(conf)
 	t.Cleanup(s.Close)

@@ -14,11 +14,11 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// status returns the status of a cluster of three nodes: n1 is the leader, n2 runs a release that
-// does not report call statistics, and n3 is unreachable. n1 has run for the given number of
+// sampleStatus returns the status of a cluster of three nodes: n1 is the leader, n2 runs a release
+// that does not report call statistics, and n3 is unreachable. n1 has run for the given number of
 // seconds and served the given number of counter:inc calls. Each call took 1 ms, and one in ten
 // failed.
-func status(seconds, calls uint64) *client.Status {
+func sampleStatus(seconds, calls uint64) *client.Status {
 	bucket := uint64(wire.LatencyBucket(1000))
 	return &client.Status{
 		Healthy: true, Health: client.Healthy, Cluster: "0123456789abcdef", Leader: "n1", Term: 7, Voters: 3, Index: client.StatusIndex{Commit: 1000, Applied: 1000},
@@ -40,7 +40,7 @@ func status(seconds, calls uint64) *client.Status {
 }
 
 func TestView(t *testing.T) {
-	v := New(status(100, 1000), status(102, 1200))
+	v := New(sampleStatus(100, 1000), sampleStatus(102, 1200))
 	if v.Seconds != 2 || v.CallsPerSecond != 100 || v.FailedPerSecond != 10 || v.P50Ms == nil || *v.P50Ms < 0.9 || *v.P50Ms > 1.1 {
 		t.Errorf("%+v", v.Rate)
 	}
@@ -66,17 +66,17 @@ func TestView(t *testing.T) {
 // then be neither negative nor inflated.
 func TestRestartedNode(t *testing.T) {
 	for _, calls := range []uint64{10, 2000} {
-		v := New(status(100, 1000), status(1, calls))
+		v := New(sampleStatus(100, 1000), sampleStatus(1, calls))
 		if v.Seconds != 0 || v.CallsPerSecond != 0 || v.P50Ms != nil || v.Calls[0].Calls != calls {
 			t.Errorf("%+v", v)
 		}
 	}
 	// Here the node's uptime has kept growing, and only the method's call counter was reset.
-	v := New(status(100, 1000), status(101, 10))
+	v := New(sampleStatus(100, 1000), sampleStatus(101, 10))
 	if v.CallsPerSecond != 10 {
 		t.Errorf("%+v", v)
 	}
-	if v = New(nil, status(100, 1000)); v.Seconds != 0 || v.CallsPerSecond != 0 {
+	if v = New(nil, sampleStatus(100, 1000)); v.Seconds != 0 || v.CallsPerSecond != 0 {
 		t.Errorf("the first picture: %+v", v)
 	}
 }
@@ -102,14 +102,14 @@ counter:?[2Jinc  n1    0.01   2s  script: too much
 `
 
 func TestPlainDisplay(t *testing.T) {
-	v := New(status(100, 1000), status(102, 1200))
+	v := New(sampleStatus(100, 1000), sampleStatus(102, 1200))
 	if got := strings.Join(v.Lines(Layout{}), "\n") + "\n"; got != picture {
 		t.Errorf("got\n%s\nwant\n%s", got, picture)
 	}
 	if got := strings.Join(v.Lines(Layout{Colours: true}), "\n"); !strings.Contains(got, "\x1b[31mlost\x1b[0m") || !strings.Contains(got, "\x1b[1mleader n1\x1b[0m") {
 		t.Errorf("%q", got)
 	}
-	none := status(1, 1)
+	none := sampleStatus(1, 1)
 	none.Leader, none.Health = "", client.Unhealthy
 	if got := New(nil, none).Lines(Layout{})[0]; got != "unhealthy: no leader, term 7, voters 3, failures tolerated 0" {
 		t.Error(got)
@@ -119,14 +119,14 @@ func TestPlainDisplay(t *testing.T) {
 // The display fits a terminal of any size, with the cluster on the first line
 // and the footer on the last.
 func TestDisplayFits(t *testing.T) {
-	now := status(102, 1200)
+	now := sampleStatus(102, 1200)
 	for i := range 40 {
 		now.Nodes[0].Calls.Counts = append(now.Nodes[0].Calls.Counts, wire.CallCount{Object: "o", Method: fmt.Sprintf("m%d", i), Calls: 1})
 		now.Nodes[0].Calls.Slowest = append(now.Nodes[0].Calls.Slowest, wire.CallSample{Object: "slow", Micros: 1})
 		now.Nodes = append(now.Nodes, client.StatusNode{Name: fmt.Sprintf("x%d", i)})
 	}
 	v := New(nil, now)
-	few := New(nil, status(1, 1))
+	few := New(nil, sampleStatus(1, 1))
 	for height := 1; height < 70; height++ {
 		for _, width := range []int{1, 20, 80, 200} {
 			for _, v := range []*View{v, few} {
@@ -155,10 +155,10 @@ func TestDisplayFits(t *testing.T) {
 	}
 }
 
-// source is a fake cluster that returns the prepared statuses, one per request.
-type source struct{ answers []*client.Status }
+// fakeSource is a fake cluster that returns the prepared statuses, one per request.
+type fakeSource struct{ answers []*client.Status }
 
-func (s *source) StatusWithCalls(context.Context) (*client.Status, error) {
+func (s *fakeSource) StatusWithCalls(context.Context) (*client.Status, error) {
 	if len(s.answers) == 0 {
 		return nil, errors.New("nobody answers")
 	}
@@ -168,16 +168,16 @@ func (s *source) StatusWithCalls(context.Context) (*client.Status, error) {
 }
 
 func TestOnce(t *testing.T) {
-	v, err := Once(context.Background(), &source{[]*client.Status{status(1, 10), status(2, 30)}}, time.Millisecond)
+	v, err := Once(context.Background(), &fakeSource{[]*client.Status{sampleStatus(1, 10), sampleStatus(2, 30)}}, time.Millisecond)
 	if err != nil || v.CallsPerSecond != 20 {
 		t.Errorf("%+v, %v", v, err)
 	}
-	if _, err := Once(context.Background(), &source{[]*client.Status{status(1, 10)}}, time.Millisecond); err == nil {
+	if _, err := Once(context.Background(), &fakeSource{[]*client.Status{sampleStatus(1, 10)}}, time.Millisecond); err == nil {
 		t.Error("no error when the second question has no answer")
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := Once(ctx, &source{[]*client.Status{status(1, 10)}}, time.Hour); !errors.Is(err, context.Canceled) {
+	if _, err := Once(ctx, &fakeSource{[]*client.Status{sampleStatus(1, 10)}}, time.Hour); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }

@@ -26,9 +26,9 @@ function T.replicated:add(row)
   self.n = row.n
 end`
 
-// lossy is a fake cluster that loses, refuses and delays some requests, as happens during a
+// lossyCluster is a fake cluster that loses, refuses and delays some requests, as happens during a
 // failover.
-type lossy struct {
+type lossyCluster struct {
 	*shelltest.Cluster
 	random  *rand.Rand
 	delayed [][]byte
@@ -37,15 +37,15 @@ type lossy struct {
 	onRefusal string // passed to the Loader: what it does when a row is refused
 }
 
-func newLossy(t *testing.T, seed uint64, script string) *lossy {
-	c := &lossy{Cluster: shelltest.New(), random: rand.New(rand.NewPCG(seed, 0)), left: -1}
+func newLossyCluster(t *testing.T, seed uint64, script string) *lossyCluster {
+	c := &lossyCluster{Cluster: shelltest.New(), random: rand.New(rand.NewPCG(seed, 0)), left: -1}
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: script}}); err != nil {
 		t.Fatal(err)
 	}
 	return c
 }
 
-func (c *lossy) Exec(ctx context.Context, op client.Op, mode client.Mode, payload []byte) (r client.Result, err error) {
+func (c *lossyCluster) Exec(ctx context.Context, op client.Op, mode client.Mode, payload []byte) (r client.Result, err error) {
 	timeout := &command.Error{Code: command.CodeTimeout}
 	if head, _, _ := command.Split(payload); head.Kind == command.Open {
 		return c.Cluster.Exec(ctx, op, mode, payload)
@@ -77,7 +77,7 @@ func (c *lossy) Exec(ctx context.Context, op client.Op, mode client.Mode, payloa
 	return c.Cluster.Exec(ctx, op, mode, payload)
 }
 
-func (c *lossy) Do(op client.Op, mode client.Mode, _ time.Duration, payload []byte, done func(client.Result, error)) {
+func (c *lossyCluster) Do(op client.Op, mode client.Mode, _ time.Duration, payload []byte, done func(client.Result, error)) {
 	done(c.Exec(context.Background(), op, mode, payload))
 }
 
@@ -88,9 +88,9 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// load imports 400 numbered rows, starting at the position "from". If line is not 0, the row on
+// importRows imports 400 numbered rows, starting at the position "from". If line is not 0, the row on
 // that line is replaced by text. It returns the Loader and the final state of the tally object.
-func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
+func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
 		if lines[i] = fmt.Sprintf(`{"n":%d}`, i+1); i+1 == line {
@@ -112,13 +112,13 @@ func (c *lossy) load(t *testing.T, from Position, timeout time.Duration, line in
 
 func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 	for seed := range uint64(10) {
-		c, bad := newLossy(t, seed, tally), []string{`{"bad":true}`, `{"n":`}[seed%2]
-		l, state, err := c.load(t, Position{}, time.Hour, 300, bad)
+		c, bad := newLossyCluster(t, seed, tally), []string{`{"bad":true}`, `{"n":`}[seed%2]
+		l, state, err := c.importRows(t, Position{}, time.Hour, 300, bad)
 		var stopped *Stopped
 		if !errors.As(err, &stopped) || stopped.Resume != (Position{Line: 300}) || l.Applied != 299 || state != "n,299" {
 			t.Fatalf("seed %d: %d rows, state %q, %v", seed, l.Applied, state, err)
 		}
-		if l, state, err = c.load(t, stopped.Resume, time.Hour, 0, ""); err != nil || l.Applied != 101 || state != "n,400" {
+		if l, state, err = c.importRows(t, stopped.Resume, time.Hour, 0, ""); err != nil || l.Applied != 101 || state != "n,400" {
 			t.Errorf("seed %d, resumed: %d rows, state %q, %v", seed, l.Applied, state, err)
 		}
 	}
@@ -126,9 +126,9 @@ func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 
 func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 	for seed := range uint64(6) {
-		c := newLossy(t, seed, tally)
+		c := newLossyCluster(t, seed, tally)
 		c.left = 200
-		_, _, err := c.load(t, Position{}, 50*time.Millisecond, 0, "")
+		_, _, err := c.importRows(t, Position{}, 50*time.Millisecond, 0, "")
 		var stopped *Stopped
 		if !errors.As(err, &stopped) {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -143,14 +143,14 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 			from.Line, from.Serial = 1, 1
 		}
 		c.left = -1
-		if _, state, err := c.load(t, from, time.Hour, 0, ""); err != nil || state != "n,400" {
+		if _, state, err := c.importRows(t, from, time.Hour, 0, ""); err != nil || state != "n,400" {
 			t.Errorf("seed %d, from %v: state %q, %v", seed, from, state, err)
 		}
 	}
 }
 
 func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
-	c := newLossy(t, 1, `local T = object "tally" function T.replicated:add(row) return true end`)
+	c := newLossyCluster(t, 1, `local T = object "tally" function T.replicated:add(row) return true end`)
 	var start Position
 	load := func(row string, n int, from Position) error {
 		rows, err := NewRows(strings.NewReader(strings.Repeat(row+"\n", n)), Options{})
@@ -186,11 +186,11 @@ function T.replicated:add(row)
   return self.n
 end`
 	for seed := range uint64(20) {
-		c := newLossy(t, seed, script)
+		c := newLossyCluster(t, seed, script)
 		c.onRefusal = RefusalStop
 		// For even seeds, every row is valid, but the object refuses all rows after the 250th.
 		if seed%2 == 0 {
-			l, state, err := c.load(t, Position{}, time.Hour, 0, "")
+			l, state, err := c.importRows(t, Position{}, time.Hour, 0, "")
 			stopped, _ := errors.AsType[*Stopped](err)
 			if !errors.Is(err, ErrRefused) || stopped.Resume != (Position{Line: 251}) || l.Applied != 250 || l.Refused.Count != 0 || !strings.HasPrefix(state, "n,250\n") {
 				t.Errorf("seed %d: %d rows, %d refused, state %q, %v", seed, l.Applied, l.Refused.Count, state, err)
@@ -199,7 +199,7 @@ end`
 		}
 		// For odd seeds, line 100 is refused. The later rows that were already in flight are still
 		// applied, as long as the object has room for them.
-		l, state, err := c.load(t, Position{}, time.Hour, 100, `{"skip":true}`)
+		l, state, err := c.importRows(t, Position{}, time.Hour, 100, `{"skip":true}`)
 		stopped, _ := errors.AsType[*Stopped](err)
 		if !errors.Is(err, ErrRefused) || stopped.Line != 100 || !strings.HasPrefix(state, fmt.Sprintf("n,%d\n", l.Applied)) ||
 			stopped.Resume != (Position{Line: l.Applied + l.Refused.Count + 1}) || l.Refused.Count > 0 && !strings.HasPrefix(l.Refused.Lines(1), "100") {
@@ -212,7 +212,7 @@ func TestLoadCountsEveryRefusal(t *testing.T) {
 	const script = `local T = object "tally"
 function T.replicated:add(row) return row.n % 2 == 0 and row.n ~= 4 end`
 	for seed := range uint64(10) {
-		l, _, err := newLossy(t, seed, script).load(t, Position{}, time.Hour, 0, "")
+		l, _, err := newLossyCluster(t, seed, script).importRows(t, Position{}, time.Hour, 0, "")
 		if got := l.Refused.Lines(3); err != nil || l.Applied != 400 || l.Refused.Count != 201 || got != "1, 3-5, 7, ..." {
 			t.Errorf("seed %d: %d rows, %d refused in lines %s, %v", seed, l.Applied, l.Refused.Count, got, err)
 		}

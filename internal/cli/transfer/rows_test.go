@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// read returns the arguments of each row as JSON, followed by the error that
+// readRows returns the arguments of each row as JSON, followed by the error that
 // stopped the reading.
-func read(file io.Reader, o Options) string {
+func readRows(file io.Reader, o Options) string {
 	var got []string
 	rows, err := NewRows(file, o)
 	for err == nil {
@@ -48,7 +48,7 @@ func TestSpreadsheetForms(t *testing.T) {
 		"files appended": "id,name\n007,NAME\n\ufeffid,name\n2,\n",
 	} {
 		file = strings.ReplaceAll(file, "NAME", `"Zoë, Ltd; ""Z"""`)
-		if got := read(strings.NewReader(file), Options{}); got != want {
+		if got := readRows(strings.NewReader(file), Options{}); got != want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -126,7 +126,7 @@ func TestRows(t *testing.T) {
 		{`{"a":1}`, Options{Key: "id"}, `! line 1: the row has no field "id"`},
 		{`[{"a":1}]`, Options{}, "! line 1: found an array"},
 	} {
-		got := read(strings.NewReader(c.file), c.o)
+		got := readRows(strings.NewReader(c.file), c.o)
 		if got != c.want && !(strings.Contains(c.want, "! ") && strings.HasPrefix(got, c.want)) {
 			t.Errorf("%q:\n got %s\nwant %s", c.file, got, c.want)
 		}
@@ -145,17 +145,17 @@ func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 		"name,2nd line\nann,x\n":                  "",
 	} {
 		var got string
-		rows := read(strings.NewReader(file), Options{Note: func(text string) { got += text }})
+		rows := readRows(strings.NewReader(file), Options{Note: func(text string) { got += text }})
 		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}
 }
 
-// endless is a reader that returns one line of infinite length.
-type endless struct{}
+// endlessReader is a reader that returns one line of infinite length.
+type endlessReader struct{}
 
-func (endless) Read(p []byte) (int, error) {
+func (endlessReader) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = 'x'
 	}
@@ -164,7 +164,7 @@ func (endless) Read(p []byte) (int, error) {
 
 func TestRowSizeIsBounded(t *testing.T) {
 	for _, start := range []string{"a,b\n1,\"", "{}\n{"} {
-		if got, want := read(io.MultiReader(strings.NewReader(start), endless{}), Options{}), fmt.Sprint("! line 2: ", errRowSize); !strings.Contains(got, want) {
+		if got, want := readRows(io.MultiReader(strings.NewReader(start), endlessReader{}), Options{}), fmt.Sprint("! line 2: ", errRowSize); !strings.Contains(got, want) {
 			t.Errorf("%q: %.200s", start, got)
 		}
 	}

@@ -16,15 +16,16 @@ import (
 // patience is how long a test waits before it gives up.
 const patience = 30 * time.Second
 
-// glass stands in for a terminal's display: it records everything that is written to the terminal.
-type glass struct {
+// fakeDisplay stands in for a terminal's display: it records everything that is written to the
+// terminal.
+type fakeDisplay struct {
 	mu   sync.Mutex
 	seen bytes.Buffer
 	more chan struct{}
 }
 
-func look(tty *os.File) *glass {
-	g := &glass{more: make(chan struct{}, 1)}
+func newFakeDisplay(tty *os.File) *fakeDisplay {
+	g := &fakeDisplay{more: make(chan struct{}, 1)}
 	go func() {
 		b := make([]byte, 4096)
 		for {
@@ -44,8 +45,8 @@ func look(tty *os.File) *glass {
 	return g
 }
 
-// sees waits until the output ends with the given text.
-func (g *glass) sees(t *testing.T, text string) {
+// awaitText waits until the output ends with the given text.
+func (g *fakeDisplay) awaitText(t *testing.T, text string) {
 	t.Helper()
 	late := time.After(patience)
 	for {
@@ -63,7 +64,7 @@ func (g *glass) sees(t *testing.T, text string) {
 	}
 }
 
-func open(t *testing.T) (person, terminal *os.File) {
+func openPTY(t *testing.T) (person, terminal *os.File) {
 	t.Helper()
 	person, terminal, err := pty.Open()
 	if err != nil {
@@ -73,8 +74,8 @@ func open(t *testing.T) (person, terminal *os.File) {
 	return person, terminal
 }
 
-// state returns a terminal's current settings, such as whether it echoes input.
-func state(t *testing.T, f *os.File) *term.State {
+// terminalSettings returns a terminal's current settings, such as whether it echoes input.
+func terminalSettings(t *testing.T, f *os.File) *term.State {
 	t.Helper()
 	s, err := term.GetState(int(f.Fd()))
 	if err != nil {
@@ -84,21 +85,21 @@ func state(t *testing.T, f *os.File) *term.State {
 }
 
 func TestScreen(t *testing.T) {
-	person, terminal := open(t)
-	before := state(t, terminal)
-	g := look(person)
+	person, terminal := openPTY(t)
+	before := terminalSettings(t, terminal)
+	g := newFakeDisplay(person)
 	s, err := OpenScreen(terminal, terminal)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.sees(t, enterScreen)
-	if reflect.DeepEqual(state(t, terminal), before) {
+	g.awaitText(t, enterScreen)
+	if reflect.DeepEqual(terminalSettings(t, terminal), before) {
 		t.Error("keys are not passed on one by one")
 	}
 	if err := s.Draw([]string{"one", "two"}); err != nil {
 		t.Fatal(err)
 	}
-	g.sees(t, "\x1b[Hone\x1b[K\r\ntwo\x1b[K\x1b[J")
+	g.awaitText(t, "\x1b[Hone\x1b[K\r\ntwo\x1b[K\x1b[J")
 	if err := pty.Setsize(person, &pty.Winsize{Rows: 7, Cols: 33}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,8 +119,8 @@ func TestScreen(t *testing.T) {
 	}
 	s.Close()
 	s.Close()
-	g.sees(t, leaveScreen)
-	if !reflect.DeepEqual(state(t, terminal), before) {
+	g.awaitText(t, leaveScreen)
+	if !reflect.DeepEqual(terminalSettings(t, terminal), before) {
 		t.Error("the terminal is not as it was")
 	}
 }
@@ -138,9 +139,9 @@ func TestScreenAfterPanic(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			person, terminal := open(t)
-			before := state(t, terminal)
-			g := look(person)
+			person, terminal := openPTY(t)
+			before := terminalSettings(t, terminal)
+			g := newFakeDisplay(person)
 			s, err := OpenScreen(terminal, terminal)
 			if err != nil {
 				t.Fatal(err)
@@ -153,8 +154,8 @@ func TestScreenAfterPanic(t *testing.T) {
 				}()
 				panics(s)
 			}()
-			g.sees(t, leaveScreen)
-			if !reflect.DeepEqual(state(t, terminal), before) {
+			g.awaitText(t, leaveScreen)
+			if !reflect.DeepEqual(terminalSettings(t, terminal), before) {
 				t.Error("the terminal is not as it was")
 			}
 		})

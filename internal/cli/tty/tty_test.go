@@ -48,17 +48,17 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// clock is a fake clock for a Bar.
-type clock struct{ now time.Time }
+// fakeClock is a fake clock for a Bar.
+type fakeClock struct{ now time.Time }
 
-func newTestBar(width int) (*Bar, *bytes.Buffer, *clock) {
+func newTestBar(width int) (*Bar, *bytes.Buffer, *fakeClock) {
 	var out bytes.Buffer
-	c := &clock{time.Unix(1000, 0)}
+	c := &fakeClock{time.Unix(1000, 0)}
 	return &Bar{out: &out, now: func() time.Time { return c.now }, width: func() int { return width }}, &out, c
 }
 
-// last returns the text that the progress bar's line shows after its final redraw.
-func last(out *bytes.Buffer) string {
+// lastDrawnLine returns the text that the progress bar's line shows after its final redraw.
+func lastDrawnLine(out *bytes.Buffer) string {
 	text := out.String()
 	return text[strings.LastIndex(text, "\x1b[K")+len("\x1b[K"):]
 }
@@ -66,7 +66,7 @@ func last(out *bytes.Buffer) string {
 func TestBar(t *testing.T) {
 	b, out, c := newTestBar(100)
 	b.Bytes("copy", 0, 10<<20)
-	if got, want := last(out), "copy  [------------------------]    0%  0 B of 10.0 MiB"; got != want {
+	if got, want := lastDrawnLine(out), "copy  [------------------------]    0%  0 B of 10.0 MiB"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	before := out.Len()
@@ -76,13 +76,13 @@ func TestBar(t *testing.T) {
 	}
 	c.now = c.now.Add(2 * time.Second)
 	b.Bytes("copy", 5<<20, 10<<20)
-	if got, want := last(out), "copy  [############------------]   50%  5.0 MiB of 10.0 MiB  2.5 MiB/s"; got != want {
+	if got, want := lastDrawnLine(out), "copy  [############------------]   50%  5.0 MiB of 10.0 MiB  2.5 MiB/s"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	// Progress beyond the total is shown as 100%, and is drawn without waiting for the next
 	// refresh.
 	b.Bytes("copy", 11<<20, 10<<20)
-	if got := last(out); !strings.Contains(got, "100%  10.0 MiB of 10.0 MiB") {
+	if got := lastDrawnLine(out); !strings.Contains(got, "100%  10.0 MiB of 10.0 MiB") {
 		t.Errorf("%q", got)
 	}
 	before = out.Len()
@@ -92,12 +92,12 @@ func TestBar(t *testing.T) {
 	}
 	// A change of task is also drawn without waiting for the next refresh.
 	b.Show("next", -1, "nobody knows how long")
-	if got := last(out); got != "next  nobody knows how long" {
+	if got := lastDrawnLine(out); got != "next  nobody knows how long" {
 		t.Errorf("%q", got)
 	}
 	b.Clear()
-	if last(out) != "" {
-		t.Errorf("%q is left", last(out))
+	if lastDrawnLine(out) != "" {
+		t.Errorf("%q is left", lastDrawnLine(out))
 	}
 }
 
@@ -107,8 +107,8 @@ func TestBarFitsTerminal(t *testing.T) {
 	for width := 1; width < 120; width++ {
 		b, out, _ := newTestBar(width)
 		b.Bytes("snapshot of the leader", 5<<40, 10<<40)
-		if n := len(last(out)); n >= width {
-			t.Fatalf("%d characters on %d columns: %q", n, width, last(out))
+		if n := len(lastDrawnLine(out)); n >= width {
+			t.Fatalf("%d characters on %d columns: %q", n, width, lastDrawnLine(out))
 		}
 	}
 }

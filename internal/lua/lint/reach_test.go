@@ -26,7 +26,7 @@ func TestUnavailableInModule(t *testing.T) {
 		{"function S.replicated:m() return m.other() end", clock, ""},
 		{method, "return {f = function() if os.time then return os.time() end end}", ""},
 	} {
-		got := texts(Warnings([]command.Script{
+		got := formatFindings(Warnings([]command.Script{
 			{Name: "s.lua", Source: "local m = require 'm'\nlocal S = object 's'\n" + c.use},
 			{Name: "m.lua", Source: c.module},
 			{Name: "n.lua", Source: clock},

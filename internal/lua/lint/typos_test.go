@@ -15,8 +15,8 @@ import (
 	library "github.com/syncsh/syncsh/scripts"
 )
 
-// spellings returns misspellings of a word, one for each kind of typo.
-func spellings(word string) []string {
+// misspellings returns misspellings of a word, one for each kind of typo.
+func misspellings(word string) []string {
 	n := len(word) / 2
 	return slices.DeleteFunc([]string{
 		word[:len(word)-1], word + "s", strings.ToUpper(word[:1]) + word[1:], word[:n] + "q" + word[n+1:],
@@ -30,15 +30,15 @@ var typos = []struct {
 	pattern  *regexp.Regexp
 	misspell func(string) []string
 }{
-	{regexp.MustCompile(`---@(\w+)`), spellings},
+	{regexp.MustCompile(`---@(\w+)`), misspellings},
 	{regexp.MustCompile(`(---@)`), func(string) []string { return []string{"--@", "-- @", "----@", "---"} }},
-	{regexp.MustCompile(`---@param (\w+)`), spellings},
-	{regexp.MustCompile(`---@(?:(?:param|field) \S+|return) (\w+)`), spellings},
-	{regexp.MustCompile(`object\(.*\b(strict) =`), spellings},
-	{regexp.MustCompile(`object\(.*\b(version) =`), spellings},
-	{regexp.MustCompile(`object\(.*\b(stepwise) =`), spellings},
-	{regexp.MustCompile(`function \w+:(init|migrate)\(`), spellings},
-	{regexp.MustCompile(`function \w+\.(replicated|query):`), spellings},
+	{regexp.MustCompile(`---@param (\w+)`), misspellings},
+	{regexp.MustCompile(`---@(?:(?:param|field) \S+|return) (\w+)`), misspellings},
+	{regexp.MustCompile(`object\(.*\b(strict) =`), misspellings},
+	{regexp.MustCompile(`object\(.*\b(version) =`), misspellings},
+	{regexp.MustCompile(`object\(.*\b(stepwise) =`), misspellings},
+	{regexp.MustCompile(`function \w+:(init|migrate)\(`), misspellings},
+	{regexp.MustCompile(`function \w+\.(replicated|query):`), misspellings},
 }
 
 // ofLocalMethod matches text that starts at an annotation of a local method. A local method is one
@@ -65,7 +65,7 @@ func TestTypos(t *testing.T) {
 			continue
 		}
 		as := func(source string) []command.Script { return []command.Script{{Name: "s.lua", Source: source}} }
-		if got := texts(slices.Concat(Check(as(source), known), Warnings(as(source)), Results(as(source)))) + loadError(t, as(source)); got != "" {
+		if got := formatFindings(slices.Concat(Check(as(source), known), Warnings(as(source)), Results(as(source)))) + loadError(t, as(source)); got != "" {
 			t.Errorf("%s: %s", file, got)
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-func texts(findings []luafsm.Finding) string {
+func formatFindings(findings []luafsm.Finding) string {
 	var lines []string
 	for _, f := range findings {
 		lines = append(lines, strings.TrimPrefix(f.String(), "s.lua:"))
@@ -22,7 +22,7 @@ func texts(findings []luafsm.Finding) string {
 func expectFindings(t *testing.T, find func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
 	t.Helper()
 	for source, want := range cases {
-		got := texts(find([]command.Script{{Name: "s.lua", Source: "local S = object('s', {" + options + "})\n" + source}}))
+		got := formatFindings(find([]command.Script{{Name: "s.lua", Source: "local S = object('s', {" + options + "})\n" + source}}))
 		if !strings.HasPrefix(got, want) || want == "" && got != "" || strings.Contains(got, "\n") {
 			t.Errorf("%s\n got %s\nwant %s", source, got, want)
 		}
@@ -109,7 +109,7 @@ func TestResults(t *testing.T) {
 }
 
 func TestBuiltinScriptsHaveNoWarnings(t *testing.T) {
-	if got := texts(append(Warnings(scripts.All()), Results(scripts.All())...)); got != "" {
+	if got := formatFindings(append(Warnings(scripts.All()), Results(scripts.All())...)); got != "" {
 		t.Error(got)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// plain returns a Dialect that uses gopher-lua's own tables.
-func plain() *Dialect {
+// plainDialect returns a Dialect that uses gopher-lua's own tables.
+func plainDialect() *Dialect {
 	fill := func(t *lua.LTable, l *lua.LState, items, layoutAt int) {
 		at := layoutAt + 1
 		for _, c := range l.Get(layoutAt).String() {
@@ -139,7 +139,7 @@ func TestCompile(t *testing.T) {
 		{"::l::\n::l::", "line 2: label 'l' already defined on line 1"},
 		{`local function f() return ... end`, "line 1: cannot use '...' outside a vararg function"},
 	} {
-		if got := run(t, c.src, plain()); got != c.want {
+		if got := run(t, c.src, plainDialect()); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.src, got, c.want)
 		}
 	}
@@ -154,7 +154,7 @@ func TestLongConstructor(t *testing.T) {
 		b.WriteString("7, k = 1, ")
 	}
 	b.WriteString("8, 9} return #t, t[30000], t[30001], t[30002], t.k")
-	if got := run(t, b.String(), plain()); got != "30002 7 8 9 1" {
+	if got := run(t, b.String(), plainDialect()); got != "30002 7 8 9 1" {
 		t.Error(got)
 	}
 }
@@ -174,7 +174,7 @@ func TestTooMuch(t *testing.T) {
 	for _, c := range []struct{ src, want string }{
 		{vars, "at most 200 at a time"}, {nested, "at most 200 at a time"}, {uses.String() + " end", "more than 60 variables of outer functions"},
 	} {
-		if got := run(t, c.src, plain()); !strings.Contains(got, c.want) || !strings.HasPrefix(got, "line ") {
+		if got := run(t, c.src, plainDialect()); !strings.Contains(got, c.want) || !strings.HasPrefix(got, "line ") {
 			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}

@@ -25,8 +25,8 @@ func shift(x *big.Float, n int) *big.Float {
 	return newBig().SetMantExp(x, n)
 }
 
-// small reports whether x is too small to affect a sum of y's magnitude.
-func small(x, y *big.Float) bool {
+// isNegligible reports whether x is too small to affect a sum of y's magnitude.
+func isNegligible(x, y *big.Float) bool {
 	return x.Sign() == 0 || y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits
 }
 
@@ -39,7 +39,7 @@ func atanSeries(x *big.Float, sign int) *big.Float {
 	for n := 3; ; n += 2 {
 		power = mul(power, square)
 		term := quo(power, bf(float64(n)))
-		if small(term, sum) {
+		if isNegligible(term, sum) {
 			return sum
 		}
 		sum = add(sum, term)
@@ -60,7 +60,7 @@ func bigExp(x *big.Float) *big.Float {
 	sum, term := bf(1), bf(1)
 	for n := 1; ; n++ {
 		term = quo(mul(term, r), bf(float64(n)))
-		if small(term, sum) {
+		if isNegligible(term, sum) {
 			break
 		}
 		sum = add(sum, term)
@@ -99,7 +99,7 @@ func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 		term := newBig().Set(sum)
 		for ; ; n += 2 {
 			term = quo(mul(term, square), bf(float64(n*(n+1))))
-			if small(term, sum) {
+			if isNegligible(term, sum) {
 				return sum
 			}
 			sum = add(sum, term)

@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// texts is an argument list for Format that consists of strings.
-type texts []string
+// stringArgs is an argument list for Format that consists of strings.
+type stringArgs []string
 
-func (a texts) String(i int) (string, error) {
+func (a stringArgs) String(i int) (string, error) {
 	if i > len(a) {
 		return "", errors.New("no value")
 	}
 	return a[i-1], nil
 }
 
-func (a texts) Number(i int) (float64, error) {
+func (a stringArgs) Number(i int) (float64, error) {
 	s, err := a.String(i)
 	f, ok := ParseNumber(s)
 	if err == nil && !ok {
@@ -34,18 +34,18 @@ func TestFormat(t *testing.T) {
 		args   Args
 		want   string
 	}{
-		{"plain", nil, "plain"}, {"", nil, ""}, {"100%%", nil, "100%"}, {"%d%%", numbers{5}, "5%"},
-		{"%d", numbers{3.99}, "3"}, {"%d", numbers{-3.99}, "-3"}, {"%i", numbers{7}, "7"}, {"%5d|%-5d|%05d", numbers{42, 42, 42}, "   42|42   |00042"}, {"%+d % d", numbers{1, 1}, "+1  1"}, {"%.3d", numbers{-5}, "-005"}, {"%06.3d", numbers{5}, "   005"}, {"%.0d", numbers{0}, ""},
-		{"%d", numbers{-two63}, "-9223372036854775808"}, {"%u", numbers{-1}, "18446744073709551615"}, {"%x", numbers{-1}, "ffffffffffffffff"}, {"%x %X %#x %#X", numbers{255, 255, 255, 255}, "ff FF 0xff 0XFF"}, {"%#x %#o", numbers{0, 0}, "0 0"}, {"%o %#o %#05o %#.3o %#.4o %#.0o", numbers{8, 8, 8, 8, 8, 0}, "10 010 00010 010 0010 0"}, {"%#06x", numbers{10}, "0x000a"}, {"%x", numbers{1 << 63}, "8000000000000000"},
-		{"%d", numbers{two63}, "error: number has no integer representation"}, {"%d", numbers{inf}, "error: number has no integer representation"}, {"%x", numbers{nan}, "error: number has no integer representation"}, {"%u", numbers{two64}, "error: number has no integer representation"}, {"%c", numbers{-inf}, "error: number has no integer representation"},
-		{"%c%c", numbers{72, 105}, "Hi"}, {"%c", numbers{0}, "\x00"}, {"%3c|%-3c|", numbers{65, 65}, "  A|A  |"}, {"%c", numbers{256 + 65}, "A"},
-		{"%f %.2f %.0f %#.0f", numbers{1.5, 2.675, 2.5, 3}, "1.500000 2.67 2 3."}, {"%e %.0e %#.0e %E", numbers{12345, 5, 5, 0.5}, "1.234500e+04 5e+00 5.e+00 5.000000E-01"}, {"%g %g %g %G %#g", numbers{1e20, 1e-5, 100000, 1e-10, 1}, "1e+20 1e-05 100000 1E-10 1.00000"}, {"%.14g", numbers{0.1}, "0.1"}, {"%.3g", numbers{1234}, "1.23e+03"}, {"%.0g", numbers{25}, "2e+01"},
-		{"%f %5.1f|%-8.2f|%08.2f", numbers{-0.5, 3.14159, 2.5, -2.5}, "-0.500000   3.1|2.50    |-0002.50"}, {"%f", numbers{math.Copysign(0, -1)}, "0.000000"}, {"%.0f", numbers{-0.3}, "-0"}, {"%.20f", numbers{0.1}, "0.10000000000000000555"},
-		{"%f %g %E %5f|%05f|%+f", numbers{inf, -inf, inf, inf, inf, inf}, "inf -inf INF   inf|  inf|+inf"}, {"%f %G %-5g|", numbers{nan, nan, nan}, "nan NAN nan  |"},
-		{"%s|%5s|%-5s|%.2s|%5.1s|", texts{"a", "ab", "ab", "abc", "xyz"}, "a|   ab|ab   |ab|    x|"}, {"%s", texts{"a\x00b"}, "a\x00b"}, {"%s", numbers{1.5}, "1.5"}, {"%d", texts{"0x10"}, "16"}, {"%d", texts{"x"}, "error: number expected"}, {"%s %s", texts{"a"}, "error: no value"},
-		{"%q", texts{"a\"b\\c\nd\re\x00f"}, "\"a\\\"b\\\\c\\\nd\\re\\000f\""}, {"%q", texts{""}, `""`}, {"%q", texts{"\xff\t"}, "\"\xff\t\""},
-		{"%", nil, "error: invalid option '%' to 'format'"}, {"%y", nil, "error: invalid option '%y' to 'format'"}, {"%p", nil, "error: invalid option '%p' to 'format'"}, {"%5%", nil, "error: invalid option '%%' to 'format'"}, {"%-+ #0-d", numbers{1}, "error: invalid format (repeated flags)"},
-		{"%100d", numbers{1}, "error: invalid format (width or precision too long)"}, {"%.100f", numbers{1}, "error: invalid format (width or precision too long)"}, {"%1000000d", numbers{1}, "error: invalid format (width or precision too long)"}, {"%99d", numbers{1}, strings.Repeat(" ", 98) + "1"},
+		{"plain", nil, "plain"}, {"", nil, ""}, {"100%%", nil, "100%"}, {"%d%%", numberArgs{5}, "5%"},
+		{"%d", numberArgs{3.99}, "3"}, {"%d", numberArgs{-3.99}, "-3"}, {"%i", numberArgs{7}, "7"}, {"%5d|%-5d|%05d", numberArgs{42, 42, 42}, "   42|42   |00042"}, {"%+d % d", numberArgs{1, 1}, "+1  1"}, {"%.3d", numberArgs{-5}, "-005"}, {"%06.3d", numberArgs{5}, "   005"}, {"%.0d", numberArgs{0}, ""},
+		{"%d", numberArgs{-two63}, "-9223372036854775808"}, {"%u", numberArgs{-1}, "18446744073709551615"}, {"%x", numberArgs{-1}, "ffffffffffffffff"}, {"%x %X %#x %#X", numberArgs{255, 255, 255, 255}, "ff FF 0xff 0XFF"}, {"%#x %#o", numberArgs{0, 0}, "0 0"}, {"%o %#o %#05o %#.3o %#.4o %#.0o", numberArgs{8, 8, 8, 8, 8, 0}, "10 010 00010 010 0010 0"}, {"%#06x", numberArgs{10}, "0x000a"}, {"%x", numberArgs{1 << 63}, "8000000000000000"},
+		{"%d", numberArgs{two63}, "error: number has no integer representation"}, {"%d", numberArgs{inf}, "error: number has no integer representation"}, {"%x", numberArgs{nan}, "error: number has no integer representation"}, {"%u", numberArgs{two64}, "error: number has no integer representation"}, {"%c", numberArgs{-inf}, "error: number has no integer representation"},
+		{"%c%c", numberArgs{72, 105}, "Hi"}, {"%c", numberArgs{0}, "\x00"}, {"%3c|%-3c|", numberArgs{65, 65}, "  A|A  |"}, {"%c", numberArgs{256 + 65}, "A"},
+		{"%f %.2f %.0f %#.0f", numberArgs{1.5, 2.675, 2.5, 3}, "1.500000 2.67 2 3."}, {"%e %.0e %#.0e %E", numberArgs{12345, 5, 5, 0.5}, "1.234500e+04 5e+00 5.e+00 5.000000E-01"}, {"%g %g %g %G %#g", numberArgs{1e20, 1e-5, 100000, 1e-10, 1}, "1e+20 1e-05 100000 1E-10 1.00000"}, {"%.14g", numberArgs{0.1}, "0.1"}, {"%.3g", numberArgs{1234}, "1.23e+03"}, {"%.0g", numberArgs{25}, "2e+01"},
+		{"%f %5.1f|%-8.2f|%08.2f", numberArgs{-0.5, 3.14159, 2.5, -2.5}, "-0.500000   3.1|2.50    |-0002.50"}, {"%f", numberArgs{math.Copysign(0, -1)}, "0.000000"}, {"%.0f", numberArgs{-0.3}, "-0"}, {"%.20f", numberArgs{0.1}, "0.10000000000000000555"},
+		{"%f %g %E %5f|%05f|%+f", numberArgs{inf, -inf, inf, inf, inf, inf}, "inf -inf INF   inf|  inf|+inf"}, {"%f %G %-5g|", numberArgs{nan, nan, nan}, "nan NAN nan  |"},
+		{"%s|%5s|%-5s|%.2s|%5.1s|", stringArgs{"a", "ab", "ab", "abc", "xyz"}, "a|   ab|ab   |ab|    x|"}, {"%s", stringArgs{"a\x00b"}, "a\x00b"}, {"%s", numberArgs{1.5}, "1.5"}, {"%d", stringArgs{"0x10"}, "16"}, {"%d", stringArgs{"x"}, "error: number expected"}, {"%s %s", stringArgs{"a"}, "error: no value"},
+		{"%q", stringArgs{"a\"b\\c\nd\re\x00f"}, "\"a\\\"b\\\\c\\\nd\\re\\000f\""}, {"%q", stringArgs{""}, `""`}, {"%q", stringArgs{"\xff\t"}, "\"\xff\t\""},
+		{"%", nil, "error: invalid option '%' to 'format'"}, {"%y", nil, "error: invalid option '%y' to 'format'"}, {"%p", nil, "error: invalid option '%p' to 'format'"}, {"%5%", nil, "error: invalid option '%%' to 'format'"}, {"%-+ #0-d", numberArgs{1}, "error: invalid format (repeated flags)"},
+		{"%100d", numberArgs{1}, "error: invalid format (width or precision too long)"}, {"%.100f", numberArgs{1}, "error: invalid format (width or precision too long)"}, {"%1000000d", numberArgs{1}, "error: invalid format (width or precision too long)"}, {"%99d", numberArgs{1}, strings.Repeat(" ", 98) + "1"},
 	} {
 		got, err := Format(&testMeter{}, c.format, c.args)
 		if err != nil {
@@ -55,11 +55,11 @@ func TestFormat(t *testing.T) {
 			t.Errorf("format(%q, %v) = %q, want %q", c.format, c.args, got, c.want)
 		}
 	}
-	if s, err := Format(&testMeter{}, "%.99f", numbers{-math.MaxFloat64}); err != nil || len(s) != 1+309+1+99 {
+	if s, err := Format(&testMeter{}, "%.99f", numberArgs{-math.MaxFloat64}); err != nil || len(s) != 1+309+1+99 {
 		t.Error("the longest number:", len(s), err)
 	}
 	m := &testMeter{maxBytes: 1000}
-	if _, err := Format(m, strings.Repeat("%99d", 20), make(numbers, 20)); err != errBudget {
+	if _, err := Format(m, strings.Repeat("%99d", 20), make(numberArgs, 20)); err != errBudget {
 		t.Error("a format beyond the budget:", err)
 	}
 }

@@ -11,17 +11,17 @@ import (
 // fuzzMeter returns a meter with a small budget for fuzz inputs.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
-// overrun fails the test if the meter has counted more steps than its budget allows. Steps are
+// checkNoOverrun fails the test if the meter has counted more steps than its budget allows. Steps are
 // charged in batches of meterBatch, so it tolerates an excess of two batches plus the given slack.
-func overrun(t *testing.T, m *testMeter, slack int) {
+func checkNoOverrun(t *testing.T, m *testMeter, slack int) {
 	t.Helper()
 	if m.steps > m.maxSteps+2*meterBatch+slack {
 		t.Errorf("%d steps of %d", m.steps, m.maxSteps)
 	}
 }
 
-// knownError fails the test unless err is a budget error or a script error.
-func knownError(t *testing.T, err error) {
+// checkKnownError fails the test unless err is a budget error or a script error.
+func checkKnownError(t *testing.T, err error) {
 	t.Helper()
 	var e Error
 	if err != nil && err != errBudget && !errors.As(err, &e) {
@@ -51,27 +51,27 @@ func FuzzPattern(f *testing.F) {
 		m := fuzzMeter()
 		match, ok, err := FindPattern(m, s, p, init)
 		inside(match, ok)
-		knownError(t, err)
-		overrun(t, m, slack)
+		checkKnownError(t, err)
+		checkNoOverrun(t, m, slack)
 		m = fuzzMeter()
 		match, ok, err = Find(m, s, p, init, false)
 		inside(match, ok)
-		knownError(t, err)
+		checkKnownError(t, err)
 
 		m = fuzzMeter()
 		out, n, err := Gsub(m, s, p, func(m Match) (string, bool, error) {
 			inside(m, true)
 			return s[m.Start:m.End], m.Start%2 == 0, nil
 		}, -1)
-		knownError(t, err)
-		overrun(t, m, slack)
+		checkKnownError(t, err)
+		checkNoOverrun(t, m, slack)
 		if err == nil && (out != s || n > len(s)+1) {
 			t.Errorf("gsub by the match itself gives %q, %d", out, n)
 		}
 		m = fuzzMeter()
 		for g, n := NewGmatch(s, p), 0; ; n++ {
 			match, ok, err := g.Next(m)
-			knownError(t, err)
+			checkKnownError(t, err)
 			inside(match, ok)
 			if !ok {
 				break
@@ -83,15 +83,15 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-// both is an argument list for Format in which any argument can be read as the number f or as the
-// string s.
-type both struct {
+// numberOrStringArgs is an argument list for Format in which any argument can be read as the number
+// f or as the string s.
+type numberOrStringArgs struct {
 	f float64
 	s string
 }
 
-func (b both) Number(int) (float64, error) { return b.f, nil }
-func (b both) String(int) (string, error)  { return b.s, nil }
+func (b numberOrStringArgs) Number(int) (float64, error) { return b.f, nil }
+func (b numberOrStringArgs) String(int) (string, error)  { return b.s, nil }
 
 func FuzzFormat(f *testing.F) {
 	for _, s := range []string{"%d %5.2s|%-+ #05.3x", "%q%c%u", "%.99f %99.99e", "%100d", "%", "%%", "%#g%#.0e%#o", "%.200f", "%-+ #0-d"} {
@@ -100,8 +100,8 @@ func FuzzFormat(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, format string, x float64, s string) {
 		m := fuzzMeter()
-		out, err := Format(m, format, both{x, s})
-		knownError(t, err)
+		out, err := Format(m, format, numberOrStringArgs{x, s})
+		checkKnownError(t, err)
 		// Format must charge for every byte of its result, unless the result is a suffix of the
 		// format string and so needs no allocation.
 		if err == nil && len(out) != m.bytes && !strings.HasSuffix(format, out) {
@@ -134,36 +134,38 @@ func FuzzParseNumber(f *testing.F) {
 	})
 }
 
-// writer turns parser events into canonical JSON.
-type writer struct {
+// jsonWriter turns parser events into canonical JSON.
+type jsonWriter struct {
 	b     []byte
 	after bool // whether the next value or key needs a comma before it
 }
 
-func (w *writer) put(b []byte, err error) error { w.b, w.after = b, true; return err }
-func (w *writer) sep() []byte {
+func (w *jsonWriter) put(b []byte, err error) error { w.b, w.after = b, true; return err }
+func (w *jsonWriter) sep() []byte {
 	if w.after {
 		w.b = append(w.b, ',')
 	}
 	return w.b
 }
-func (w *writer) Null() error            { return w.put(append(w.sep(), "null"...), nil) }
-func (w *writer) Number(f float64) error { return w.put(AppendJSONNumber(w.sep(), f)) }
-func (w *writer) String(s string) error  { return w.put(AppendJSONString(w.sep(), s)) }
-func (w *writer) End(array bool) error   { return w.put(append(w.b, bracket(array, "]", "}")...), nil) }
+func (w *jsonWriter) Null() error            { return w.put(append(w.sep(), "null"...), nil) }
+func (w *jsonWriter) Number(f float64) error { return w.put(AppendJSONNumber(w.sep(), f)) }
+func (w *jsonWriter) String(s string) error  { return w.put(AppendJSONString(w.sep(), s)) }
+func (w *jsonWriter) End(array bool) error {
+	return w.put(append(w.b, bracket(array, "]", "}")...), nil)
+}
 
-func (w *writer) Begin(array bool) error {
+func (w *jsonWriter) Begin(array bool) error {
 	w.b, w.after = append(w.sep(), bracket(array, "[", "{")...), false
 	return nil
 }
-func (w *writer) Bool(v bool) error {
+func (w *jsonWriter) Bool(v bool) error {
 	if v {
 		return w.put(append(w.sep(), "true"...), nil)
 	}
 	return w.put(append(w.sep(), "false"...), nil)
 }
 
-func (w *writer) Key(s string) error {
+func (w *jsonWriter) Key(s string) error {
 	b, err := AppendJSONString(w.sep(), s)
 	w.b, w.after = append(b, ':'), false
 	return err
@@ -175,17 +177,17 @@ func FuzzJSON(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		m := fuzzMeter()
-		w := &writer{}
+		w := &jsonWriter{}
 		err := ParseJSON(m, s, w)
-		knownError(t, err)
-		overrun(t, m, 0)
+		checkKnownError(t, err)
+		checkNoOverrun(t, m, 0)
 		if err != nil {
 			return
 		}
 		if !utf8.Valid(w.b) {
 			t.Errorf("%q gives invalid UTF-8", s)
 		}
-		again := &writer{}
+		again := &jsonWriter{}
 		if err := ParseJSON(&testMeter{}, string(w.b), again); err != nil || string(again.b) != string(w.b) {
 			t.Errorf("%q gives %q, which gives %q, %v", s, w.b, again.b, err)
 		}

@@ -39,7 +39,7 @@ func TestGolden(t *testing.T) {
 		sums[name] = fmt.Sprintf("%x", h.Sum(nil)[:16])
 	}
 	for _, c := range unary {
-		run(c.name, func(r *Rand, h goldenHash) { h.float(c.f(sample(r, c.lo, c.hi))) })
+		run(c.name, func(r *Rand, h goldenHash) { h.float(c.f(randomFloat(r, c.lo, c.hi))) })
 		run(c.name+" of any bits", func(r *Rand, h goldenHash) { h.float(c.f(math.Float64frombits(r.Uint64()))) })
 	}
 	bits := func(r *Rand) float64 { return math.Float64frombits(r.Uint64()) }
@@ -98,7 +98,7 @@ func TestGolden(t *testing.T) {
 		}
 		i, ok := Integer(x)
 		fmt.Fprint(h, i, ok, ClampInt(x))
-		s, err := Format(&testMeter{}, "%d %x %c %.3f %g", numbers{x, x, x, x, x})
+		s, err := Format(&testMeter{}, "%d %x %c %.3f %g", numberArgs{x, x, x, x, x})
 		fmt.Fprint(h, s, err)
 	})
 	compareGolden(t, "testdata/golden.txt", names, sums)

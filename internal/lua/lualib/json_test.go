@@ -112,7 +112,7 @@ func TestAppendJSON(t *testing.T) {
 	// Compare random numbers with encoding/json, which also formats them as ECMAScript does.
 	r := NewRand(12)
 	for range 5000 {
-		f := sample(&r, -math.MaxFloat64, math.MaxFloat64)
+		f := randomFloat(&r, -math.MaxFloat64, math.MaxFloat64)
 		want, _ := json.Marshal(f)
 		if got, _ := AppendJSONNumber([]byte("x"), f); f != 0 && string(got[1:]) != string(want) {
 			t.Fatalf("%v: %s, want %s", f, got[1:], want)

@@ -51,10 +51,10 @@ func bigCofactor(x *big.Float) *big.Float {
 	return newBig().Sqrt(y)
 }
 
-// sample returns a random number in [lo, hi]. Half of the samples have a uniformly distributed
+// randomFloat returns a random number in [lo, hi]. Half of the samples have a uniformly distributed
 // exponent, and a quarter are of moderate size. The rest are either uniformly distributed over the
 // range or close to 1.
-func sample(r *Rand, lo, hi float64) float64 {
+func randomFloat(r *Rand, lo, hi float64) float64 {
 	for {
 		var x float64
 		switch r.Int(0, 7) {
@@ -101,7 +101,7 @@ func TestMathError(t *testing.T) {
 			check(-x)
 		}
 		for range n {
-			check(sample(&r, c.lo, c.hi))
+			check(randomFloat(&r, c.lo, c.hi))
 		}
 		t.Logf("%s: %.5f ulp at %v", c.name, worst, at)
 		if worst > ulpMax {
@@ -118,13 +118,13 @@ func TestPowError(t *testing.T) {
 	r := NewRand(2)
 	worst := 0.0
 	for i := range n {
-		x := math.Abs(sample(&r, -math.MaxFloat64, math.MaxFloat64))
+		x := math.Abs(randomFloat(&r, -math.MaxFloat64, math.MaxFloat64))
 		y := (r.Float64() - 0.5) * 60
 		switch i % 4 {
 		case 1:
 			y = math.Floor(y)
 		case 2:
-			y = sample(&r, -1e300, 1e300)
+			y = randomFloat(&r, -1e300, 1e300)
 		case 3:
 			x = 1 + (r.Float64()-0.5)*0x1p-20
 			y *= 1e6
@@ -156,10 +156,10 @@ func TestAtan2Error(t *testing.T) {
 	r := NewRand(3)
 	worst := 0.0
 	for range n {
-		y := sample(&r, -math.MaxFloat64, math.MaxFloat64)
-		x := y * sample(&r, -1e6, 1e6)
+		y := randomFloat(&r, -math.MaxFloat64, math.MaxFloat64)
+		x := y * randomFloat(&r, -1e6, 1e6)
 		if r.Int(0, 3) == 0 {
-			x = sample(&r, -math.MaxFloat64, math.MaxFloat64)
+			x = randomFloat(&r, -math.MaxFloat64, math.MaxFloat64)
 		}
 		if x == 0 || math.IsInf(x, 0) {
 			continue
@@ -174,8 +174,8 @@ func TestAtan2Error(t *testing.T) {
 	t.Logf("atan2: %.5f ulp", worst)
 }
 
-// same compares two floats bitwise, treating all NaNs as equal.
-func same(a, b float64) bool {
+// sameFloat compares two floats bitwise, treating all NaNs as equal.
+func sameFloat(a, b float64) bool {
 	return math.Float64bits(Canonical(a)) == math.Float64bits(Canonical(b))
 }
 
@@ -189,7 +189,7 @@ func TestMathSpecials(t *testing.T) {
 	}
 	for _, c := range unary {
 		for _, x := range []float64{0, negZero, inf, -inf, nan} {
-			if got, want := c.f(x), oracle[c.name](x); !same(got, want) {
+			if got, want := c.f(x), oracle[c.name](x); !sameFloat(got, want) {
 				t.Errorf("%s(%v) = %v, want %v", c.name, x, got, want)
 			}
 		}
@@ -198,16 +198,16 @@ func TestMathSpecials(t *testing.T) {
 	for _, x := range values {
 		for _, y := range values {
 			got, want := Pow(x, y), math.Pow(x, y)
-			if !same(got, want) && math.Abs(got-want) > 1e-15*math.Abs(want) {
+			if !sameFloat(got, want) && math.Abs(got-want) > 1e-15*math.Abs(want) {
 				t.Errorf("%v ^ %v = %v, want %v", x, y, got, want)
 			}
 			got, want = Atan2(x, y), math.Atan2(x, y)
 			// Compare only magnitudes, because Go's Atan2 loses the sign of y when y/x is very
 			// small.
-			if !same(got, want) && math.Abs(math.Abs(got)-math.Abs(want)) > 1e-15 {
+			if !sameFloat(got, want) && math.Abs(math.Abs(got)-math.Abs(want)) > 1e-15 {
 				t.Errorf("atan2(%v, %v) = %v, want %v", x, y, got, want)
 			}
-			if got, want := Fmod(x, y), math.Mod(x, y); !same(got, want) {
+			if got, want := Fmod(x, y), math.Mod(x, y); !sameFloat(got, want) {
 				t.Errorf("fmod(%v, %v) = %v, want %v", x, y, got, want)
 			}
 		}
@@ -218,15 +218,15 @@ func TestExactMath(t *testing.T) {
 	r := NewRand(4)
 	for range 20000 {
 		x, y := math.Float64frombits(r.Uint64()), math.Float64frombits(r.Uint64())
-		if got, want := Fmod(x, y), math.Mod(x, y); !same(got, want) {
+		if got, want := Fmod(x, y), math.Mod(x, y); !sameFloat(got, want) {
 			t.Fatalf("fmod(%v, %v) = %v, want %v", x, y, got, want)
 		}
 		m, e := Frexp(x)
-		if wm, we := math.Frexp(x); !same(m, wm) || x-x == 0 && e != we {
+		if wm, we := math.Frexp(x); !sameFloat(m, wm) || x-x == 0 && e != we {
 			t.Fatalf("frexp(%v) = %v, %v", x, m, e)
 		}
 		n := r.Int(-2200, 2200)
-		if got, want := Ldexp(x, float64(n)), math.Ldexp(x, int(n)); !same(got, want) {
+		if got, want := Ldexp(x, float64(n)), math.Ldexp(x, int(n)); !sameFloat(got, want) {
 			t.Fatalf("ldexp(%v, %v) = %v, want %v", x, n, got, want)
 		}
 	}

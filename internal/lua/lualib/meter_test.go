@@ -32,17 +32,17 @@ func (m *testMeter) Bytes(n int) error {
 	return nil
 }
 
-// numbers is an argument list for Format that consists of numbers.
-type numbers []float64
+// numberArgs is an argument list for Format that consists of numbers.
+type numberArgs []float64
 
-func (a numbers) Number(i int) (float64, error) {
+func (a numberArgs) Number(i int) (float64, error) {
 	if i > len(a) {
 		return 0, errors.New("no value")
 	}
 	return a[i-1], nil
 }
 
-func (a numbers) String(i int) (string, error) {
+func (a numberArgs) String(i int) (string, error) {
 	f, err := a.Number(i)
 	return FormatNumber(f), err
 }

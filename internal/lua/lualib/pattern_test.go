@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// show formats a match like the results of string.find: the start, the end and the captures.
-func show(s string, m Match, ok bool, err error) string {
+// formatMatch formats a match like the results of string.find: the start, the end and the captures.
+func formatMatch(s string, m Match, ok bool, err error) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -56,7 +56,7 @@ func TestFind(t *testing.T) {
 		{"ab", "(a)?b", 1, "nil"}, {"a?b", "(a)?b", 1, "1 3 [a]"}, {"aXb", "a(.?)b", 1, "1 3 [X]"}, {"ab", "(a-)(b?)$", 1, "1 2 [a] [b]"},
 	} {
 		m, ok, err := Find(&testMeter{}, c.s, c.p, c.init, false)
-		if got := show(c.s, m, ok, err); got != c.want {
+		if got := formatMatch(c.s, m, ok, err); got != c.want {
 			t.Errorf("find(%q, %q, %d) = %s, want %s", c.s, c.p, c.init, got, c.want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestFind(t *testing.T) {
 		t.Error("match of a lone ):", err)
 	}
 	m, ok, err := Find(&testMeter{}, "a.b", ".", 1, true)
-	if got := show("a.b", m, ok, err); got != "2 2" {
+	if got := formatMatch("a.b", m, ok, err); got != "2 2" {
 		t.Error("plain find:", got)
 	}
 	if m, ok, err = Find(&testMeter{}, "abc", "b", 100, true); ok || err != nil {
@@ -118,7 +118,7 @@ func TestGmatch(t *testing.T) {
 			if !ok {
 				break
 			}
-			got = append(got, show(g.Subject(), m, ok, err))
+			got = append(got, formatMatch(g.Subject(), m, ok, err))
 		}
 		if s := strings.Join(got, "|"); s != c.want {
 			t.Errorf("gmatch(%q, %q): %s, want %s", c.s, c.p, s, c.want)

@@ -12,8 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite generated files")
 
-// split returns two float64 values whose sum approximates x to 106 bits.
-func split(x *big.Float) (hi, lo float64) {
+// splitFloat returns two float64 values whose sum approximates x to 106 bits.
+func splitFloat(x *big.Float) (hi, lo float64) {
 	hi, _ = x.Float64()
 	lo, _ = sub(x, bf(hi)).Float64()
 	return hi, lo
@@ -25,7 +25,7 @@ func TestTables(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString("package lualib\n\n// This file is written by go test -run TestTables -update.\n\n")
 	pair := func(x *big.Float) string {
-		hi, lo := split(x)
+		hi, lo := splitFloat(x)
 		return fmt.Sprintf("{%x, %x}", hi, lo)
 	}
 	b.WriteString("var (\n")

@@ -273,17 +273,17 @@ function X.kind:run(...) return all(self:values(...)) end`, "\n")}
 }
 
 func TestCases(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	installed := missingLua() == ""
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			p := caseProgram(c.lua)
-			if v := j.ours(p, c.want); v.differs() {
+			if v := j.runInSyncsh(p, c.want); v.differs() {
 				t.Errorf("\n%v", v)
 			}
-			if installed && j.real(p) != c.want {
-				t.Errorf("real Lua gives %s, not %s", j.real(p), c.want)
+			if installed && j.runInRealLua(p) != c.want {
+				t.Errorf("real Lua gives %s, not %s", j.runInRealLua(p), c.want)
 			}
 		})
 	}
@@ -293,8 +293,8 @@ func TestCases(t *testing.T) {
 			if got := j.client.run(p.Script(Plain)); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
-			if installed && j.real(p) != c.want {
-				t.Errorf("real Lua gives %s, not %s", j.real(p), c.want)
+			if installed && j.runInRealLua(p) != c.want {
+				t.Errorf("real Lua gives %s, not %s", j.runInRealLua(p), c.want)
 			}
 		})
 	}

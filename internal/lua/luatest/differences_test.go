@@ -29,7 +29,7 @@ func (w where) String() string {
 	return [...]string{"both", "methods", "client code"}[w]
 }
 
-func (d difference) in(place where) bool { return d.where == everywhere || d.where == place }
+func (d difference) appliesTo(place where) bool { return d.where == everywhere || d.where == place }
 
 var differences = []difference{
 	{

@@ -6,18 +6,18 @@ import (
 )
 
 // expression returns an expression of kind k, nested at most depth levels.
-func (w *writer) expression(k kind, depth int) string {
+func (w *generator) expression(k kind, depth int) string {
 	switch k {
 	case number:
 		return w.number(depth)
 	case text:
 		return w.text(depth)
 	}
-	return w.whatever(depth)
+	return w.anyValue(depth)
 }
 
-func (w *writer) number(depth int) string {
-	if v := w.some(number); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
+func (w *generator) number(depth int) string {
+	if v := w.randomVariable(number); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
 		return v
 	}
 	if depth <= 0 {
@@ -32,15 +32,15 @@ func (w *writer) number(depth int) string {
 	case 4:
 		return fmt.Sprintf("(%s %s %s)", n(), pick(w, "*", "/", "%"), pick(w, "2", "3", "8", "10"))
 	case 5:
-		return fmt.Sprintf("(%s - %s)", n(), w.negative())
+		return fmt.Sprintf("(%s - %s)", n(), w.negativeOperand())
 	case 6:
-		return fmt.Sprintf("(%s - %s)", w.negative(), pick(w, "1", "0.5"))
+		return fmt.Sprintf("(%s - %s)", w.negativeOperand(), pick(w, "1", "0.5"))
 	case 7:
 		return fmt.Sprintf("#%s", pick(w, "("+w.text(depth-1)+")", w.list(depth-1)))
 	case 8, 9:
 		return w.call(function, depth)
 	case 10:
-		return fmt.Sprintf("(%s and %s or %s)", w.whatever(depth-1), n(), n())
+		return fmt.Sprintf("(%s and %s or %s)", w.anyValue(depth-1), n(), n())
 	case 11:
 		return fmt.Sprintf("(%s or %s)", w.item(depth-1), n())
 	case 12:
@@ -57,26 +57,26 @@ func (w *writer) number(depth int) string {
 		}
 		return fmt.Sprintf("(%s ^ 2)", pick(w, "2", "3", "0.5"))
 	case 17:
-		return fmt.Sprintf("(function(p, ...) %sreturn %s end)(%s)", w.effect(), pick(w, "p", "p + 1", `p - select("#", ...)`), w.numberFirst(depth-1))
+		return fmt.Sprintf("(function(p, ...) %sreturn %s end)(%s)", w.sideEffect(), pick(w, "p", "p + 1", `p - select("#", ...)`), w.numberFirst(depth-1))
 	case 18:
 		return fmt.Sprintf("(select(2, %s))", w.call(method, depth))
 	}
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
 
-// negative returns a negated variable or the constant -2. A negated variable may be -0, so the
+// negativeOperand returns a negated variable or the constant -2. A negated variable may be -0, so the
 // caller must add something to the result. It never negates a constant 0, because Lua 5.1 could
 // then turn every constant 0 in the function into -0.
-func (w *writer) negative() string {
-	if v := w.some(number); v != "" {
+func (w *generator) negativeOperand() string {
+	if v := w.randomVariable(number); v != "" {
 		return "-" + v
 	}
 	return "-2"
 }
 
-// effect returns either "" or a statement that changes a numeric variable. Callers put it in the
+// sideEffect returns either "" or a statement that changes a numeric variable. Callers put it in the
 // body of a generated function, so that calling the function has a side effect.
-func (w *writer) effect() string {
+func (w *generator) sideEffect() string {
 	if w.chance(2) {
 		return ""
 	}
@@ -86,10 +86,10 @@ func (w *writer) effect() string {
 	return ""
 }
 
-func (w *writer) paren(depth int) string { return "(" + w.text(depth) + ")" }
+func (w *generator) paren(depth int) string { return "(" + w.text(depth) + ")" }
 
-func (w *writer) text(depth int) string {
-	if v := w.some(text); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
+func (w *generator) text(depth int) string {
+	if v := w.randomVariable(text); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
 		return v
 	}
 	if depth <= 0 {
@@ -104,7 +104,7 @@ func (w *writer) text(depth int) string {
 	case 4:
 		return fmt.Sprintf("tostring(%s)", pick(w, w.number(depth-1), w.condition(depth-1)))
 	case 5, 6:
-		return fmt.Sprintf("(%s and %s or %s)", w.whatever(depth-1), s(), s())
+		return fmt.Sprintf("(%s and %s or %s)", w.anyValue(depth-1), s(), s())
 	case 7:
 		return fmt.Sprintf("%s:sub(%s, %s)", w.paren(depth-1), pick(w, "1", "2", "-3"), pick(w, "-1", "3", "-2"))
 	case 8:
@@ -114,25 +114,25 @@ func (w *writer) text(depth int) string {
 	case 10:
 		return fmt.Sprintf("table.concat({%s, %s}, %s)", w.number(depth-1), s(), pick(w, `","`, `""`))
 	case 11:
-		return fmt.Sprintf("type(%s)", w.whatever(depth-1))
+		return fmt.Sprintf("type(%s)", w.anyValue(depth-1))
 	case 12:
-		return fmt.Sprintf("(%s:gsub(%s, function(c) %sreturn %s end))", w.paren(depth-1), pick(w, `"%a"`, `"[a-c]"`, `"%d+"`), w.effect(), pick(w, `c .. c`, `nil`, `"<" .. c .. ">"`, `c:upper()`))
+		return fmt.Sprintf("(%s:gsub(%s, function(c) %sreturn %s end))", w.paren(depth-1), pick(w, `"%a"`, `"[a-c]"`, `"%d+"`), w.sideEffect(), pick(w, `c .. c`, `nil`, `"<" .. c .. ">"`, `c:upper()`))
 	case 13:
-		return fmt.Sprintf("tostring(%s):sub(1, 5)", w.whatever(depth-1))
+		return fmt.Sprintf("tostring(%s):sub(1, 5)", w.anyValue(depth-1))
 	}
 	return "(" + w.call(method, depth) + ")"
 }
 
-// whatever returns a Lua expression that may evaluate to nil, a boolean, a number or a string. It
+// anyValue returns a Lua expression that may evaluate to nil, a boolean, a number or a string. It
 // puts comparisons and logical operators in every possible position.
-func (w *writer) whatever(depth int) string {
-	if v := w.some(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
+func (w *generator) anyValue(depth int) string {
+	if v := w.randomVariable(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
 		return v
 	}
 	if depth <= 0 {
 		return pick(w, "nil", "true", "false", "1", `"x"`, w.number(0), "self.owner", "state.map.c", "state.map.a")
 	}
-	x := func() string { return w.whatever(depth - 1) }
+	x := func() string { return w.anyValue(depth - 1) }
 	switch w.IntN(14) {
 	case 0, 1, 2:
 		return fmt.Sprintf("(%s and %s)", w.condition(depth-1), x())
@@ -159,17 +159,17 @@ func (w *writer) whatever(depth int) string {
 	return w.paren(depth-1) + ":sub(1, 4)"
 }
 
-// bare returns an expression like those of w.whatever, but without the enclosing parentheses.
-func (w *writer) bare(depth int) string {
-	e := w.whatever(depth)
-	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && closes(e) {
+// bareValue returns an expression like those of w.anyValue, but without the enclosing parentheses.
+func (w *generator) bareValue(depth int) string {
+	e := w.anyValue(depth)
+	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && isParenthesized(e) {
 		return e[1 : len(e)-1]
 	}
 	return e
 }
 
-// closes reports whether the parenthesis that opens e is closed by its last character.
-func closes(e string) bool {
+// isParenthesized reports whether the parenthesis that opens e is closed by its last character.
+func isParenthesized(e string) bool {
 	open := 0
 	for i, c := range e[:len(e)-1] {
 		switch c {
@@ -187,14 +187,14 @@ func closes(e string) bool {
 	return !strings.HasPrefix(e, "(...)")
 }
 
-func (w *writer) condition(depth int) string {
+func (w *generator) condition(depth int) string {
 	switch w.IntN(8) {
 	case 0, 1, 2:
 		return fmt.Sprintf("%s %s %s", w.number(depth), pick(w, "<", "<=", ">", ">=", "==", "~="), w.number(depth))
 	case 3:
 		return fmt.Sprintf("%s %s %s", w.text(depth), pick(w, "<", "<=", ">", "==", "~="), w.text(depth))
 	case 4, 5:
-		return fmt.Sprintf("%s %s %s", w.whatever(depth-1), pick(w, "==", "~="), w.whatever(depth-1))
+		return fmt.Sprintf("%s %s %s", w.anyValue(depth-1), pick(w, "==", "~="), w.anyValue(depth-1))
 	case 6:
 		return fmt.Sprintf("(%s) == (%s)", w.condition(max(depth-1, 0)), w.condition(max(depth-1, 0)))
 	}
@@ -202,23 +202,23 @@ func (w *writer) condition(depth int) string {
 }
 
 // item returns a Lua expression that reads a field or a list item, which may not exist.
-func (w *writer) item(depth int) string {
-	if v := w.some(list); v != "" && w.chance(2) {
+func (w *generator) item(depth int) string {
+	if v := w.randomVariable(list); v != "" && w.chance(2) {
 		return fmt.Sprintf("%s[%s]", v, w.index(v, depth))
 	}
-	if v := w.some(record); v != "" && w.chance(2) {
+	if v := w.randomVariable(record); v != "" && w.chance(2) {
 		return fmt.Sprintf("tonumber(%s%s)", v, pick(w, ".a", ".b", `["c"]`, `[(`+w.condition(depth)+`) and "a" or "b"]`))
 	}
 	return fmt.Sprintf("(%s)[%s]", w.list(depth), w.number(depth))
 }
 
 // index returns a number that is usually a valid index of the list v.
-func (w *writer) index(v string, depth int) string {
+func (w *generator) index(v string, depth int) string {
 	return pick(w, "1", "2", "#"+v, "1.0", w.number(depth), fmt.Sprintf("(%s and 1 or 2)", w.condition(max(depth-1, 0))))
 }
 
-func (w *writer) list(depth int) string {
-	if v := w.some(list); v != "" && w.chance(2) {
+func (w *generator) list(depth int) string {
+	if v := w.randomVariable(list); v != "" && w.chance(2) {
 		return v
 	}
 	d := max(depth-1, 0)
@@ -226,7 +226,7 @@ func (w *writer) list(depth int) string {
 	case 0:
 		return fmt.Sprintf("{(%s)}", w.number(d))
 	case 1:
-		return fmt.Sprintf("{%s, a = %s, (%s)}", w.number(d), w.whatever(d), w.number(d))
+		return fmt.Sprintf("{%s, a = %s, (%s)}", w.number(d), w.anyValue(d), w.number(d))
 	case 2:
 		return fmt.Sprintf("{%s, (%s)}", w.number(d), w.call(function, depth))
 	case 3:
@@ -238,25 +238,25 @@ func (w *writer) list(depth int) string {
 }
 
 // call returns a call to an existing function or a new one.
-func (w *writer) call(k kind, depth int) string {
+func (w *generator) call(k kind, depth int) string {
 	d := max(depth-1, 0)
 	if k == method {
-		if v := w.some(method); v != "" {
+		if v := w.randomVariable(method); v != "" {
 			return fmt.Sprintf("%s(%s, %s)", v, w.number(d), w.text(d))
 		}
 		return fmt.Sprintf("%s:gsub(%s, %s)", w.paren(d), pick(w, `"a"`, `"."`, `"%w"`), pick(w, `"-"`, `"%0%0"`))
 	}
-	if v := w.some(functions); v != "" && w.chance(3) {
+	if v := w.randomVariable(functions); v != "" && w.chance(3) {
 		return fmt.Sprintf("%s[%s](%s)", v, pick(w, "1", "#"+v), w.numberFirst(d))
 	}
-	if v := w.some(function); v != "" {
+	if v := w.randomVariable(function); v != "" {
 		return fmt.Sprintf("%s(%s)", v, w.numberFirst(d))
 	}
 	return fmt.Sprintf("math.max(%s, (%s))", w.number(d), w.number(d))
 }
 
 // numberFirst returns an argument list that starts with a number.
-func (w *writer) numberFirst(depth int) string {
+func (w *generator) numberFirst(depth int) string {
 	args := w.number(depth)
 	if w.chance(2) {
 		args += ", " + w.values(depth)
@@ -265,16 +265,16 @@ func (w *writer) numberFirst(depth int) string {
 }
 
 // values returns a list of expressions, the last of which may have multiple values.
-func (w *writer) values(depth int) string {
+func (w *generator) values(depth int) string {
 	var out []string
 	for range w.IntN(3) {
-		out = append(out, w.bare(depth))
+		out = append(out, w.bareValue(depth))
 	}
 	last := w.call(pick(w, function, method), depth)
 	if w.varargs && w.chance(3) {
 		last = "..."
 	} else if w.chance(3) {
-		last = w.bare(depth)
+		last = w.bareValue(depth)
 	}
 	return strings.Join(append(out, last), ", ")
 }

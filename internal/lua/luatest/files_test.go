@@ -30,14 +30,14 @@ func TestLuaFiles(t *testing.T) {
 	if err != nil {
 		t.Skipf("skipped: go does not say where gopher-lua is: %v", err)
 	}
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for _, name := range luaFiles {
 		source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), filepath.FromSlash(name)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := j.client.chunk("collectgarbage = function() end " + without(t, string(source), name, inClients)); strings.Contains(got, failed) {
+		if got := j.client.chunk("collectgarbage = function() end " + blankLines(t, string(source), name, inClients)); strings.Contains(got, failed) {
 			t.Errorf("%s in client code: %s", name, got)
 		}
 		if strings.Contains(name, "coroutine") {
@@ -45,7 +45,7 @@ func TestLuaFiles(t *testing.T) {
 		}
 		// The test runs the file inside a function, with the file's globals declared as locals,
 		// because methods can't assign globals.
-		source = []byte(without(t, string(source), name, inMethods))
+		source = []byte(blankLines(t, string(source), name, inMethods))
 		for place, method := range map[Place]string{Replicated: "replicated", Query: "query"} {
 			script := fmt.Sprintf("local X = object 'p' function X.%s:run(...) local function all(...) local %s do %s\nend end all(...) return 'passed' end",
 				method, strings.Join(globalsOf(string(source)), ", "), source)
@@ -56,13 +56,13 @@ func TestLuaFiles(t *testing.T) {
 	}
 }
 
-// without returns source, the text of the named file from Lua's test suite, with some lines blanked
-// out. Those are the lines that the list of known differences says to skip in the given
+// blankLines returns source, the text of the named file from Lua's test suite, with some lines
+// blanked out. Those are the lines that the list of known differences says to skip in the given
 // environment.
-func without(t *testing.T, source, name string, place where) string {
+func blankLines(t *testing.T, source, name string, place where) string {
 	lines := strings.Split(source, "\n")
 	for _, d := range differences {
-		if !d.in(place) {
+		if !d.appliesTo(place) {
 			continue
 		}
 		for _, part := range strings.Fields(d.lines[name]) {

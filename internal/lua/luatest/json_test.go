@@ -5,7 +5,7 @@ import "testing"
 // Methods and client code read and write the same JSON, so that a string built on one side can be
 // compared, hashed or parsed on the other.
 func TestJSONAgrees(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for e, want := range map[string]string{
 		`json.encode("\b\f\0") == [["\b\f\u0000"]]`:                                        `true`,
@@ -23,7 +23,7 @@ func TestJSONAgrees(t *testing.T) {
 		`json.decode("9007199254740993")`:                                                  `error`,
 		`json.decode("1 2")`:                                                               `error`,
 	} {
-		if v := j.ours(expressionProgram(e), want); v.differs() {
+		if v := j.runInSyncsh(expressionProgram(e), want); v.differs() {
 			t.Errorf("%s\n%v", e, v)
 		}
 	}
@@ -31,7 +31,7 @@ func TestJSONAgrees(t *testing.T) {
 
 // Client code still accepts the JSON that it accepted in earlier releases.
 func TestClientJSONAcceptsMore(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	const script = `print(json.decode('{"a":1,"a":2}').a, json.encode({[true] = 1}), #json.decode(("["):rep(101) .. ("]"):rep(101)))`
 	if got, want := j.client.chunk(script), "2\t{\"true\":1}\t1"; got != want {

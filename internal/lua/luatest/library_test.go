@@ -37,7 +37,7 @@ func TestLibrary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	lines := strings.Split(string(content), "\n")
 	for i, line := range lines {
@@ -47,19 +47,19 @@ func TestLibrary(t *testing.T) {
 		}
 		p := expressionProgram(e)
 		if *update {
-			want = j.real(p)
+			want = j.runInRealLua(p)
 			lines[i] = e + arrow + want
 		}
 		methods, clients := want, want
 		for _, d := range differences {
-			if other, ok := d.gives[e]; ok && d.in(inMethods) {
+			if other, ok := d.gives[e]; ok && d.appliesTo(inMethods) {
 				methods = other
 			}
-			if other, ok := d.gives[e]; ok && d.in(inClients) {
+			if other, ok := d.gives[e]; ok && d.appliesTo(inClients) {
 				clients = other
 			}
 		}
-		if v := j.ours(p, want); v.replicated != methods || v.query != methods || v.client != clients {
+		if v := j.runInSyncsh(p, want); v.replicated != methods || v.query != methods || v.client != clients {
 			t.Errorf("%s\n%vthe list of differences says %s, and %s in client code", e, v, methods, clients)
 		}
 	}

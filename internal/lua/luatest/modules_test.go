@@ -16,7 +16,7 @@ func withModules(e string) Program {
 
 // The built-in modules reproduce published test vectors, both in methods and in client code.
 func TestModules(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for e, want := range map[string]string{
 		// These test vectors come from FIPS 180-2, appendix B.
@@ -55,7 +55,7 @@ func TestModules(t *testing.T) {
 		`utf8.offset("Hä€", -1), #("€x"):match(utf8.charpattern)`:   `4, 3`,
 		`bit32.bnot(0), bit32.arshift(-8, 1), bit32.lrotate(1, -1)`: `4294967295, 4294967292, 2147483648`,
 	} {
-		if v := j.ours(withModules(e), want); v.differs() {
+		if v := j.runInSyncsh(withModules(e), want); v.differs() {
 			t.Errorf("%s\n%v", e, v)
 		}
 	}
@@ -79,7 +79,7 @@ end
 // The expected checksums come from those versions' interpreters. If an interpreter is installed,
 // the test runs it as well.
 func TestModulesAgainstLua(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for _, c := range []struct{ lua, calls, sum string }{
 		{"lua5.2", `for _, x in ipairs({0, 1, -1, 0x12345678, 0x80000000, 2 ^ 32 + 5, -2 ^ 40 - 3}) do
@@ -104,7 +104,7 @@ end`, "667082"},
 				t.Errorf("%s prints %s, %v; want %s", c.lua, got, err, c.sum)
 			}
 		}
-		if v := j.ours(withModules("(function() "+checksum+c.calls+" return sum end)()"), c.sum); v.differs() {
+		if v := j.runInSyncsh(withModules("(function() "+checksum+c.calls+" return sum end)()"), c.sum); v.differs() {
 			t.Errorf("like %s: %v", c.lua, v)
 		}
 	}

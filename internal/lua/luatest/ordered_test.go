@@ -79,15 +79,15 @@ function X.kind:run()
 end`
 
 func TestOrderedAccessMatchesModel(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
-	if v := j.ours(Program{Lines: strings.Split(orderedModel, "\n")}, "ok"); v.differs() {
+	if v := j.runInSyncsh(Program{Lines: strings.Split(orderedModel, "\n")}, "ok"); v.differs() {
 		t.Error(v)
 	}
 }
 
 func TestOrderedAccess(t *testing.T) {
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for e, want := range map[string]string{
 		`next({b = 1, a = 2, d = 3}, "c")`:                                        `"d", 3`,
@@ -109,7 +109,7 @@ func TestOrderedAccess(t *testing.T) {
 		`table.equal({a = 1}, setmetatable({b = 1}, {__index = {a = 1}}))`:        `false`,
 		`(function(a, b) a[1], b[1] = a, b return table.equal(a, b) end)({}, {})`: `error`,
 	} {
-		if v := j.ours(expressionProgram(e), want); v.differs() {
+		if v := j.runInSyncsh(expressionProgram(e), want); v.differs() {
 			t.Errorf("%s\n%v", e, v)
 		}
 	}

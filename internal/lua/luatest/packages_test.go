@@ -30,7 +30,7 @@ func TestPackages(t *testing.T) {
 	if missing := missingLua(); missing != "" {
 		t.Skipf("skipped: no %s (Debian: apt-get install lua5.1 lua5.2)", missing)
 	}
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	for _, p := range packages {
 		t.Run(p.file, func(t *testing.T) {
@@ -40,11 +40,11 @@ func TestPackages(t *testing.T) {
 			}
 			program := Program{Lines: strings.Split("local lib = (function(...)\n"+string(source)+"\nend)(...)\n"+
 				"local X = object \"p\"\nfunction X:init() end\nfunction X.kind:run()\n"+p.run+"\nend", "\n")}
-			want := j.real(program)
+			want := j.runInRealLua(program)
 			if strings.HasPrefix(want, failed) {
 				t.Fatalf("real Lua: %s", want)
 			}
-			if v := j.ours(program, want); v.differs() {
+			if v := j.runInSyncsh(program, want); v.differs() {
 				t.Errorf("\n%v", v)
 			}
 		})

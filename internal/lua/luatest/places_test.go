@@ -105,7 +105,7 @@ type clientCode struct {
 	runs int
 }
 
-func (c *clientCode) run(script string) string { return c.chunk(called(script, "print")) }
+func (c *clientCode) run(script string) string { return c.chunk(appendRunCall(script, "print")) }
 
 // chunk runs a chunk and returns what it prints.
 func (c *clientCode) chunk(source string) string {
@@ -129,9 +129,10 @@ func (c *clientCode) close() {
 	}
 }
 
-// called extends a script that was generated for the Plain environment. The added code calls the
-// object's "run" method, and passes the results to the Lua function named by the second parameter.
-func called(script, to string) string {
+// appendRunCall extends a script that was generated for the Plain environment. The added code calls
+// the object's "run" method, and passes the results to the Lua function named by the second
+// parameter.
+func appendRunCall(script, to string) string {
 	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
 }
 
@@ -168,7 +169,7 @@ func startLua(name string) (*realLua, error) {
 }
 
 func (l *realLua) run(script string) (string, error) {
-	script = called(script, "return ")
+	script = appendRunCall(script, "return ")
 	if _, err := fmt.Fprintf(l.in, "%d\n%s", len(script), script); err != nil {
 		return "", err
 	}

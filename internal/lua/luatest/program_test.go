@@ -74,7 +74,7 @@ const costMax = 300
 // definition is the prefix of a method definition.
 const definition = "function X.kind:"
 
-type writer struct {
+type generator struct {
 	*rand.Rand
 	lines   []string
 	indent  int
@@ -85,9 +85,9 @@ type writer struct {
 	*frame
 }
 
-// Write generates the program for a seed.
-func Write(seed uint64) Program {
-	w := &writer{Rand: rand.New(rand.NewPCG(seed, 0x10a)), frame: &frame{times: 1, gives: whatever}}
+// generateProgram generates the program for a seed.
+func generateProgram(seed uint64) Program {
+	w := &generator{Rand: rand.New(rand.NewPCG(seed, 0x10a)), frame: &frame{times: 1, gives: whatever}}
 	w.jumps = w.IntN(4) == 0
 	w.line(`local X = object "p"`)
 	w.line(`function X:init() self.owner, self.n, self.list, self.map = "ann", 4, {3, 1, 2}, {a = 1, b = "two"} end`)
@@ -116,18 +116,18 @@ func Write(seed uint64) Program {
 }
 
 // pick returns a random element of list.
-func pick[T any](w *writer, list ...T) T { return list[w.IntN(len(list))] }
+func pick[T any](w *generator, list ...T) T { return list[w.IntN(len(list))] }
 
-func (w *writer) chance(n int) bool { return w.IntN(n) == 0 }
+func (w *generator) chance(n int) bool { return w.IntN(n) == 0 }
 
-func (w *writer) line(format string, args ...any) {
+func (w *generator) line(format string, args ...any) {
 	w.lines = append(w.lines, strings.Repeat("  ", w.indent)+fmt.Sprintf(format, args...))
 	w.cost += w.times
 }
 
 // name returns a new name, or occasionally one that shadows an existing variable.
-func (w *writer) name() string {
-	if v := w.some(pick(w, number, text, whatever)); v != "" && w.chance(8) && !strings.Contains(v, ".") && !strings.HasPrefix(v, counter) {
+func (w *generator) name() string {
+	if v := w.randomVariable(pick(w, number, text, whatever)); v != "" && w.chance(8) && !strings.Contains(v, ".") && !strings.HasPrefix(v, counter) {
 		return v
 	}
 	w.fresh++
@@ -135,7 +135,7 @@ func (w *writer) name() string {
 }
 
 // candidates returns the variables of kind k that are in scope.
-func (w *writer) candidates(k kind) []variable {
+func (w *generator) candidates(k kind) []variable {
 	var found []variable
 	if w.leaf && (k == function || k == method || k == functions) {
 		return nil
@@ -154,8 +154,8 @@ func (w *writer) candidates(k kind) []variable {
 	return found
 }
 
-// some returns a random variable of kind k, or "" if there is none.
-func (w *writer) some(k kind) string {
+// randomVariable returns a random variable of kind k, or "" if there is none.
+func (w *generator) randomVariable(k kind) string {
 	if found := w.candidates(k); len(found) > 0 {
 		v := found[w.IntN(len(found))]
 		w.cost += v.cost * w.times
@@ -164,7 +164,7 @@ func (w *writer) some(k kind) string {
 	return ""
 }
 
-func (w *writer) declare(k kind, name string, cost int) string {
+func (w *generator) declare(k kind, name string, cost int) string {
 	w.vars = append(w.vars, variable{name, k, cost})
 	return name
 }

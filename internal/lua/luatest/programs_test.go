@@ -37,11 +37,11 @@ const keptFile = "testdata/programs.txt"
 // environment. It uses the results in testdata, or the installed Lua if SYNCSH_PROGRAMS is set.
 func TestPrograms(t *testing.T) {
 	if *update {
-		writeKept(t)
+		writeGolden(t)
 	}
 	n := fromEnv(t, envPrograms, 0)
 	if n == 0 {
-		compareKept(t)
+		compareGolden(t)
 		return
 	}
 	if missing := missingLua(); missing != "" {
@@ -54,15 +54,15 @@ func TestPrograms(t *testing.T) {
 	var done sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), n) {
 		done.Go(func() {
-			j := newJudge(t)
+			j := newComparer(t)
 			defer j.close()
 			for wrong.Load() < wrongMax {
 				i := int(next.Add(1)) - 1
 				if i >= n {
 					return
 				}
-				p := Write(uint64(first + i))
-				if v := j.judge(p); v.differs() {
+				p := generateProgram(uint64(first + i))
+				if v := j.compare(p); v.differs() {
 					wrong.Add(1)
 					t.Errorf("program %d\n%s", first+i, j.report(p, first+i))
 				}
@@ -98,42 +98,42 @@ func missingLua() string {
 	return ""
 }
 
-// judge runs programs in every environment.
-type judge struct {
+// comparer runs programs in every environment.
+type comparer struct {
 	t       *testing.T
 	lua     map[string]*realLua
 	machine *machine
 	client  clientCode
 }
 
-func newJudge(t *testing.T) *judge {
-	return &judge{t: t, lua: map[string]*realLua{}, machine: newMachine()}
+func newComparer(t *testing.T) *comparer {
+	return &comparer{t: t, lua: map[string]*realLua{}, machine: newMachine()}
 }
 
-func (j *judge) close() {
+func (j *comparer) close() {
 	for _, l := range j.lua {
 		l.close()
 	}
 	j.client.close()
 }
 
-// verdict is a program's result in each environment.
-type verdict struct{ lua, replicated, query, client string }
+// comparison is a program's result in each environment.
+type comparison struct{ lua, replicated, query, client string }
 
-func (v verdict) differs() bool {
+func (v comparison) differs() bool {
 	return v.replicated != v.lua || v.query != v.lua || v.client != v.lua
 }
 
-func (v verdict) String() string {
+func (v comparison) String() string {
 	return fmt.Sprintf("Lua        %s\nreplicated %s\nquery      %s\nclient     %s\n", v.lua, v.replicated, v.query, v.client)
 }
 
-func (j *judge) judge(p Program) verdict { return j.ours(p, j.real(p)) }
+func (j *comparer) compare(p Program) comparison { return j.runInSyncsh(p, j.runInRealLua(p)) }
 
-// ours runs p as a replicated call, as a query and as client code. It returns those results
+// runInSyncsh runs p as a replicated call, as a query and as client code. It returns those results
 // together with the given result of real Lua.
-func (j *judge) ours(p Program, lua string) verdict {
-	return verdict{lua, plain(j.machine.run(Replicated, p.Script(Replicated))), plain(j.machine.run(Query, p.Script(Query))), plain(j.client.run(p.Script(Plain)))}
+func (j *comparer) runInSyncsh(p Program, lua string) comparison {
+	return comparison{lua, normalizeResult(j.machine.run(Replicated, p.Script(Replicated))), normalizeResult(j.machine.run(Query, p.Script(Query))), normalizeResult(j.client.run(p.Script(Plain)))}
 }
 
 // Our error messages include a column and the name of the nil value, and Lua's messages don't.
@@ -143,12 +143,12 @@ var (
 	operand = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
 )
 
-func plain(result string) string {
+func normalizeResult(result string) string {
 	return operand.ReplaceAllString(column.ReplaceAllString(result, "$1"), "")
 }
 
-// real returns the result in Lua 5.1, or in 5.2 if the program uses goto.
-func (j *judge) real(p Program) string {
+// runInRealLua returns the result in Lua 5.1, or in 5.2 if the program uses goto.
+func (j *comparer) runInRealLua(p Program) string {
 	name := lua51
 	if p.Goto {
 		name = lua52
@@ -169,17 +169,17 @@ func (j *judge) real(p Program) string {
 }
 
 // report describes a mismatch, using the smallest program that still shows one.
-func (j *judge) report(p Program, seed int) string {
+func (j *comparer) report(p Program, seed int) string {
 	p.Lines = shrink(p.Lines, func(lines []string) bool {
 		q := Program{Lines: lines, Goto: p.Goto}
-		lua := j.real(q)
+		lua := j.runInRealLua(q)
 		if strings.HasPrefix(lua, failed) || strings.HasPrefix(lua, refused) {
 			return false
 		}
-		v := j.ours(q, lua)
+		v := j.runInSyncsh(q, lua)
 		return v.differs() && !strings.HasPrefix(v.replicated, refused) && !strings.Contains(v.replicated, "assignment to global")
 	})
-	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.judge(p), envPrograms, envSeed, seed)
+	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.compare(p), envPrograms, envSeed, seed)
 }
 
 // shrink removes statements, or the blocks around them, as long as the program still gives a wrong
@@ -223,41 +223,41 @@ var goesOn = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
 // sum returns a short hash of s. The file of expected results stores such hashes in place of each
 // program's source and of the end of a long result.
 
-func sum(s string) string {
+func shortHash(s string) string {
 	h := fnv.New32a()
 	h.Write([]byte(s))
 	return fmt.Sprintf("%08x", h.Sum32())
 }
 
-func brief(result string) string {
+func abbreviate(result string) string {
 	const most = 120
 	if result = strconv.Quote(result); len(result) > most {
-		return result[:most] + "... " + sum(result)
+		return result[:most] + "... " + shortHash(result)
 	}
 	return result
 }
 
-func keptLine(seed int, p Program, result string) string {
-	return fmt.Sprintf("%d %s %s", seed, sum(p.Script(Plain)), brief(result))
+func goldenLine(seed int, p Program, result string) string {
+	return fmt.Sprintf("%d %s %s", seed, shortHash(p.Script(Plain)), abbreviate(result))
 }
 
-func writeKept(t *testing.T) {
+func writeGolden(t *testing.T) {
 	if missing := missingLua(); missing != "" {
 		t.Fatalf("-update needs %s", missing)
 	}
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	var b strings.Builder
 	for seed := range keptPrograms {
-		p := Write(uint64(seed))
-		fmt.Fprintln(&b, keptLine(seed, p, j.real(p)))
+		p := generateProgram(uint64(seed))
+		fmt.Fprintln(&b, goldenLine(seed, p, j.runInRealLua(p)))
 	}
 	if err := os.WriteFile(keptFile, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func compareKept(t *testing.T) {
+func compareGolden(t *testing.T) {
 	kept, err := os.ReadFile(keptFile)
 	if err != nil {
 		t.Fatal(err)
@@ -266,18 +266,18 @@ func compareKept(t *testing.T) {
 	if len(lines) != keptPrograms {
 		t.Fatalf("%s has %d programs; write it with -update", keptFile, len(lines))
 	}
-	j := newJudge(t)
+	j := newComparer(t)
 	defer j.close()
 	wrong := 0
 	lines = lines[:effort.Pick(40, 150, keptPrograms)]
 	for seed, want := range lines {
-		p := Write(uint64(seed))
-		if head := fmt.Sprintf("%d %s ", seed, sum(p.Script(Plain))); !strings.HasPrefix(want, head) {
+		p := generateProgram(uint64(seed))
+		if head := fmt.Sprintf("%d %s ", seed, shortHash(p.Script(Plain))); !strings.HasPrefix(want, head) {
 			t.Fatalf("program %d is another one than in %s; write it with -update", seed, keptFile)
 		}
-		v := j.ours(p, "")
+		v := j.runInSyncsh(p, "")
 		for _, got := range []struct{ place, result string }{{"replicated", v.replicated}, {"query", v.query}, {"client", v.client}} {
-			if line := keptLine(seed, p, got.result); line != want {
+			if line := goldenLine(seed, p, got.result); line != want {
 				if wrong++; wrong <= wrongMax {
 					t.Errorf("program %d, %s:\n got %s\nLua: %s\nsee it with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", seed, got.place, line, want, envPrograms, envSeed, seed)
 				}

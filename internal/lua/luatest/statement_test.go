@@ -14,20 +14,20 @@ const (
 // block generates up to n statements, followed by code that prints the variables they declared. The
 // output exposes any variable that was changed by mistake. The optional callbacks in last generate
 // the end of the block.
-func (w *writer) block(n int, last ...func()) {
+func (w *generator) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
 		for range n {
 			w.statement()
 		}
-		w.show(outer)
+		w.printVariables(outer)
 		for _, f := range last {
 			f()
 		}
 	})
 }
 
-func (w *writer) scoped(body func()) {
+func (w *generator) scoped(body func()) {
 	outer := len(w.vars)
 	w.nesting++
 	w.indent++
@@ -37,9 +37,9 @@ func (w *writer) scoped(body func()) {
 	w.vars = w.vars[:outer]
 }
 
-// show generates code that prints the most recently declared variables in scope. It skips those in
-// w.vars[:first].
-func (w *writer) show(first int) {
+// printVariables generates code that prints the most recently declared variables in scope. It skips
+// those in w.vars[:first].
+func (w *generator) printVariables(first int) {
 	if !w.logs || w.times > showTimes {
 		return
 	}
@@ -54,7 +54,7 @@ func (w *writer) show(first int) {
 	}
 }
 
-func (w *writer) statement() {
+func (w *generator) statement() {
 	deep := w.nesting > depthMax || w.times > timesMax
 	switch n := w.IntN(32); {
 	case n < 4:
@@ -62,7 +62,7 @@ func (w *writer) statement() {
 	case n < 9 || deep:
 		w.assign()
 	case n < 11:
-		w.together()
+		w.multipleAssignment()
 	case n < 13:
 		w.store()
 	case n < 16:
@@ -74,7 +74,7 @@ func (w *writer) statement() {
 	case n < 25:
 		w.closures()
 	case n < 27:
-		w.protected()
+		w.protectedCall()
 	case n < 28:
 		w.line("do")
 		w.block(2)
@@ -84,13 +84,13 @@ func (w *writer) statement() {
 	case n < 30:
 		w.operators()
 	case n < 31:
-		w.leave()
+		w.exitStatement()
 	default:
 		w.recursion()
 	}
 }
 
-func (w *writer) local() {
+func (w *generator) local() {
 	switch w.IntN(7) {
 	case 0, 1:
 		k := pick(w, number, text)
@@ -98,13 +98,13 @@ func (w *writer) local() {
 		v := w.name()
 		w.line("local %s = %s", v, e)
 		w.declare(k, v, 0)
-		w.bound(k, v, e)
+		w.limitSize(k, v, e)
 	case 2:
-		e := w.bare(3)
+		e := w.bareValue(3)
 		w.line("local %s = %s", w.declare(whatever, w.name(), 0), e)
 	case 3:
 		e := w.list(2)
-		if w.some(list) == e {
+		if w.randomVariable(list) == e {
 			e = "{(" + w.number(1) + ")}"
 		}
 		w.line("local %s = %s", w.declare(list, w.name(), 0), e)
@@ -118,20 +118,20 @@ func (w *writer) local() {
 		w.declare(whatever, b, 0)
 	case 5:
 		a, b := w.name(), w.name()
-		w.line("local %s, %s = %s", a, b, pick(w, w.bare(1), w.bare(1)+", "+w.bare(1), w.values(1)))
+		w.line("local %s, %s = %s", a, b, pick(w, w.bareValue(1), w.bareValue(1)+", "+w.bareValue(1), w.values(1)))
 		w.declare(whatever, a, 0)
 		w.declare(whatever, b, 0)
 	case 6:
 		a := w.name()
-		e := w.whatever(1)
-		w.line("local %s = {a = %s, %s}", a, e, pick(w, "b = "+w.text(1), `["b"] = `+w.number(1), "c = "+w.whatever(1)+" and 1"))
+		e := w.anyValue(1)
+		w.line("local %s = {a = %s, %s}", a, e, pick(w, "b = "+w.text(1), `["b"] = `+w.number(1), "c = "+w.anyValue(1)+" and 1"))
 		w.declare(record, a, 0)
 	}
 }
 
-// bound generates code that keeps the variable v small after the expression e has been assigned to
-// it. Without that code, a number or a string could grow without limit in a loop.
-func (w *writer) bound(k kind, v, e string) {
+// limitSize generates code that keeps the variable v small after the expression e has been assigned
+// to it. Without that code, a number or a string could grow without limit in a loop.
+func (w *generator) limitSize(k kind, v, e string) {
 	switch {
 	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.times > 1:
 		w.line("if %s > 1e6 or %s < -1e6 then %s = %s %% 1009 end", v, v, v, v)
@@ -141,16 +141,16 @@ func (w *writer) bound(k kind, v, e string) {
 }
 
 // target returns an assignable variable, or "" if there is none.
-func (w *writer) target(k kind) string {
+func (w *generator) target(k kind) string {
 	for range 3 {
-		if v := w.some(k); !strings.HasPrefix(v, counter) {
+		if v := w.randomVariable(k); !strings.HasPrefix(v, counter) {
 			return v
 		}
 	}
 	return ""
 }
 
-func (w *writer) assign() {
+func (w *generator) assign() {
 	k := pick(w, number, text, whatever, whatever)
 	v := w.target(k)
 	if v == "" {
@@ -160,7 +160,7 @@ func (w *writer) assign() {
 	e := ""
 	switch {
 	case k == whatever:
-		e = w.bare(3)
+		e = w.bareValue(3)
 	case k == text && w.chance(2):
 		w.line("%s = %s", v, pick(w, v+` .. "!"`, `"<" .. `+v, v+" .. "+w.number(0)))
 		return
@@ -171,51 +171,51 @@ func (w *writer) assign() {
 		e = w.expression(k, 3)
 	}
 	w.line("%s = %s", v, e)
-	w.bound(k, v, e)
+	w.limitSize(k, v, e)
 }
 
-// together generates one statement that assigns several variables, fields and list items.
-func (w *writer) together() {
+// multipleAssignment generates one statement that assigns several variables, fields and list items.
+func (w *generator) multipleAssignment() {
 	k := pick(w, number, text, whatever)
 	a, b := w.target(k), w.target(k)
-	t := w.some(list)
+	t := w.randomVariable(list)
 	if a == "" || b == "" || t == "" {
 		w.local()
 		return
 	}
-	i := func() string { return fmt.Sprintf("math.floor(%s) %% #%s + 1", w.place(1), t) }
+	i := func() string { return fmt.Sprintf("math.floor(%s) %% #%s + 1", w.safeIndex(1), t) }
 	switch w.IntN(7) {
 	case 0:
 		w.line("%s, %s = %s, %s", a, b, b, a)
 	case 1:
 		w.line("%s, %s = %s, %s", a, b, w.expression(k, 0), a)
 	case 2:
-		w.line("%s[%s], %s[%s] = %s[1], %s", t, i(), t, i(), t, w.place(1))
+		w.line("%s[%s], %s[%s] = %s[1], %s", t, i(), t, i(), t, w.safeIndex(1))
 	case 3:
 		v := w.declare(number, w.name(), 0)
 		w.line("local %s = 1", v)
-		w.line("%s", pick(w, fmt.Sprintf("%s, %s[%s] = %s + 1, %s", v, t, v, v, w.place(1)), fmt.Sprintf("%s[%s], %s = %s, %s[%s]", t, v, v, w.place(1), t, v)))
-		w.bound(number, v, "(")
+		w.line("%s", pick(w, fmt.Sprintf("%s, %s[%s] = %s + 1, %s", v, t, v, v, w.safeIndex(1)), fmt.Sprintf("%s[%s], %s = %s, %s[%s]", t, v, v, w.safeIndex(1), t, v)))
+		w.limitSize(number, v, "(")
 	case 4:
 		if n, x := w.target(number), w.target(whatever); n != "" && x != "" && n != x {
 			w.line("%s, %s = %s", n, x, w.call(function, 1))
-			w.bound(number, n, "(")
+			w.limitSize(number, n, "(")
 		}
 	case 5:
 		if x := w.target(whatever); x != "" {
-			w.line("%s, %s = %s, %s", x, a, w.bare(2), a)
+			w.line("%s, %s = %s, %s", x, a, w.bareValue(2), a)
 		}
 	case 6:
-		r, x := w.some(record), w.target(whatever)
+		r, x := w.randomVariable(record), w.target(whatever)
 		if r != "" && x != "" {
-			w.line("%s.a, %s, %s.b = %s, %s.a, %s", r, x, r, x, r, w.bare(1))
+			w.line("%s.a, %s, %s.b = %s, %s.a, %s", r, x, r, x, r, w.bareValue(1))
 		}
 	}
 }
 
-// place returns an index into a list. The expression calls none of the program's functions, which
+// safeIndex returns an index into a list. The expression calls none of the program's functions, which
 // could shorten the list during the assignment and leave a gap.
-func (w *writer) place(depth int) string {
+func (w *generator) safeIndex(depth int) string {
 	leaf := w.leaf
 	w.leaf = true
 	defer func() { w.leaf = leaf }()
@@ -223,31 +223,31 @@ func (w *writer) place(depth int) string {
 }
 
 // store generates a write to a table.
-func (w *writer) store() {
-	t, r := w.some(list), w.some(record)
+func (w *generator) store() {
+	t, r := w.randomVariable(list), w.randomVariable(record)
 	if t == "" || r == "" {
 		w.local()
 		return
 	}
 	switch w.IntN(6) {
 	case 0:
-		w.line("%s[math.floor(%s) %% #%s + 1] = %s", t, w.place(1), t, w.place(2))
+		w.line("%s[math.floor(%s) %% #%s + 1] = %s", t, w.safeIndex(1), t, w.safeIndex(2))
 	case 1:
-		w.line("if #%s < 9 then %s[#%s + 1] = %s end", t, t, t, w.place(2))
+		w.line("if #%s < 9 then %s[#%s + 1] = %s end", t, t, t, w.safeIndex(2))
 	case 2:
 		w.line("if #%s < 9 then table.insert(%s, %s(%s)) end", t, t, pick(w, "", "1, "), w.number(2))
 	case 3:
 		w.line("if #%s > 2 then table.remove(%s%s) end", t, t, pick(w, "", ", 1"))
 	case 4, 5:
-		w.line("%s%s = %s", r, pick(w, ".a", ".b", `["c"]`), w.bare(2))
+		w.line("%s%s = %s", r, pick(w, ".a", ".b", `["c"]`), w.bareValue(2))
 	}
 }
 
-func (w *writer) branch() {
-	w.line("if %s then", w.bare(2))
+func (w *generator) branch() {
+	w.line("if %s then", w.bareValue(2))
 	w.block(1 + w.IntN(2))
 	if w.chance(3) {
-		w.line("elseif %s then", w.bare(2))
+		w.line("elseif %s then", w.bareValue(2))
 		w.block(1)
 	}
 	if w.chance(2) {
@@ -257,8 +257,8 @@ func (w *writer) branch() {
 	w.line("end")
 }
 
-// leave generates an exit from a loop, an iteration or the function.
-func (w *writer) leave() {
+// exitStatement generates an exit from a loop, an iteration or the function.
+func (w *generator) exitStatement() {
 	var ways []string
 	if w.inLoop {
 		ways = append(ways, "break")
@@ -273,7 +273,7 @@ func (w *writer) leave() {
 		w.assign()
 		return
 	}
-	w.line("if %s then", w.bare(1))
+	w.line("if %s then", w.bareValue(1))
 	w.scoped(func() {
 		if w.chance(3) {
 			w.assign()
@@ -290,7 +290,7 @@ func (w *writer) leave() {
 }
 
 // results returns the expressions for a function's or method's return statement.
-func (w *writer) results() string {
+func (w *generator) results() string {
 	if w.gives == method {
 		return w.text(1) + ", " + w.number(1)
 	}
@@ -299,7 +299,7 @@ func (w *writer) results() string {
 	}
 	out := w.number(1)
 	if w.chance(2) {
-		out += ", " + w.bare(1)
+		out += ", " + w.bareValue(1)
 	}
 	if w.varargs && w.chance(3) {
 		out += ", ..."
@@ -311,28 +311,28 @@ func (w *writer) results() string {
 // variables, or its loops might not end.
 const counter = "k"
 
-func (w *writer) fresher(prefix string) string {
+func (w *generator) freshName(prefix string) string {
 	w.fresh++
 	return fmt.Sprintf("%s%d", prefix, w.fresh)
 }
 
-func (w *writer) loop() {
+func (w *generator) loop() {
 	const rounds = 3
 	if w.jumps && w.chance(4) {
-		w.backwards(rounds)
+		w.gotoLoop(rounds)
 		return
 	}
 	done := ""
 	outer := *w.frame
 	if w.jumps && w.chance(3) {
-		done = w.fresher("done")
+		done = w.freshName("done")
 		w.labels = append(w.labels[:len(w.labels):len(w.labels)], done)
 	}
 	body := func(vars ...variable) {
 		next := ""
 		w.times, w.inLoop = w.times*rounds, true
 		if w.jumps && w.chance(2) {
-			next = w.fresher("next")
+			next = w.freshName("next")
 			w.labels = append(w.labels[:len(w.labels):len(w.labels)], next)
 		}
 		n := len(w.vars)
@@ -350,21 +350,21 @@ func (w *writer) loop() {
 		body(variable{v, number, 0})
 		w.line("end")
 	case 2:
-		k := w.fresher(counter)
+		k := w.freshName(counter)
 		w.line("local %s = 0", k)
-		w.line("while %s < %d and (%s) do", k, rounds, w.bare(2))
+		w.line("while %s < %d and (%s) do", k, rounds, w.bareValue(2))
 		w.line("  %s = %s + 1", k, k)
 		body(variable{k, number, 0})
 		w.line("end")
 	case 3, 4:
-		k := w.fresher(counter)
+		k := w.freshName(counter)
 		w.line("local %s = 0", k)
 		w.line("repeat")
 		w.scoped(func() {
 			w.line("%s = %s + 1", k, k)
 			w.line("local %s = %s", v, w.number(1))
 			w.declare(number, v, 0)
-			f := w.some(functions)
+			f := w.randomVariable(functions)
 			if f != "" {
 				w.line("if #%s < 9 then %s[#%s + 1] = function() %s = %s + 1 return %s end end", f, f, f, v, v, v)
 			}
@@ -383,7 +383,7 @@ func (w *writer) loop() {
 		}
 		w.line("end")
 	case 6:
-		c := w.fresher(counter)
+		c := w.freshName(counter)
 		w.line("local %s = 0", c)
 		w.line("for %s in function() %s = %s + 1 if %s < %d then return %s end end do", v, c, c, c, rounds, c)
 		body(variable{v, number, 0})
@@ -401,10 +401,10 @@ func (w *writer) loop() {
 	}
 }
 
-// backwards generates a loop with a backward goto.
-func (w *writer) backwards(rounds int) {
+// gotoLoop generates a loop with a backward goto.
+func (w *generator) gotoLoop(rounds int) {
 	outer := *w.frame
-	k, again, v := w.fresher(counter), w.fresher("again"), w.name()
+	k, again, v := w.freshName(counter), w.freshName("again"), w.name()
 	w.line("do")
 	w.scoped(func() {
 		w.line("local %s = 0", k)
@@ -427,10 +427,10 @@ func (w *writer) backwards(rounds int) {
 // function generates a Lua function's parameter list, its body and the closing "end". The strings
 // before and after are written on either side of that code. It returns the cost of calling the
 // function once.
-func (w *writer) function(before, after string, gives kind, leaf bool) int {
+func (w *generator) function(before, after string, gives kind, leaf bool) int {
 	outer := w.frame
 	w.frame = &frame{times: 1, gives: gives, leaf: outer.leaf || leaf, logs: outer.logs && gives != method, varargs: w.chance(2)}
-	p, q := w.fresher("p"), w.fresher("q")
+	p, q := w.freshName("p"), w.freshName("q")
 	params := p + ", " + q
 	vars := []variable{{p, number, 0}, {q, whatever, 0}}
 	if gives == method {
@@ -468,8 +468,8 @@ func (w *writer) function(before, after string, gives kind, leaf bool) int {
 	return cost
 }
 
-func (w *writer) closure() {
-	f := w.fresher("f")
+func (w *generator) closure() {
+	f := w.freshName("f")
 	var cost int
 	switch w.IntN(3) {
 	case 0:
@@ -481,18 +481,18 @@ func (w *writer) closure() {
 		cost = w.function(f+" = function", "", function, false)
 	}
 	w.declare(function, f, cost)
-	if n := w.some(number); w.logs && n != "" && cost*w.times < costMax {
+	if n := w.randomVariable(number); w.logs && n != "" && cost*w.times < costMax {
 		w.line("out(%s(%s), %s)", f, w.numberFirst(1), n)
 	}
 }
 
 // closures generates code that creates a table of functions, or appends a function to an existing
 // table. To rule out recursion, such a function never calls the program's other functions.
-func (w *writer) closures() {
-	fs := w.some(functions)
+func (w *generator) closures() {
+	fs := w.randomVariable(functions)
 	if fs == "" || w.chance(4) {
-		fs = w.fresher("fs")
-		w.line("local %s = {function(p, ...) %sreturn p, ... end}", fs, w.effect())
+		fs = w.freshName("fs")
+		w.line("local %s = {function(p, ...) %sreturn p, ... end}", fs, w.sideEffect())
 		w.declare(functions, fs, closureCost)
 		return
 	}
@@ -509,9 +509,9 @@ func (w *writer) closures() {
 // closureCost is the maximum cost of calling a function that is stored in a table.
 const closureCost = 30
 
-// protected generates a protected call, which usually catches an error.
-func (w *writer) protected() {
-	ok, e := w.name(), w.fresher("e")
+// protectedCall generates a protected call, which usually catches an error.
+func (w *generator) protectedCall() {
+	ok, e := w.name(), w.freshName("e")
 	outer := w.frame
 	with := pick(w, "pcall", "pcall", "xpcall")
 	w.line("local %s, %s = %s(function(...)", ok, e, with)
@@ -527,7 +527,7 @@ func (w *writer) protected() {
 		case 2, 3:
 			w.line("error(%s)", pick(w, `"bad"`, w.text(1), w.text(1)+", 1", w.text(1)+", 0", "{a = "+w.number(1)+"}", "12, 0", "true"))
 		case 4:
-			w.line("if %s then error(%s, 0) end", w.bare(1), w.text(1))
+			w.line("if %s then error(%s, 0) end", w.bareValue(1), w.text(1))
 			w.line("return %s", w.text(1))
 		}
 	})
@@ -535,7 +535,7 @@ func (w *writer) protected() {
 	w.frame = outer
 	w.cost += cost
 	if with == "xpcall" {
-		w.line("end, function(e) %sreturn e end)", w.effect())
+		w.line("end, function(e) %sreturn e end)", w.sideEffect())
 	} else {
 		w.line("end, %s)", w.values(1))
 	}
@@ -546,8 +546,8 @@ func (w *writer) protected() {
 }
 
 // object generates a table with a method.
-func (w *writer) object() {
-	o, m := w.fresher("o"), w.fresher("m")
+func (w *generator) object() {
+	o, m := w.freshName("o"), w.freshName("m")
 	w.line("local %s = {a = %s}", o, w.number(1))
 	w.declare(record, o, 0)
 	cost := w.function("function "+o+":"+m, "", method, false)
@@ -555,26 +555,26 @@ func (w *writer) object() {
 }
 
 // operators generates a table whose metatable defines operators.
-func (w *writer) operators() {
-	t, varargs := w.fresher("t"), w.varargs
+func (w *generator) operators() {
+	t, varargs := w.freshName("t"), w.varargs
 	w.varargs = false
 	w.line("local %s = setmetatable({a = 1}, {", t)
-	w.line("  __index = function(t, k) %sreturn k .. %s end,", w.effect(), w.text(0))
-	w.line("  __newindex = function(t, k, v) %srawset(t, k, v and %s) end,", w.effect(), w.number(0))
-	w.line("  __call = function(t, ...) %sreturn select('#', ...), ... end,", w.effect())
-	w.line("  __add = function(a, b) return %s end, __sub = function(a, b) return type(a) end, __unm = function(a) return %s end,", w.number(0), w.whatever(1))
+	w.line("  __index = function(t, k) %sreturn k .. %s end,", w.sideEffect(), w.text(0))
+	w.line("  __newindex = function(t, k, v) %srawset(t, k, v and %s) end,", w.sideEffect(), w.number(0))
+	w.line("  __call = function(t, ...) %sreturn select('#', ...), ... end,", w.sideEffect())
+	w.line("  __add = function(a, b) return %s end, __sub = function(a, b) return type(a) end, __unm = function(a) return %s end,", w.number(0), w.anyValue(1))
 	w.line("  __concat = function(a, b) return type(a) .. type(b) end, __eq = function() return true end,")
-	w.line("  __lt = function(a, b) return %s end, __le = function(a, b) return %s end,", w.bare(1), w.bare(1))
+	w.line("  __lt = function(a, b) return %s end, __le = function(a, b) return %s end,", w.bareValue(1), w.bareValue(1))
 	w.line("})")
 	w.varargs = varargs
-	w.line("%s.b = %s", t, w.bare(1))
+	w.line("%s.b = %s", t, w.bareValue(1))
 	if w.logs && w.times <= showTimes {
 		w.line("out(%s.b, %s.x, %s + 1, 1 - %s, -%s, %s .. 1, 2 .. %s, %s < %s, %s >= %s, %s(%s))", t, t, t, t, t, t, t, t, t, t, t, t, w.values(1))
 	}
 }
 
-func (w *writer) recursion() {
-	f, n, x := w.fresher("f"), w.fresher(counter), w.name()
+func (w *generator) recursion() {
+	f, n, x := w.freshName("f"), w.freshName(counter), w.name()
 	w.line("local function %s(%s, ...)", f, n)
 	w.line("  local %s = %s * 2", x, n)
 	w.line("  if %s < 1 then return 0, ... end", n)

@@ -142,8 +142,8 @@ var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/soc
 // operation.
 var ofFS = regexp.MustCompile(`^persist/(osfs(_[a-z]+)?|inspect_fs)\.go$`)
 
-// root returns the directory that contains go.mod.
-func root(t *testing.T) string {
+// moduleRoot returns the directory that contains go.mod.
+func moduleRoot(t *testing.T) string {
 	dir, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func (s source) imports() []string {
 
 func sources(t *testing.T) []source {
 	var list []source
-	dir := root(t)
+	dir := moduleRoot(t)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -229,16 +229,16 @@ func within(list []string, pkg string) bool {
 	})
 }
 
-// listed returns pkg or its nearest parent that has an entry in allowed.
-func listed(pkg string) string {
+// nearestListed returns pkg or its nearest parent that has an entry in allowed.
+func nearestListed(pkg string) string {
 	for pkg != "" && allowed[pkg] == nil {
 		pkg, _, _ = cutLast(pkg, "/")
 	}
 	return pkg
 }
 
-// forTests reports whether pkg is a package that only tests use, such as wiretest.
-func forTests(pkg string) bool {
+// isTestOnly reports whether pkg is a package that only tests use, such as wiretest.
+func isTestOnly(pkg string) bool {
 	return strings.HasSuffix(pkg, "test") || pkg == "internal/test/chromium" || pkg == "internal/test/effort"
 }
 
@@ -248,19 +248,19 @@ func checkImport(pkg, path string) string {
 		path += "/."
 	}
 	if ours, ok := strings.CutPrefix(path, module+"/"); ok {
-		line := listed(pkg)
+		line := nearestListed(pkg)
 		if line == "" {
 			return fmt.Sprintf("package %s has no line in the table of internal/test/arch", pkg)
 		}
-		if target := listed(ours); target != line && !slices.Contains(allowed[line], target) && !slices.Contains(allowed[line], "*") {
+		if target := nearestListed(ours); target != line && !slices.Contains(allowed[line], target) && !slices.Contains(allowed[line], "*") {
 			return fmt.Sprintf("%s must not import %s: imports point inward", pkg, ours)
 		}
-		if forTests(ours) && !forTests(pkg) {
+		if isTestOnly(ours) && !isTestOnly(pkg) {
 			return fmt.Sprintf("%s must not import %s: that is for tests", pkg, ours)
 		}
 		return ""
 	}
-	if slices.Contains(core, listed(pkg)) && !slices.Contains(inCore, path) && !slices.Contains(inCoreExcept[listed(pkg)], path) {
+	if slices.Contains(core, nearestListed(pkg)) && !slices.Contains(inCore, path) && !slices.Contains(inCoreExcept[nearestListed(pkg)], path) {
 		return fmt.Sprintf("%s must not import %s, which the table of internal/test/arch does not allow: the core decides and never acts", pkg, path)
 	}
 	if (path == "net" || path == "os" || strings.HasPrefix(path, "net/") && path != "net/netip") && !within(osAndNet, pkg) {
@@ -298,7 +298,7 @@ func TestTextIsGuarded(t *testing.T) {
 		if s.pkg != "cmd/syncsh" && s.pkg != "internal/cli/repl" {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(root(t), s.name))
+		text, err := os.ReadFile(filepath.Join(moduleRoot(t), s.name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -340,7 +340,7 @@ func TestGroupsPointInward(t *testing.T) {
 
 // TestPackagesAreListed checks that docs/ARCHITECTURE.md lists every package.
 func TestPackagesAreListed(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -360,7 +360,7 @@ func TestFaultsAreNotShipped(t *testing.T) {
 			continue
 		}
 		found = true
-		text, err := os.ReadFile(filepath.Join(root(t), filepath.FromSlash(s.name)))
+		text, err := os.ReadFile(filepath.Join(moduleRoot(t), filepath.FromSlash(s.name)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -375,18 +375,18 @@ func TestFaultsAreNotShipped(t *testing.T) {
 
 func TestCoreNeverActs(t *testing.T) {
 	for _, s := range sources(t) {
-		if !slices.Contains(core, listed(s.pkg)) {
+		if !slices.Contains(core, nearestListed(s.pkg)) {
 			continue
 		}
-		for _, wrong := range acts(s.fset, s.ast) {
+		for _, wrong := range forbiddenEffects(s.fset, s.ast) {
 			t.Errorf("%s:%s", s.name, wrong)
 		}
 	}
 }
 
-// acts returns the side effects in a file that are forbidden in core packages: go statements, clock
-// reads and print calls.
-func acts(fset *token.FileSet, file *ast.File) []string {
+// forbiddenEffects returns the side effects in a file that are forbidden in core packages: go
+// statements, clock reads and print calls.
+func forbiddenEffects(fset *token.FileSet, file *ast.File) []string {
 	var list []string
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -469,7 +469,7 @@ func TestChecksDetectViolations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := acts(fset, file); len(got) != want {
+		if got := forbiddenEffects(fset, file); len(got) != want {
 			t.Errorf("%s\ngot %q, want %d", src, got, want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func TestPackagesHaveComments(t *testing.T) {
 	documented := map[string]bool{}
 	for _, s := range sources(t) {
-		text, err := os.ReadFile(filepath.Join(root(t), s.name))
+		text, err := os.ReadFile(filepath.Join(moduleRoot(t), s.name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +35,7 @@ var (
 // TestDependenciesAreListed compares the table in docs/ARCHITECTURE.md with go.mod.
 func TestDependenciesAreListed(t *testing.T) {
 	matches := func(re *regexp.Regexp, file, after string) (all []string) {
-		b, err := os.ReadFile(filepath.Join(root(t), file))
+		b, err := os.ReadFile(filepath.Join(moduleRoot(t), file))
 		if err != nil {
 			t.Fatal(err)
 		}

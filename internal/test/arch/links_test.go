@@ -21,7 +21,7 @@ var (
 // TestLinks checks that every link in the Markdown files points to an existing file and heading. It
 // also checks that the files named in the docs exist, as do the docs named in the code.
 func TestLinks(t *testing.T) {
-	dir, pages := root(t), 0
+	dir, pages := moduleRoot(t), 0
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -85,7 +85,7 @@ func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wro
 
 // TestArchitectureNames checks that the functions named in docs/ARCHITECTURE.md exist.
 func TestArchitectureNames(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root(t), "docs/ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestArchitectureNames(t *testing.T) {
 	for _, m := range regexp.MustCompile("`([A-Za-z]*[a-z][A-Z][A-Za-z]*)`").FindAllStringSubmatch(string(page), -1) {
 		names[m[1]] = false
 	}
-	err = filepath.WalkDir(root(t), func(path string, _ fs.DirEntry, err error) error {
+	err = filepath.WalkDir(moduleRoot(t), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") {
 			return err
 		}

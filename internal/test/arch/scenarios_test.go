@@ -53,7 +53,7 @@ func scenarioProblems(page string, read func(string) ([]byte, error)) (problems 
 			problems = append(problems, "scenario "+number+" is shown by nothing")
 		}
 		for _, s := range shown {
-			if why := unshown(number, s[1], testName.FindAllString(s[2], -1), read); why != "" {
+			if why := checkScenarioCovered(number, s[1], testName.FindAllString(s[2], -1), read); why != "" {
 				problems = append(problems, fmt.Sprintf("scenario %s: %s", number, why))
 			}
 		}
@@ -66,9 +66,9 @@ func scenarioProblems(page string, read func(string) ([]byte, error)) (problems 
 	return problems
 }
 
-// unshown checks that a file cited in docs/EVIDENCE.md really covers the scenario with the given
-// number. It returns a description of what is missing, or "" if nothing is.
-func unshown(number, file string, tests []string, read func(string) ([]byte, error)) string {
+// checkScenarioCovered checks that a file cited in docs/EVIDENCE.md really covers the scenario with
+// the given number. It returns a description of what is missing, or "" if nothing is.
+func checkScenarioCovered(number, file string, tests []string, read func(string) ([]byte, error)) string {
 	path := file
 	if !strings.Contains(file, "/") {
 		path = "raft/testdata/" + file

@@ -107,12 +107,12 @@ func TestAlerts(t *testing.T) {
 	for _, class := range faultClasses() {
 		t.Run(class, func(t *testing.T) {
 			t.Parallel()
-			alertFires(t, class)
+			checkAlertFires(t, class)
 		})
 	}
 }
 
-func alertFires(t *testing.T, class string) {
+func checkAlertFires(t *testing.T, class string) {
 	p := newPrometheus(t, class)
 	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
 	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
@@ -149,7 +149,7 @@ type prometheus struct {
 // newPrometheus starts a cluster of three nodes, and clients that keep calling it.
 func newPrometheus(t *testing.T, class string) *prometheus {
 	ofNetwork := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, class) })
-	c := newClusterAt(t, site{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
+	c := newClusterAt(t, clusterConfig{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
 	c.deploy()
 	clients, pause := 1, 250*time.Millisecond
 	// Resetting a client's connection shows in the metrics only if it interrupts a call. Use more

@@ -28,8 +28,8 @@ const (
 	checkTimeout = 3 * time.Minute
 )
 
-// setup holds the settings of a run, which come from environment variables.
-type setup struct {
+// runConfig holds the settings of a run, which come from environment variables.
+type runConfig struct {
 	seed   uint64
 	length time.Duration
 	nodes  []int
@@ -38,11 +38,11 @@ type setup struct {
 	broken breakage
 }
 
-// settings reads CHAOS_SEED, CHAOS_DURATION, CHAOS_NODES, CHAOS_LEASES,
+// configFromEnv reads CHAOS_SEED, CHAOS_DURATION, CHAOS_NODES, CHAOS_LEASES,
 // CHAOS_WAN and CHAOS_BREAK.
-func settings(t *testing.T) setup {
+func configFromEnv(t *testing.T) runConfig {
 	t.Helper()
-	s := setup{seed: rand.Uint64N(1_000_000), length: shortLength, nodes: []int{3}, broken: breakage(os.Getenv("CHAOS_BREAK"))}
+	s := runConfig{seed: rand.Uint64N(1_000_000), length: shortLength, nodes: []int{3}, broken: breakage(os.Getenv("CHAOS_BREAK"))}
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {
 		if s.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -87,13 +87,13 @@ func settings(t *testing.T) setup {
 // TestChaos runs clients against clusters while injecting faults, and checks
 // the responses that they received.
 func TestChaos(t *testing.T) {
-	s := settings(t)
+	s := configFromEnv(t)
 	for _, n := range s.nodes {
-		t.Run(fmt.Sprintf("%d nodes", n), func(t *testing.T) { chaos(t, s, n) })
+		t.Run(fmt.Sprintf("%d nodes", n), func(t *testing.T) { runChaos(t, s, n) })
 	}
 }
 
-func chaos(t *testing.T, s setup, nodes int) {
+func runChaos(t *testing.T, s runConfig, nodes int) {
 	args, leases := []string{"--snapshot-entries", "300"}, 0
 	// Lease reads stay safe under the clock faults: those change only wall clocks, and leases use
 	// the host's monotonic clock.
@@ -102,7 +102,7 @@ func chaos(t *testing.T, s setup, nodes int) {
 	}
 	rerun := fmt.Sprintf("CHAOS_SEED=%d CHAOS_NODES=%d CHAOS_LEASES=%d CHAOS_DURATION=%v go test -count=1 -v -timeout 60m -run '^TestChaos$' ./internal/test/chaos",
 		s.seed, nodes, leases, s.length)
-	var where site
+	var where clusterConfig
 	if s.wan {
 		where.geography = geography{roundTrips: threeRegions, mbit: 20}
 		rerun = "CHAOS_WAN=1 " + rerun
@@ -129,7 +129,7 @@ func chaos(t *testing.T, s setup, nodes int) {
 	end := c.awaitEqual()
 	verdict := l.check()
 	m.check(s.length >= time.Minute)
-	t.Logf("\n%s", report(s, m, l, verdict, end))
+	t.Logf("\n%s", formatReport(s, m, l, verdict, end))
 }
 
 // check fails the test unless the run injected at least one fault from each lane (a group of
@@ -153,7 +153,7 @@ func (m *nemesis) check(long bool) {
 // guarantees.
 func (l *load) check() porcupine.CheckResult {
 	t := l.c.t
-	total, times := l.c.ledger()
+	total, times := l.c.readLedger()
 	for _, wrong := range slices.Concat(checkLedger(l.adds, total, times), checkGrants(l.grants), checkStale(l.stales, l.ops)) {
 		t.Error(wrong)
 	}
@@ -168,13 +168,13 @@ func (l *load) check() porcupine.CheckResult {
 	verdict, info := porcupine.CheckOperationsVerbose(registers, l.ops, checkTimeout)
 	if verdict != porcupine.Ok {
 		t.Errorf("the registers' history is not linearizable: porcupine says %s", verdict)
-		l.keep(info)
+		l.saveHistory(info)
 	}
 	return verdict
 }
 
-// keep saves a history that failed the check, for inspection.
-func (l *load) keep(info porcupine.LinearizationInfo) {
+// saveHistory saves a history that failed the check, for inspection.
+func (l *load) saveHistory(info porcupine.LinearizationInfo) {
 	t := l.c.t
 	dir, err := os.MkdirTemp("", "syncsh-chaos-failed-")
 	if err != nil {
@@ -199,8 +199,8 @@ func (l *load) keep(info porcupine.LinearizationInfo) {
 	t.Logf("the history: %s, history.txt and history.html", dir)
 }
 
-// ledger reads the state of the ledger object: its total, and how many times each id was added.
-func (c *cluster) ledger() (total int64, times map[string]int64) {
+// readLedger reads the state of the ledger object: its total, and how many times each id was added.
+func (c *cluster) readLedger() (total int64, times map[string]int64) {
 	c.t.Helper()
 	cl := c.dial(0, client.Config{Timeout: patience})
 	defer cl.Close()
@@ -218,8 +218,8 @@ func (c *cluster) ledger() (total int64, times map[string]int64) {
 	return state["total"].(int64), times
 }
 
-// report formats the results of a run as a table.
-func report(s setup, m *nemesis, l *load, verdict porcupine.CheckResult, end *client.Status) string {
+// formatReport formats the results of a run as a table.
+func formatReport(s runConfig, m *nemesis, l *load, verdict porcupine.CheckResult, end *client.Status) string {
 	var b strings.Builder
 	keys, unanswered := map[string]bool{}, 0
 	for _, op := range l.ops {
@@ -278,7 +278,7 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	do := func(cl *client.Client, in input) error {
 		w := &worker{load: l, cl: cl}
 		call := l.now()
-		out, err := w.ask(in)
+		out, err := w.sendRegisterOp(in)
 		if err == nil {
 			ops = append(ops, op(len(ops), call, l.now(), in, out))
 		}
@@ -289,7 +289,7 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	}
 	c.awaitEqual()
 	m := newNemesis(c)
-	undo := m.network(step{class: "isolate"}, away)
+	undo := m.injectNetworkFault(step{class: "isolate"}, away)
 	if err := do(near, input{kind: set, key: "k", value: "b"}); err != nil {
 		t.Fatal(err)
 	}

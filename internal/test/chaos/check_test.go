@@ -123,7 +123,7 @@ func checkStale(stales, ops []porcupine.Operation) []string {
 // (adds). The map "times" says how often the ledger received each call's id. An acknowledged id
 // must appear once, a refused one never, and one with an unknown outcome at most once. No other id
 // may appear.
-func checkLedger(adds []add, total int64, times map[string]int64) []string {
+func checkLedger(adds []ledgerAdd, total int64, times map[string]int64) []string {
 	var wrong []string
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
 	var acked, unknown, sum int64
@@ -249,7 +249,7 @@ func TestRegisterChecker(t *testing.T) {
 
 // TestLedgerChecker checks that every kind of error in a ledger is detected.
 func TestLedgerChecker(t *testing.T) {
-	adds := []add{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", kept, 0}}
+	adds := []ledgerAdd{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", kept, 0}}
 	for _, c := range []struct {
 		name  string
 		wrong int
@@ -269,7 +269,7 @@ func TestLedgerChecker(t *testing.T) {
 			t.Errorf("%s: %q, want %d findings", c.name, got, c.wrong)
 		}
 	}
-	if got := checkLedger([]add{{"a", happened, 1}, {"b", happened, 1}}, 2, map[string]int64{"a": 1, "b": 1}); len(got) != 1 {
+	if got := checkLedger([]ledgerAdd{{"a", happened, 1}, {"b", happened, 1}}, 2, map[string]int64{"a": 1, "b": 1}); len(got) != 1 {
 		t.Errorf("one total for two: %q", got)
 	}
 }
@@ -314,9 +314,9 @@ func TestReadChecker(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := &load{reads: map[client.Mode]int{}}
-			l.took(op(0, 100*ms, 105*ms, write("a"), output{}))
-			l.took(op(0, 200*ms, 205*ms, write("b"), output{value: "a"}))
-			l.took(op(1, c.at*ms, (c.at+1)*ms, input{kind: get, key: "k", mode: c.mode}, output{value: c.value}))
+			l.recordOperation(op(0, 100*ms, 105*ms, write("a"), output{}))
+			l.recordOperation(op(0, 200*ms, 205*ms, write("b"), output{value: "a"}))
+			l.recordOperation(op(1, c.at*ms, (c.at+1)*ms, input{kind: get, key: "k", mode: c.mode}, output{value: c.value}))
 			good := porcupine.CheckOperations(registers, l.ops) && len(checkStale(l.stales, l.ops)) == 0
 			if good != c.good || l.reads[c.mode] != 1 {
 				t.Errorf("taken for good: %v", good)

@@ -50,7 +50,7 @@ func (n *node) start() {
 		return
 	}
 	if err := n.Start(fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+uint64(n.Starts()))); err != nil {
-		n.cluster.problem("%v", err)
+		n.cluster.recordViolation("%v", err)
 	}
 }
 
@@ -70,8 +70,8 @@ func (n *node) command(line string, fatal bool) bool {
 	return n.Send(line)
 }
 
-// site describes the network and the options that a cluster runs with.
-type site struct {
+// clusterConfig describes the network and the options that a cluster runs with.
+type clusterConfig struct {
 	geography
 	key      bool
 	binaries map[int]string // paths of other syncsh binaries to run, by node index
@@ -84,7 +84,7 @@ type site struct {
 // cluster is a set of nodes that communicate through a simulated network (see links).
 type cluster struct {
 	t       testing.TB
-	site    site
+	site    clusterConfig
 	keyFile string
 	nodes   []*node
 	links   *links
@@ -115,10 +115,10 @@ func network() [3]byte {
 // each node's command line.
 func newCluster(t *testing.T, n int, seed uint64, extra ...string) *cluster {
 	t.Helper()
-	return newClusterAt(t, site{}, n, seed, extra...)
+	return newClusterAt(t, clusterConfig{}, n, seed, extra...)
 }
 
-func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cluster {
+func newClusterAt(t testing.TB, s clusterConfig, n int, seed uint64, extra ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, site: s, links: newLinks(s.geography)}
 	if s.key {
@@ -156,7 +156,7 @@ func newClusterAt(t testing.TB, s site, n int, seed uint64, extra ...string) *cl
 		})
 	}
 	c.links.run()
-	t.Cleanup(c.end)
+	t.Cleanup(c.stopAll)
 	for _, n := range c.nodes {
 		n.start()
 	}
@@ -171,8 +171,8 @@ func (c *cluster) withKey(args ...string) []string {
 	return append(args, "--key-file", c.keyFile)
 }
 
-// end stops all processes.
-func (c *cluster) end() {
+// stopAll stops all processes.
+func (c *cluster) stopAll() {
 	for _, n := range c.nodes {
 		n.Kill()
 		if err := n.Crash(); err != nil {
@@ -195,8 +195,8 @@ func (c *cluster) end() {
 	}
 }
 
-// problem records a violated guarantee. The test continues, and fails at its end.
-func (c *cluster) problem(format string, args ...any) {
+// recordViolation records a violated guarantee. The test continues, and fails at its end.
+func (c *cluster) recordViolation(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))

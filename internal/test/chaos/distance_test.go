@@ -68,8 +68,8 @@ func (l *links) path(k link) *path {
 	return l.paths[k]
 }
 
-// sent returns the total number of bytes that have been sent over TCP between the nodes.
-func (l *links) sent() (bytes int) {
+// bytesSent returns the total number of bytes that have been sent over TCP between the nodes.
+func (l *links) bytesSent() (bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, p := range l.paths {

@@ -23,9 +23,9 @@ const outside = -1
 // separate link.
 type link struct{ from, to int }
 
-// state is the condition of a link. The zero value forwards all traffic without
+// linkState is the condition of a link. The zero value forwards all traffic without
 // delay.
-type state struct {
+type linkState struct {
 	cut     bool
 	reject  bool          // on a cut link, close connections instead of holding their bytes
 	tcpOnly bool          // cut only TCP: UDP packets still pass, so gossip keeps working
@@ -33,8 +33,8 @@ type state struct {
 }
 
 // links is the simulated network between the nodes. Each node advertises the address of a proxy
-// (see the type front), which forwards TCP connections and UDP packets to the node's real address.
-// The kernel's socket tables show which node opened a connection.
+// (see the type nodeProxy), which forwards TCP connections and UDP packets to the node's real
+// address. The kernel's socket tables show which node opened a connection.
 //
 // A link that is cut drops UDP packets. TCP data is not dropped but held back until the link is
 // restored, as if the sender's kernel kept retransmitting. If one side closes a connection, the
@@ -45,16 +45,16 @@ type links struct {
 
 	mu      sync.Mutex
 	changed *sync.Cond
-	states  map[link]state
+	states  map[link]linkState
 	paths   map[link]*path
 	relays  map[*relay]bool
-	fronts  []*front
+	fronts  []*nodeProxy
 	closed  bool
 	running sync.WaitGroup
 }
 
-// front is the proxy in front of a node.
-type front struct {
+// nodeProxy is the proxy in front of a node.
+type nodeProxy struct {
 	node       int
 	addr, real netip.AddrPort
 	tcp        net.Listener
@@ -69,7 +69,7 @@ type relay struct {
 }
 
 func newLinks(g geography) *links {
-	l := &links{geography: g, paths: map[link]*path{}, states: map[link]state{}, relays: map[*relay]bool{}}
+	l := &links{geography: g, paths: map[link]*path{}, states: map[link]linkState{}, relays: map[*relay]bool{}}
 	l.changed = sync.NewCond(&l.mu)
 	return l
 }
@@ -85,7 +85,7 @@ func (l *links) add(addr, real netip.AddrPort) error {
 		tcp.Close()
 		return err
 	}
-	f := &front{node: len(l.fronts), addr: addr, real: real, tcp: tcp, udp: udp}
+	f := &nodeProxy{node: len(l.fronts), addr: addr, real: real, tcp: tcp, udp: udp}
 	l.fronts = append(l.fronts, f)
 	return nil
 }
@@ -94,7 +94,7 @@ func (l *links) add(addr, real netip.AddrPort) error {
 func (l *links) run() {
 	for _, f := range l.fronts {
 		l.running.Go(func() { l.accept(f) })
-		l.running.Go(func() { l.packets(f) })
+		l.running.Go(func() { l.forwardPackets(f) })
 	}
 }
 
@@ -103,7 +103,7 @@ func (l *links) close() {
 	l.mu.Lock()
 	l.closed = true
 	for r := range l.relays {
-		l.end(r)
+		l.closeRelay(r)
 	}
 	l.mu.Unlock()
 	for _, f := range l.fronts {
@@ -115,14 +115,14 @@ func (l *links) close() {
 
 // set changes the state of the given links. If the new state rejects connections, it also resets
 // the existing connections over those links.
-func (l *links) set(s state, of ...link) {
+func (l *links) set(s linkState, of ...link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, k := range of {
 		l.states[k] = s
 		for r := range l.relays {
 			if s.cut && s.reject && (link{r.from, r.to} == k || link{r.to, r.from} == k) {
-				l.end(r)
+				l.closeRelay(r)
 			}
 		}
 	}
@@ -135,15 +135,15 @@ func (l *links) resetClients(node int) (broken int) {
 	defer l.mu.Unlock()
 	for r := range l.relays {
 		if r.from == outside && r.to == node && rand.IntN(2) == 0 {
-			l.end(r)
+			l.closeRelay(r)
 			broken++
 		}
 	}
 	return broken
 }
 
-// end closes a forwarded connection. The caller must hold l.mu.
-func (l *links) end(r *relay) {
+// closeRelay closes a forwarded connection. The caller must hold l.mu.
+func (l *links) closeRelay(r *relay) {
 	if r.closed {
 		return
 	}
@@ -154,7 +154,7 @@ func (l *links) end(r *relay) {
 	l.changed.Broadcast()
 }
 
-func (l *links) accept(f *front) {
+func (l *links) accept(f *nodeProxy) {
 	for {
 		near, err := f.tcp.Accept()
 		if err != nil {
@@ -166,7 +166,7 @@ func (l *links) accept(f *front) {
 
 // relay forwards a TCP connection in both directions until one side closes it. The parameter "near"
 // is the connection that the proxy f has accepted.
-func (l *links) relay(f *front, near net.Conn) {
+func (l *links) relay(f *nodeProxy, near net.Conn) {
 	began := time.Now()
 	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)
 	// Simulate the round trip that the TCP handshake would take.
@@ -181,7 +181,7 @@ func (l *links) relay(f *front, near net.Conn) {
 	there, back := l.states[link{from, f.node}], l.states[link{f.node, from}]
 	l.relays[r] = true
 	if l.closed || there.cut && there.reject || back.cut && back.reject {
-		l.end(r)
+		l.closeRelay(r)
 	}
 	l.mu.Unlock()
 	l.running.Go(func() { l.pump(r, link{r.to, r.from}, far, near) })
@@ -198,22 +198,22 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	l.running.Go(func() { p.carry(src, segments) })
 	for s := range segments {
 		time.Sleep(time.Until(s.arrives))
-		if !l.pass(r, k) {
+		if !l.awaitOpen(r, k) {
 			// The connection is closed. Keep discarding its data, so that the goroutine running
 			// carry can finish.
 			continue
 		}
 		if _, err := dst.Write(s.data); err != nil || s.err != nil {
 			l.mu.Lock()
-			l.end(r)
+			l.closeRelay(r)
 			l.mu.Unlock()
 		}
 	}
 }
 
-// pass waits until link k lets data through. It returns false if the connection r is closed in the
-// meantime.
-func (l *links) pass(r *relay, k link) bool {
+// awaitOpen waits until link k lets data through. It returns false if the connection r is closed in
+// the meantime.
+func (l *links) awaitOpen(r *relay, k link) bool {
 	l.mu.Lock()
 	lag := l.states[k].lag
 	l.mu.Unlock()
@@ -228,9 +228,9 @@ func (l *links) pass(r *relay, k link) bool {
 	return !r.closed
 }
 
-// packets forwards a node's incoming gossip packets. The forwarded packets have the proxy's source
-// address, which is harmless because a node replies to the address given inside the packet.
-func (l *links) packets(f *front) {
+// forwardPackets forwards a node's incoming gossip packets. The forwarded packets have the proxy's
+// source address, which is harmless because a node replies to the address given inside the packet.
+func (l *links) forwardPackets(f *nodeProxy) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, from, err := f.udp.ReadFromUDPAddrPort(buf)

@@ -19,19 +19,19 @@ import (
 //go:embed testdata/ledger.lua
 var ledgerSource string
 
-// fate is the outcome of a call, as far as the client knows.
-type fate int
+// callOutcome is the outcome of a call, as far as the client knows.
+type callOutcome int
 
 const (
-	happened       fate = iota
-	refused             // the call had no effect
-	outcomeUnknown      // no response before the timeout
-	kept                // the call took effect, but its result was lost
+	happened       callOutcome = iota
+	refused                    // the call had no effect
+	outcomeUnknown             // no response before the timeout
+	kept                       // the call took effect, but its result was lost
 )
 
-// fateOf classifies a call's error. The result "wrong" is true if none of the injected faults could
-// have caused the error.
-func fateOf(err error) (f fate, wrong bool) {
+// classifyError classifies a call's error. The result "wrong" is true if none of the injected
+// faults could have caused the error.
+func classifyError(err error) (f callOutcome, wrong bool) {
 	switch client.CodeOf(err) {
 	case client.CodeOK:
 		return happened, false
@@ -80,10 +80,10 @@ const (
 	forgetWrites breakage = "unknown" // record writes with an unknown outcome as refused
 )
 
-// add records one call of ledger:add and its outcome.
-type add struct {
+// ledgerAdd records one call of ledger:add and its outcome.
+type ledgerAdd struct {
 	id    string
-	fate  fate
+	fate  callOutcome
 	total int64
 }
 
@@ -110,7 +110,7 @@ type load struct {
 	ops    []porcupine.Operation
 	stales []porcupine.Operation // stale reads of registers
 	reads  map[client.Mode]int   // number of successful reads
-	adds   []add
+	adds   []ledgerAdd
 	grants []grant
 	fates  [4]int
 	drawn  int // number of register calls started
@@ -146,7 +146,7 @@ func (c *cluster) startLoad(seed uint64, broken breakage) *load {
 		conf := client.Config{Timeout: callTimeout}
 		own, shared := c.dial(i, conf), c.dial(i+1, conf)
 		c.t.Cleanup(func() { own.Close(); shared.Close() })
-		for j, w := range []*worker{{cl: own, do: (*worker).register}, {cl: shared, do: (*worker).register}, {cl: shared, do: (*worker).note}, {cl: shared, do: (*worker).lock}} {
+		for j, w := range []*worker{{cl: own, do: (*worker).randomRegisterOp}, {cl: shared, do: (*worker).randomRegisterOp}, {cl: shared, do: (*worker).addToLedger}, {cl: shared, do: (*worker).acquireOrRelease}} {
 			id := 4*i + j
 			w.load, w.name, w.rng = l, fmt.Sprintf("w%d", id), rand.New(rand.NewPCG(seed, uint64(1000+id)))
 			w.client, w.seen = id, map[string]string{}
@@ -184,11 +184,12 @@ func (w *worker) run() {
 	}
 }
 
-// told classifies the outcome of a call from the error that the client received, and counts it.
-func (w *worker) told(what string, err error) fate {
-	f, wrong := fateOf(err)
+// recordOutcome classifies the outcome of a call from the error that the client received, and
+// counts it.
+func (w *worker) recordOutcome(what string, err error) callOutcome {
+	f, wrong := classifyError(err)
 	if wrong {
-		w.load.c.problem("%s: %s: %v", w.name, what, err)
+		w.load.c.recordViolation("%s: %s: %v", w.name, what, err)
 	}
 	w.load.mu.Lock()
 	w.load.fates[f]++
@@ -196,26 +197,26 @@ func (w *worker) told(what string, err error) fate {
 	return f
 }
 
-// key picks one of the keys in use at random.
-func (w *worker) key() string {
+// randomKey picks one of the keys in use at random.
+func (w *worker) randomKey() string {
 	w.load.mu.Lock()
 	defer w.load.mu.Unlock()
 	w.load.drawn++
 	return fmt.Sprintf("k%d", w.load.drawn/keyCalls*keysAtOnce+w.rng.IntN(keysAtOnce))
 }
 
-// register performs a random get, set or swap on a key. It never writes the same value twice.
-func (w *worker) register(i int) {
-	in := input{kind: get, key: w.key(), mode: readModes[w.rng.IntN(len(readModes))]}
+// randomRegisterOp performs a random get, set or swap on a key. It never writes the same value twice.
+func (w *worker) randomRegisterOp(i int) {
+	in := input{kind: get, key: w.randomKey(), mode: readModes[w.rng.IntN(len(readModes))]}
 	if draw := w.rng.IntN(10); draw < 3 {
 		in.kind, in.mode, in.value = set, 0, fmt.Sprintf("%s-%d", w.name, i)
 	} else if draw < 6 {
 		in.kind, in.mode, in.expected, in.value = swap, 0, w.seen[in.key], fmt.Sprintf("%s-%d", w.name, i)
 	}
 	op := porcupine.Operation{ClientId: w.client, Input: in, Call: w.load.now()}
-	out, err := w.ask(in)
+	out, err := w.sendRegisterOp(in)
 	op.Return = w.load.now()
-	f := w.told(in.String(), err)
+	f := w.recordOutcome(in.String(), err)
 	switch {
 	case f == refused, f == outcomeUnknown && in.kind == get, f == outcomeUnknown && w.load.broken == forgetWrites:
 		return
@@ -230,13 +231,13 @@ func (w *worker) register(i int) {
 		w.seen[in.key] = out.value
 	}
 	op.Output = out
-	w.load.took(op)
+	w.load.recordOperation(op)
 }
 
-// took records a completed operation for the checker. A bounded read may return an older state, so
-// its start time is moved back by the staleness bound. Stale reads may be of any age and are
-// recorded separately.
-func (l *load) took(op porcupine.Operation) {
+// recordOperation records a completed operation for the checker. A bounded read may return an older
+// state, so its start time is moved back by the staleness bound. Stale reads may be of any age and
+// are recorded separately.
+func (l *load) recordOperation(op porcupine.Operation) {
 	mode := op.Input.(input).mode
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -253,9 +254,9 @@ func (l *load) took(op porcupine.Operation) {
 	l.ops = append(l.ops, op)
 }
 
-// ask sends the cluster one operation on a register (a key of the kv object), and returns the
-// result.
-func (w *worker) ask(in input) (output, error) {
+// sendRegisterOp sends the cluster one operation on a register (a key of the kv object), and
+// returns the result.
+func (w *worker) sendRegisterOp(in input) (output, error) {
 	ctx := context.Background()
 	switch in.kind {
 	case get:
@@ -269,21 +270,21 @@ func (w *worker) ask(in input) (output, error) {
 			// value.
 			err = nil
 		}
-		return output{value: nth(v, 0)}, err
+		return output{value: stringAt(v, 0)}, err
 	case set:
 		v, err := w.cl.Call(ctx, "kv", "set", in.key, in.value)
-		return output{value: nth(v, 0)}, err
+		return output{value: stringAt(v, 0)}, err
 	}
 	var expected any
 	if in.expected != "" {
 		expected = in.expected
 	}
 	v, err := w.cl.Call(ctx, "kv", "swap", in.key, expected, in.value)
-	return output{swapped: len(v) > 0 && v[0] == true, value: nth(v, 1)}, err
+	return output{swapped: len(v) > 0 && v[0] == true, value: stringAt(v, 1)}, err
 }
 
-// nth returns the result at position i as a string, or "" if it is nil.
-func nth(v []any, i int) string {
+// stringAt returns the result at position i as a string, or "" if it is nil.
+func stringAt(v []any, i int) string {
 	if i >= len(v) {
 		return ""
 	}
@@ -291,14 +292,14 @@ func nth(v []any, i int) string {
 	return s
 }
 
-// note adds a unique id to the ledger object, which counts how many times each id was added.
-func (w *worker) note(i int) {
-	a := add{id: fmt.Sprintf("%s-%d", w.name, i)}
+// addToLedger adds a unique id to the ledger object, which counts how many times each id was added.
+func (w *worker) addToLedger(i int) {
+	a := ledgerAdd{id: fmt.Sprintf("%s-%d", w.name, i)}
 	v, err := w.cl.Call(context.Background(), "ledger", "add", a.id)
-	if a.fate = w.told("ledger:add", err); a.fate == happened {
+	if a.fate = w.recordOutcome("ledger:add", err); a.fate == happened {
 		a.total, _ = v[0].(int64)
 		if v[1] != int64(1) {
-			w.load.c.problem("%s: ledger:add(%q) happened %v times", w.name, a.id, v[1])
+			w.load.c.recordViolation("%s: ledger:add(%q) happened %v times", w.name, a.id, v[1])
 		}
 	}
 	w.load.mu.Lock()
@@ -306,18 +307,18 @@ func (w *worker) note(i int) {
 	w.load.mu.Unlock()
 }
 
-// lock acquires or releases a lock.
-func (w *worker) lock(i int) {
+// acquireOrRelease acquires or releases a lock.
+func (w *worker) acquireOrRelease(i int) {
 	name := fmt.Sprintf("l%d", w.rng.IntN(2))
 	if i%2 == 1 {
 		_, err := w.cl.Call(context.Background(), "lock", "release", name, w.name)
-		w.told("lock:release", err)
+		w.recordOutcome("lock:release", err)
 		return
 	}
 	g := grant{name: name, owner: w.name, call: w.load.now()}
 	v, err := w.cl.Call(context.Background(), "lock", "try_acquire", name, w.name, lockTTL)
 	g.ret = w.load.now()
-	if w.told("lock:try_acquire", err) != happened || v[0] == nil {
+	if w.recordOutcome("lock:try_acquire", err) != happened || v[0] == nil {
 		return
 	}
 	g.token, _ = v[0].(int64)

@@ -36,7 +36,7 @@ func (m *nemesis) run(plan [][]step) {
 		lanes.Go(func() {
 			for _, s := range steps {
 				time.Sleep(s.gap)
-				m.strike(s)
+				m.runStep(s)
 			}
 		})
 	}
@@ -44,9 +44,9 @@ func (m *nemesis) run(plan [][]step) {
 	m.heal()
 }
 
-// strike injects the fault that s describes, and ends it after s.hold. If the target node is down,
+// runStep injects the fault that s describes, and ends it after s.hold. If the target node is down,
 // it uses the next node instead, so that every planned fault is injected.
-func (m *nemesis) strike(s step) {
+func (m *nemesis) runStep(s step) {
 	first := s.target
 	if first == leading {
 		if first = m.c.leader(); first < 0 {
@@ -56,23 +56,23 @@ func (m *nemesis) strike(s step) {
 	for i := range m.c.nodes {
 		at := (first + i) % len(m.c.nodes)
 		if undo, ok := m.inject(s, at); ok {
-			m.note(s, at)
+			m.recordFault(s, at)
 			time.Sleep(s.hold)
 			undo()
 			return
 		}
 	}
-	m.tell("nobody to strike with %v", s)
+	m.logf("nobody to strike with %v", s)
 }
 
-func (m *nemesis) note(s step, at int) {
+func (m *nemesis) recordFault(s step, at int) {
 	m.mu.Lock()
 	m.counts[s.class]++
 	m.mu.Unlock()
-	m.tell("%s strikes %s: %v", s.class, m.c.nodes[at].Name, s)
+	m.logf("%s strikes %s: %v", s.class, m.c.nodes[at].Name, s)
 }
 
-func (m *nemesis) tell(format string, args ...any) {
+func (m *nemesis) logf(format string, args ...any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.story = append(m.story, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
@@ -86,7 +86,7 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	case "kill":
 		return m.takeDown(n.Kill, n)
 	case "power":
-		return m.takeDown(func() bool { return power(n) }, n)
+		return m.takeDown(func() bool { return cutPower(n) }, n)
 	case "blackout":
 		return m.takeDown(m.blackout, m.c.nodes...)
 	case "stop":
@@ -96,25 +96,25 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	case "transfer":
 		return func() {}, m.transfer(at)
 	case "disk slow":
-		return m.disk(n, fmt.Sprintf("disk slow 0 %d", s.amount.Milliseconds()), false)
+		return m.injectDiskFault(n, fmt.Sprintf("disk slow 0 %d", s.amount.Milliseconds()), false)
 	case "disk stall":
-		return m.disk(n, fmt.Sprintf("disk slow %d %d", s.hold.Milliseconds(), s.hold.Milliseconds()), false)
+		return m.injectDiskFault(n, fmt.Sprintf("disk slow %d %d", s.hold.Milliseconds(), s.hold.Milliseconds()), false)
 	case "disk fail":
-		return m.disk(n, "disk fail", true)
+		return m.injectDiskFault(n, "disk fail", true)
 	case "disk full":
-		return m.disk(n, "disk full", true)
+		return m.injectDiskFault(n, "disk full", true)
 	case "clock ahead":
-		if undo, ok = m.clock(n, m.further(s.amount)); ok {
+		if undo, ok = m.shiftClock(n, m.nextClockOffset(s.amount)); ok {
 			// Only the leader's clock affects the cluster, so make this node the leader.
 			m.transfer(at)
 		}
 		return undo, ok
 	case "clock behind":
-		return m.clock(n, -s.amount)
+		return m.shiftClock(n, -s.amount)
 	case "reset clients":
 		return func() {}, m.c.links.resetClients(at) > 0
 	}
-	return m.network(s, at), true
+	return m.injectNetworkFault(s, at), true
 }
 
 // takeDown stops the given nodes by calling the function "end", which reports whether it succeeded.
@@ -136,9 +136,9 @@ func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok boo
 	return undo, ok
 }
 
-// power simulates a power failure: the node exits and loses the data that it
+// cutPower simulates a power failure: the node exits and loses the data that it
 // has not synced.
-func power(n *node) bool {
+func cutPower(n *node) bool {
 	ok := n.command("power", true)
 	if ok {
 		n.wait()
@@ -150,15 +150,16 @@ func power(n *node) bool {
 func (m *nemesis) blackout() bool {
 	var down sync.WaitGroup
 	for _, n := range m.c.nodes {
-		down.Go(func() { power(n) })
+		down.Go(func() { cutPower(n) })
 	}
 	down.Wait()
 	return true
 }
 
-// disk sends a node a command that makes its disk fail. Set "ending" if the failure may make the
-// node exit. The returned undo function repairs the disk, and restarts the node if necessary.
-func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bool) {
+// injectDiskFault sends a node a command that makes its disk fail. Set "ending" if the failure may
+// make the node exit. The returned undo function repairs the disk, and restarts the node if
+// necessary.
+func (m *nemesis) injectDiskFault(n *node, command string, ending bool) (undo func(), ok bool) {
 	ok = n.command(command, ending)
 	return func() {
 		n.command("disk ok", false)
@@ -166,16 +167,16 @@ func (m *nemesis) disk(n *node, command string, ending bool) (undo func(), ok bo
 	}, ok
 }
 
-// clock shifts the wall clock of a running node. Calling undo corrects it.
-func (m *nemesis) clock(n *node, ahead time.Duration) (undo func(), ok bool) {
+// shiftClock shifts the wall clock of a running node. Calling undo corrects it.
+func (m *nemesis) shiftClock(n *node, ahead time.Duration) (undo func(), ok bool) {
 	ok = n.command(fmt.Sprintf("clock %d", ahead.Milliseconds()), false)
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// further returns a clock offset larger than all previous ones. A clock fault is meant to expire
-// client sessions by advancing the time in the Raft log. That time never goes backwards, so reusing
-// an earlier offset would have no effect.
-func (m *nemesis) further(by time.Duration) time.Duration {
+// nextClockOffset returns a clock offset larger than all previous ones. A clock fault is meant to
+// expire client sessions by advancing the time in the Raft log. That time never goes backwards, so
+// reusing an earlier offset would have no effect.
+func (m *nemesis) nextClockOffset(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.ahead += by
@@ -200,9 +201,9 @@ func (m *nemesis) transfer(at int) bool {
 	return to >= 0 && cl.TransferLeadership(ctx, members[to].ID) == nil
 }
 
-// network injects a network fault into the links of the node at the given index, and returns a
-// function that ends the fault.
-func (m *nemesis) network(s step, at int) (undo func()) {
+// injectNetworkFault injects a network fault into the links of the node at the given index, and
+// returns a function that ends the fault.
+func (m *nemesis) injectNetworkFault(s step, at int) (undo func()) {
 	other := s.other
 	if other == at {
 		other = (at + 1) % len(m.c.nodes)
@@ -236,25 +237,25 @@ func (m *nemesis) network(s step, at int) (undo func()) {
 			}
 		}
 	}
-	set := state{cut: true, reject: s.reject, tcpOnly: s.class == "block tcp"}
+	set := linkState{cut: true, reject: s.reject, tcpOnly: s.class == "block tcp"}
 	if s.class == "lag" {
-		set = state{lag: s.amount}
+		set = linkState{lag: s.amount}
 	}
 	m.c.links.set(set, of...)
-	return func() { m.c.links.set(state{}, of...) }
+	return func() { m.c.links.set(linkState{}, of...) }
 }
 
 // heal ends all faults. If a fault makes a node exit later, cluster.await
 // restarts it.
 func (m *nemesis) heal() {
-	m.tell("all faults end")
+	m.logf("all faults end")
 	for i, n := range m.c.nodes {
 		n.Signal(syscall.SIGCONT)
 		n.command("disk ok", false)
 		n.command("clock 0", false)
 		n.start()
 		for other := range m.c.nodes {
-			m.c.links.set(state{}, link{i, other})
+			m.c.links.set(linkState{}, link{i, other})
 		}
 	}
 }

@@ -79,9 +79,9 @@ func plan(seed uint64, nodes int, length time.Duration) [][]step {
 					deck = append(deck, lane.classes[j])
 				}
 			}
-			s := draw(rng, nodes)
+			s := randomStep(rng, nodes)
 			s.class, deck = deck[0], deck[1:]
-			s.amount = amount(rng, s.class)
+			s.amount = randomAmount(rng, s.class)
 			all[i] = append(all[i], s)
 			at += s.gap + s.hold
 		}
@@ -89,7 +89,7 @@ func plan(seed uint64, nodes int, length time.Duration) [][]step {
 	return all
 }
 
-func draw(rng *rand.Rand, nodes int) step {
+func randomStep(rng *rand.Rand, nodes int) step {
 	s := step{
 		target: rng.IntN(nodes), reject: rng.IntN(3) == 0,
 		gap:  gapMin + time.Duration(rng.Int64N(int64(gapMax-gapMin))),
@@ -106,7 +106,7 @@ func draw(rng *rand.Rand, nodes int) step {
 // one.
 var amountMax = map[string]time.Duration{"disk slow": slowMax, "lag": lagMax, "clock ahead": clockMax, "clock behind": clockMax}
 
-func amount(rng *rand.Rand, class string) time.Duration {
+func randomAmount(rng *rand.Rand, class string) time.Duration {
 	limit := amountMax[class]
 	if limit == 0 {
 		return 0

@@ -41,13 +41,13 @@ func BenchmarkWAN(b *testing.B) {
 		mbit      float64
 		measure   func(*testing.B, *cluster)
 	}{
-		{"large-call", 80 * time.Millisecond, 100, largeCall},
-		{"burst-at-leader", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { burst(b, c, c.links.fronts[c.leader()].real.String()) }},
-		{"burst-at-follower", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { burst(b, c, c.links.fronts[c.farthest()].real.String()) }},
-		{"burst-from-afar", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { burst(b, c, c.links.fronts[c.leader()].addr.String()) }},
-		{"follower-read", 300 * time.Millisecond, 100, followerRead},
-		{"failover", 300 * time.Millisecond, 100, failover},
-		{"one-shot", 150 * time.Millisecond, 100, oneShot},
+		{"large-call", 80 * time.Millisecond, 100, benchLargeCall},
+		{"burst-at-leader", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.leader()].real.String()) }},
+		{"burst-at-follower", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.farthestFollower()].real.String()) }},
+		{"burst-from-afar", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.leader()].addr.String()) }},
+		{"follower-read", 300 * time.Millisecond, 100, benchFollowerRead},
+		{"failover", 300 * time.Millisecond, 100, benchFailover},
+		{"one-shot", 150 * time.Millisecond, 100, benchOneShotCall},
 	} {
 		for _, v := range variants {
 			b.Run(m.name+"/"+v.name, func(b *testing.B) {
@@ -58,7 +58,7 @@ func BenchmarkWAN(b *testing.B) {
 	}
 	for _, roundTrip := range []time.Duration{0, 500 * time.Millisecond} {
 		b.Run("failover/"+roundTrip.String(), func(b *testing.B) {
-			failover(b, newWAN(b, variant{}, roundTrip, 0))
+			benchFailover(b, newWAN(b, variant{}, roundTrip, 0))
 			b.ReportMetric(0, "ns/op")
 		})
 	}
@@ -67,7 +67,7 @@ func BenchmarkWAN(b *testing.B) {
 // newWAN starts three nodes, deploys the objects, and makes the first node the
 // leader.
 func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *cluster {
-	s := site{geography: geography{roundTrips: []time.Duration{roundTrip}, clients: roundTrip, mbit: mbit}, key: v.key}
+	s := clusterConfig{geography: geography{roundTrips: []time.Duration{roundTrip}, clients: roundTrip, mbit: mbit}, key: v.key}
 	if v.unequal {
 		s.roundTrips = threeRegions
 	}
@@ -89,8 +89,8 @@ func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *clu
 	return c
 }
 
-// farthest is the follower with the longest round trip to the leader.
-func (c *cluster) farthest() int {
+// farthestFollower is the follower with the longest round trip to the leader.
+func (c *cluster) farthestFollower() int {
 	leader := c.leader()
 	a, b := (leader+1)%3, (leader+2)%3
 	if g := c.links.geography; g.roundTrip(link{leader, a}) > g.roundTrip(link{leader, b}) {
@@ -99,17 +99,17 @@ func (c *cluster) farthest() int {
 	return b
 }
 
-// beside returns a client that connects directly to a node, with no simulated delay, as if it were
-// in the same region.
-func (c *cluster) beside(node int, timeout time.Duration) *client.Client {
+// dialDirect returns a client that connects directly to a node, with no simulated delay, as if it
+// were in the same region.
+func (c *cluster) dialDirect(node int, timeout time.Duration) *client.Client {
 	cl := c.dialAt(client.Config{Addrs: []string{c.links.fronts[node].real.String()}, Timeout: timeout})
 	c.t.Cleanup(func() { cl.Close() })
 	return cl
 }
 
-// target reports a benchmark metric, and fails the benchmark if the value is outside the range
-// [least, most].
-func target(b *testing.B, unit string, value, least, most float64) {
+// reportAndCheckMetric reports a benchmark metric, and fails the benchmark if the value is outside
+// the range [least, most].
+func reportAndCheckMetric(b *testing.B, unit string, value, least, most float64) {
 	b.Helper()
 	b.ReportMetric(value, unit)
 	if value < least || value > most {
@@ -117,13 +117,13 @@ func target(b *testing.B, unit string, value, least, most float64) {
 	}
 }
 
-// store makes one call of the given size while small calls run concurrently. It returns three
-// results: the bytes sent between the nodes divided by the minimum needed; the number of elections;
-// and the number of small calls that failed.
-func (c *cluster) store(size int, timeout time.Duration) (ratio float64, elections uint64, failed int) {
+// measureLargeCall makes one call of the given size while small calls run concurrently. It returns
+// three results: the bytes sent between the nodes divided by the minimum needed; the number of
+// elections; and the number of small calls that failed.
+func (c *cluster) measureLargeCall(size int, timeout time.Duration) (ratio float64, elections uint64, failed int) {
 	before, leader := c.awaitEqual(), c.leader()
-	large, small := c.beside(leader, timeout), c.beside(leader, timeout)
-	sent := c.links.sent()
+	large, small := c.dialDirect(leader, timeout), c.dialDirect(leader, timeout)
+	sent := c.links.bytesSent()
 	done := make(chan error, 1)
 	go func() {
 		_, err := large.Call(context.Background(), "kv", "set", "large", strings.Repeat("x", size))
@@ -138,19 +138,19 @@ func (c *cluster) store(size int, timeout time.Duration) (ratio float64, electio
 		c.t.Error(err)
 	}
 	after := c.awaitEqual()
-	return float64(c.links.sent()-sent) / float64(2*size), after.Term - before.Term, failed
+	return float64(c.links.bytesSent()-sent) / float64(2*size), after.Term - before.Term, failed
 }
 
-func largeCall(b *testing.B, c *cluster) {
-	ratio, elections, failed := c.store(16e6, client.DefaultTimeout)
-	target(b, "sent/needed", ratio, 1, 1.2)
-	target(b, "elections", float64(elections), 0, 0)
-	target(b, "failed-calls", float64(failed), 0, 0)
+func benchLargeCall(b *testing.B, c *cluster) {
+	ratio, elections, failed := c.measureLargeCall(16e6, client.DefaultTimeout)
+	reportAndCheckMetric(b, "sent/needed", ratio, 1, 1.2)
+	reportAndCheckMetric(b, "elections", float64(elections), 0, 0)
+	reportAndCheckMetric(b, "failed-calls", float64(failed), 0, 0)
 }
 
-// burst overloads the link by keeping 2,000 calls of 10 KB in flight. Their results
+// benchBurst overloads the link by keeping 2,000 calls of 10 KB in flight. Their results
 // are small, so only the requests load the link.
-func burst(b *testing.B, c *cluster, addr string) {
+func benchBurst(b *testing.B, c *cluster, addr string) {
 	const clients, callers, size, length = 2, 1000, 10_000, 20 * time.Second
 	term, value := c.awaitEqual().Term, strings.Repeat("x", size)
 	var stored, overloaded, failed atomic.Int64
@@ -175,9 +175,9 @@ func burst(b *testing.B, c *cluster, addr string) {
 		}
 	}
 	all.Wait()
-	target(b, "%link", 100*float64(stored.Load()*size*8)/length.Seconds()/(c.links.geography.mbit*1e6), 80, 100)
-	target(b, "failed-calls", float64(failed.Load()), 0, 0)
-	target(b, "elections", float64(c.awaitEqual().Term-term), 0, 0)
+	reportAndCheckMetric(b, "%link", 100*float64(stored.Load()*size*8)/length.Seconds()/(c.links.geography.mbit*1e6), 80, 100)
+	reportAndCheckMetric(b, "failed-calls", float64(failed.Load()), 0, 0)
+	reportAndCheckMetric(b, "elections", float64(c.awaitEqual().Term-term), 0, 0)
 	b.ReportMetric(float64(overloaded.Load()), "overloaded")
 }
 
@@ -195,24 +195,24 @@ func timeEach(b *testing.B, runs int, run func() error) (took []time.Duration) {
 	return took
 }
 
-func followerRead(b *testing.B, c *cluster) {
-	follower := c.farthest()
-	cl := c.beside(follower, 0)
+func benchFollowerRead(b *testing.B, c *cluster) {
+	follower := c.farthestFollower()
+	cl := c.dialDirect(follower, 0)
 	took := timeEach(b, 9, func() error {
 		_, err := cl.Query(context.Background(), "kv", "get", "k")
 		return err
 	})
-	target(b, "round-trips", float64(took[4])/float64(c.links.geography.roundTrip(link{c.leader(), follower})), 1, 2.3)
+	reportAndCheckMetric(b, "round-trips", float64(took[4])/float64(c.links.geography.roundTrip(link{c.leader(), follower})), 1, 2.3)
 }
 
-// failover measures the time from kill -9 of the leader until a call from a follower's
+// benchFailover measures the time from kill -9 of the leader until a call from a follower's
 // region completes.
-func failover(b *testing.B, c *cluster) {
+func benchFailover(b *testing.B, c *cluster) {
 	var took []time.Duration
 	for range 10 {
 		c.await("a healthy cluster", func() bool { s := c.status(); return s != nil && s.Healthy })
 		leader := c.leader()
-		cl := c.beside((leader+1)%3, patience)
+		cl := c.dialDirect((leader+1)%3, patience)
 		set := func() error {
 			_, err := cl.Call(context.Background(), "kv", "set", "k", 1)
 			return err
@@ -231,14 +231,14 @@ func failover(b *testing.B, c *cluster) {
 	slices.Sort(took)
 	// The time limits assume a round trip of 300 ms, so scale them up for slower links.
 	slack := max(1, c.links.geography.clients.Seconds()/0.3)
-	target(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
-	target(b, "worst-s", took[9].Seconds(), 0, 10*slack)
+	reportAndCheckMetric(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
+	reportAndCheckMetric(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
 
-// oneShot counts the network round trips that one "syncsh call" command needs to reach a distant
-// leader and get its result. It uses the fastest of several runs, and subtracts the time for
-// process startup.
-func oneShot(b *testing.B, c *cluster) {
+// benchOneShotCall counts the network round trips that one "syncsh call" command needs to reach a
+// distant leader and get its result. It uses the fastest of several runs, and subtracts the time
+// for process startup.
+func benchOneShotCall(b *testing.B, c *cluster) {
 	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.fronts[c.leader()].addr.String())
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
 	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
@@ -250,7 +250,7 @@ func oneShot(b *testing.B, c *cluster) {
 	}
 	b.ReportMetric(trips, "exactly")
 	// Round to whole round trips, because the remainder is processing time, such as an fsync.
-	target(b, "round-trips", math.Round(trips), 2, most)
+	reportAndCheckMetric(b, "round-trips", math.Round(trips), 2, most)
 }
 
 // The link in this test is so slow that a large call takes longer than the base election timeout to
@@ -261,7 +261,7 @@ func TestSlowLink(t *testing.T) {
 	const roundTrip = 40 * time.Millisecond
 	c := newWAN(t, variant{}, roundTrip, 20)
 	for attempt := 1; ; attempt++ {
-		ratio, elections, failed := c.store(3e6, patience)
+		ratio, elections, failed := c.measureLargeCall(3e6, patience)
 		// A busy host can cause an election too, so try a few times before failing.
 		if elections > 0 && attempt < 5 {
 			continue

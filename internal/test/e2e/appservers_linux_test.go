@@ -106,7 +106,7 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 	if https {
 		c.key = filepath.Join(c.dir, "cluster.key")
 		c.syncsh("keygen", c.key)
-		certify(t, cert, private)
+		writeCertificate(t, cert, private)
 		for _, p := range c.nodes {
 			p.Args = append(p.Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
 		}

@@ -25,7 +25,7 @@ func startBookingSite(t *testing.T) *page {
 		}
 	}
 	t.Parallel()
-	p := &page{t: t, file: "examples/booking/README.md", dir: checkout(t), addrs: wiretest.Addrs(t, 6)}
+	p := &page{t: t, file: "examples/booking/README.md", dir: newFakeCheckout(t), addrs: wiretest.Addrs(t, 6)}
 	text, err := os.ReadFile(filepath.Join(p.dir, p.file))
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +33,7 @@ func startBookingSite(t *testing.T) *page {
 	p.shell = openTerminal(t, p.dir, p.env())
 	t.Cleanup(func() {
 		if t.Failed() {
-			p.logs()
+			p.printLogs()
 			t.Log(p.shell.run("tail run/site/error.log", nil))
 		}
 	})
@@ -53,7 +53,7 @@ type visitor struct {
 	tabs []*chromium.Tab
 }
 
-func visit(t *testing.T, browser *chromium.Browser, addr, name string, tabs int) *visitor {
+func newVisitor(t *testing.T, browser *chromium.Browser, addr, name string, tabs int) *visitor {
 	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
 	for i := range tabs {
 		tab := browser.NewTab(profile)
@@ -83,17 +83,17 @@ func (v *visitor) await(tab int, js string, want any) {
 	}
 }
 
-// sees waits until, in every tab, the given list on the page is up to date and has the expected
+// awaitRows waits until, in every tab, the given list on the page is up to date and has the expected
 // rows.
-func (v *visitor) sees(list, want string) {
+func (v *visitor) awaitRows(list, want string) {
 	v.t.Helper()
 	for tab := range v.tabs {
 		v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, list), want)
 	}
 }
 
-// clicks presses the button in one row of a list, in the visitor's last tab.
-func (v *visitor) clicks(list, row string) {
+// clickRow presses the button in one row of a list, in the visitor's last tab.
+func (v *visitor) clickRow(list, row string) {
 	v.t.Helper()
 	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, list, row), true)
 }
@@ -103,15 +103,15 @@ func (v *visitor) clicks(list, row string) {
 func TestBookingPage(t *testing.T) {
 	p := startBookingSite(t)
 	browser := chromium.Start(t, "--ignore-certificate-errors", "--process-per-site")
-	ann, bob := visit(t, browser, p.addrs[3], "ann", 10), visit(t, browser, p.addrs[3], "bob", 1)
+	ann, bob := newVisitor(t, browser, p.addrs[3], "ann", 10), newVisitor(t, browser, p.addrs[3], "bob", 1)
 	bob.await(0, `document.querySelectorAll("#shows li").length`, 12.0)
 	bob.await(0, `window.shown = "", new MutationObserver(() => shown += mine.textContent).observe(mine, {childList: true}), true`, true)
 
-	ann.clicks("shows", "Aida")
-	bob.clicks("shows", "Tosca")
-	ann.sees("mine", "Aida")
-	bob.sees("mine", "Tosca")
-	ann.sees("top", "Aida: 1, Tosca: 1")
+	ann.clickRow("shows", "Aida")
+	bob.clickRow("shows", "Tosca")
+	ann.awaitRows("mine", "Aida")
+	bob.awaitRows("mine", "Tosca")
+	ann.awaitRows("top", "Aida: 1, Tosca: 1")
 
 	// Bob can't see Ann's bookings. A forged Syncsh-As header has no effect, and a request with
 	// ?acting=true is rejected.
@@ -126,22 +126,22 @@ func TestBookingPage(t *testing.T) {
 	if out := p.shell.run("examples/nodes kill "+c.awaitHealthy(3).Leader, nil); out != "" {
 		t.Fatal(out)
 	}
-	bob.clicks("shows", "Norma")
-	ann.clicks("shows", "Tosca")
-	ann.sees("mine", "Aida, Tosca")
-	bob.sees("mine", "Tosca, Norma")
-	ann.sees("top", "Tosca: 2, Aida: 1, Norma: 1")
+	bob.clickRow("shows", "Norma")
+	ann.clickRow("shows", "Tosca")
+	ann.awaitRows("mine", "Aida, Tosca")
+	bob.awaitRows("mine", "Tosca, Norma")
+	ann.awaitRows("top", "Tosca: 2, Aida: 1, Norma: 1")
 
 	// Deploy a version of the script that returns show titles in capitals. The open pages must
 	// update without a reload.
 	script := filepath.Join(t.TempDir(), "booking.lua")
 	p.shell.run(`sed 's/rows\[#rows + 1\] = ticket/rows[#rows + 1] = {id = ticket.id, show = ticket.show:upper()}/' examples/booking/booking.lua >`+script, nil)
 	c.syncsh("deploy", script, "-c", c.connect())
-	ann.sees("mine", "AIDA, TOSCA")
-	bob.sees("mine", "TOSCA, NORMA")
-	ann.clicks("mine", "TOSCA")
-	ann.sees("mine", "AIDA")
-	bob.sees("top", "Aida: 1, Norma: 1, Tosca: 1")
-	bob.sees("mine", "TOSCA, NORMA")
+	ann.awaitRows("mine", "AIDA, TOSCA")
+	bob.awaitRows("mine", "TOSCA, NORMA")
+	ann.clickRow("mine", "TOSCA")
+	ann.awaitRows("mine", "AIDA")
+	bob.awaitRows("top", "Aida: 1, Norma: 1, Tosca: 1")
+	bob.awaitRows("mine", "TOSCA, NORMA")
 	bob.await(0, `/norma/i.test(shown) && !/aida/i.test(shown)`, true)
 }

@@ -49,12 +49,12 @@ func (c *cluster) startProgram(dir string, command []string, env ...string) *pro
 	return &program{c.t, command[0], in, bufio.NewScanner(out), cmd.Process.Kill, cmd.Process.Pid}
 }
 
-func (p *program) tell(line any) {
+func (p *program) sendLine(line any) {
 	fmt.Fprintln(p.in, line)
 }
 
-// hear returns the next line that the program prints.
-func (p *program) hear() string {
+// readLine returns the next line that the program prints.
+func (p *program) readLine() string {
 	p.t.Helper()
 	// Kill the program if it prints nothing in time, which makes the Scan below return false.
 	defer time.AfterFunc(patience, func() { p.kill() }).Stop()
@@ -141,7 +141,7 @@ func TestClientsCountExactly(t *testing.T) {
 		leader.start(t)
 		c.awaitHealthy(3)
 	}
-	c.endTally(programs, 0)
+	c.stopAndCheckTally(programs, 0)
 }
 
 // startTally generates clients, and starts TypeScript and Python programs that use them to
@@ -168,18 +168,18 @@ func (c *cluster) awaitTally(n int) {
 	c.await("calls that go on", func() bool { return c.tally() > before+n })
 }
 
-// endTally tells the programs to stop incrementing the tally object, and checks that its count
-// equals the number of acknowledged calls. The parameter "sum" is the number of calls made by
+// stopAndCheckTally tells the programs to stop incrementing the tally object, and checks that its
+// count equals the number of acknowledged calls. The parameter "sum" is the number of calls made by
 // clients other than these programs.
 //
 // It then increments the count once more. Each program watches the object's events and its value,
 // and must report both the last event and the new count.
-func (c *cluster) endTally(programs []*program, sum int) {
+func (c *cluster) stopAndCheckTally(programs []*program, sum int) {
 	t := c.t
 	for _, p := range programs {
-		p.tell("stop")
+		p.sendLine("stop")
 		n := 0
-		fmt.Sscan(p.hear(), &n)
+		fmt.Sscan(p.readLine(), &n)
 		if n == 0 {
 			t.Errorf("%s has counted nothing", p.name)
 		}
@@ -189,12 +189,12 @@ func (c *cluster) endTally(programs []*program, sum int) {
 		t.Fatalf("%d calls were acknowledged, the tally is at %d", sum, got)
 	}
 	for _, p := range programs {
-		p.tell(sum)
-		p.hear()
+		p.sendLine(sum)
+		p.readLine()
 	}
 	c.syncsh("call", "tally", "inc", "-c", c.connect())
 	for _, p := range programs {
-		if got, want := p.hear(), fmt.Sprint(2*sum+2, " ", sum+1); got != want {
+		if got, want := p.readLine(), fmt.Sprint(2*sum+2, " ", sum+1); got != want {
 			t.Errorf("%s has seen the last event and value %s, want %s", p.name, got, want)
 		}
 	}
@@ -208,7 +208,7 @@ func TestClientsEdges(t *testing.T) {
 	c.key = filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
 	cert, private := filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "private.pem")
-	certify(t, cert, private)
+	writeCertificate(t, cert, private)
 	c.nodes[0].Args = append(c.nodes[0].Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
@@ -219,8 +219,8 @@ func TestClientsEdges(t *testing.T) {
 	env := []string{"READER=" + login("ben", "read"), "NODE_EXTRA_CA_CERTS=" + cert, "SSL_CERT_FILE=" + cert}
 	dir, commands := c.writeClients("edges")
 	web := c.startProgram(dir, []string{binary, "web", "--addr", "127.0.0.1:0"}, "SYNCSH_CONNECT="+ann)
-	web.hear() // skip the line with the page's URL
-	for _, connect := range []string{ann, strings.TrimPrefix(web.hear(), "programs: ")} {
+	web.readLine() // skip the line with the page's URL
+	for _, connect := range []string{ann, strings.TrimPrefix(web.readLine(), "programs: ")} {
 		for _, command := range commands {
 			var got strings.Builder
 			for p := c.startProgram(dir, command, append(env, "SYNCSH_CONNECT="+connect)...); p.out.Scan(); {
@@ -246,8 +246,8 @@ watch has ended: true
 2 calls
 `
 
-// certify writes a certificate for 127.0.0.1 and its private key.
-func certify(t *testing.T, cert, private string) {
+// writeCertificate writes a certificate for 127.0.0.1 and its private key.
+func writeCertificate(t *testing.T, cert, private string) {
 	t.Helper()
 	s := httptest.NewTLSServer(nil)
 	s.Close()

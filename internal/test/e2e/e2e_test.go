@@ -254,7 +254,7 @@ func TestAsyncAndMemory(t *testing.T) {
 			}
 			c.awaitEqual(3)
 			if mode == "memory" {
-				c.comesBackAsAnother(c.nodes[0])
+				c.checkRejoinsAsNewNode(c.nodes[0])
 				if got := c.counter(); got != l.acked.Load()+l.unknown.Load() {
 					t.Fatalf("counter is %d after a restart, %d calls were acknowledged", got, l.acked.Load())
 				}
@@ -274,10 +274,10 @@ func TestAsyncAndMemory(t *testing.T) {
 	}
 }
 
-// comesBackAsAnother kills and restarts a node that has no data directory. The node gets a new id,
+// checkRejoinsAsNewNode kills and restarts a node that has no data directory. The node gets a new id,
 // which automatically replaces its old id as a voter. The commands "syncsh member replace",
 // "remove" and "promote" must still succeed afterwards, although they have nothing left to do.
-func (c *cluster) comesBackAsAnother(p *process) {
+func (c *cluster) checkRejoinsAsNewNode(p *process) {
 	c.t.Helper()
 	old := ""
 	for _, n := range c.awaitEqual(3).Nodes {

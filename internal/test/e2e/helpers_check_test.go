@@ -101,9 +101,9 @@ func (h *history) report(rule, driver, format string, args ...any) {
 
 const recordTime = "15:04:05.000"
 
-// The method "of" returns the records of the given kind. If driver is not empty, it returns only
+// recordsOf returns the records of the given kind. If driver is not empty, it returns only
 // the records that the client program of that name logged.
-func (h *history) of(kind, driver string) (out []record) {
+func (h *history) recordsOf(kind, driver string) (out []record) {
 	for _, r := range h.records {
 		if r.kind == kind && (driver == "" || r.driver == driver) {
 			out = append(out, r)
@@ -151,7 +151,7 @@ func (h *history) tenures() map[string][]*tenure {
 
 func (h *history) check() []violation {
 	h.violations = nil
-	faults := slices.Concat(h.of("fault", ""), h.of("starved", ""))
+	faults := slices.Concat(h.recordsOf("fault", ""), h.recordsOf("starved", ""))
 	during := func(kind, driver string, from, to time.Time) bool {
 		return slices.ContainsFunc(faults, func(f record) bool {
 			return (kind == "" || f.subject == kind) && (f.driver == "test" || f.driver == driver) && f.began().Before(to) && f.at.After(from)
@@ -161,7 +161,7 @@ func (h *history) check() []violation {
 	for _, lease := range slices.Sorted(maps.Keys(tenures)) {
 		h.checkHolders(lease, tenures[lease], during)
 	}
-	for _, put := range h.of("put", "") {
+	for _, put := range h.recordsOf("put", "") {
 		h.checkJob(put, tenures[put.subject], during)
 	}
 	for _, driver := range h.drivers {
@@ -177,7 +177,7 @@ func (h *history) check() []violation {
 		h.checkVisits(driver, driver+"-a")
 		h.checkVisits(driver, driver+"-b")
 	}
-	for _, r := range h.of("left", "") {
+	for _, r := range h.recordsOf("left", "") {
 		if r.n > 0 {
 			h.report("leak", r.driver, "%d left: %s", r.n, r.text)
 		}
@@ -225,14 +225,14 @@ func (h *history) checkJob(put record, runs []*tenure, during faultFinder) {
 }
 
 func (h *history) checkEvents(driver string) {
-	events := h.of("event", driver)
+	events := h.recordsOf("event", driver)
 	for i, e := range events {
 		if e.n != int64(i+1) {
 			h.report("events", driver, "got event %d at %v, want %d", e.n, e.at, i+1)
 			return
 		}
 	}
-	if want := len(h.of("emit", "")); len(events) != want {
+	if want := len(h.recordsOf("emit", "")); len(events) != want {
 		h.report("events", driver, "got %d events of %d", len(events), want)
 	}
 }
@@ -244,8 +244,8 @@ func (h *history) checkPair(kind, driver string, during faultFinder) {
 	// age is how old a value may be when it is logged: the staleness limit, plus some time for
 	// logging the read.
 	const age = helperTTL/2 + helperTTL/10
-	emits, last := h.of("emit", ""), int64(0)
-	for _, r := range h.of(kind, driver) {
+	emits, last := h.recordsOf("emit", ""), int64(0)
+	for _, r := range h.recordsOf(kind, driver) {
 		switch since := r.at.Add(-age); {
 		case r.text != fmt.Sprint(-r.n):
 			h.report(kind, driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
@@ -263,7 +263,7 @@ func (h *history) checkPair(kind, driver string, during faultFinder) {
 
 func (h *history) checkMirrors(driver string, during faultFinder) {
 	h.checkPair("mirror", driver, during)
-	reads := h.of("own-write", driver)
+	reads := h.recordsOf("own-write", driver)
 	for _, r := range reads {
 		if written, err := strconv.ParseInt(r.text, 10, 64); err != nil || r.n < written {
 			h.report("mirror", driver, "read %d at %v after writing %s", r.n, r.at, r.text)
@@ -278,13 +278,13 @@ func (h *history) checkMirrors(driver string, during faultFinder) {
 // previous one, and that it receives the final result.
 func (h *history) checkCallbacks(driver string) {
 	last := int64(0)
-	for _, r := range h.of("changed", driver) {
+	for _, r := range h.recordsOf("changed", driver) {
 		if r.n <= last {
 			h.report("live", driver, "had a callback for tick %d at %v, after one for tick %d", r.n, r.at, last)
 		}
 		last = r.n
 	}
-	if ticks := int64(len(h.of("emit", ""))); last != ticks {
+	if ticks := int64(len(h.recordsOf("emit", ""))); last != ticks {
 		h.report("live", driver, "had its last callback for tick %d of %d", last, ticks)
 	}
 }
@@ -325,36 +325,36 @@ func (h *history) checkProgress(driver string, during faultFinder) {
 	const slack = 2 * time.Second // extra time allowed beyond each deadline, for a busy host
 	deadlines := map[string]time.Duration{"call": client.DefaultTimeout, "migrating": client.DefaultTimeout, "wait": time.Second + client.DefaultTimeout + helperTTL}
 	usual := map[string]time.Duration{"call": 0, "migrating": client.DefaultTimeout, "wait": time.Second}
-	for _, r := range h.of("took", driver) {
+	for _, r := range h.recordsOf("took", driver) {
 		if took := r.at.Sub(r.began()); took > deadlines[r.subject]+slack {
 			h.report("deadline", driver, "a %s took %v until %v", r.subject, took, r.at)
 		} else if took > usual[r.subject]+slack && !during("", driver, r.began(), r.at) {
 			h.report("healthy", driver, "a %s took %v until %v, although there was no fault", r.subject, took, r.at)
 		}
 	}
-	for _, r := range h.of("outage", driver) {
+	for _, r := range h.recordsOf("outage", driver) {
 		if !during("", driver, r.at.Add(-deadlines["wait"]), r.at) {
 			h.report("healthy", driver, "%s failed at %v, although there was no fault: %s", r.subject, r.at, r.text)
 		}
 	}
-	for _, r := range h.of("error", driver) {
+	for _, r := range h.recordsOf("error", driver) {
 		h.report("error", driver, "%s failed at %v: %s", r.subject, r.at, r.text)
 	}
-	if len(h.of("left", driver)) == 0 {
+	if len(h.recordsOf("left", driver)) == 0 {
 		h.report("deadline", driver, "did not stop")
-	} else if len(h.of("exit", driver)) == 0 {
+	} else if len(h.recordsOf("exit", driver)) == 0 {
 		h.report("leak", driver, "something keeps the process alive")
 	}
-	if len(h.of("finish", driver)) == 0 || !slices.ContainsFunc(h.of("enter", driver), func(r record) bool { return r.subject == "shared" }) {
+	if len(h.recordsOf("finish", driver)) == 0 || !slices.ContainsFunc(h.recordsOf("enter", driver), func(r record) bool { return r.subject == "shared" }) {
 		h.report("progress", driver, "never finished a job, or never got the shared lock")
 	}
 }
 
 func (h *history) summary() string {
-	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.of("put", "")), len(h.of("emit", "")), len(h.of("fault", "")))
+	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.recordsOf("put", "")), len(h.recordsOf("emit", "")), len(h.recordsOf("fault", "")))
 	for _, d := range h.drivers {
 		text += fmt.Sprintf("\n%-8s %4d leases, %3d jobs finished, %3d notifications of loss, %3d periods without CPU",
-			d, len(h.of("enter", d)), len(h.of("finish", d)), len(h.of("lost", d)), len(h.of("starved", d)))
+			d, len(h.recordsOf("enter", d)), len(h.recordsOf("finish", d)), len(h.recordsOf("lost", d)), len(h.recordsOf("starved", d)))
 	}
 	return text
 }

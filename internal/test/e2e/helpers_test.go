@@ -71,17 +71,17 @@ func TestHelpers(t *testing.T) {
 	seed := cmp.Or(*helpersSeed, 1+rand.Uint64N(1e6))
 	t.Logf("again: make helpers HELPERS='-helpers %d -helpers.seed %d'", *helpersRounds, seed)
 	r := startHelperRun(t, seed)
-	go r.noteStalls(t.Context())
+	go r.recordStalls(t.Context())
 	r.startDrivers(seed)
 
 	ctx, stopLoad := context.WithCancel(t.Context())
 	defer stopLoad()
 	var load sync.WaitGroup
 	load.Go(func() { r.tick(ctx) })
-	load.Go(func() { r.produce(ctx, rand.New(rand.NewPCG(seed, 1))) })
+	load.Go(func() { r.produceJobs(ctx, rand.New(rand.NewPCG(seed, 1))) })
 	random := rand.New(rand.NewPCG(seed, 2))
 	for range *helpersRounds {
-		r.round(random)
+		r.runFaultRound(random)
 	}
 	stopLoad()
 	load.Wait()
@@ -128,7 +128,7 @@ func startHelperRun(t *testing.T, seed uint64) *helperRun {
 	}
 	r.startAll()
 	r.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", r.connect())
-	_, r.cli = checkOut(t, *helpersObjects)
+	_, r.cli = sourceAndBinary(t, *helpersObjects)
 	r.syncsh("deploy", "counter", "lock", "queue", "election", "testdata/clients/probe.lua", "-c", r.connect())
 	r.cli = ""
 	r.direct = nodetest.Dial(t.Context(), t, client.Config{Addrs: r.fronts, Timeout: 2 * client.DefaultTimeout, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
@@ -141,9 +141,9 @@ func startHelperRun(t *testing.T, seed uint64) *helperRun {
 	return r
 }
 
-// checkOut returns the source tree and the syncsh binary of a commit. If commit is empty, it
+// sourceAndBinary returns the source tree and the syncsh binary of a commit. If commit is empty, it
 // returns the working tree and the binary under test.
-func checkOut(t *testing.T, commit string) (tree, program string) {
+func sourceAndBinary(t *testing.T, commit string) (tree, program string) {
 	if commit == "" {
 		return "../../..", binary
 	}
@@ -185,7 +185,7 @@ function R.replicated:add() end`, r.version, halt)
 }
 
 func (r *helperRun) startDrivers(seed uint64) {
-	tree, program := checkOut(r.t, *helpersClients)
+	tree, program := sourceAndBinary(r.t, *helpersClients)
 	r.cli = program
 	r.work, _ = r.writeClients("helpers")
 	r.cli = ""
@@ -214,35 +214,35 @@ func (r *helperRun) startDrivers(seed uint64) {
 		p := r.startProgram(r.work, commands[strings.TrimRight(name, "12")], "NAME="+name, fmt.Sprint("TTL=", helperTTL.Seconds()),
 			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.fronts[first:], r.fronts[:first]), ","))
 		r.inputs = append(r.inputs, p.in)
-		go r.listen(name, p.out)
-		go r.noteStarvation(r.t.Context(), name, p.pid)
+		go r.readRecords(name, p.out)
+		go r.recordStarvation(r.t.Context(), name, p.pid)
 	}
 	for _, name := range r.history.drivers {
-		r.await(name+" to start", func() bool { return r.recorded(name, "ready", 0) })
+		r.await(name+" to start", func() bool { return r.hasRecord(name, "ready", 0) })
 	}
 }
 
-func (r *helperRun) listen(driver string, lines *bufio.Scanner) {
+func (r *helperRun) readRecords(driver string, lines *bufio.Scanner) {
 	for lines.Scan() {
-		r.note(parseRecord(driver, lines.Text()))
+		r.addRecords(parseRecord(driver, lines.Text()))
 	}
-	r.note(record{at: time.Now(), driver: driver, kind: "exit"})
+	r.addRecords(record{at: time.Now(), driver: driver, kind: "exit"})
 }
 
-func (r *helperRun) note(records ...record) {
+func (r *helperRun) addRecords(records ...record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.history.records = append(r.history.records, records...)
 }
 
-// noteFault records a fault that started at the given time and has just ended.
-func (r *helperRun) noteFault(kind string, began time.Time) {
-	r.note(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
+// recordFault records a fault that started at the given time and has just ended.
+func (r *helperRun) recordFault(kind string, began time.Time) {
+	r.addRecords(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
 }
 
-// recorded reports whether a driver has written a record of the given kind whose
+// hasRecord reports whether a driver has written a record of the given kind whose
 // number is at least n.
-func (r *helperRun) recorded(driver, kind string, n int64) bool {
+func (r *helperRun) hasRecord(driver, kind string, n int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
@@ -251,12 +251,12 @@ func (r *helperRun) recorded(driver, kind string, n int64) bool {
 // awaitRecord waits a limited time until each driver has written a record of the given kind whose
 // number is at least n.
 func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
-	within(driversEnd, func() bool {
-		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.recorded(driver, kind, n) })
+	pollUntil(driversEnd, func() bool {
+		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.hasRecord(driver, kind, n) })
 	})
 }
 
-func within(d time.Duration, done func() bool) bool {
+func pollUntil(d time.Duration, done func() bool) bool {
 	for by := time.Now().Add(d); !done(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(by) {
 			return false
@@ -283,22 +283,22 @@ func (r *helperRun) tick(ctx context.Context) {
 			r.t.Error(err)
 		}
 		if time.Since(began) > helperTTL/8 {
-			r.noteFault("slow", began)
+			r.recordFault("slow", began)
 		}
-		r.note(record{at: time.Now(), driver: "test", kind: "emit", n: n})
+		r.addRecords(record{at: time.Now(), driver: "test", kind: "emit", n: n})
 		// The call held each of these locks at some unknown moment while it was in flight. Record
 		// the acquisition as late and the release as early as possible, so that the checks report
 		// only a definite overlap with another holder.
 		for lock, token := range tokens {
-			r.note(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
+			r.addRecords(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}
 	}
 }
 
-// produce puts jobs into the queue. Some jobs take longer than their TTL, and some fail on their
+// produceJobs puts jobs into the queue. Some jobs take longer than their TTL, and some fail on their
 // first attempt. Some are very large. The cluster does not store a response of that size, so a
 // client that loses the response can't get it back by retrying.
-func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
+func (r *helperRun) produceJobs(ctx context.Context, random *rand.Rand) {
 	for n := 1; ctx.Err() == nil; n++ {
 		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
 		if random.IntN(20) == 0 {
@@ -307,27 +307,27 @@ func (r *helperRun) produce(ctx context.Context, random *rand.Rand) {
 		if random.IntN(3) == 0 {
 			job["padding"] = strings.Repeat("x", 100_000)
 		}
-		r.note(record{at: time.Now(), driver: "test", kind: "put", subject: fmt.Sprint("job-", n)})
+		r.addRecords(record{at: time.Now(), driver: "test", kind: "put", subject: fmt.Sprint("job-", n)})
 		r.call("queue", "put", job)
 		time.Sleep(time.Duration(random.IntN(400)) * time.Millisecond)
 	}
 }
 
-// noteStalls records the periods in which the host was too busy to run this process. The checks
+// recordStalls records the periods in which the host was too busy to run this process. The checks
 // assume that the client programs (drivers) were also paused during those periods.
-func (r *helperRun) noteStalls(ctx context.Context) {
+func (r *helperRun) recordStalls(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
 		if time.Sleep(10 * time.Millisecond); time.Since(began) > helperTTL/20 {
-			r.noteFault("stall", began)
+			r.recordFault("stall", began)
 		}
 	}
 }
 
-// noteStarvation records the periods in which a driver's main thread spent most of its time waiting
+// recordStarvation records the periods in which a driver's main thread spent most of its time waiting
 // for a CPU. It relies on Linux's scheduler statistics. The driver can't measure this itself: from
 // the inside, a busy host looks the same as a client library that blocks the thread.
-func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) {
+func (r *helperRun) recordStarvation(ctx context.Context, driver string, pid int) {
 	var before time.Duration
 	for began := time.Now(); ctx.Err() == nil; began = time.Now() {
 		time.Sleep(helperTTL / 8)
@@ -337,14 +337,14 @@ func (r *helperRun) noteStarvation(ctx context.Context, driver string, pid int) 
 			return
 		}
 		if d := time.Since(began); waited-before > d*3/4 {
-			r.note(record{at: time.Now(), driver: driver, kind: "starved", subject: "cpu", n: d.Milliseconds()})
+			r.addRecords(record{at: time.Now(), driver: driver, kind: "starved", subject: "cpu", n: d.Milliseconds()})
 		}
 		before = waited
 	}
 }
 
-// round injects each fault once, in random order, with healthy periods in between.
-func (r *helperRun) round(random *rand.Rand) {
+// runFaultRound injects each fault once, in random order, with healthy periods in between.
+func (r *helperRun) runFaultRound(random *rand.Rand) {
 	ttls := func(from, to float64) time.Duration {
 		return time.Duration((from + (to-from)*random.Float64()) * float64(helperTTL))
 	}
@@ -394,7 +394,7 @@ func (r *helperRun) round(random *rand.Rand) {
 	for _, i := range random.Perm(len(faults)) {
 		began := time.Now()
 		faults[i].inject()
-		r.noteFault(faults[i].name, began)
+		r.recordFault(faults[i].name, began)
 		time.Sleep(ttls(0.5, 0.8))
 	}
 }
@@ -403,7 +403,7 @@ func (r *helperRun) round(random *rand.Rand) {
 // left unfinished. It does not fail on a timeout, because the history checks report that.
 func (r *helperRun) windDown() {
 	var jobs, ticks any
-	within(driversEnd, func() bool {
+	pollUntil(driversEnd, func() bool {
 		jobs, _ = r.direct.Get(r.t.Context(), "queue", "count")
 		return jobs == int64(0)
 	})
@@ -423,14 +423,14 @@ func (r *helperRun) windDown() {
 	}
 	r.awaitRecord(r.history.drivers, "left", 0)
 	var open int64
-	within(driversEnd, func() bool {
+	pollUntil(driversEnd, func() bool {
 		open = 0
 		for _, p := range r.proxies {
 			open += p.clients.Load()
 		}
 		return open == 0
 	})
-	r.note(record{at: time.Now(), driver: "test", kind: "left", n: open, text: "connections"})
+	r.addRecords(record{at: time.Now(), driver: "test", kind: "left", n: open, text: "connections"})
 	for _, in := range r.inputs {
 		in.Close()
 	}

@@ -21,7 +21,7 @@ func TestPythonInAHostileProcess(t *testing.T) {
 	c.syncsh("generate", "py", "-c", c.connect(), "-o", filepath.Join(dir, "syncsh.py"))
 	copyFile(t, "testdata/clients/hosted.py", filepath.Join(dir, "hosted.py"))
 	p := c.startProgram(dir, []string{"python3", "hosted.py"}, "SYNCSH_CONNECT="+c.connect(), fmt.Sprint("NODE_PID=", c.nodes[0].Pid()))
-	for line := p.hear(); line != "done"; line = p.hear() {
+	for line := p.readLine(); line != "done"; line = p.readLine() {
 		t.Errorf("%s failed", line)
 	}
 }

@@ -45,38 +45,38 @@ func TestInstall(t *testing.T) {
 			t.Skip(err)
 		}
 		root := t.TempDir()
-		output(t, root, nil, "dpkg-deb", "--extract", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"), ".")
+		commandOutput(t, root, nil, "dpkg-deb", "--extract", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"), ".")
 		requireFiles(t, root, "lib/systemd/system/syncsh.service", "usr/lib/sysusers.d/syncsh.conf", "etc/syncsh/node.env")
 		requireFiles(t, filepath.Join(root, "usr/share"), shared...)
-		firstSession(t, filepath.Join(root, "usr/bin"))
+		runREADMESession(t, filepath.Join(root, "usr/bin"))
 	})
 
 	t.Run("lintian", func(t *testing.T) {
-		need(t, "lintian")
-		output(t, t.TempDir(), nil, "lintian", "--fail-on", "error", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"))
+		requireTools(t, "lintian")
+		commandOutput(t, t.TempDir(), nil, "lintian", "--fail-on", "error", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"))
 	})
 
 	t.Run("archive", func(t *testing.T) {
 		root := t.TempDir()
-		output(t, root, nil, "tar", "--strip-components=1", "-xzf", artifact(t, "syncsh_*_linux_"+runtime.GOARCH+".tar.gz"))
+		commandOutput(t, root, nil, "tar", "--strip-components=1", "-xzf", artifact(t, "syncsh_*_linux_"+runtime.GOARCH+".tar.gz"))
 		requireFiles(t, filepath.Join(root, "share"), shared...)
-		firstSession(t, root)
+		runREADMESession(t, root)
 	})
 
 	t.Run("wheel", func(t *testing.T) {
-		need(t, "python3")
+		requireTools(t, "python3")
 		root := t.TempDir()
 		bin := filepath.Join(root, "bin")
-		output(t, root, nil, "python3", "-m", "venv", ".")
-		output(t, root, nil, filepath.Join(bin, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
+		commandOutput(t, root, nil, "python3", "-m", "venv", ".")
+		commandOutput(t, root, nil, filepath.Join(bin, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
 		p := pageWithInstalled(t, "docs/PYSYNCOBJ.md", bin)
 		steps := 0
-		for _, s := range parsePage(contents(t, "../../../docs/PYSYNCOBJ.md")) {
+		for _, s := range parsePage(mustReadFile(t, "../../../docs/PYSYNCOBJ.md")) {
 			if p.step(s) && len(s.want) > 0 {
 				steps++
 			}
 			if t.Failed() {
-				p.logs()
+				p.printLogs()
 				return
 			}
 		}
@@ -87,11 +87,11 @@ func TestInstall(t *testing.T) {
 
 	t.Run("make install", func(t *testing.T) {
 		root := t.TempDir()
-		output(t, source, nil, "make", "install", "DESTDIR="+root, "PREFIX=/opt")
+		commandOutput(t, source, nil, "make", "install", "DESTDIR="+root, "PREFIX=/opt")
 		requireFiles(t, filepath.Join(root, "opt/share"), shared...)
-		firstSession(t, filepath.Join(root, "opt/bin"))
-		output(t, source, nil, "make", "uninstall", "DESTDIR="+root, "PREFIX=/opt")
-		if left := output(t, root, nil, "find", ".", "-type", "f"); left != "" {
+		runREADMESession(t, filepath.Join(root, "opt/bin"))
+		commandOutput(t, source, nil, "make", "uninstall", "DESTDIR="+root, "PREFIX=/opt")
+		if left := commandOutput(t, root, nil, "find", ".", "-type", "f"); left != "" {
 			t.Errorf("make uninstall left\n%s", left)
 		}
 	})
@@ -101,21 +101,21 @@ func TestInstall(t *testing.T) {
 	// out.
 	t.Run("go install", func(t *testing.T) {
 		const module = "github.com/syncsh/syncsh"
-		commit := output(t, source, nil, "git", "rev-parse", "HEAD")
-		output(t, source, nil, "go", "mod", "download")
-		downloads := filepath.Join(output(t, source, nil, "go", "env", "GOMODCACHE"), "cache/download")
+		commit := commandOutput(t, source, nil, "git", "rev-parse", "HEAD")
+		commandOutput(t, source, nil, "go", "mod", "download")
+		downloads := filepath.Join(commandOutput(t, source, nil, "go", "env", "GOMODCACHE"), "cache/download")
 		bin := t.TempDir()
-		output(t, t.TempDir(), []string{
+		commandOutput(t, t.TempDir(), []string{
 			"GOBIN=" + bin, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
 			// These settings keep "go install" off the network: syncsh comes from the checkout, and
 			// its dependencies from the module cache.
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + source + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		}, "go", "install", module+"/cmd/syncsh@"+commit)
-		if version := output(t, bin, nil, "./syncsh", "version"); !releaseNumber.MatchString(version) {
+		if version := commandOutput(t, bin, nil, "./syncsh", "version"); !releaseNumber.MatchString(version) {
 			t.Errorf("no release number in %q", version)
 		}
-		firstSession(t, bin)
+		runREADMESession(t, bin)
 	})
 }
 
@@ -126,8 +126,8 @@ func artifact(t *testing.T, pattern string) string {
 	if len(files) != 1 {
 		t.Fatalf("%s matches %q, want one file", pattern, files)
 	}
-	line := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(contents(t, files[0]))), filepath.Base(files[0]))
-	if !strings.Contains(contents(t, filepath.Join(*distDir, "SHA256SUMS")), line) {
+	line := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte(mustReadFile(t, files[0]))), filepath.Base(files[0]))
+	if !strings.Contains(mustReadFile(t, filepath.Join(*distDir, "SHA256SUMS")), line) {
 		t.Errorf("SHA256SUMS lacks %s", line)
 	}
 	return files[0]
@@ -145,13 +145,13 @@ func pageWithInstalled(t *testing.T, file, bin string) *page {
 	return p
 }
 
-// firstSession runs the commands in README.md, up to the end of the first code block that shows
+// runREADMESession runs the commands in README.md, up to the end of the first code block that shows
 // output. It uses the syncsh that is installed in bin.
-func firstSession(t *testing.T, bin string) {
+func runREADMESession(t *testing.T, bin string) {
 	t.Helper()
 	p := pageWithInstalled(t, "README.md", bin)
 	checked := false
-	for _, s := range parsePage(contents(t, "../../../README.md")) {
+	for _, s := range parsePage(mustReadFile(t, "../../../README.md")) {
 		// A step without a command marks the start of the next code block. Stop there if an earlier
 		// block's output has been checked.
 		if checked && s.command == "" {
@@ -173,13 +173,13 @@ func firstSession(t *testing.T, bin string) {
 func requireFiles(t *testing.T, dir string, patterns ...string) {
 	t.Helper()
 	for _, pattern := range patterns {
-		if files, _ := filepath.Glob(filepath.Join(dir, pattern)); len(files) != 1 || contents(t, files[0]) == "" {
+		if files, _ := filepath.Glob(filepath.Join(dir, pattern)); len(files) != 1 || mustReadFile(t, files[0]) == "" {
 			t.Errorf("%s is missing or empty", pattern)
 		}
 	}
 }
 
-func contents(t *testing.T, file string) string {
+func mustReadFile(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -188,8 +188,8 @@ func contents(t *testing.T, file string) string {
 	return string(b)
 }
 
-// output runs a command in dir, with additional environment variables.
-func output(t *testing.T, dir string, env []string, name string, args ...string) string {
+// commandOutput runs a command in dir, with additional environment variables.
+func commandOutput(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.Command(name, args...)

@@ -46,7 +46,7 @@ func startKubernetes(t *testing.T) *kube {
 		t.Cleanup(func() { p.Kill() })
 	}
 	api, etcd := "https://"+addrs[0], "http://"+addrs[1]
-	output(t, k.dir, nil, "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=test -addext subjectAltName=IP:127.0.0.1")...)
+	commandOutput(t, k.dir, nil, "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=test -addext subjectAltName=IP:127.0.0.1")...)
 	noError(t, os.WriteFile(k.dir+"/tokens", []byte(apiToken+",admin,1,system:masters\n"), 0o600))
 	noError(t, os.WriteFile(k.dir+"/config", fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": %q}}],
@@ -54,7 +54,7 @@ func startKubernetes(t *testing.T) *kube {
 	k.env = []string{"KUBECONFIG=" + k.dir + "/config", "KUBECACHEDIR=" + k.dir + "/cache"}
 
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(contents(t, k.dir+"/tls.crt")))
+	roots.AppendCertsFromPEM([]byte(mustReadFile(t, k.dir+"/tls.crt")))
 	k.kubelet = &kubelet{api: api, image: readImage(t), dir: t.TempDir(), port: port(3),
 		http: &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	k.env = append(k.env, "SYNCSH_CONNECT="+k.kubelet.addr(0), "SYNCSH_TIMEOUT="+patience.String())
@@ -94,7 +94,7 @@ func (k *kube) status() *client.Status {
 // sh runs shell commands in the checkout.
 func (k *kube) sh(script string) string {
 	k.t.Helper()
-	return output(k.t, sourceRoot, k.env, "timeout", fmt.Sprint(patience.Seconds()), "sh", "-ec", script)
+	return commandOutput(k.t, sourceRoot, k.env, "timeout", fmt.Sprint(patience.Seconds()), "sh", "-ec", script)
 }
 
 // pods returns one field of every pod.
@@ -108,10 +108,10 @@ func (k *kube) awaitReady(want string) {
 	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
 }
 
-// stuckRollout runs rollout.sh and expects it to get stuck because Kubernetes refuses to evict a
-// pod. The parameter "progress" is the count of updated pods that the script must report at that
-// point. stuckRollout then waits until the function "stuck" returns true.
-func (k *kube) stuckRollout(progress string, stuck func() bool) {
+// checkRolloutBlocked runs rollout.sh and expects it to get stuck because Kubernetes refuses to
+// evict a pod. The parameter "progress" is the count of updated pods that the script must report at
+// that point. checkRolloutBlocked then waits until the function "stuck" returns true.
+func (k *kube) checkRolloutBlocked(progress string, stuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
 	noError(k.t, p.Start())
@@ -121,7 +121,7 @@ func (k *kube) stuckRollout(progress string, stuck func() bool) {
 }
 
 func TestPlatformKubernetes(t *testing.T) {
-	platform(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl", "chroot", "weed")
+	requirePlatformRun(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl", "chroot", "weed")
 	const backups, allReady = "s3://" + s3test.Bucket + "/shop", "True True True"
 	aws := s3test.Start(t)
 	k := startKubernetes(t)
@@ -159,7 +159,7 @@ func TestPlatformKubernetes(t *testing.T) {
 	k.kubelet.unready.Store("syncsh-1", true)
 	k.await("the budget to be used up", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "0" })
 	k.sh("kubectl set image statefulset/syncsh syncsh=syncsh:next")
-	k.stuckRollout("0 of 3", func() bool { return !slices.Contains(k.pods("metadata.uid"), before[1]) })
+	k.checkRolloutBlocked("0 of 3", func() bool { return !slices.Contains(k.pods("metadata.uid"), before[1]) })
 	if now := k.pods("metadata.uid"); !slices.Contains(now, before[0]) || !slices.Contains(now, before[2]) {
 		t.Fatal("a ready pod was stopped while another was unready")
 	}
@@ -173,7 +173,7 @@ func TestPlatformKubernetes(t *testing.T) {
 	before = k.pods("metadata.uid")
 	k.await("the budget to recover", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "1" })
 	k.sh("kubectl set image statefulset/syncsh syncsh=" + brokenImage)
-	k.stuckRollout("0 of 3", func() bool { return slices.Contains(k.pods("spec.containers[0].image"), brokenImage) })
+	k.checkRolloutBlocked("0 of 3", func() bool { return slices.Contains(k.pods("spec.containers[0].image"), brokenImage) })
 	k.sh("kubectl rollout undo statefulset/syncsh; contrib/kubernetes/rollout.sh")
 	if now := k.pods("metadata.uid"); !slices.Equal(now[1:], before[1:]) {
 		t.Fatal("a bad image or its undo stopped a second pod")
@@ -190,7 +190,7 @@ func TestPlatformKubernetes(t *testing.T) {
 
 	k.syncsh("backup", backups)
 	lost := k.status().Cluster
-	_, steps, _ := strings.Cut(contents(t, filepath.Join(sourceRoot, "contrib/README.md")), "### Restore on Kubernetes")
+	_, steps, _ := strings.Cut(mustReadFile(t, filepath.Join(sourceRoot, "contrib/README.md")), "### Restore on Kubernetes")
 	_, steps, _ = strings.Cut(steps, "\n\n    ")
 	steps, _, _ = strings.Cut(steps, "\n\n")
 	k.sh(steps)

@@ -29,7 +29,7 @@ func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	for _, command := range commands {
 		temp := t.TempDir()
 		p := c.startProgram(dir, command, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"), "TMPDIR="+temp)
-		if got := p.hear(); got != "ok" {
+		if got := p.readLine(); got != "ok" {
 			t.Errorf("%s printed %q", p.name, got)
 		}
 		if left, _ := filepath.Glob(filepath.Join(temp, "syncsh*")); len(left) > 0 {

@@ -31,7 +31,7 @@ func TestClientsAreTheCluster(t *testing.T) {
 					m.keyFile = filepath.Join(m.dir, "cluster.key")
 					m.syncsh("keygen", m.keyFile)
 				}
-				m.live()
+				m.runLifecycle()
 			})
 		}
 		t.Run(command[0]+"/errors", func(t *testing.T) {
@@ -55,11 +55,11 @@ type members struct {
 	count          int // the value that the counter is expected to have
 }
 
-func (m *members) live() {
+func (m *members) runLifecycle() {
 	programs := []*program{m.start(0), m.start(1), m.start(2)}
 	var nodes []int
 	for _, p := range programs {
-		nodes = append(nodes, m.ready(p))
+		nodes = append(nodes, m.awaitNodePID(p))
 		m.inc(p)
 	}
 
@@ -81,23 +81,23 @@ func (m *members) live() {
 	// Kill the second program. Its node must stop too, even if workers that the program forked are
 	// still running. Then check that a node also stops when its program closes it.
 	programs[1].kill()
-	m.await("the end of a killed owner's node", func() bool { return !listens(m.addrs[1]) })
+	m.await("the end of a killed owner's node", func() bool { return !isListening(m.addrs[1]) })
 	for _, p := range []*program{programs[0], programs[2]} {
-		p.tell("close")
+		p.sendLine("close")
 		m.expect(p, "closed")
 	}
-	if listens(m.addrs[2]) {
+	if isListening(m.addrs[2]) {
 		m.t.Error("a closed node still listens")
 	}
 
 	// Restart two of the programs. Their nodes must have kept their data.
 	programs = []*program{m.start(0), m.start(2)}
 	for _, p := range programs {
-		m.ready(p)
+		m.awaitNodePID(p)
 		m.inc(p)
 	}
 	for _, p := range programs {
-		p.tell("close")
+		p.sendLine("close")
 		m.expect(p, "closed")
 	}
 }
@@ -117,10 +117,11 @@ func (m *members) run(options map[string]any, scripts ...string) *program {
 	return m.startProgram(m.dir, slices.Concat(m.command, []string{string(text)}, scripts), path)
 }
 
-// ready waits until a program reports that it is ready, and returns the process id of its node.
-func (m *members) ready(p *program) int {
+// awaitNodePID waits until a program reports that it is ready, and returns the process id of its
+// node.
+func (m *members) awaitNodePID(p *program) int {
 	m.t.Helper()
-	line := p.hear()
+	line := p.readLine()
 	pid, err := strconv.Atoi(line)
 	if err != nil {
 		m.t.Fatalf("%s printed %q", p.name, line)
@@ -130,7 +131,7 @@ func (m *members) ready(p *program) int {
 
 func (m *members) expect(p *program, want string) {
 	m.t.Helper()
-	if got := p.hear(); !strings.Contains(got, want) {
+	if got := p.readLine(); !strings.Contains(got, want) {
 		m.t.Fatalf("%s printed %q, want %q", p.name, got, want)
 	}
 }
@@ -138,8 +139,8 @@ func (m *members) expect(p *program, want string) {
 func (m *members) inc(p *program) {
 	m.t.Helper()
 	m.count++
-	p.tell("inc")
-	if got := p.hear(); got != strconv.Itoa(m.count) {
+	p.sendLine("inc")
+	if got := p.readLine(); got != strconv.Itoa(m.count) {
 		m.t.Fatalf("%s counted %q, want %d", p.name, got, m.count)
 	}
 }
@@ -155,12 +156,12 @@ func (m *members) fork(p *program) {
 		m.t.Fatal(err)
 	}
 	m.t.Cleanup(func() { pipe.Close() })
-	p.tell("fork")
+	p.sendLine("fork")
 	m.expect(p, "forked")
 	m.count++
 }
 
-func listens(addr string) bool {
+func isListening(addr string) bool {
 	conn, err := net.Dial("tcp", addr)
 	if err == nil {
 		conn.Close()

@@ -70,9 +70,9 @@ function H.query:copy(n)
   return #t
 end`
 
-// A strain is a test cluster under memory pressure. The test sends its nodes ten times as much data
-// as their memory limits allow, so they are expected to refuse some requests.
-type strain struct {
+// A memoryStress is a test cluster under memory pressure. The test sends its nodes ten times as
+// much data as their memory limits allow, so they are expected to refuse some requests.
+type memoryStress struct {
 	*cluster
 	ctx    context.Context // canceled when a node dies
 	cancel context.CancelCauseFunc
@@ -89,109 +89,109 @@ type strain struct {
 // loads maps the name of each memory holder (a part of a node's memory budget) to a function that
 // tries to fill it with the given number of bytes. The function for "log" also puts pressure on the
 // holder "peers".
-var loads = map[string]func(s *strain, bytes int64){
-	"sessions": func(s *strain, bytes int64) {
+var loads = map[string]func(s *memoryStress, bytes int64){
+	"sessions": func(s *memoryStress, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
-		s.spread(8, bytes/ringBytes/10, func(int64) {
-			c := s.native(s.leader().addr)
+		s.runConcurrently(8, bytes/ringBytes/10, func(int64) {
+			c := s.dialNative(s.leader().addr)
 			defer c.Close()
 			// Open client sessions and abandon them, making each use as much of the node's memory
 			// as possible. To do that, each session makes one call with the highest sequence number
 			// allowed, and never acknowledges the response.
 			for range 10 {
-				if res, ok := c.ask(wire.OpPropose, command.AppendOpen(nil)); ok {
+				if res, ok := c.request(wire.OpPropose, command.AppendOpen(nil)); ok {
 					call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendArrayLen(nil, 0))
-					c.ask(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
+					c.request(wire.OpPropose, command.AppendIn(nil, call, command.OpenedSession(res), command.SessionWindow, 0))
 				}
 			}
 		})
 	},
-	"scripts": func(s *strain, bytes int64) {
+	"scripts": func(s *memoryStress, bytes int64) {
 		source := "--" + strings.Repeat("s", 250_000)
-		s.spread(1, bytes/int64(len(source)), func(i int64) {
+		s.runConcurrently(1, bytes/int64(len(source)), func(i int64) {
 			s.cl.Deploy(s.ctx, []client.Script{{Name: fmt.Sprintf("s%d.lua", i), Source: source}})
 		})
 	},
-	"users": func(s *strain, bytes int64) {
+	"users": func(s *memoryStress, bytes int64) {
 		rights := slices.Repeat([]string{"read:" + strings.Repeat(strings.Repeat("o", 127)+",", 63) + "o"}, 16)
-		c, key := s.native(s.leader().addr), make([]byte, 32)
-		s.spread(1, bytes/int64(len(rights)*len(rights[0])), func(i int64) {
-			c.ask(wire.OpPropose, command.AppendSetUser(nil, 0, 0, fmt.Sprint("u", i), key, key, rights))
+		c, key := s.dialNative(s.leader().addr), make([]byte, 32)
+		s.runConcurrently(1, bytes/int64(len(rights)*len(rights[0])), func(i int64) {
+			c.request(wire.OpPropose, command.AppendSetUser(nil, 0, 0, fmt.Sprint("u", i), key, key, rights))
 		})
 	},
-	"events":        func(s *strain, bytes int64) { s.calls(2, bytes/600_000, "tell") },
-	"failed_timers": func(s *strain, bytes int64) { s.calls(1, bytes/500_000, "later") },
-	"versions": func(s *strain, bytes int64) {
+	"events":        func(s *memoryStress, bytes int64) { s.makeCalls(2, bytes/600_000, "tell") },
+	"failed_timers": func(s *memoryStress, bytes int64) { s.makeCalls(1, bytes/500_000, "later") },
+	"versions": func(s *memoryStress, bytes int64) {
 		const rows = 40
 		var readers []nativeConn
 		for _, p := range s.nodes {
-			readers = append(readers, s.native(p.addr))
+			readers = append(readers, s.dialNative(p.addr))
 		}
-		s.spread(1, bytes/rows/rowBytes, func(i int64) {
+		s.runConcurrently(1, bytes/rows/rowBytes, func(i int64) {
 			// Start a paged read on each node and never finish it, so that the node keeps this
 			// version of the state.
 			for _, c := range readers {
-				c.ask(wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "hog", Cursor: uint64(i + 1), Entries: 1, Bytes: 1}))
+				c.request(wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "hog", Cursor: uint64(i + 1), Entries: 1, Bytes: 1}))
 			}
 			s.cl.Call(s.ctx, "hog", "rewrite", i*rows, rows)
 		})
 	},
-	"queries": func(s *strain, bytes int64) {
+	"queries": func(s *memoryStress, bytes int64) {
 		const strings = 150
-		s.onEach(bytes/strings/rowBytes, func(addr string) {
-			s.native(addr).ask(wire.OpQuery, command.AppendQuery(nil, "hog", "copy", codec.AppendInt(codec.AppendArrayLen(nil, 1), strings)))
+		s.runOnEachNode(bytes/strings/rowBytes, func(addr string) {
+			s.dialNative(addr).request(wire.OpQuery, command.AppendQuery(nil, "hog", "copy", codec.AppendInt(codec.AppendArrayLen(nil, 1), strings)))
 		})
 	},
-	"requests": func(s *strain, bytes int64) {
+	"requests": func(s *memoryStress, bytes int64) {
 		const size = 8 << 20
 		frame := requestFrame(wire.OpPropose, make([]byte, size))
 		body := fmt.Appendf(nil, "POST /v1/call/hog/ignore HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat(" ", size-1))
 		// Send one request in the native protocol and one over HTTP, each without its last byte, so
 		// that the node has to keep buffering both.
-		s.onEach(bytes/size/2, func(addr string) {
-			s.native(addr).Write(frame[:len(frame)-1])
-			s.socket(addr).Write(body)
+		s.runOnEachNode(bytes/size/2, func(addr string) {
+			s.dialNative(addr).Write(frame[:len(frame)-1])
+			s.dialSocket(addr).Write(body)
 		})
 	},
-	"responses": func(s *strain, bytes int64) {
+	"responses": func(s *memoryStress, bytes int64) {
 		const reads = 200
 		row := requestFrame(wire.OpQuery, command.AppendGet(nil, "hog", command.Path{codec.AppendString(nil, "rows"), codec.AppendInt(nil, 1)}.Append(nil)))
 		// Send many reads and never read the responses, so that they pile up on the node.
-		s.onEach(bytes/reads/rowBytes, func(addr string) {
-			s.native(addr).Write(slices.Repeat(row, reads))
-			io.WriteString(s.socket(addr), strings.Repeat("GET /v1/state/hog/rows/1 HTTP/1.1\r\nHost: localhost\r\n\r\n", reads))
+		s.runOnEachNode(bytes/reads/rowBytes, func(addr string) {
+			s.dialNative(addr).Write(slices.Repeat(row, reads))
+			io.WriteString(s.dialSocket(addr), strings.Repeat("GET /v1/state/hog/rows/1 HTTP/1.1\r\nHost: localhost\r\n\r\n", reads))
 		})
 	},
-	"watches": func(s *strain, bytes int64) {
+	"watches": func(s *memoryStress, bytes int64) {
 		// Open watches and never read their updates, so that the updates pile up on the node.
-		s.onEach(20, func(addr string) {
+		s.runOnEachNode(20, func(addr string) {
 			for _, path := range []string{"rows", "news"} {
-				fmt.Fprintf(s.socket(addr), "GET /v1/watch/hog/%s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
+				fmt.Fprintf(s.dialSocket(addr), "GET /v1/watch/hog/%s HTTP/1.1\r\nHost: localhost\r\n\r\n", path)
 			}
 		})
-		s.calls(1, bytes/500_000, "announce")
+		s.makeCalls(1, bytes/500_000, "announce")
 	},
-	"connections": func(s *strain, bytes int64) {
+	"connections": func(s *memoryStress, bytes int64) {
 		var files syscall.Rlimit
 		syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
 		addr := s.leader().addr
-		s.spread(4, min(bytes/(32<<10), int64(files.Cur)*3/4), func(int64) {
-			io.WriteString(s.socket(addr), "GET /v1/watch/hog/idle HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		s.runConcurrently(4, min(bytes/(32<<10), int64(files.Cur)*3/4), func(int64) {
+			io.WriteString(s.dialSocket(addr), "GET /v1/watch/hog/idle HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		})
 	},
-	"log": func(s *strain, bytes int64) { s.calls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
-	"queues": func(s *strain, bytes int64) {
+	"log": func(s *memoryStress, bytes int64) { s.makeCalls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
+	"queues": func(s *memoryStress, bytes int64) {
 		// Use so few connections that their requests fit within the memory limit for "requests".
 		// Any refusal must then come from a full queue.
 		const connections = 16
 		call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendBytes(codec.AppendArrayLen(nil, 1), make([]byte, 1<<20)))
-		s.onEach(connections, func(addr string) {
-			c := s.native(addr)
+		s.runOnEachNode(connections, func(addr string) {
+			c := s.dialNative(addr)
 			// Calls sent to any node end up in the leader's queues, so divide the bytes among all
 			// nodes and connections.
 			for range bytes>>20/connections/int64(len(s.nodes)) + 1 {
-				if res, _ := c.ask(wire.OpPropose, call); res.Code == command.CodeOverloaded {
-					s.refused("queues")
+				if res, _ := c.request(wire.OpPropose, call); res.Code == command.CodeOverloaded {
+					s.recordRefusal("queues")
 				}
 			}
 		})
@@ -205,12 +205,12 @@ func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
 	}
-	var s *strain
+	var s *memoryStress
 	var selected []func()
 	var skipped []string
 	phase := func(name string, run func()) {
 		if regexp.MustCompile(*memoryPhases).MatchString(name) {
-			selected = append(selected, func() { s.phase(name, run) })
+			selected = append(selected, func() { s.runPhase(name, run) })
 		} else {
 			skipped = append(skipped, name)
 		}
@@ -265,7 +265,7 @@ func TestMemory(t *testing.T) {
 	if len(selected) == 0 {
 		t.Fatalf("PHASES=%s matches none of: %s", *memoryPhases, strings.Join(skipped, " "))
 	}
-	s = newStrain(t)
+	s = newMemoryStress(t)
 	for _, run := range selected {
 		if !t.Failed() {
 			run()
@@ -276,9 +276,9 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// newStrain starts the nodes and fills their quota, leaving room for a few timers.
-func newStrain(t *testing.T) *strain {
-	s := &strain{cluster: newCluster(t, 3), limits: map[string]int64{}}
+// newMemoryStress starts the nodes and fills their quota, leaving room for a few timers.
+func newMemoryStress(t *testing.T) *memoryStress {
+	s := &memoryStress{cluster: newCluster(t, 3), limits: map[string]int64{}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
 	limited := filepath.Join(s.dir, "limited")
 	if err := os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", memoryCap>>10, binary), 0o755); err != nil {
@@ -295,14 +295,14 @@ func newStrain(t *testing.T) *strain {
 	if _, _, err := s.cl.Deploy(s.ctx, []client.Script{{Name: "hog.lua", Source: hogScript}}); err != nil {
 		t.Fatal(err)
 	}
-	s.phase("fill", func() {
-		s.calls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
-		s.spread(8, 8, func(int64) {
+	s.runPhase("fill", func() {
+		s.makeCalls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
+		s.runConcurrently(8, 8, func(int64) {
 			for err := error(nil); client.CodeOf(err) != client.CodeBudget && s.ctx.Err() == nil; {
 				_, err = s.cl.Call(s.ctx, "hog", "add", rowBytes)
 			}
 		})
-		s.calls(1, 1, "remove", 12)
+		s.makeCalls(1, 1, "remove", 12)
 	})
 	for _, h := range s.awaitHealthy(3).Nodes[0].Memory {
 		s.limits[h.Name] = h.Limit
@@ -310,9 +310,9 @@ func newStrain(t *testing.T) *strain {
 	return s
 }
 
-// phase runs a load while a client increments a counter, and then waits until the cluster serves
+// runPhase runs a load while a client increments a counter, and then waits until the cluster serves
 // requests normally again.
-func (s *strain) phase(name string, run func()) {
+func (s *memoryStress) runPhase(name string, run func()) {
 	began := time.Now()
 	s.peaks = map[string]client.HolderUsage{}
 	ctx, stop := context.WithCancel(s.ctx)
@@ -326,7 +326,7 @@ func (s *strain) phase(name string, run func()) {
 			}
 		})
 	}
-	every(50*time.Millisecond, s.count)
+	every(50*time.Millisecond, s.increment)
 	every(100*time.Millisecond, s.sample)
 	run()
 	for _, c := range s.open {
@@ -339,13 +339,13 @@ func (s *strain) phase(name string, run func()) {
 	s.await("idle holders", func() bool {
 		st := s.status()
 		return st != nil && st.Leader != "" && countAlive(st) == len(s.nodes) && !slices.ContainsFunc(st.Nodes, func(n client.StatusNode) bool {
-			return slices.ContainsFunc(n.Memory, func(h client.HolderUsage) bool { return transient(h.Name) && h.Bytes > 1<<20 })
+			return slices.ContainsFunc(n.Memory, func(h client.HolderUsage) bool { return isTransientPool(h.Name) && h.Bytes > 1<<20 })
 		})
 	})
 	var count int64
 	s.await("a call", func() bool {
 		values, err := s.cl.Call(s.ctx, "hog", "inc")
-		s.counted(err)
+		s.recordOutcome(err)
 		return err == nil && client.Scan(values, &count) == nil
 	})
 	if acked, unknown := s.acked.Load(), s.unknown.Load(); count < acked || count > acked+unknown {
@@ -366,18 +366,18 @@ func (s *strain) phase(name string, run func()) {
 	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
 }
 
-// transient reports whether the named part of a node's memory budget should be unused once the node
-// has no clients.
-func transient(holder string) bool {
+// isTransientPool reports whether the named part of a node's memory budget should be unused once
+// the node has no clients.
+func isTransientPool(holder string) bool {
 	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
 }
 
-func (s *strain) count() {
+func (s *memoryStress) increment() {
 	_, err := s.cl.Call(s.ctx, "hog", "inc")
-	s.counted(err)
+	s.recordOutcome(err)
 }
 
-func (s *strain) counted(err error) {
+func (s *memoryStress) recordOutcome(err error) {
 	if err == nil {
 		s.acked.Add(1)
 	} else {
@@ -387,7 +387,7 @@ func (s *strain) counted(err error) {
 
 // sample fetches the nodes' status and updates s.peaks. For each part of the memory budget, it
 // keeps the highest usage and the highest count of refused or evicted items.
-func (s *strain) sample() {
+func (s *memoryStress) sample() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
 	st, err := s.cl.Status(ctx)
@@ -408,9 +408,9 @@ func (s *strain) sample() {
 	}
 }
 
-// refused records that a request was refused because the named part of the memory budget was full.
-// It is needed for those parts whose refusals do not appear in the node's status.
-func (s *strain) refused(holder string) {
+// recordRefusal records that a request was refused because the named part of the memory budget was
+// full. It is needed for those parts whose refusals do not appear in the node's status.
+func (s *memoryStress) recordRefusal(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.peaks[holder]
@@ -420,7 +420,7 @@ func (s *strain) refused(holder string) {
 
 // awaitPressure waits until the named part of the memory budget is under pressure. A part is under
 // pressure if it has refused or evicted something, or is more than a quarter full.
-func (s *strain) awaitPressure(name string) {
+func (s *memoryStress) awaitPressure(name string) {
 	deadline := time.Now().Add(30 * time.Second)
 	s.await("pressure on "+name, func() bool {
 		s.mu.Lock()
@@ -434,7 +434,7 @@ func (s *strain) awaitPressure(name string) {
 }
 
 // resources returns each node's peak resident memory and CPU time.
-func (s *strain) resources() (peakMiB []int, cpu []time.Duration) {
+func (s *memoryStress) resources() (peakMiB []int, cpu []time.Duration) {
 	for _, p := range s.nodes {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
@@ -451,12 +451,12 @@ func (s *strain) resources() (peakMiB []int, cpu []time.Duration) {
 
 // randomize makes the rows incompressible, so that a snapshot is as large as the state. That
 // matters only where snapshots are kept in memory, and would slow down the other phases.
-func (s *strain) randomize() {
+func (s *memoryStress) randomize() {
 	var rows int64
 	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
 		s.t.Fatal(values, err)
 	}
-	s.spread(8, rows, func(i int64) {
+	s.runConcurrently(8, rows, func(i int64) {
 		row := make([]byte, rowBytes)
 		rand.Read(row)
 		if _, err := s.cl.Call(s.ctx, "hog", "put", i+1, row); err != nil {
@@ -468,7 +468,7 @@ func (s *strain) randomize() {
 // fallBehind makes node p fall so far behind that it needs a snapshot. It calls "leave" to take p
 // offline, makes the other nodes extend and compact their logs, and calls "back" to bring p online
 // again.
-func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
+func (s *memoryStress) fallBehind(p *process, leave func() bool, back func()) {
 	leave()
 	loads["log"](s, missed*s.limits["log"])
 	for _, other := range s.nodes {
@@ -481,7 +481,7 @@ func (s *strain) fallBehind(p *process, leave func() bool, back func()) {
 	back()
 }
 
-func (s *strain) leader() *process {
+func (s *memoryStress) leader() *process {
 	for {
 		if st, err := s.cl.NodeStatus(s.ctx); err == nil && st.Leader != "" {
 			return s.node(st.Leader)
@@ -492,12 +492,12 @@ func (s *strain) leader() *process {
 	}
 }
 
-func (s *strain) follower() *process {
+func (s *memoryStress) follower() *process {
 	return s.nodes[(slices.Index(s.nodes, s.leader())+1)%3]
 }
 
 // supervise fails the test as soon as a node dies, and ends all loads.
-func (s *strain) supervise(p *process) {
+func (s *memoryStress) supervise(p *process) {
 	var watcher sync.WaitGroup
 	s.t.Cleanup(watcher.Wait)
 	watcher.Go(func() {
@@ -511,23 +511,23 @@ func (s *strain) supervise(p *process) {
 }
 
 // nextInstall returns a function that waits until a node has installed one more snapshot.
-func (s *strain) nextInstall(p *process) (await func()) {
+func (s *memoryStress) nextInstall(p *process) (await func()) {
 	installs := func() int { return strings.Count(p.Log(), "installed the leader's snapshot") }
 	before := installs()
 	return func() { s.await(p.Name+" to install a snapshot", func() bool { return installs() > before }) }
 }
 
 // snapshot makes a node write a snapshot.
-func (s *strain) snapshot(p *process) error {
+func (s *memoryStress) snapshot(p *process) error {
 	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: []string{p.addr}, Timeout: patience})
 	defer cl.Close()
 	_, err := cl.Snapshot(s.ctx)
 	return err
 }
 
-// spread calls the function "do" n times, spread over the given number of goroutines. It stops
-// early if a node dies.
-func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
+// runConcurrently calls the function "do" n times, spread over the given number of goroutines. It
+// stops early if a node dies.
+func (s *memoryStress) runConcurrently(goroutines int, n int64, do func(i int64)) {
 	var next atomic.Int64
 	var all sync.WaitGroup
 	for range goroutines {
@@ -540,22 +540,22 @@ func (s *strain) spread(goroutines int, n int64, do func(i int64)) {
 	all.Wait()
 }
 
-// onEach calls the function "do" n times with each node's address. All calls run concurrently.
-func (s *strain) onEach(n int64, do func(addr string)) {
+// runOnEachNode calls the function "do" n times with each node's address. All calls run concurrently.
+func (s *memoryStress) runOnEachNode(n int64, do func(addr string)) {
 	nodes := int64(len(s.nodes))
-	s.spread(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })
+	s.runConcurrently(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })
 }
 
-// calls makes n calls with a new client, which retries them as usual.
-func (s *strain) calls(goroutines int, n int64, method string, args ...any) {
+// makeCalls makes n calls with a new client, which retries them as usual.
+func (s *memoryStress) makeCalls(goroutines int, n int64, method string, args ...any) {
 	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: strings.Split(s.connect(), ","), Timeout: 30 * time.Second})
 	defer cl.Close()
-	s.spread(goroutines, n, func(int64) { cl.Call(s.ctx, "hog", method, args...) })
+	s.runConcurrently(goroutines, n, func(int64) { cl.Call(s.ctx, "hog", method, args...) })
 }
 
-// socket opens a connection that lasts until the end of the phase. If dialing fails, it
+// dialSocket opens a connection that lasts until the end of the phase. If dialing fails, it
 // returns a connection on which every operation fails.
-func (s *strain) socket(addr string) net.Conn {
+func (s *memoryStress) dialSocket(addr string) net.Conn {
 	c, err := net.DialTimeout("tcp", addr, 5*time.Second)
 	if err != nil {
 		c, _ = net.Pipe()
@@ -576,8 +576,8 @@ type nativeConn struct {
 	frames *wire.Reader
 }
 
-func (s *strain) native(addr string) nativeConn {
-	c := nativeConn{Conn: s.socket(addr)}
+func (s *memoryStress) dialNative(addr string) nativeConn {
+	c := nativeConn{Conn: s.dialSocket(addr)}
 	c.frames = wire.NewReader(c, wire.FrameBytesMax)
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	c.Write(wire.EndFrame(wire.AppendHello(hello, "strain"), mark))
@@ -590,8 +590,8 @@ func requestFrame(op wire.Op, payload []byte) []byte {
 	return wire.EndFrame(wire.AppendRequest(b, wire.Request{Op: op, Payload: payload}), mark)
 }
 
-// ask sends one request, and reports whether it succeeded.
-func (c nativeConn) ask(op wire.Op, payload []byte) (res command.Result, ok bool) {
+// request sends one request, and reports whether it succeeded.
+func (c nativeConn) request(op wire.Op, payload []byte) (res command.Result, ok bool) {
 	c.Write(requestFrame(op, payload))
 	frame, err := c.frames.Next()
 	if err == nil {

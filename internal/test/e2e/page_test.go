@@ -244,9 +244,9 @@ var (
 // modules is the directory of the installed npm packages.
 const modules = "../../../.ci/node_modules"
 
-// carryOut runs the commands in a Markdown document, given by its path in the checkout, and checks
+// runDocument runs the commands in a Markdown document, given by its path in the checkout, and checks
 // their output. It returns the number of steps executed and of nodes started.
-func carryOut(t *testing.T, file string) (steps, nodes int) {
+func runDocument(t *testing.T, file string) (steps, nodes int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../../..", file))
 	if err != nil {
@@ -263,14 +263,14 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 			t.Skipf("%s needs curl, openssl, nginx, node, python3 and 'npm install --prefix .ci'", file)
 		}
 	}
-	p := &page{t: t, file: file, dir: checkout(t), addrs: wiretest.Addrs(t, 6), terminals: map[string]*terminal{}}
+	p := &page{t: t, file: file, dir: newFakeCheckout(t), addrs: wiretest.Addrs(t, 6), terminals: map[string]*terminal{}}
 	p.shell = openTerminal(t, p.dir, p.env())
 	for _, s := range parsePage(string(text)) {
 		if p.step(s) {
 			steps++
 		}
 		if t.Failed() {
-			p.logs()
+			p.printLogs()
 			return steps, p.nodes
 		}
 	}
@@ -303,9 +303,9 @@ func carryOut(t *testing.T, file string) (steps, nodes int) {
 	return steps, p.nodes
 }
 
-// checkout returns a temporary directory that looks like the repository's root to the commands in
-// the documentation.
-func checkout(t *testing.T) string {
+// newFakeCheckout returns a temporary directory that looks like the repository's root to the
+// commands in the documentation.
+func newFakeCheckout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	root, err := filepath.Abs("../../..")
@@ -462,9 +462,9 @@ func (p *page) awaitNodes() {
 	})
 }
 
-// logs prints the logs of the nodes that the document's commands started, to help diagnose a
+// printLogs prints the logs of the nodes that the document's commands started, to help diagnose a
 // failure.
-func (p *page) logs() {
+func (p *page) printLogs() {
 	files, _ := filepath.Glob(filepath.Join(p.dir, "*", "n?.log"))
 	more, _ := filepath.Glob(filepath.Join(p.dir, "n?.log"))
 	for _, f := range append(files, more...) {

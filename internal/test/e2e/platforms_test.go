@@ -26,9 +26,9 @@ var platforms = flag.Bool("platforms", false, "run the deployments in contrib/ a
 
 const sourceRoot = "../../.."
 
-// platform skips the test unless it is run by "make platforms". It also checks for the given tools,
-// and for root permissions if a tool needs them.
-func platform(t *testing.T, tools ...string) {
+// requirePlatformRun skips the test unless it is run by "make platforms". It also checks for the
+// given tools, and for root permissions if a tool needs them.
+func requirePlatformRun(t *testing.T, tools ...string) {
 	t.Helper()
 	if !*platforms {
 		t.Skip("run by make platforms")
@@ -36,10 +36,10 @@ func platform(t *testing.T, tools ...string) {
 	if os.Geteuid() != 0 && (slices.Contains(tools, "chroot") || slices.Contains(tools, "unshare")) {
 		t.Skipf("%s skipped: it requires root", t.Name())
 	}
-	need(t, tools...)
+	requireTools(t, tools...)
 }
 
-func need(t *testing.T, tools ...string) {
+func requireTools(t *testing.T, tools ...string) {
 	t.Helper()
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -57,7 +57,7 @@ func noError(t *testing.T, err error) {
 
 func crossBuild(t *testing.T, file, target string) string {
 	file = filepath.Join(t.TempDir(), file)
-	output(t, sourceRoot, []string{target, "CGO_ENABLED=0"}, "go", "build", "-buildvcs=false", "-o", file, "./cmd/syncsh")
+	commandOutput(t, sourceRoot, []string{target, "CGO_ENABLED=0"}, "go", "build", "-buildvcs=false", "-o", file, "./cmd/syncsh")
 	return file
 }
 
@@ -68,7 +68,7 @@ type image struct {
 }
 
 func readImage(t *testing.T) (im image) {
-	_, stage, _ := strings.Cut(contents(t, sourceRoot+"/contrib/docker/Dockerfile"), "FROM scratch")
+	_, stage, _ := strings.Cut(mustReadFile(t, sourceRoot+"/contrib/docker/Dockerfile"), "FROM scratch")
 	for line := range strings.Lines(stage) {
 		switch word, rest, _ := strings.Cut(strings.TrimSpace(line), " "); word {
 		case "USER":
@@ -103,13 +103,13 @@ func (im image) process(root string, env []string, args ...string) *nodetest.Pro
 }
 
 func TestPlatformImage(t *testing.T) {
-	platform(t, "chroot", "weed")
+	requirePlatformRun(t, "chroot", "weed")
 	im, addr := readImage(t), wiretest.Addrs(t, 1)[0]
 	env := append(s3test.Start(t), "SYNCSH_ADDR="+addr, "SYNCSH_CONNECT="+addr, "SYNCSH_EXPECT=1", "SYNCSH_NAME=n1", "SYNCSH_TIMEOUT=1m")
 	var root string
 	run := func(args ...string) string {
 		t.Helper()
-		return output(t, ".", nil, "env", im.process(root, env, args...).Args...)
+		return commandOutput(t, ".", nil, "env", im.process(root, env, args...).Args...)
 	}
 	const backups = "s3://" + s3test.Bucket + "/shop"
 	for _, life := range []string{"first", "restored"} {
@@ -136,17 +136,17 @@ func TestPlatformImage(t *testing.T) {
 }
 
 func TestPlatformCompose(t *testing.T) {
-	platform(t, "docker-compose")
-	images := strings.Fields(output(t, sourceRoot+"/contrib/docker", nil, "docker-compose", "config", "--images"))
+	requirePlatformRun(t, "docker-compose")
+	images := strings.Fields(commandOutput(t, sourceRoot+"/contrib/docker", nil, "docker-compose", "config", "--images"))
 	if len(slices.Compact(slices.Sorted(slices.Values(images)))) != 3 {
 		t.Errorf("the services race to tag %v", images)
 	}
 }
 
 func TestPlatformSystemd(t *testing.T) {
-	platform(t, "systemd-analyze")
+	requirePlatformRun(t, "systemd-analyze")
 	dir := t.TempDir()
-	unit := strings.Replace(contents(t, sourceRoot+"/contrib/systemd/syncsh.service"), "ExecStart=syncsh", "ExecStart="+binary, 1)
+	unit := strings.Replace(mustReadFile(t, sourceRoot+"/contrib/systemd/syncsh.service"), "ExecStart=syncsh", "ExecStart="+binary, 1)
 	noError(t, os.WriteFile(dir+"/syncsh.service", []byte(unit), 0o644))
 	noError(t, os.Mkdir(dir+"/multi-user.target.wants", 0o755))
 	noError(t, os.Symlink("../syncsh.service", dir+"/multi-user.target.wants/syncsh.service"))
@@ -173,7 +173,7 @@ func TestPlatformSystemd(t *testing.T) {
 }
 
 func TestPlatformArm64(t *testing.T) {
-	platform(t, "qemu-aarch64-static")
+	requirePlatformRun(t, "qemu-aarch64-static")
 	c := newCluster(t, 3)
 	arm, script := c.nodes[2], filepath.Join(c.dir, "f.lua")
 	arm.Binary, arm.Args = "qemu-aarch64-static", slices.Insert(arm.Args, 0, crossBuild(t, "syncsh", "GOARCH=arm64"))
@@ -201,7 +201,7 @@ func TestPlatformArm64(t *testing.T) {
 }
 
 func TestPlatformWindows(t *testing.T) {
-	platform(t, "wine", "wineserver", "x86_64-w64-mingw32-ld", "unshare")
+	requirePlatformRun(t, "wine", "wineserver", "x86_64-w64-mingw32-ld", "unshare")
 	dir := filepath.Dir(crossBuild(t, "syncsh.exe", "GOOS=windows"))
 	env := []string{"WINEPREFIX=" + dir + "/wine", "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml=", "TMPDIR=" + dir}
 	command := func(name string, args ...string) *exec.Cmd {
@@ -211,12 +211,12 @@ func TestPlatformWindows(t *testing.T) {
 	}
 	// At the end, stop the Wine server that belongs to this test's Wine prefix.
 	defer command("wineserver", "-k").Run()
-	output(t, dir, env, "sh", "-c", "wine wineboot -i >/dev/null 2>&1 && wineserver -w")
+	commandOutput(t, dir, env, "sh", "-c", "wine wineboot -i >/dev/null 2>&1 && wineserver -w")
 	// Programs built by Go need this DLL, which Wine 8 does not provide.
 	const dll = "wine/drive_c/windows/system32/bcryptprimitives.dll"
 	if _, err := os.Stat(filepath.Join(dir, dll)); err != nil {
 		noError(t, os.WriteFile(dir+"/prng.def", []byte("LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng=advapi32.SystemFunction036\n"), 0o644))
-		output(t, dir, nil, "x86_64-w64-mingw32-ld", "--shared", "-e", "0", "-o", dll, "prng.def")
+		commandOutput(t, dir, nil, "x86_64-w64-mingw32-ld", "--shared", "-e", "0", "-o", dll, "prng.def")
 	}
 	const puts = `for i = 1, %d do kv:set("k", ("x"):rep(%d)) end` + "\n"
 

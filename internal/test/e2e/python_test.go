@@ -17,7 +17,7 @@ func TestPythonLiveQueriesAndActing(t *testing.T) {
 	c.key = filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
 	cert, private := filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "private.pem")
-	certify(t, cert, private)
+	writeCertificate(t, cert, private)
 	c.nodes[0].Args = append(c.nodes[0].Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
@@ -31,7 +31,7 @@ func TestPythonLiveQueriesAndActing(t *testing.T) {
 		"APP="+c.syncsh("user", "add", "app", "call:shop.*", "call:queue.*", "call:lock.*", "as:shop:*", "-c", c.connect()),
 		"ADMIN="+c.syncsh("user", "add", "root", "admin", "-c", c.connect()),
 		"PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
-	for line := p.hear(); line != "done"; line = p.hear() {
+	for line := p.readLine(); line != "done"; line = p.readLine() {
 		t.Errorf("%s failed", line)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // TestReadme runs the commands in README.md exactly as written.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "README.md"); !t.Failed() && (steps < 10 || nodes != 4) {
+	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 10 || nodes != 4) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
@@ -20,7 +20,7 @@ func TestReadme(t *testing.T) {
 // shows.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/TUTORIAL.md"); !t.Failed() && (steps < 20 || nodes < 7) {
+	if steps, nodes := runDocument(t, "docs/TUTORIAL.md"); !t.Failed() && (steps < 20 || nodes < 7) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
@@ -28,7 +28,7 @@ func TestTutorial(t *testing.T) {
 // TestREPLPage runs the examples in docs/REPL.md.
 func TestREPLPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
+	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes were found", steps, nodes)
 	}
 }
@@ -36,7 +36,7 @@ func TestREPLPage(t *testing.T) {
 // TestDataPage runs the code and the commands of docs/DATA.md.
 func TestDataPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/DATA.md"); !t.Failed() && (steps < 15 || nodes != 1) {
+	if steps, nodes := runDocument(t, "docs/DATA.md"); !t.Failed() && (steps < 15 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes were found", steps, nodes)
 	}
 }
@@ -45,14 +45,14 @@ func TestDataPage(t *testing.T) {
 // other languages.
 func TestClientsPage(t *testing.T) {
 	t.Parallel()
-	if steps, _ := carryOut(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
+	if steps, _ := runDocument(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
 		t.Errorf("%d steps: are the blocks not recognised?", steps)
 	}
 }
 
 func TestPySyncObjPage(t *testing.T) {
 	t.Parallel()
-	if steps, _ := carryOut(t, "docs/PYSYNCOBJ.md"); !t.Failed() && steps < 2 {
+	if steps, _ := runDocument(t, "docs/PYSYNCOBJ.md"); !t.Failed() && steps < 2 {
 		t.Errorf("%d steps: are the blocks not recognised?", steps)
 	}
 }
@@ -60,7 +60,7 @@ func TestPySyncObjPage(t *testing.T) {
 // TestHTTPPage sends each request in docs/HTTP.md and checks the response.
 func TestHTTPPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/HTTP.md"); !t.Failed() && (steps < 30 || nodes != 2) {
+	if steps, nodes := runDocument(t, "docs/HTTP.md"); !t.Failed() && (steps < 30 || nodes != 2) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
@@ -69,7 +69,7 @@ func TestHTTPPage(t *testing.T) {
 // balance back to a deploy.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/HISTORY.md"); !t.Failed() && (steps < 15 || nodes != 1) {
+	if steps, nodes := runDocument(t, "docs/HISTORY.md"); !t.Failed() && (steps < 15 || nodes != 1) {
 		t.Errorf("docs/HISTORY.md has only %d commands that can be run, and %d nodes", steps, nodes)
 	}
 }
@@ -78,7 +78,7 @@ func TestHistory(t *testing.T) {
 // a user.
 func TestSecurity(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := carryOut(t, "docs/SECURITY.md"); !t.Failed() && (steps < 10 || nodes != 3) {
+	if steps, nodes := runDocument(t, "docs/SECURITY.md"); !t.Failed() && (steps < 10 || nodes != 3) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
@@ -94,7 +94,7 @@ func TestExamples(t *testing.T) {
 		name := filepath.Base(filepath.Dir(p))
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if steps, _ := carryOut(t, "examples/"+name+"/README.md"); !t.Failed() && steps < 5 {
+			if steps, _ := runDocument(t, "examples/"+name+"/README.md"); !t.Failed() && steps < 5 {
 				t.Errorf("%d steps: are the blocks not recognised?", steps)
 			}
 		})

@@ -94,7 +94,7 @@ var scenarios = map[string]func(s *scenario){
 		s.expect(`null`, "next")
 		r.frozen.Store(true)
 		s.call("kv", "set", s.name, "new")
-		s.within(20*time.Second, func() { s.expect(`"new"`, "next") })
+		s.checkFinishesWithin(20*time.Second, func() { s.expect(`"new"`, "next") })
 	},
 	"behind default nginx": func(s *scenario) {
 		// Only HTTP clients go through nginx. Clients of the native protocol connect directly to
@@ -122,8 +122,8 @@ var scenarios = map[string]func(s *scenario){
 		s.send("hold", s.name, 3, long, 3.5)
 		s.await(int64(2), "held", s.name, "last")
 		s.call("lock", "release", s.name, "other")
-		s.hears(`\d+`)
-		s.hears(`null`)
+		s.expectLine(`\d+`)
+		s.expectLine(`null`)
 		s.await(nil, "held", s.name)
 	},
 	"a lost lock interrupts its holder": func(s *scenario) {
@@ -131,8 +131,8 @@ var scenarios = map[string]func(s *scenario){
 		s.expect(`null`, "connect", r.addr(), long)
 		s.expect(`\d+`, "hold", s.name, 1, long, long)
 		r.frozen.Store(true)
-		s.hears(`interrupted`)
-		s.hears(`error lock_lost null`)
+		s.expectLine(`interrupted`)
+		s.expectLine(`error lock_lost null`)
 	},
 	"a consumer waits, retries and renews": func(s *scenario) {
 		s.expect(`null`, "connect", s.node, long)
@@ -142,7 +142,7 @@ var scenarios = map[string]func(s *scenario){
 			time.Sleep(200 * time.Millisecond)
 			s.call(s.name, "put", job)
 		}
-		s.hears(`\["bad:1",("bad:2","slow:1"|"slow:1","bad:2")\]`)
+		s.expectLine(`\["bad:1",("bad:2","slow:1"|"slow:1","bad:2")\]`)
 		if size, err := s.member.Query(s.t.Context(), s.name, "qsize"); fmt.Sprint(size) != "[0 0 0]" {
 			s.t.Errorf("the queue has %v jobs (%v)", size, err)
 		}
@@ -209,12 +209,12 @@ func scriptDrivers(c *cluster) (string, [][]string) {
 
 func (s *scenario) send(command ...any) {
 	line, _ := json.Marshal(command)
-	s.tell(string(line))
+	s.sendLine(string(line))
 }
 
-func (s *scenario) hears(pattern string) {
+func (s *scenario) expectLine(pattern string) {
 	s.t.Helper()
-	if got := s.hear(); !regexp.MustCompile(`^(` + pattern + `)$`).MatchString(got) {
+	if got := s.readLine(); !regexp.MustCompile(`^(` + pattern + `)$`).MatchString(got) {
 		s.t.Fatalf("got %s, want %s", got, pattern)
 	}
 }
@@ -222,12 +222,12 @@ func (s *scenario) hears(pattern string) {
 func (s *scenario) expect(pattern string, command ...any) {
 	s.t.Helper()
 	s.send(command...)
-	s.hears(pattern)
+	s.expectLine(pattern)
 }
 
-// within fails the test if f takes longer than limit, which would mean that the
+// checkFinishesWithin fails the test if f takes longer than limit, which would mean that the
 // client did not cope with the scenario's fault.
-func (s *scenario) within(limit time.Duration, f func()) {
+func (s *scenario) checkFinishesWithin(limit time.Duration, f func()) {
 	s.t.Helper()
 	began := time.Now()
 	if f(); time.Since(began) > limit {
@@ -267,7 +267,7 @@ func TestPythonForkAndSignals(t *testing.T) {
 	dir := t.TempDir()
 	c.syncsh("generate", "py", "-c", c.connect(), "-o", filepath.Join(dir, "syncsh.py"))
 	copyFile(t, "testdata/clients/reentrant.py", filepath.Join(dir, "reentrant.py"))
-	acknowledged := c.startProgram(dir, []string{"python3", "reentrant.py"}, "SYNCSH_CONNECT="+c.connect()).hear()
+	acknowledged := c.startProgram(dir, []string{"python3", "reentrant.py"}, "SYNCSH_CONNECT="+c.connect()).readLine()
 	if got := c.syncsh("call", "counter", "get", "-c", c.connect()); got != acknowledged {
 		t.Errorf("%s calls were acknowledged, the counter is at %s", acknowledged, got)
 	}

@@ -32,8 +32,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// newSecured starts three nodes, each with its own copy of the key file.
-func newSecured(t *testing.T) *cluster {
+// newSecuredCluster starts three nodes, each with its own copy of the key file.
+func newSecuredCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 3)
 	c.key = filepath.Join(c.dir, "cluster.key")
@@ -62,9 +62,9 @@ func (c *cluster) copyKey(to string) {
 	}
 }
 
-// The method "as" runs a syncsh command with an additional environment variable, such as a user's
+// runWithEnv runs a syncsh command with an additional environment variable, such as a user's
 // login. It returns the exit code and the combined output.
-func (c *cluster) as(env string, args ...string) (code int, out string) {
+func (c *cluster) runWithEnv(env string, args ...string) (code int, out string) {
 	c.t.Helper()
 	cmd := exec.Command(binary, args...)
 	if env != "" {
@@ -78,9 +78,9 @@ func (c *cluster) as(env string, args ...string) (code int, out string) {
 	return cmd.ProcessState.ExitCode(), string(b)
 }
 
-// login adds a user and returns the environment variable that logs in as that
+// addUser adds a user and returns the environment variable that logs in as that
 // user.
-func (c *cluster) login(name string, rights ...string) string {
+func (c *cluster) addUser(name string, rights ...string) string {
 	c.t.Helper()
 	return "SYNCSH_CONNECT=" + c.syncsh(append([]string{"user", "add", name, "-c", c.connect()}, rights...)...)
 }
@@ -112,7 +112,7 @@ var operations = []struct {
 // TestSecuredCluster checks the guarantees of docs/SECURITY.md on real
 // processes.
 func TestSecuredCluster(t *testing.T) {
-	c := newSecured(t)
+	c := newSecuredCluster(t)
 	level := map[string]int{"none": 0, "read": 1, "call": 2, "deploy": 3, "admin": 4}
 	try := func(who, env string, level_ int) {
 		for _, o := range operations {
@@ -120,21 +120,21 @@ func TestSecuredCluster(t *testing.T) {
 			for i := range args {
 				args[i] = strings.Replace(args[i], "BACKUP", filepath.Join(t.TempDir(), "backup"), 1)
 			}
-			if code, out := c.as(env, args...); (code == 5) != (level_ < level[o.right]) {
+			if code, out := c.runWithEnv(env, args...); (code == 5) != (level_ < level[o.right]) {
 				t.Errorf("%s: syncsh %v: code %d, %s", who, args, code, out)
 			}
 		}
 	}
 	try("a stranger", "SYNCSH_CONNECT="+c.connect(), -1)
 	for _, right := range []string{"read", "call", "deploy", "admin"} {
-		try("a user with "+right, c.login("u-"+right, right), level[right])
+		try("a user with "+right, c.addUser("u-"+right, right), level[right])
 	}
-	t.Run("relay", func(t *testing.T) { c.relayIsRefused(t) })
+	t.Run("relay", func(t *testing.T) { c.checkRelayRefused(t) })
 	t.Run("other key", func(t *testing.T) {
 		other := filepath.Join(c.dir, "other.key")
 		c.syncsh("keygen", other)
 		addr := wiretest.Addrs(t, 1)[0]
-		code, out := c.as("", "node", "--name", "n9", "--addr", addr, "--data", filepath.Join(c.dir, "n9"), "--join", c.connect(), "--key-file", other)
+		code, out := c.runWithEnv("", "node", "--name", "n9", "--addr", addr, "--data", filepath.Join(c.dir, "n9"), "--join", c.connect(), "--key-file", other)
 		if _, err := os.Stat(filepath.Join(c.dir, "n9")); code != 2 || !strings.Contains(out, "has a different cluster key; check --key-file") || err == nil {
 			t.Errorf("code %d, %s", code, out)
 		}
@@ -145,7 +145,7 @@ func TestSecuredCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		addr := wiretest.Addrs(t, 1)[0]
-		code, out := c.as("", "node", "--name", "n2", "--addr", addr, "--data", copied, "--join", c.connect(), "--key-file", c.key)
+		code, out := c.runWithEnv("", "node", "--name", "n2", "--addr", addr, "--data", copied, "--join", c.connect(), "--key-file", c.key)
 		if want := "node n2 is already running at " + c.nodes[1].addr + "; can't start a copy of its data directory"; code != 2 || !strings.Contains(out, want) {
 			t.Errorf("code %d, %s", code, out)
 		}
@@ -153,7 +153,7 @@ func TestSecuredCluster(t *testing.T) {
 	})
 	t.Run("removed user", func(t *testing.T) {
 		watch := exec.Command(binary, "watch", "counter")
-		watch.Env = append(os.Environ(), c.login("anna", "read"))
+		watch.Env = append(os.Environ(), c.addUser("anna", "read"))
 		out, err := watch.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -171,15 +171,15 @@ func TestSecuredCluster(t *testing.T) {
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
 	})
-	t.Run("strangers", func(t *testing.T) { c.strangersCostLittle(t) })
-	t.Run("liar", func(t *testing.T) { c.liarEndsNobody(t) })
-	t.Run("new key", func(t *testing.T) { c.keyIsReplaced(t) })
-	c.secretsAreNowhere(t)
+	t.Run("strangers", func(t *testing.T) { c.checkUnauthenticatedCost(t) })
+	t.Run("liar", func(t *testing.T) { c.checkSurvivesMaliciousPeer(t) })
+	t.Run("new key", func(t *testing.T) { c.checkKeyRotation(t) })
+	c.checkNoSecretsLeaked(t)
 }
 
-// relayIsRefused checks that authentication fails through a man in the middle that has
+// checkRelayRefused checks that authentication fails through a man in the middle that has
 // a TLS connection to both the client and the node.
-func (c *cluster) relayIsRefused(t *testing.T) {
+func (c *cluster) checkRelayRefused(t *testing.T) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 				}
 				defer out.Close()
 				keep := func(w io.Writer) io.Writer {
-					return writer(func(b []byte) (int, error) {
+					return writerFunc(func(b []byte) (int, error) {
 						mu.Lock()
 						defer mu.Unlock()
 						heard.Write(b)
@@ -222,9 +222,9 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 			}()
 		}
 	}()
-	who, _, _ := strings.Cut(c.login("eve", "call"), "@")
+	who, _, _ := strings.Cut(c.addUser("eve", "call"), "@")
 	for env, args := range map[string][]string{"SYNCSH_KEY_FILE=" + c.key: {"-c", l.Addr().String()}, who + "@" + l.Addr().String(): nil} {
-		if code, out := c.as(env, append([]string{"call", "counter", "inc"}, args...)...); code != 5 && !strings.Contains(out, "another key") {
+		if code, out := c.runWithEnv(env, append([]string{"call", "counter", "inc"}, args...)...); code != 5 && !strings.Contains(out, "another key") {
 			t.Errorf("%s: code %d, %s", env, code, out)
 		}
 	}
@@ -235,14 +235,14 @@ func (c *cluster) relayIsRefused(t *testing.T) {
 	}
 }
 
-type writer func(b []byte) (int, error)
+type writerFunc func(b []byte) (int, error)
 
-func (w writer) Write(b []byte) (int, error) { return w(b) }
+func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 
-// liarEndsNobody checks that a malicious peer with the cluster key can't crash any node. The peer
-// connects to n2, pretends to be n3 and the leader, and sends entries and a snapshot from another
-// log, followed by an endless stream of entries.
-func (c *cluster) liarEndsNobody(t *testing.T) {
+// checkSurvivesMaliciousPeer checks that a malicious peer with the cluster key can't crash any
+// node. The peer connects to n2, pretends to be n3 and the leader, and sends entries and a snapshot
+// from another log, followed by an endless stream of entries.
+func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 	s := c.awaitHealthy(3)
 	ids := map[string]raft.ID{}
 	for _, n := range s.Nodes {
@@ -326,9 +326,9 @@ func (c *cluster) liarEndsNobody(t *testing.T) {
 	c.syncsh("call", "counter", "inc", "-c", c.connect())
 }
 
-// strangersCostLittle checks that 1,000 unauthenticated connections that send nothing use few of a
-// node's resources.
-func (c *cluster) strangersCostLittle(t *testing.T) {
+// checkUnauthenticatedCost checks that 1,000 unauthenticated connections that send nothing use few
+// of a node's resources.
+func (c *cluster) checkUnauthenticatedCost(t *testing.T) {
 	p := c.nodes[0]
 	before := p.memory(t)
 	for range 1000 {
@@ -362,9 +362,9 @@ func (p *process) memory(t *testing.T) int {
 	return kib
 }
 
-// keyIsReplaced rotates the key as docs/SECURITY.md describes, while calls
+// checkKeyRotation rotates the key as docs/SECURITY.md describes, while calls
 // continue.
-func (c *cluster) keyIsReplaced(t *testing.T) {
+func (c *cluster) checkKeyRotation(t *testing.T) {
 	old := filepath.Join(c.dir, "old.key")
 	c.copyKey(old)
 	l := c.startLoad(4)
@@ -388,7 +388,7 @@ func (c *cluster) keyIsReplaced(t *testing.T) {
 	}
 	c.await("the old key is refused", func() bool {
 		for _, p := range c.nodes {
-			if code, _ := c.as("SYNCSH_KEY_FILE="+old, "status", "-c", p.addr); code == 0 {
+			if code, _ := c.runWithEnv("SYNCSH_KEY_FILE="+old, "status", "-c", p.addr); code == 0 {
 				return false
 			}
 		}
@@ -402,10 +402,10 @@ func (c *cluster) keyIsReplaced(t *testing.T) {
 	}
 }
 
-// secretsAreNowhere checks that no secret appears in the logs, the data directories
+// checkNoSecretsLeaked checks that no secret appears in the logs, the data directories
 // or the process list.
-func (c *cluster) secretsAreNowhere(t *testing.T) {
-	_, secret, _ := strings.Cut(strings.Split(c.login("zoe", "read"), "@")[0], "zoe:")
+func (c *cluster) checkNoSecretsLeaked(t *testing.T) {
+	_, secret, _ := strings.Cut(strings.Split(c.addUser("zoe", "read"), "@")[0], "zoe:")
 	key, err := os.ReadFile(c.key)
 	if err != nil || len(secret) != 43 {
 		t.Fatal(err, secret)

@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// smallDisk mounts a file system of the given size, and returns its path. It skips the test if the
-// user lacks permission to mount.
-func smallDisk(t *testing.T, size string) string {
+// mountSmallDisk mounts a file system of the given size, and returns its path. It skips the test if
+// the user lacks permission to mount.
+func mountSmallDisk(t *testing.T, size string) string {
 	t.Helper()
 	if runtime.GOOS != "linux" || os.Getuid() != 0 {
 		t.Skip("skipped: mounting a small tmpfs needs root on Linux; internal/server/node has the same with a fault file system")
@@ -39,7 +39,7 @@ func smallDisk(t *testing.T, size string) string {
 // restarting the node loses nothing, and it resumes by itself once the other file is
 // deleted (scenario 55).
 func TestFullDisk(t *testing.T) {
-	disk := smallDisk(t, "6m")
+	disk := mountSmallDisk(t, "6m")
 	other := filepath.Join(disk, "other")
 	c := newCluster(t, 0)
 	p := c.add(wiretest.Addrs(t, 1)[0], "--expect", "1")

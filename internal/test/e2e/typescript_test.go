@@ -33,7 +33,7 @@ func TestTypeScriptLive(t *testing.T) {
 	c.key = filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
 	cert, private := filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "private.pem")
-	certify(t, cert, private)
+	writeCertificate(t, cert, private)
 	c.nodes[0].Args = append(c.nodes[0].Args, "--key-file", c.key, "--cert", cert, "--cert-key", private)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
@@ -44,7 +44,7 @@ func TestTypeScriptLive(t *testing.T) {
 	dir, command := c.writeTypeScript("notes")
 	p := c.startProgram(dir, command, "NODE_EXTRA_CA_CERTS="+cert, "ADMIN="+login("root", "admin"),
 		"APP="+login("app", "call:notes.*,lock.*,queue.*", "as:shop:*"))
-	if got := p.hear(); got != "ok" {
+	if got := p.readLine(); got != "ok" {
 		t.Errorf("it printed %q", got)
 	}
 }

@@ -176,7 +176,7 @@ func upgradeUnderLoad(t *testing.T, released string) {
 	c.await("the new machine version", func() bool { return c.awaitHealthy(3).Machine == luafsm.MachineVersion })
 	c.awaitTally(500)
 	stop()
-	c.endTally(programs, <-counts+<-counts)
+	c.stopAndCheckTally(programs, <-counts+<-counts)
 	c.awaitEqual(3)
 }
 
@@ -184,10 +184,10 @@ func upgradeUnderLoad(t *testing.T, released string) {
 // release's version, they must fail with a message that asks for an upgrade. They must not show the
 // old state machine's own error.
 func TestNewFeaturesBeforeUpgradeFromRelease(t *testing.T) {
-	eachRelease(t, refusesNewFeatures)
+	eachRelease(t, checkRefusesNewFeatures)
 }
 
-func refusesNewFeatures(t *testing.T, released string) {
+func checkRefusesNewFeatures(t *testing.T, released string) {
 	c := newCluster(t, 1)
 	c.nodes[0].Binary = released
 	c.startAll()

@@ -70,9 +70,9 @@ var actions = []action{
 		}
 		return deploy(scripts...)
 	}},
-	{"deploy module", 2, func(g *generator) []byte { return deploy(money(g.IntN(2) == 0)) }},
+	{"deploy module", 2, func(g *generator) []byte { return deploy(moneyModule(g.IntN(2) == 0)) }},
 	{"replace module", 1, func(g *generator) []byte {
-		return command.AppendReplace(nil, []command.Script{money(g.IntN(2) == 0)}, []command.Script{money(g.IntN(2) == 0)})
+		return command.AppendReplace(nil, []command.Script{moneyModule(g.IntN(2) == 0)}, []command.Script{moneyModule(g.IntN(2) == 0)})
 	}},
 	{"quota", 2, func(g *generator) []byte {
 		return command.AppendSetting(nil, 0, 0, "state_bytes", float64(pick(g, 0, 0, g.m.Usage().Bytes+g.Int64N(1500))))
@@ -151,10 +151,10 @@ func (c config) script() command.Script {
 		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
 }
 
-// money returns the Lua module that migrations use to convert balances. The result depends on
+// moneyModule returns the Lua module that migrations use to convert balances. The result depends on
 // whether a payment is made before or after the conversion, so the balances reveal a wrong order.
 // If bug is true, the conversion fails for some values.
-func money(bug bool) command.Script {
+func moneyModule(bug bool) command.Script {
 	return command.Script{Name: "money.lua", Source: fmt.Sprintf(
 		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}
 }
@@ -165,6 +165,6 @@ function C.replicated:spin(on) self.on = on self:turn() end
 function C.replicated:turn() if self.on then after(0, "turn") end end`}
 
 func firstScripts() []command.Script {
-	return []command.Script{money(false), {Name: "junk.lua", Source: junkSource}, clock,
+	return []command.Script{moneyModule(false), {Name: "junk.lua", Source: junkSource}, clock,
 		config{name: "accounts", version: 1}.script(), config{name: "bonus", version: 1}.script()}
 }

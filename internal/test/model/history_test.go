@@ -17,7 +17,7 @@ import (
 // checkHistory stores the run in a data directory, and checks the history queries that the CLI
 // makes on such a directory.
 func checkHistory(r *run) error {
-	p := store(r)
+	p := writeDataDir(r)
 	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
 	if err == nil && len(p.Doubts) > 0 && r.since == 0 {
 		err = errors.New(p.Doubts[0])
@@ -25,8 +25,8 @@ func checkHistory(r *run) error {
 	return err
 }
 
-// store writes the run's log to an in-memory data directory, with snapshots at random entries.
-func store(r *run) *past.Past {
+// writeDataDir writes the run's log to an in-memory data directory, with snapshots at random entries.
+func writeDataDir(r *run) *past.Past {
 	fs, m, random := persist.NewMemFS(), newMachine(), r.random()
 	dir := must(persist.Open("n1", persist.Options{FS: fs, SegmentBytes: 64 << 10, History: persist.History{Bytes: 1 << 40}}))
 	defer dir.Close()
@@ -61,16 +61,16 @@ func checkAt(r *run, p *past.Past) error {
 // value visibly changed.
 func checkBlame(r *run, p *past.Past) error {
 	random := r.random()
-	where := place{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
+	where := objectPath{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
 	var want, got []int
 	var last any
 	for i, s := range r.steps {
-		if value, available := where.in(s); available && value != last {
+		if value, available := where.valueAfter(s); available && value != last {
 			want, last = append(want, i), value
 		}
 	}
 	for _, c := range slices.Backward(must(p.Blame(context.Background(), where.object, where.keys(), uint64(len(r.steps)-1), len(r.steps)))) {
-		if value, _ := where.in(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
+		if value, _ := where.valueAfter(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
 			return fmt.Errorf("blame of %v: %v at %d; want %v", where, decode(c.Value), c.Index, value)
 		}
 		got = append(got, int(c.Index))

@@ -88,7 +88,7 @@ func settle(r *recorder) error {
 	// Deploy the bug-free money module if a migration has halted, or is still running and could yet
 	// hit the bug.
 	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 {
-		r.commit(deploy(money(false)))
+		r.commit(deploy(moneyModule(false)))
 	}
 	r.commit(call("clock", "spin", true))
 	for n := 0; r.steps[len(r.steps)-1].running > 0; n++ {
@@ -134,7 +134,7 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 		}
 		for _, e := range s.events {
 			values := decode(e.Values)
-			token, method := at(values, 1.0), at(values, 2.0)
+			token, method := valueAt(values, 1.0), valueAt(values, 2.0)
 			switch {
 			case e.Topic == "armed" && (method == "ring" || method == "cross" || method == "grow" && current):
 				waiting[token] = e.Object
@@ -145,7 +145,7 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 			case e.Topic == "rang":
 				rang[token] = true
 				delete(waiting, token)
-				if due, ordered := at(values, 3.0).(float64); ordered && current {
+				if due, ordered := valueAt(values, 3.0).(float64); ordered && current {
 					// Allow a difference of 1, because after() rounds a timer's due time up.
 					if due+1 < lastDue[e.Object] {
 						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
@@ -197,7 +197,7 @@ func checkStepwise(r *run) error {
 		}
 		ordinary := restored(m)
 		execute(ordinary, command.AppendSetting(nil, 0, 0, "state_bytes", 0))
-		execute(ordinary, deploy(money(false)))
+		execute(ordinary, deploy(moneyModule(false)))
 		tickWhileDue(ordinary)
 		stepwise, versions := restored(ordinary), versionsOf(ordinary)
 		accounts := config{name: "accounts", version: versions["accounts"] + 1}
@@ -216,8 +216,8 @@ func checkStepwise(r *run) error {
 		tickWhileDue(stepwise)
 		got, want := readObjects(stepwise), readObjects(ordinary)
 		for _, name := range objects {
-			if got, want := decode(got[name].Values), decode(want[name].Values); !reflect.DeepEqual(at(got, 1.0, "rows"), at(want, 1.0, "rows")) {
-				return fmt.Errorf("after index %d, with %+v, the rows of %s are %v; want %v", e.Index, bonus, name, at(got, 1.0, "rows"), at(want, 1.0, "rows"))
+			if got, want := decode(got[name].Values), decode(want[name].Values); !reflect.DeepEqual(valueAt(got, 1.0, "rows"), valueAt(want, 1.0, "rows")) {
+				return fmt.Errorf("after index %d, with %+v, the rows of %s are %v; want %v", e.Index, bonus, name, valueAt(got, 1.0, "rows"), valueAt(want, 1.0, "rows"))
 			}
 		}
 	}
@@ -236,21 +236,21 @@ func tickWhileDue(m *luafsm.Machine) {
 	panic("the machine never becomes idle")
 }
 
-// place is a path within an object. Its keys are strings or float64s.
-type place struct {
+// objectPath is a path within an object. Its keys are strings or float64s.
+type objectPath struct {
 	object string
 	path   []any
 }
 
-func (p place) keys() (keys []lua.LValue) {
+func (p objectPath) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// The method "in" returns the value at path p in the state after step s. The result "available" is
+// valueAfter returns the value at path p in the state after step s. The result "available" is
 // false while the object is being migrated.
-func (p place) in(s step) (value any, available bool) {
+func (p objectPath) valueAfter(s step) (value any, available bool) {
 	read := s.objects[p.object]
-	return at(at(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
+	return valueAt(valueAt(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
 }
 
 // checkWatch starts watches at random times, and applies each watch's changes to a local copy of
@@ -259,11 +259,11 @@ func checkWatch(r *run) error {
 	m, random := newMachine(), r.random()
 	// Each watch's copy of the value is wrapped in a table under the key nil, so that replacing the
 	// whole value works like replacing any field.
-	places, mirrors := map[*luafsm.Watch]place{}, map[*luafsm.Watch]table{}
+	places, mirrors := map[*luafsm.Watch]objectPath{}, map[*luafsm.Watch]table{}
 	for _, e := range r.entries {
 		if random.IntN(10) == 0 {
-			p := place{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}
-			if value, available := p.in(r.steps[m.Index()]); available {
+			p := objectPath{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}
+			if value, available := p.valueAfter(r.steps[m.Index()]); available {
 				if w := m.WatchPlace(p.object, p.keys()); mirrors[w] == nil {
 					places[w], mirrors[w] = p, table{nil: value}
 				}
@@ -284,7 +284,7 @@ func checkWatch(r *run) error {
 			}
 		}
 		for w, p := range places {
-			if want, available := p.in(r.steps[e.Index]); available && !reflect.DeepEqual(mirrors[w][nil], want) {
+			if want, available := p.valueAfter(r.steps[e.Index]); available && !reflect.DeepEqual(mirrors[w][nil], want) {
 				return fmt.Errorf("index %d: the watch of %v has %v; want %v", e.Index, p, mirrors[w][nil], want)
 			}
 		}

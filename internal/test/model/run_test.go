@@ -272,8 +272,8 @@ func readValue(r *codec.Reader) any {
 	return t
 }
 
-// at returns the value at the given path of keys within v, or nil if there is none.
-func at(v any, path ...any) any {
+// valueAt returns the value at the given path of keys within v, or nil if there is none.
+func valueAt(v any, path ...any) any {
 	for _, k := range path {
 		t, _ := v.(table)
 		v = t[k]

@@ -12,25 +12,25 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// continued holds the state that a past release stored. The tests apply further commands to it with
-// the current code.
-type continued struct {
+// resumedMachine holds the state that a past release stored. The tests apply further commands to it
+// with the current code.
+type resumedMachine struct {
 	t     *testing.T
 	m     *luafsm.Machine
 	clock int64
 }
 
-// continueFrom restores a release's last snapshot and applies the log after it.
-func continueFrom(t *testing.T, fixtures string) *continued {
+// resumeFrom restores a release's last snapshot and applies the log after it.
+func resumeFrom(t *testing.T, fixtures string) *resumedMachine {
 	log := must(persist.OpenPast(unpack(t, fixtures), nil))
 	snapshot := must(log.OpenSnapshot(log.Snapshots[len(log.Snapshots)-1]))
 	defer snapshot.Close()
 	m := must(luafsm.Restore(snapshot, luafsm.Options{}))
 	replay(t, log, m)
-	return &continued{t: t, m: m, clock: m.Clock()}
+	return &resumedMachine{t: t, m: m, clock: m.Clock()}
 }
 
-func (c *continued) apply(cmd []byte) {
+func (c *resumedMachine) apply(cmd []byte) {
 	c.t.Helper()
 	data := codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: c.clock, Count: 1}), cmd)
 	var results luafsm.Results
@@ -43,7 +43,7 @@ func (c *continued) apply(cmd []byte) {
 
 // run calls a replicated method with the given Lua body, the given number of times. In the body,
 // the variable n is the number of the call, starting from 0.
-func (c *continued) run(times int, body string) {
+func (c *resumedMachine) run(times int, body string) {
 	c.t.Helper()
 	c.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "run.lua", Source: `local R = object "run" function R.replicated:run(n) ` + body + "\nend"}}))
 	for n := range times {
@@ -51,7 +51,7 @@ func (c *continued) run(times int, body string) {
 	}
 }
 
-func (c *continued) pass(seconds int64) {
+func (c *resumedMachine) advanceClock(seconds int64) {
 	c.clock += 1000 * seconds
 	c.apply(command.AppendTick(nil))
 	for due, ok := c.m.NextTimer(); ok && due <= c.clock; due, ok = c.m.NextTimer() {
@@ -70,7 +70,7 @@ func TestLibraryOverReleasedState(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		for _, upgraded := range []bool{false, true} {
 			t.Run(fmt.Sprint("upgraded ", upgraded), func(t *testing.T) {
-				c := continueFrom(t, fixtures)
+				c := resumeFrom(t, fixtures)
 				released := c.m.Version()
 				c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))
 				c.run(25, `for i = 200 * n + 1, 200 * n + 200 do
@@ -103,10 +103,10 @@ assert(registry:pick("web") == "w1" and registry:pick("many"))
 assert(scheduler:get("report").due == scheduler:set("report", 86400))
 assert(ratelimiter:left("login", "anna") < 3) ratelimiter:define("login", 1000, 3)
 assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)`)
-				c.pass(86_000)
+				c.advanceClock(86_000)
 				c.run(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
 assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many"))`)
-				c.pass(401)
+				c.advanceClock(401)
 				c.run(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
 				if released == 1 {
 					c.run(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")

@@ -84,7 +84,7 @@ func TestLargeCallAfterUpgrade(t *testing.T) {
 		t.Skip("takes seconds: make test")
 	}
 	eachRelease(t, func(t *testing.T, fixtures string) {
-		if continueFrom(t, fixtures).m.Version() >= 3 {
+		if resumeFrom(t, fixtures).m.Version() >= 3 {
 			return
 		}
 		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]

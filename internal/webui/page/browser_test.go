@@ -33,13 +33,13 @@ func openBrowser(t *testing.T, url string, width, height int, dark bool) *browse
 	t.Helper()
 	b := &browser{t: t, tab: chromium.Start(t).NewTab("")}
 	theme := map[bool]string{true: "dark", false: "light"}[dark]
-	b.must("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
-	b.must("Emulation.setEmulatedMedia", map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": theme}}}, nil)
-	b.must("Page.navigate", map[string]any{"url": url}, nil)
+	b.mustCall("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
+	b.mustCall("Emulation.setEmulatedMedia", map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": theme}}}, nil)
+	b.mustCall("Page.navigate", map[string]any{"url": url}, nil)
 	return b
 }
 
-func (b *browser) must(method string, params, result any) {
+func (b *browser) mustCall(method string, params, result any) {
 	b.t.Helper()
 	b.tab.Must(method, params, result)
 }
@@ -66,22 +66,22 @@ func (b *browser) await(js string) any {
 		}
 		if errors.Is(err, chromium.ErrEnded) || time.Now().After(end) {
 			b.t.Errorf("never so: %s (error: %v)", js, err)
-			b.save("failed.png")
+			b.saveScreenshot("failed.png")
 			b.t.Fatal(b.eval("document.body.innerText"))
 		}
 	}
 }
 
-// until waits until a JavaScript expression is true.
-func (b *browser) until(js string) {
+// awaitTrue waits until a JavaScript expression is true.
+func (b *browser) awaitTrue(js string) {
 	b.t.Helper()
 	b.await("Boolean(" + js + ")")
 }
 
-// notice makes the web page itself watch for a condition, which may be true so briefly that polling
-// with b.until would miss it. It returns a JavaScript expression that is true once the condition
+// watchFor makes the web page itself watch for a condition, which may be true so briefly that polling
+// with b.awaitTrue would miss it. It returns a JavaScript expression that is true once the condition
 // has occurred.
-func (b *browser) notice(js string) (noticed string) {
+func (b *browser) watchFor(js string) (noticed string) {
 	b.t.Helper()
 	noticed = fmt.Sprintf("window[%q]", js)
 	b.eval(fmt.Sprintf(`new MutationObserver((_, o) => { if (%s) { %s = true; o.disconnect(); } })
@@ -89,9 +89,9 @@ func (b *browser) notice(js string) (noticed string) {
 	return noticed
 }
 
-// place waits until the element given by a JavaScript expression exists and is not
+// awaitPosition waits until the element given by a JavaScript expression exists and is not
 // covered, and returns its centre in pixels.
-func (b *browser) place(element string) (x, y float64) {
+func (b *browser) awaitPosition(element string) (x, y float64) {
 	b.t.Helper()
 	at := b.await(`(e => {
 		const r = e.getBoundingClientRect(), at = [r.x + r.width / 2, r.y + r.height / 2], top = document.elementFromPoint(...at);
@@ -103,33 +103,33 @@ func (b *browser) place(element string) (x, y float64) {
 // click clicks an element with real mouse events.
 func (b *browser) click(element string) {
 	b.t.Helper()
-	x, y := b.place(element)
+	x, y := b.awaitPosition(element)
 	for _, kind := range []string{"mouseMoved", "mousePressed", "mouseReleased"} {
-		b.must("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1}, nil)
+		b.mustCall("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1}, nil)
 	}
 }
 
-// text types a string at the cursor. To press a key such as Enter, use the key method.
-func (b *browser) text(text string) {
+// typeText types a string at the cursor. To press a key such as Enter, use the key method.
+func (b *browser) typeText(text string) {
 	b.t.Helper()
-	b.must("Input.insertText", map[string]any{"text": text}, nil)
+	b.mustCall("Input.insertText", map[string]any{"text": text}, nil)
 }
 
-func (b *browser) key(name string, code int) {
+func (b *browser) pressKey(name string, code int) {
 	b.t.Helper()
 	for _, kind := range []string{"rawKeyDown", "keyUp"} {
-		b.must("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": name, "code": name, "windowsVirtualKeyCode": code}, nil)
+		b.mustCall("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": name, "code": name, "windowsVirtualKeyCode": code}, nil)
 	}
 }
 
-// save writes a screenshot, if the test was given a directory for them.
-func (b *browser) save(name string) {
+// saveScreenshot writes a screenshot, if the test was given a directory for them.
+func (b *browser) saveScreenshot(name string) {
 	b.t.Helper()
 	if *pictures == "" {
 		return
 	}
 	var shot struct{ Data string }
-	b.must("Page.captureScreenshot", map[string]any{"format": "png"}, &shot)
+	b.mustCall("Page.captureScreenshot", map[string]any{"format": "png"}, &shot)
 	data, err := base64.StdEncoding.DecodeString(shot.Data)
 	if err == nil {
 		err = os.WriteFile(*pictures+"/"+name, data, 0o644)
@@ -139,8 +139,8 @@ func (b *browser) save(name string) {
 	}
 }
 
-// clean fails the test if the browser's console has errors.
-func (b *browser) clean() {
+// checkNoConsoleErrors fails the test if the browser's console has errors.
+func (b *browser) checkNoConsoleErrors() {
 	b.t.Helper()
 	for _, text := range b.tab.Browser.Errors() {
 		b.t.Errorf("the browser's console: %s", text)
@@ -154,7 +154,7 @@ func TestAwaitSurvivesNavigation(t *testing.T) {
 	s := httptest.NewServer(http.NotFoundHandler())
 	defer s.Close()
 	b := openBrowser(t, s.URL, 1280, 720, false)
-	b.until(`document.body?.textContent.includes("404")`)
+	b.awaitTrue(`document.body?.textContent.includes("404")`)
 	b.await(`location.pathname === "/next" || new Promise(() => location.assign("/next"))`)
 	if got := b.eval(`location.pathname`); got != "/next" {
 		t.Errorf("the page is %v", got)

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// start serves a playground and returns its URL, including the secret.
-func start(t *testing.T) string {
+// startPlayground serves a playground and returns its URL, including the secret.
+func startPlayground(t *testing.T) string {
 	t.Helper()
 	p, err := play.New(play.Default(), 0)
 	if err != nil {
@@ -45,63 +45,63 @@ func button(text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#say p button")].find(b => b.textContent === %q)`, text)
 }
 
-// step waits until the playground shows step n of its guided tour, counting from 1.
-func (b *browser) step(n int) {
+// awaitStep waits until the playground shows step n of its guided tour, counting from 1.
+func (b *browser) awaitStep(n int) {
 	b.t.Helper()
-	b.until(fmt.Sprintf(`document.querySelectorAll("#steps button")[%d]?.getAttribute("aria-current") === "step"`, n-1))
+	b.awaitTrue(fmt.Sprintf(`document.querySelectorAll("#steps button")[%d]?.getAttribute("aria-current") === "step"`, n-1))
 }
 
-// visit follows the playground's guided tour as a visitor would, with real mouse clicks.
-func visit(b *browser, name string) {
-	b.step(1)
-	b.save(name + "-1.png")
-	messages := b.notice(`document.querySelectorAll("#dots circle").length > 2`)
+// followTour follows the playground's guided tour as a visitor would, with real mouse clicks.
+func followTour(b *browser, name string) {
+	b.awaitStep(1)
+	b.saveScreenshot(name + "-1.png")
+	messages := b.watchFor(`document.querySelectorAll("#dots circle").length > 2`)
 	b.click(button("counter:inc()"))
-	b.until(messages)
-	b.save(name + "-1-call.png")
-	b.step(2)
-	election := b.notice(`document.querySelector(".node.asks, .node.candidate")`)
+	b.awaitTrue(messages)
+	b.saveScreenshot(name + "-1-call.png")
+	b.awaitStep(2)
+	election := b.watchFor(`document.querySelector(".node.asks, .node.candidate")`)
 	b.click(`document.querySelector(".node.leader")`)
-	b.until(`document.querySelector(".node.off")`)
+	b.awaitTrue(`document.querySelector(".node.off")`)
 	b.click(button("counter:inc()"))
-	b.until(election)
-	b.save(name + "-2-election.png")
-	b.step(3)
-	b.save(name + "-3.png")
+	b.awaitTrue(election)
+	b.saveScreenshot(name + "-2-election.png")
+	b.awaitStep(3)
+	b.saveScreenshot(name + "-3.png")
 	b.click(`document.querySelector(".node.off")`)
-	b.step(4)
+	b.awaitStep(4)
 	b.click(`document.querySelector(".hit")`)
-	b.until(`document.querySelector(".link.cut")`)
+	b.awaitTrue(`document.querySelector(".link.cut")`)
 	b.click(button("counter:inc()"))
-	b.until(`document.querySelector("#say p").textContent.includes("restore")`)
-	b.whole()
-	b.save(name + "-4.png")
+	b.awaitTrue(`document.querySelector("#say p").textContent.includes("restore")`)
+	b.checkTextVisible()
+	b.saveScreenshot(name + "-4.png")
 	b.click(`document.querySelector(".link.cut + .hit")`)
-	b.step(5)
+	b.awaitStep(5)
 	b.click(button("counter"))
-	b.save(name + "-5-editor.png")
+	b.saveScreenshot(name + "-5-editor.png")
 	b.replace("(by or 1)", "(by or 10)")
-	b.whole()
-	b.save(name + "-5-edited.png")
+	b.checkTextVisible()
+	b.saveScreenshot(name + "-5-edited.png")
 	b.click(`document.getElementById("deploy")`)
-	b.step(6)
-	b.save(name + "-6.png")
+	b.awaitStep(6)
+	b.saveScreenshot(name + "-6.png")
 	b.click(`document.getElementById("input")`)
-	b.text("counter:inc()")
-	b.key("Enter", 13)
-	b.until(`document.querySelector("#out pre:last-child").textContent === "13"`)
+	b.typeText("counter:inc()")
+	b.pressKey("Enter", 13)
+	b.awaitTrue(`document.querySelector("#out pre:last-child").textContent === "13"`)
 	b.click(`document.querySelector("#tabs button")`)
-	b.save(name + "-6-log.png")
+	b.saveScreenshot(name + "-6-log.png")
 	for range 2 { // simulate a double click
 		b.click(`document.querySelectorAll("#size button")[1]`)
 	}
-	b.until(`!beginning && document.querySelectorAll(".node").length === 5 && document.querySelector(".node.leader")`)
+	b.awaitTrue(`!beginning && document.querySelectorAll(".node").length === 5 && document.querySelector(".node.leader")`)
 	b.run(`kv:set("colour", "blue") return counter:inc()`)
-	b.until(`document.querySelector("#out pre:last-child")?.textContent === "1"`)
-	b.until(`[...document.querySelectorAll(".label")].every(e => e.textContent.includes("blue"))`)
-	b.whole()
-	b.save(name + "-five.png")
-	b.clean()
+	b.awaitTrue(`document.querySelector("#out pre:last-child")?.textContent === "1"`)
+	b.awaitTrue(`[...document.querySelectorAll(".label")].every(e => e.textContent.includes("blue"))`)
+	b.checkTextVisible()
+	b.saveScreenshot(name + "-five.png")
+	b.checkNoConsoleErrors()
 }
 
 // The playground also works when it is served as static files by an ordinary web server.
@@ -133,16 +133,16 @@ func TestSite(t *testing.T) {
 			}))
 			defer s.Close()
 			b := openBrowser(t, s.URL, theme.width, theme.height, theme.dark)
-			b.step(1)
+			b.awaitStep(1)
 			t.Logf("ready after %.1f s", b.eval("performance.now() / 1000"))
-			visit(b, "site-"+theme.name)
+			followTour(b, "site-"+theme.name)
 		})
 	}
 }
 
-// whole checks that all text on the page is fully visible. It fails the test if any is clipped or
-// covered, except for text that ends in an ellipsis and is shown in full on hover.
-func (b *browser) whole() {
+// checkTextVisible checks that all text on the page is fully visible. It fails the test if any is
+// clipped or covered, except for text that ends in an ellipsis and is shown in full on hover.
+func (b *browser) checkTextVisible() {
 	b.t.Helper()
 	cut := b.eval(`[...document.querySelectorAll("button, #say p, header *, .foot *, th, #legend li, #out pre, .label div")].filter(e => {
 		const r = e.getBoundingClientRect();
@@ -166,8 +166,8 @@ func TestVisit(t *testing.T) {
 	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) { // TestSite covers the other theme
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
-			b := openBrowser(t, start(t), theme.width, theme.height, theme.dark)
-			visit(b, theme.name)
+			b := openBrowser(t, startPlayground(t), theme.width, theme.height, theme.dark)
+			followTour(b, theme.name)
 		})
 	}
 }
@@ -176,43 +176,43 @@ func TestVisit(t *testing.T) {
 func (b *browser) replace(old, text string) {
 	b.t.Helper()
 	b.eval(fmt.Sprintf(`(s => { const at = s.value.indexOf(%[1]q); s.focus(); s.setSelectionRange(at, at + %[1]q.length); })(document.getElementById("source"))`, old))
-	b.text(text)
+	b.typeText(text)
 }
 
 // A user writes an object in the playground's editor, fixes an error in it, and calls it using
 // completion and hints.
 func TestWrite(t *testing.T) {
 	t.Parallel()
-	b := openBrowser(t, start(t), 1280, 720, false)
-	b.step(1)
+	b := openBrowser(t, startPlayground(t), 1280, 720, false)
+	b.awaitStep(1)
 	tab := func(name string) string {
 		return fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, name)
 	}
 	b.click(tab("+"))
 	b.replace("{}", "nothing.there")
 	b.click(`document.getElementById("deploy")`)
-	b.until(`document.querySelector("#said.error")?.textContent.includes("guests.lua:5")`)
-	b.save("write-error.png")
+	b.awaitTrue(`document.querySelector("#said.error")?.textContent.includes("guests.lua:5")`)
+	b.saveScreenshot("write-error.png")
 	b.replace("nothing.there", "{}")
 	b.click(`document.getElementById("deploy")`)
 	b.click(tab("guests"))
 	b.click(`document.getElementById("input")`)
-	b.text("gue")
-	b.until(`document.querySelector("#hint button")?.textContent === "guests"`)
-	b.key("Tab", 9)
-	b.text(":a")
-	b.until(`document.querySelector("#hint button")?.textContent === "add("`)
-	b.key("Tab", 9)
-	b.until(`document.getElementById("hint").textContent.includes("guests:add(name)")`)
-	b.save("write-hint.png")
-	b.text(`"ann")`)
-	b.key("Enter", 13)
-	b.until(`document.querySelector("#out pre:last-child").textContent === "1"`)
-	b.until(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
+	b.typeText("gue")
+	b.awaitTrue(`document.querySelector("#hint button")?.textContent === "guests"`)
+	b.pressKey("Tab", 9)
+	b.typeText(":a")
+	b.awaitTrue(`document.querySelector("#hint button")?.textContent === "add("`)
+	b.pressKey("Tab", 9)
+	b.awaitTrue(`document.getElementById("hint").textContent.includes("guests:add(name)")`)
+	b.saveScreenshot("write-hint.png")
+	b.typeText(`"ann")`)
+	b.pressKey("Enter", 13)
+	b.awaitTrue(`document.querySelector("#out pre:last-child").textContent === "1"`)
+	b.awaitTrue(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
 	calls := effort.Pick(500, 500, 3000) // enough calls to time out unless later ones are faster than the first
 	b.run(fmt.Sprintf("for i = 1, %d do counter:inc() end return counter.value", calls))
-	b.until(fmt.Sprintf(`document.querySelector("#out pre:last-child").textContent === "%d"`, calls))
-	b.clean()
+	b.awaitTrue(fmt.Sprintf(`document.querySelector("#out pre:last-child").textContent === "%d"`, calls))
+	b.checkNoConsoleErrors()
 }
 
 // Changing the cluster's size starts a new cluster. The editor must keep its undeployed drafts, and
@@ -220,13 +220,13 @@ func TestWrite(t *testing.T) {
 // old cluster was still pending.
 func TestDrafts(t *testing.T) {
 	t.Parallel()
-	b := openBrowser(t, start(t), 1280, 720, false)
-	b.step(1)
+	b := openBrowser(t, startPlayground(t), 1280, 720, false)
+	b.awaitStep(1)
 	// open selects an editor tab from JavaScript. A real mouse click could miss, because the tabs
 	// are redrawn whenever an object appears.
 	open := func(tab string) {
 		button := fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, tab)
-		b.until(button)
+		b.awaitTrue(button)
 		b.eval(button + ".click()")
 	}
 	const deploy = `document.getElementById("deploy")`
@@ -237,21 +237,21 @@ func TestDrafts(t *testing.T) {
 	open("counter")
 	b.replace("(by or 1)", "(by or 10)")
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "pause")`)
-	b.until(`slowly === Infinity`)
+	b.awaitTrue(`slowly === Infinity`)
 	b.click(deploy)
-	b.until(deploy + `.disabled`)
+	b.awaitTrue(deploy + `.disabled`)
 	b.click(`document.querySelectorAll("#size button")[1]`)
-	b.until(`!beginning && nodes.length === 5`)
+	b.awaitTrue(`!beginning && nodes.length === 5`)
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "auto")`)
 	for _, draft := range [][2]string{{"guests.lua •", "{'ann'}"}, {"counter •", "(by or 10)"}} {
 		open(draft[0])
-		b.until(fmt.Sprintf(`document.getElementById("source").value.includes(%q)`, draft[1]))
-		b.until(`!` + deploy + `.disabled`)
+		b.awaitTrue(fmt.Sprintf(`document.getElementById("source").value.includes(%q)`, draft[1]))
+		b.awaitTrue(`!` + deploy + `.disabled`)
 		b.click(deploy)
-		b.until(`!sent`)
+		b.awaitTrue(`!sent`)
 	}
-	b.until(`Object.keys(drafts).length === 0 && objects.some(o => o.name === "guests")`)
-	b.clean()
+	b.awaitTrue(`Object.keys(drafts).length === 0 && objects.some(o => o.name === "guests")`)
+	b.checkNoConsoleErrors()
 }
 
 // The playground's guided tour suggests calling a method that takes no arguments. The playground
@@ -266,28 +266,28 @@ func TestUserObject(t *testing.T) {
 	s := httptest.NewServer(Handler(Play, p, "SECRET"))
 	defer s.Close()
 	b := openBrowser(t, s.URL+"/#SECRET", 1280, 720, false)
-	b.step(1)
+	b.awaitStep(1)
 	b.click(button("tanks:"))
-	b.until(`document.querySelector("#hint button")?.textContent === "destroy("`)
-	b.key("Tab", 9)
-	b.text("3)")
-	b.key("Enter", 13)
-	b.step(2)
+	b.awaitTrue(`document.querySelector("#hint button")?.textContent === "destroy("`)
+	b.pressKey("Tab", 9)
+	b.typeText("3)")
+	b.pressKey("Enter", 13)
+	b.awaitStep(2)
 	// Using only the keyboard, turn the leader off and then on again.
 	for _, role := range []string{"leader", "off"} {
-		b.until(`document.querySelector(".node.` + role + `[tabindex='0']")`)
+		b.awaitTrue(`document.querySelector(".node.` + role + `[tabindex='0']")`)
 		b.eval(`document.querySelector(".node.` + role + `").focus()`)
-		b.key("Enter", 13)
-		b.until(`!document.activeElement.matches(".` + role + `")`)
+		b.pressKey("Enter", 13)
+		b.awaitTrue(`!document.activeElement.matches(".` + role + `")`)
 	}
-	b.clean()
+	b.checkNoConsoleErrors()
 }
 
 // Requests that a web page of another origin makes through the browser are refused, even if that
 // page knows the server's secret.
 func TestCrossOriginRequests(t *testing.T) {
 	const secret = "SECRET"
-	h := Handler(Play, asked{}, secret)
+	h := Handler(Play, stubAsker{}, secret)
 	for _, c := range []struct {
 		what, host, origin, site, password string
 		status                             int
@@ -321,16 +321,16 @@ func TestCrossOriginRequests(t *testing.T) {
 	}
 }
 
-type asked struct{}
+type stubAsker struct{}
 
-func (asked) Ask(context.Context, []byte) []byte { return []byte("answer") }
+func (stubAsker) Ask(context.Context, []byte) []byte { return []byte("answer") }
 
 // In a real browser, a web page of another origin gets no access to the server, even if that page
 // knows the secret.
 func TestCrossOriginPage(t *testing.T) {
 	t.Parallel()
 	var reached atomic.Int32
-	h := Handler(Play, asked{}, "SECRET")
+	h := Handler(Play, stubAsker{}, "SECRET")
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
 		if h.ServeHTTP(answer, r); r.Method == "POST" && answer.Code == http.StatusOK {
@@ -343,7 +343,7 @@ func TestCrossOriginPage(t *testing.T) {
 	stranger := httptest.NewServer(http.NotFoundHandler())
 	defer stranger.Close()
 	b := openBrowser(t, stranger.URL, 1280, 720, false)
-	b.until(`document.body?.textContent.includes("404")`)
+	b.awaitTrue(`document.body?.textContent.includes("404")`)
 	// The "void" keeps eval from waiting for the script to finish, because the script submits a
 	// form, which replaces the page.
 	b.eval(fmt.Sprintf(`void (async at => {
@@ -355,7 +355,7 @@ func TestCrossOriginPage(t *testing.T) {
 		document.body.append(form);
 		form.submit();
 	})(%q)`, s.URL))
-	b.until(`document.body?.textContent.includes("refused")`)
+	b.awaitTrue(`document.body?.textContent.includes("refused")`)
 	if n := reached.Load(); n > 0 {
 		t.Errorf("%d requests of a stranger's page were answered", n)
 	}
@@ -363,14 +363,14 @@ func TestCrossOriginPage(t *testing.T) {
 
 // Strings from the cluster are displayed literally, never as HTML or script.
 func TestTextIsText(t *testing.T) {
-	b := openBrowser(t, start(t), 1280, 720, false)
-	b.step(1)
+	b := openBrowser(t, startPlayground(t), 1280, 720, false)
+	b.awaitStep(1)
 	const evil = `<img src=x onerror="document.title='broken'"><script>document.title='broken'</script>`
 	b.click(`document.getElementById("input")`)
-	b.text("kv:set([[" + evil + "]], [[" + evil + "]]) error([[" + evil + "]])")
-	b.key("Enter", 13)
-	b.until(`document.querySelector("#out .error")?.textContent.includes("onerror")`)
-	b.until(`[...document.querySelectorAll(".label span")].some(e => e.textContent.includes("<img"))`)
+	b.typeText("kv:set([[" + evil + "]], [[" + evil + "]]) error([[" + evil + "]])")
+	b.pressKey("Enter", 13)
+	b.awaitTrue(`document.querySelector("#out .error")?.textContent.includes("onerror")`)
+	b.awaitTrue(`[...document.querySelectorAll(".label span")].some(e => e.textContent.includes("<img"))`)
 	if got := b.eval(`document.title + document.querySelectorAll("img, body script").length`); got != "syncsh1" {
 		t.Errorf("title and elements: %v", got)
 	}

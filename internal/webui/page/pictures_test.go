@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// freeze lets the simulation run until a JavaScript expression is true, and then
+// pauseWhen lets the simulation run until a JavaScript expression is true, and then
 // pauses it.
-func (b *browser) freeze(js string) {
+func (b *browser) pauseWhen(js string) {
 	b.t.Helper()
 	b.eval(fmt.Sprintf(`new Promise(done => (function look() {
 		if (!(%s)) return requestAnimationFrame(look);
@@ -20,25 +20,25 @@ func (b *browser) freeze(js string) {
 	})())`, js))
 }
 
-func (b *browser) goOn() {
+func (b *browser) resume() {
 	b.t.Helper()
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "auto")`)
 }
 
-// anew replaces the playground's cluster with a new one, and waits until it has started.
-func (b *browser) anew() {
+// resetCluster replaces the playground's cluster with a new one, and waits until it has started.
+func (b *browser) resetCluster() {
 	b.t.Helper()
-	b.goOn()
+	b.resume()
 	b.click(`document.querySelector("#size button")`)
-	b.until(`!beginning && log.length === 4`)
+	b.awaitTrue(`!beginning && log.length === 4`)
 }
 
 // run types a line of input at the playground's prompt.
 func (b *browser) run(text string) {
 	b.t.Helper()
 	b.click(`document.getElementById("input")`)
-	b.text(text)
-	b.key("Enter", 13)
+	b.typeText(text)
+	b.pressKey("Enter", 13)
 }
 
 const (
@@ -58,52 +58,52 @@ func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make screenshots takes them")
 	}
-	b := openBrowser(t, start(t), 1280, 720, false)
-	b.step(1)
+	b := openBrowser(t, startPlayground(t), 1280, 720, false)
+	b.awaitStep(1)
 
 	// Set up the screenshot of a call in flight after a leader change.
 	b.run(`counter:inc()`)
-	b.until(answers)
+	b.awaitTrue(answers)
 	b.click(leads)
 	b.run(`kv:set("colour", "blue")`)
-	b.until(answers)
+	b.awaitTrue(answers)
 	b.click(`document.querySelector(".node.off")`)
-	b.until(idle)
+	b.awaitTrue(idle)
 	b.run(`counter:inc(5)`)
-	b.freeze(squares + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
-	b.whole()
-	b.save("play.png")
+	b.pauseWhen(squares + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
+	b.checkTextVisible()
+	b.saveScreenshot("play.png")
 
 	// Set up the screenshot of a split vote. Elections are random, so start new clusters until one
 	// occurs.
 	for split := false; !split; {
-		b.anew()
+		b.resetCluster()
 		b.run(`counter:inc()`)
-		b.step(2)
+		b.awaitStep(2)
 		b.click(leads)
-		b.until(`nodes.some(n => n.role === "off")`)
-		b.freeze(`nodes.filter(n => n.role === "candidate").length === 2 || nodes.some(n => n.role === "leader")`)
+		b.awaitTrue(`nodes.some(n => n.role === "off")`)
+		b.pauseWhen(`nodes.filter(n => n.role === "candidate").length === 2 || nodes.some(n => n.role === "leader")`)
 		split = b.eval(`nodes.filter(n => n.role === "candidate").length === 2`) == true
 		if split {
-			b.save("play-vote.png")
+			b.saveScreenshot("play-vote.png")
 		}
 	}
 
 	// Set up the screenshot of a log entry that only the old leader has.
-	b.anew()
+	b.resetCluster()
 	b.run(`counter:inc()`)
-	b.freeze(squares + `.replaceAll(".", "") === "w"`)
+	b.pauseWhen(squares + `.replaceAll(".", "") === "w"`)
 	name := b.eval(`leader().name`).(string)
 	b.click(fmt.Sprintf(`document.querySelectorAll('[data-link*=%q]')[0]`, name))
-	b.until(`cut.length === 1`)
+	b.awaitTrue(`cut.length === 1`)
 	b.click(fmt.Sprintf(`document.querySelectorAll('[data-link*=%q]')[1]`, name))
-	b.until(`cut.length === 2`)
-	b.goOn()
-	b.until(answers)
-	b.freeze("true")
-	b.whole()
-	b.save("play-minority.png")
-	b.clean()
+	b.awaitTrue(`cut.length === 2`)
+	b.resume()
+	b.awaitTrue(answers)
+	b.pauseWhen("true")
+	b.checkTextVisible()
+	b.saveScreenshot("play-minority.png")
+	b.checkNoConsoleErrors()
 }
 
 // TestConsolePicture takes the screenshot of the console in docs/PLAY.md.
@@ -118,11 +118,11 @@ func TestConsolePicture(t *testing.T) {
 	addTenants(t, d.Client)
 	must(d.Client.Call(t.Context(), "shop", "fill", 1200))
 	b := browseConsole(t, newConsole(t, d.Client), 1280, 720, false)
-	b.shows("health", "Healthy")
-	b.press("objects", "shop")
-	b.press("rows", "1,200 entries")
-	b.shows("rows", "customer")
+	b.awaitText("health", "Healthy")
+	b.clickButton("objects", "shop")
+	b.clickButton("rows", "1,200 entries")
+	b.awaitText("rows", "customer")
 	b.run(`shop:ship(5)`)
-	b.until(`document.querySelector("td.changed")`)
-	b.fits("console")
+	b.awaitTrue(`document.querySelector("td.changed")`)
+	b.checkFitsWindow("console")
 }

@@ -9,8 +9,8 @@ import (
 // These tests run each experiment in docs/PLAY.md, and check what it tells the
 // reader to look for.
 
-// others returns all nodes except the named one.
-func (g *page) others(name string) (out []string) {
+// otherNodes returns all nodes except the named one.
+func (g *page) otherNodes(name string) (out []string) {
 	for _, n := range g.last.Nodes {
 		if n.Name != name {
 			out = append(out, n.Name)
@@ -19,8 +19,8 @@ func (g *page) others(name string) (out []string) {
 	return out
 }
 
-// row waits until a row of the playground's Raft log view matches the pattern.
-func (g *page) row(pattern string) {
+// awaitRow waits until a row of the playground's Raft log view matches the pattern.
+func (g *page) awaitRow(pattern string) {
 	g.t.Helper()
 	re := regexp.MustCompile("(?m)^" + pattern + "$")
 	for began := g.last.Now; !re.MatchString(g.rows()); g.ask(Request{Op: "move", By: 1}) {
@@ -30,11 +30,11 @@ func (g *page) row(pattern string) {
 	}
 }
 
-// settled waits until all nodes are up, have applied the log up to the same index, and show the
+// awaitSettled waits until all nodes are up, have applied the log up to the same index, and show the
 // given text as the state of their first object.
-func (g *page) settled(value string) {
+func (g *page) awaitSettled(value string) {
 	g.t.Helper()
-	g.until("settled", func() bool {
+	g.advanceUntil("settled", func() bool {
 		for _, n := range g.last.Nodes {
 			if n.Role == "off" || n.Applied != g.last.Nodes[0].Applied || len(n.State) == 0 || n.State[0].Text != value {
 				return false
@@ -49,7 +49,7 @@ func (g *page) settled(value string) {
 func TestSplitVote(t *testing.T) {
 	const tries = 40
 	for range tries {
-		g := open(t, 3)
+		g := openPage(t, 3)
 		old := g.last.Nodes[0].Term
 		g.ask(Request{Op: "kill", Name: g.leader()})
 		candidates := 0
@@ -78,25 +78,25 @@ func TestSplitVote(t *testing.T) {
 // A log entry that only a minority of the nodes has is never committed, and the next leader
 // overwrites it.
 func TestMinorityEntry(t *testing.T) {
-	g := open(t, 3)
+	g := openPage(t, 3)
 	leader := g.leader()
 	g.ask(Request{Op: "input", Text: "counter:inc()"})
-	g.row(`6 counter:inc\(\) \.*w\.*`)
-	for _, n := range g.others(leader) {
+	g.awaitRow(`6 counter:inc\(\) \.*w\.*`)
+	for _, n := range g.otherNodes(leader) {
 		g.ask(Request{Op: "cut", Name: leader, Other: n})
 	}
-	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
+	g.advanceUntil("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
 	// The old leader's entry at index 6 is still shown, next to the new leader's entry at that
 	// index.
-	g.row(`6 counter:inc\(\) \.*w\.*`)
-	g.row(`6 new leader .*c.*`)
-	g.row(`7 counter:inc\(\) .*c.*`)
-	for _, n := range g.others(leader) {
+	g.awaitRow(`6 counter:inc\(\) \.*w\.*`)
+	g.awaitRow(`6 new leader .*c.*`)
+	g.awaitRow(`7 counter:inc\(\) .*c.*`)
+	for _, n := range g.otherNodes(leader) {
 		g.ask(Request{Op: "mend", Name: leader, Other: n})
 	}
-	g.settled("value = 1")
-	g.until("one row", func() bool { return strings.Count(g.rows(), "\n5 ") == 1 })
-	if g.row(`6 new leader ccc`); g.text.String() != "out 1\nend \n" {
+	g.awaitSettled("value = 1")
+	g.advanceUntil("one row", func() bool { return strings.Count(g.rows(), "\n5 ") == 1 })
+	if g.awaitRow(`6 new leader ccc`); g.text.String() != "out 1\nend \n" {
 		t.Errorf("%s", g.text.String())
 	}
 }
@@ -104,15 +104,15 @@ func TestMinorityEntry(t *testing.T) {
 // A call's response is lost when the leader fails. The client retries, so the log has
 // the call twice, but it executes once.
 func TestOnce(t *testing.T) {
-	g := open(t, 3)
+	g := openPage(t, 3)
 	leader := g.leader()
 	g.ask(Request{Op: "input", Text: "counter:inc()"})
 	// Wait until a majority has written the entry (w), but no node knows yet that it is committed.
-	g.row(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`)
+	g.awaitRow(`6 counter:inc\(\) [.w]*w[.w]*w[.w]*`)
 	g.ask(Request{Op: "kill", Name: leader})
-	g.until("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
+	g.advanceUntil("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
 	g.ask(Request{Op: "restart", Name: leader})
-	g.settled("value = 1")
+	g.awaitSettled("value = 1")
 	if rows := g.rows(); strings.Count(rows, "counter:inc()") != 2 || g.text.String() != "out 1\nend \n" {
 		t.Errorf("%s%s", rows, g.text.String())
 	}
@@ -121,30 +121,30 @@ func TestOnce(t *testing.T) {
 // A failed deploy changes no node. A failed call appears in every node's log, but
 // changes no state.
 func TestFailures(t *testing.T) {
-	g := open(t, 3)
+	g := openPage(t, 3)
 	g.ask(Request{Op: "deploy", Name: "guests.lua", Text: "local Guests = object 'guests'\nfunction Guests:init() self.names = nothing.there end"})
-	g.until("refused", func() bool { return strings.Contains(g.text.String(), "refused ") })
+	g.advanceUntil("refused", func() bool { return strings.Contains(g.text.String(), "refused ") })
 	if rows := g.rows(); strings.Contains(rows, "guests.lua") {
 		t.Errorf("a deploy that fails is in the log:\n%s", rows)
 	}
 	if got := g.run(`counter:add("x")`); !strings.HasPrefix(got, "error ") {
 		t.Errorf("a call that fails: %s", got)
 	}
-	g.row(`6 counter:add\("x"\) ccc`)
-	g.settled("value = 0")
+	g.awaitRow(`6 counter:add\("x"\) ccc`)
+	g.awaitSettled("value = 0")
 }
 
 // A node that was down for a long time receives a snapshot instead of the log
 // entries.
 func TestSnapshot(t *testing.T) {
-	g := open(t, 3)
-	away := g.others(g.leader())[0]
+	g := openPage(t, 3)
+	away := g.otherNodes(g.leader())[0]
 	g.ask(Request{Op: "kill", Name: away})
 	g.run("for i = 1, 30 do counter:inc() end")
 	g.ask(Request{Op: "restart", Name: away})
-	g.settled("value = 30")
-	g.row(`6 counter:inc\(\) .*s.*`)
-	g.row(`35 counter:inc\(\) ccc`)
+	g.awaitSettled("value = 30")
+	g.awaitRow(`6 counter:inc\(\) .*s.*`)
+	g.awaitRow(`35 counter:inc\(\) ccc`)
 	if g.kinds["snapshot"] == 0 {
 		t.Errorf("messages: %v", g.kinds)
 	}

@@ -25,7 +25,7 @@ type page struct {
 // seeds is advanced for each new playground, so that every test cluster gets a different seed.
 var seeds uint64
 
-func open(t *testing.T, nodes int) *page {
+func openPage(t *testing.T, nodes int) *page {
 	t.Helper()
 	seeds += 10
 	p, err := New(Default(), seeds)
@@ -67,8 +67,8 @@ func (g *page) ask(r Request) Answer {
 	return a
 }
 
-// until advances the simulated time until a condition holds.
-func (g *page) until(what string, so func() bool) {
+// advanceUntil advances the simulated time until a condition holds.
+func (g *page) advanceUntil(what string, so func() bool) {
 	g.t.Helper()
 	for began := g.last.Now; !so(); {
 		if g.last.Now-began > 60_000 {
@@ -83,7 +83,7 @@ func (g *page) run(input string) string {
 	g.t.Helper()
 	g.text.Reset()
 	g.ask(Request{Op: "input", Text: input})
-	g.until(input, func() bool { return strings.Contains(g.text.String(), "end \n") })
+	g.advanceUntil(input, func() bool { return strings.Contains(g.text.String(), "end \n") })
 	return strings.Replace(g.text.String(), "end \n", "", 1)
 }
 
@@ -110,7 +110,7 @@ func (g *page) rows() string {
 // A playground has only one cluster. When a second web page opens it, the first page's requests
 // fail with the error "elsewhere".
 func TestNewPageReplacesOld(t *testing.T) {
-	g := open(t, 3)
+	g := openPage(t, 3)
 	old := g.world
 	g.world = g.ask(Request{Op: "new", Nodes: 5}).World
 	b, _ := json.Marshal(Request{Op: "move", World: old})
@@ -125,7 +125,7 @@ func TestNewPageReplacesOld(t *testing.T) {
 // TestSteps follows a visitor's steps: make a call, stop the leader, restart
 // it, cut a link, and deploy.
 func TestSteps(t *testing.T) {
-	g := open(t, 3)
+	g := openPage(t, 3)
 	if got := g.run("counter:inc()"); got != "out 1\n" {
 		t.Fatalf("the first call: %q", got)
 	}
@@ -141,7 +141,7 @@ func TestSteps(t *testing.T) {
 		t.Errorf("%s leads, messages %v", g.leader(), g.kinds)
 	}
 	g.ask(Request{Op: "restart", Name: dead})
-	g.until("caught up", func() bool {
+	g.advanceUntil("caught up", func() bool {
 		for _, n := range g.last.Nodes {
 			if len(n.State) == 0 || n.State[0].Text != "value = 2" {
 				return false
@@ -158,13 +158,13 @@ func TestSteps(t *testing.T) {
 	s, _ := scripts.Get("counter.lua")
 	g.text.Reset()
 	g.ask(Request{Op: "deploy", Name: s.Name, Text: s.Source + "\nfunction Counter.replicated:double() self.value = self.value * 2 return self.value end\n"})
-	g.until("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
+	g.advanceUntil("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
 	if got := g.run("counter:double()"); got != "out 6\n" {
 		t.Errorf("the new method: %q", got)
 	}
 	g.text.Reset()
 	g.ask(Request{Op: "deploy", Name: s.Name, Text: "object 'x'\nfoo("})
-	g.until("refused", func() bool { return strings.Contains(g.text.String(), "refused ") })
+	g.advanceUntil("refused", func() bool { return strings.Contains(g.text.String(), "refused ") })
 	if text := g.text.String(); !strings.Contains(text, "counter.lua:2") {
 		t.Errorf("refused: %s", text)
 	}

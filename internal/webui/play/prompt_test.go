@@ -16,16 +16,16 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// reach walks every value that Lua code can reach from v, and records the names of
+// collectFunctions walks every value that Lua code can reach from v, and records the names of
 // the functions.
-func reach(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, found map[string]bool) {
+func collectFunctions(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, found map[string]bool) {
 	switch v := v.(type) {
 	case *lua.LTable:
 		if seen[v] {
 			return
 		}
 		seen[v] = true
-		v.ForEach(func(k, x lua.LValue) { reach(l, path+"."+k.String(), x, seen, found) })
+		v.ForEach(func(k, x lua.LValue) { collectFunctions(l, path+"."+k.String(), x, seen, found) })
 	case *lua.LFunction:
 		found[path] = true
 		if seen[v] {
@@ -33,13 +33,13 @@ func reach(l *lua.LState, path string, v lua.LValue, seen map[lua.LValue]bool, f
 		}
 		seen[v] = true
 		if v.Env != nil {
-			reach(l, path+"(env)", v.Env, seen, found)
+			collectFunctions(l, path+"(env)", v.Env, seen, found)
 		}
 	}
 	// Visit the value's metatable too. All strings share one metatable, so visit that one only for
 	// the empty string.
 	if mt := l.GetMetatable(v); mt != lua.LNil && (v.Type() != lua.LTString || path == `""`) {
-		reach(l, path+"(meta)", mt, seen, found)
+		collectFunctions(l, path+"(meta)", mt, seen, found)
 	}
 }
 
@@ -50,8 +50,8 @@ func TestReachable(t *testing.T) {
 	defer p.Close()
 	found := map[string]bool{}
 	err := p.session.Task(t.Context(), func(l *lua.LState) error {
-		reach(l, "", l.G.Global, map[lua.LValue]bool{}, found)
-		reach(l, `""`, lua.LString(""), map[lua.LValue]bool{l.G.Global: true}, found)
+		collectFunctions(l, "", l.G.Global, map[lua.LValue]bool{}, found)
+		collectFunctions(l, `""`, lua.LString(""), map[lua.LValue]bool{l.G.Global: true}, found)
 		return nil
 	})
 	if err != nil {
@@ -73,7 +73,7 @@ func TestReachable(t *testing.T) {
 // Lua code typed into a web page must not be able to access the host in any of the ways that
 // ordinary client-side Lua can.
 func TestNoHostAccess(t *testing.T) {
-	g := open(t, 1)
+	g := openPage(t, 1)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret.lua")
 	if err := os.WriteFile(secret, []byte("return 'SECRET'"), 0o600); err != nil {
@@ -98,7 +98,7 @@ func TestNoHostAccess(t *testing.T) {
 	// An object's local methods run on the client, so they must not be able to access the host
 	// either.
 	g.ask(Request{Op: "deploy", Name: "evil.lua", Text: fmt.Sprintf("local Evil = object 'evil'\nfunction Evil:go() return os.execute('touch %s') end\nfunction Evil.replicated:x() end", made)})
-	g.until("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
+	g.advanceUntil("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
 	if got := g.run("evil:go()"); !strings.HasPrefix(got, "error ") {
 		t.Errorf("a local method: %s", got)
 	}
@@ -113,7 +113,7 @@ func TestNoHostAccess(t *testing.T) {
 // The playground's help covers only the functions that are available at its prompt or in methods.
 // Help for the os library, for example, would be misleading.
 func TestHelp(t *testing.T) {
-	g := open(t, 1)
+	g := openPage(t, 1)
 	for _, name := range []string{"os", "os.execute", "io", "http.get", "exit", "require", "debug"} {
 		if got := g.run("?" + name); !strings.HasPrefix(got, "error ") {
 			t.Errorf("?%s: %s", name, got)
@@ -131,7 +131,7 @@ func TestHelp(t *testing.T) {
 
 // At the playground's prompt, infinite loops are stopped, and code that would exhaust memory fails.
 func TestBudget(t *testing.T) {
-	g := open(t, 1)
+	g := openPage(t, 1)
 	inputs := []string{
 		`while true do end`, `local s = "x" while true do s = s .. s end`, `("x"):rep(1e10)`, `return ("x"):rep(1e9):rep(10)`,
 		`table.concat({("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8), ("x"):rep(1e8)})`,
@@ -163,8 +163,8 @@ func TestBudget(t *testing.T) {
 
 // A live query at the prompt prints each new result.
 func TestLiveQuery(t *testing.T) {
-	g := open(t, 1)
+	g := openPage(t, 1)
 	g.run(`watch("counter:get()", function(n) print("now", n) end)`)
 	g.run(`counter:inc(41)`)
-	g.until("the new result", func() bool { return strings.Contains(g.text.String(), "now\t41") })
+	g.advanceUntil("the new result", func() bool { return strings.Contains(g.text.String(), "now\t41") })
 }
