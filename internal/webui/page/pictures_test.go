@@ -30,7 +30,7 @@ func (b *browser) resetCluster() {
 	b.t.Helper()
 	b.resume()
 	b.click(`document.querySelector("#size button")`)
-	b.awaitTrue(`!beginning && log.length === 4`)
+	b.awaitTrue(`!beginning && log.length === 5`) // the last of these entries is the deploy
 }
 
 // run types a line of input at the playground's prompt.
