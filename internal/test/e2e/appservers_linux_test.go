@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,8 @@ const (
 	// appHang is how long a request or a shutdown may take before it counts as hanging. It is
 	// several times the timeout of the application's syncsh client.
 	appHang = 3 * time.Minute
+	// appSignalRepeat is how long a shutdown may take before the workers are signalled again.
+	appSignalRepeat = 20 * time.Second
 
 	// These are the servers' command lines. Each server has two worker processes, and replaces a
 	// worker after five requests.
@@ -267,15 +270,49 @@ func (s *appServer) request() (string, error) {
 
 // stop shuts the server down gracefully, unless it has failed.
 func (s *appServer) stop() {
+	s.awaitReplacedWorkers()
 	for _, cmd := range slices.Backward(s.processes) {
 		if s.failed.Load() {
 			return
 		}
 		hang := time.AfterFunc(appHang, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+		repeat := time.AfterFunc(appSignalRepeat, func() { s.signalRunningWorkers(cmd.Process.Pid) })
 		cmd.Process.Signal(syscall.SIGTERM)
 		cmd.Wait()
+		repeat.Stop()
 		if !hang.Stop() {
 			s.fail("the shutdown hangs")
+		}
+	}
+}
+
+// awaitReplacedWorkers waits until no uWSGI worker is exiting after its last request. A shutdown
+// would kill such a worker at once, with the calls that it is still finishing.
+func (s *appServer) awaitReplacedWorkers() {
+	for by := time.Now().Add(appHang); s.name == "uwsgi" && !s.failed.Load(); {
+		time.Sleep(time.Second) // a worker logs its exit only after it has sent its last response
+		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
+		if strings.Count(string(log), "Seeya!") <= strings.Count(string(log), "Respawned uWSGI worker") {
+			return
+		}
+		if time.Now().After(by) {
+			s.fail("a worker hangs as it exits")
+		}
+	}
+}
+
+var workerBooted = regexp.MustCompile(`Booting worker with pid: (\d+)`)
+
+// signalRunningWorkers sends SIGTERM to the Gunicorn workers in a process group that have not begun
+// to exit. Gunicorn signals its workers only once, and a worker that has just been forked loses
+// that signal, because it has not yet installed its own handlers.
+func (s *appServer) signalRunningWorkers(group int) {
+	log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
+	for _, m := range workerBooted.FindAllStringSubmatch(string(log), -1) {
+		pid, _ := strconv.Atoi(m[1])
+		exiting := strings.Contains(string(log), "Worker exiting (pid: "+m[1]+")")
+		if of, err := syscall.Getpgid(pid); !exiting && err == nil && of == group {
+			syscall.Kill(pid, syscall.SIGTERM)
 		}
 	}
 }
