@@ -193,7 +193,7 @@ type explained struct {
 	bytes  int // total size of the reported values and long paths
 }
 
-func (s *explained) Wants([]state.Key) bool { return true }
+func (s *explained) Wants(string) bool { return true }
 
 func (s *explained) Changed(path []lua.LValue, value lua.LValue) {
 	s.add(path, valueAt(s.before.state, path), value)

@@ -346,7 +346,7 @@ func (m *Machine) haltReason(object, blocker string, err error) string {
 // announce notifies watches once an object's migration has ended. It reports the object's
 // whole state, or that the object was dropped.
 func (m *Machine) announce(object string) {
-	if m.watches != nil && !m.current.dry && m.watches.Wants([]state.Key{state.KeyOf(lua.LString(object))}) {
+	if m.watches != nil && !m.current.dry && m.watches.Wants(object) {
 		m.watches.Changed([]lua.LValue{lua.LString(object)}, m.store.Root().GetString(nil, object))
 	}
 }

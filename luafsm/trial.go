@@ -105,7 +105,7 @@ func (m *Machine) previewEffects(lastTimer int64, waiting int) (lines []string) 
 // state.Observer.
 type previewed struct{ differ }
 
-func (d *previewed) Wants([]state.Key) bool { return true }
+func (d *previewed) Wants(string) bool { return true }
 
 func (d *previewed) Changed(path []lua.LValue, value lua.LValue) {
 	d.path = append(d.path[:0], path...)

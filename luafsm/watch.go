@@ -284,9 +284,14 @@ func (w *watches) emitted(e Event) {
 	}
 }
 
-// Wants implements state.Observer. A write matters if a watch is on its path, or above or
-// below it.
-func (w *watches) Wants(path []state.Key) bool {
+// Wants implements state.Observer.
+func (w *watches) Wants(object string) bool {
+	return w.objects[object] != nil && !w.m.isMigrating(object)
+}
+
+// WantsPath implements state.PathObserver. A write matters if a watch is on its path, or above
+// or below it.
+func (w *watches) WantsPath(path []state.Key) bool {
 	object := path[0].Text()
 	p := w.objects[object]
 	for _, k := range path[1:] {

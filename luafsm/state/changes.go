@@ -9,14 +9,30 @@ import (
 // An Observer receives the changes that commits make to the objects section. It runs on the
 // writer's goroutine and must not write.
 type Observer interface {
-	// Wants reports whether the observer is interested in a write at path, which starts with
-	// the object's name. If it is, it must also be interested in all prefixes of that path.
-	Wants(path []Key) bool
+	// Wants reports whether the observer is interested in changes to object.
+	Wants(object string) bool
 	// Changed reports that the call changed the value at path; value is nil if it was
 	// removed. The path starts with the object's name and is valid until Changed returns.
 	// Changes in a table are reported key by key, but the whole table is reported if Insert
 	// or Remove shifted its values. Paths below a reported path are omitted.
 	Changed(path []lua.LValue, value lua.LValue)
+}
+
+// A PathObserver is an Observer that can reject single writes, which saves collecting their
+// changes. A store calls WantsPath instead of Wants.
+type PathObserver interface {
+	Observer
+	// WantsPath reports whether the observer is interested in a write at path, which starts
+	// with the object's name. If it is, it must also be interested in all prefixes of that path.
+	WantsPath(path []Key) bool
+}
+
+// wants asks o about a write at path.
+func wants(o Observer, path []Key) bool {
+	if p, ok := o.(PathObserver); ok {
+		return p.WantsPath(path)
+	}
+	return o.Wants(path[0].Text())
 }
 
 // A Key is a table key. Unlike a Lua value, it needs no allocation. Keys are comparable.
@@ -74,7 +90,7 @@ func (s *Store) observe() {
 	objects := s.Root()
 	for i := range s.log {
 		e := &s.log[i]
-		if !c.locate(objects, e) || !s.observer.Wants(c.keys) {
+		if !c.locate(objects, e) || !wants(s.observer, c.keys) {
 			continue
 		}
 		if e.op == opSet {

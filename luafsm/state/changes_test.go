@@ -18,7 +18,7 @@ type replayObserver struct {
 	copy  *Store
 }
 
-func (o *replayObserver) Wants(path []Key) bool { return o.only == "" || o.only == path[0].Text() }
+func (o *replayObserver) Wants(object string) bool { return o.only == "" || o.only == object }
 
 func (o *replayObserver) Changed(path []lua.LValue, new lua.LValue) {
 	line := ""

@@ -112,7 +112,7 @@ type textObserver struct {
 	lines []string
 }
 
-func (o *textObserver) Wants([]Key) bool { return true }
+func (o *textObserver) Wants(string) bool { return true }
 
 func (o *textObserver) Changed(path []lua.LValue, value lua.LValue) {
 	b, err := AppendValue(nil, o.view, value, Limits{Depth: DepthMax + 1})
