@@ -262,7 +262,7 @@ func (m *Machine) applyBatch(e raft.Entry, r *Results) {
 		failed := prog.x.protect(func() {
 			for done < h.Count && m.prog == prog && !prog.broken {
 				if done%prefetchCalls == 1 { // start after the first call, which determines the table to prefetch
-					m.store.Prefetch(nil, m.likelyKeys)
+					m.store.Prefetch(m.likelyKeys)
 				}
 				start = len(r.Buf)
 				cmd, err := m.batch.Bytes()

@@ -28,14 +28,17 @@ func (s *Store) NoteLookup(t *Table, v *Version) {
 // ForgetLookup drops the reference to the noted table, which may have been deleted.
 func (s *Store) ForgetLookup() { s.uncached = nil }
 
-// Prefetch loads entries of the most recently noted large table into the CPU cache, and
+// Prefetch is PrefetchAt for the writer.
+func (s *Store) Prefetch(list func(keys *[PrefetchMax][]byte) int) { s.PrefetchAt(nil, list) }
+
+// PrefetchAt loads entries of the most recently noted large table into the CPU cache, and
 // forgets the table. v must be the version that it was noted with, and still be held. The
 // list callback supplies the keys. It is not called if no table was noted.
 //
-// A lookup in a large table is a chain of cache misses. Prefetch descends the tree for all
+// A lookup in a large table is a chain of cache misses. PrefetchAt descends the tree for all
 // keys together, one level at a time, so that their misses overlap. It compares only
 // abbreviated keys, since loading a wrong entry is harmless.
-func (s *Store) Prefetch(v *Version, list func(keys *[PrefetchMax][]byte) int) {
+func (s *Store) PrefetchAt(v *Version, list func(keys *[PrefetchMax][]byte) int) {
 	root := s.uncached
 	if s.uncached = nil; root == nil || s.NoFastPaths {
 		return
