@@ -18,7 +18,7 @@ import (
 const mutantSeeds = 2000
 
 var (
-	mutantNames = flag.String("mutants", "", "plant these bugs, one after the other (names with commas, or all), and play seeds from -seed until each is found")
+	mutantNames = flag.String("mutants", "", "plant these bugs, one after the other (names with commas, or all), and play seeds from 1, whatever -seed says, until each is found")
 	oneMutant   = flag.String("mutant", "", "plant this bug and play as asked")
 )
 
