@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// A node without an address is a single-node, in-memory cluster, which is all that a
-// unit test needs.
+// Without a network address or a data directory, Start runs a single-node cluster in memory. That
+// is all that a unit test needs.
 func Example() {
 	ctx := context.Background()
 	n, err := syncsh.Start(ctx, syncsh.Config{Scripts: fstest.MapFS{"votes.lua": {Data: []byte(`

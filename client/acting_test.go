@@ -60,8 +60,8 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 				t.Errorf("as %q: %v", tc.name, err)
 			}
 		}
-		// Start more calls than the session's window can hold. They all wait for the session to
-		// open, and each of them must get the error.
+		// Start more calls than a session may have in flight (command.SessionWindow). They all wait
+		// for the session to open, and each call must fail with the expected error.
 		var calls sync.WaitGroup
 		for range 2 * command.SessionWindow {
 			calls.Add(1)

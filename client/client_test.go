@@ -23,9 +23,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// retryIfHostSlow runs try, which tests what happens when a timeout expires. If try returns false,
-// the host was too slow and the timeout expired during the setup, so retryIfHostSlow runs it again
-// with twice the timeout.
+// retryIfHostSlow runs a test of what happens when a timeout expires. The test is the function try,
+// which receives the timeout to use. On a slow host, the timeout may expire too early, during the
+// test's setup. The function must then return false, and is run again with twice the timeout.
 func retryIfHostSlow(t *testing.T, try func(timeout time.Duration) bool) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; !try(timeout); timeout *= 2 {
@@ -37,8 +37,8 @@ func retryIfHostSlow(t *testing.T, try func(timeout time.Duration) bool) {
 
 type handler = func(c *wiretest.Conn, r wire.Request, b []byte) []byte
 
-// startFakeNode runs a fake node and returns its address. The node responds to status requests and
-// to requests that open a session, and passes all other requests to h.
+// startFakeNode starts the fake node n and returns its address. The node itself responds to status
+// requests and to requests that open a session. It passes all other requests to the handler h.
 func startFakeNode(t *testing.T, n *wiretest.Node, status *NodeStatus, h handler) string {
 	t.Helper()
 	if n.Welcome.Cluster == "" {
@@ -156,7 +156,8 @@ func TestScriptError(t *testing.T) {
 	}
 }
 
-// Many goroutines share a connection, and a node may respond in any order.
+// Many goroutines make calls over one connection, and the node responds to each group of 50 calls
+// in reverse order. Every goroutine must still receive the response to its own call.
 func TestResponsesOutOfOrder(t *testing.T) {
 	var held []wire.Request // used only by the connection's goroutine
 	n := &wiretest.Node{}
@@ -189,8 +190,8 @@ func TestResponsesOutOfOrder(t *testing.T) {
 	}
 }
 
-// The asynchronous API keeps many calls in flight. Each callback issues the
-// next call.
+// The asynchronous method Client.Do can keep many calls in flight. The test starts 64 calls, and
+// the callback of each call starts another one, until 5000 calls have succeeded.
 func TestPipelining(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, echo)}})
 	const total, inFlight = 5000, 64
@@ -315,12 +316,14 @@ func TestTimeout(t *testing.T) {
 	retryIfHostSlow(t, func(timeout time.Duration) bool {
 		c = dial(t, Config{Addrs: []string{addr}, Timeout: timeout})
 		_, err := c.Call(context.Background(), "o", "m")
-		// The timeout expired before a session was open, so retry with a longer timeout.
+		// A no_leader error means that the timeout expired before a session was open. In that case,
+		// repeat the test with a longer timeout.
 		if CodeOf(err) == CodeNoLeader {
 			return false
 		}
 		wantCode(t, err, CodeTimeout, fmt.Sprintf("within %v; outcome unknown", timeout))
-		// The timeout expired before the query was sent, so retry with a longer timeout.
+		// Here, a no_leader error means that the timeout expired before the query was sent. In that
+		// case, too, repeat the test with a longer timeout.
 		if _, err = c.Query(context.Background(), "o", "m"); CodeOf(err) == CodeNoLeader {
 			return false
 		}
@@ -373,8 +376,8 @@ func TestLateResponse(t *testing.T) {
 	}
 }
 
-// no_leader means that the call had no effect, so it is retried on another
-// node.
+// A call that fails with the error no_leader has had no effect, so the client must retry the call
+// on another node.
 func TestNoLeaderFailsOver(t *testing.T) {
 	a := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		return answerCode(b, r, CodeNoLeader, "no leader")
@@ -433,8 +436,8 @@ func (h hangingConn) Close() error {
 	return h.Conn.Close()
 }
 
-// A node that hangs does not block the client, which tries the next address before
-// the first one times out.
+// The node at the first address accepts the connection but never responds. The client must dial the
+// second address without waiting for the first to time out.
 func TestFirstAddressHangs(t *testing.T) {
 	good := startFakeNode(t, &wiretest.Node{}, nil, echo)
 	var mu sync.Mutex
@@ -475,9 +478,9 @@ func TestUnreachable(t *testing.T) {
 	wantCode(t, err, CodeBadArgument, "0 addresses")
 }
 
-// A client must stop trying to connect when it is closed, even if it is just moving on to the next
-// address. The test cancels the context to simulate the close, and repeats because the timing
-// varies.
+// A client that is closed must stop trying to connect, even if one dial has just failed and the
+// next has not started yet. The test simulates the close by cancelling the context. It runs many
+// times, because the timing of the cancellation varies.
 func TestClosedWhileConnecting(t *testing.T) {
 	for range 1000 {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -491,7 +494,8 @@ func TestClosedWhileConnecting(t *testing.T) {
 	}
 }
 
-// A call that times out while waiting for a connection had no effect, so it fails with no_leader.
+// The only node stops, so a call times out while it waits for a connection. The call was never sent
+// and had no effect, so its error code must be no_leader, not timeout.
 func TestNodeGone(t *testing.T) {
 	n := &wiretest.Node{}
 	addr := startFakeNode(t, n, nil, echo)
@@ -504,7 +508,8 @@ func TestNodeGone(t *testing.T) {
 	n.Stop()
 	for {
 		_, err := c.Call(context.Background(), "o", "m")
-		// This call was sent before the client noticed the lost connection, so make another.
+		// A timeout error means that the call was sent before the client noticed the lost
+		// connection. In that case, make another call.
 		if CodeOf(err) == CodeTimeout {
 			continue
 		}
@@ -563,7 +568,8 @@ func TestNotSyncsh(t *testing.T) {
 	wantCode(t, err, CodeNoLeader, "not a syncsh node")
 }
 
-// An address that was taken over by another cluster is not used.
+// The client's node stops, and the only other address belongs to a node of a different cluster. The
+// client must fail its calls instead of sending them to that cluster.
 func TestOtherCluster(t *testing.T) {
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: "aa"}}
 	a := startFakeNode(t, n, nil, echo)
@@ -757,7 +763,7 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// BenchmarkCall measures one goroutine that waits for each call.
+// BenchmarkCall measures sequential calls from one goroutine to a fake node.
 func BenchmarkCall(b *testing.B) {
 	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
@@ -783,8 +789,9 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// A connection that has gone silent is replaced once a call is overdue, because
-// an unplugged cable causes no error.
+// A connection can fail without any error, for example when a cable is unplugged. The client must
+// therefore reconnect if a call times out on a connection that has received nothing for a long
+// time.
 func TestSilentConnection(t *testing.T) {
 	n := &wiretest.Node{}
 	var calls atomic.Int32
@@ -817,8 +824,8 @@ func TestSilentConnection(t *testing.T) {
 	}
 }
 
-// The first attempt gets an error response, and the retry times out. The request must fail with the
-// error from that response, not with the timeout.
+// A query's first attempt gets a no_leader error, and its retry gets no response. When the timeout
+// expires, the query must fail with the no_leader error, not with a timeout error.
 func TestTimeoutReportsLastResponse(t *testing.T) {
 	var err error
 	// Repeat the test if necessary, because on a busy host even the first response may arrive after

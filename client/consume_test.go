@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A trap intercepts the first bytes that a client receives after it has sent a request containing
-// the marker. The trap calls spring, and passes the bytes on to the client only if spring returns
-// nil.
+// A trap lets a test delay or drop one response. It is armed when the client sends a request that
+// contains the string in the field marker. When the client next receives data, the trap calls the
+// function spring. If that function returns an error, the data is dropped and the read fails.
 type trap struct {
 	marker string
 	spring func() error
@@ -49,8 +49,8 @@ func (c trappedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// newTrappedClient returns a second client of c's node, whose connections have a trap that calls
-// spring.
+// newTrappedClient returns a second client of the node that c is connected to. The new client's
+// connections share a trap with the given marker and spring function; see the type trap.
 func newTrappedClient(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
 	status, err := c.NodeStatus(t.Context())
 	check(err)
@@ -95,8 +95,9 @@ func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 	forEachQueue(t, func(t *testing.T, c *client.Client, old bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
 		marker, ttl, tries := "reserve_once", time.Hour, 1
-		// The old queue has no reserve_once, so the job is delivered again only when its lost
-		// reservation expires.
+		// The queue of earlier releases has no method reserve_once, so the client can't recover a
+		// reservation whose response was lost. The job is delivered again only after that
+		// reservation has expired, so use a short TTL and expect a second delivery.
 		if old {
 			marker, ttl, tries = "\xa7reserve", time.Second, 2
 		}

@@ -12,7 +12,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// overtakenConn calls a function before it sends a request that contains "overtaken".
+// overtakenConn is a connection that calls the function overtake just before it sends a request
+// containing the word "overtaken". A test can use that function to make another client's request
+// arrive first.
 type overtakenConn struct {
 	net.Conn
 	overtake func()
@@ -26,8 +28,9 @@ func (c overtakenConn) Write(b []byte) (int, error) {
 }
 
 // DeployOver first checks that the deployed scripts are the expected ones, and then deploys. If
-// another client deploys between those two steps, the cluster must detect the conflict. An invalid
-// script gets the same error code, but must not be reported as a conflict.
+// another client deploys between those two steps, DeployOver must fail with ErrConflict. An invalid
+// script fails with the same code as a conflict (bad_argument), but its error must not match
+// ErrConflict.
 func TestDeployOverDetectsLateConflict(t *testing.T) {
 	c, stop := connect()
 	defer stop()

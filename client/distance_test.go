@@ -16,7 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// delayedDialer returns a dialer that first waits for the delay of the given address.
+// delayedDialer returns a dialer that simulates distant nodes. Before it dials an address, it waits
+// for the duration that the function delay returns for that address.
 func delayedDialer(delay func(addr string) time.Duration) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		select {
@@ -29,8 +30,8 @@ func delayedDialer(delay func(addr string) time.Duration) func(context.Context, 
 
 func TestNearNodeIsPreferred(t *testing.T) {
 	var addrs []string
-	// Start so many nodes that a client that tried them one by one would reach the last one too
-	// late.
+	// Start many nodes, of which only the last is near. A client that dialed them one at a time
+	// would connect to a distant node before it had tried the near one.
 	for range 12 {
 		addrs = append(addrs, startFakeNode(t, &wiretest.Node{}, nil, echo))
 	}
@@ -74,7 +75,8 @@ func TestReturnToNearNode(t *testing.T) {
 				return addr
 			}
 			c.mu.Lock()
-			// If a search for a nearer node is scheduled, make it due now.
+			// A client of a distant node periodically searches for a nearer node. If such a search
+			// is scheduled, start it now. (A nearerAt of 0 means that none is scheduled.)
 			c.nearerAt = min(c.nearerAt, 1)
 			c.kick()
 			c.mu.Unlock()
@@ -91,9 +93,10 @@ func TestReturnToNearNode(t *testing.T) {
 	}
 }
 
-// With Config.OneShot, a client sends its call without waiting for its session to open. Until the
-// session is open, it sends a request to open it before each attempt at the call. If the cluster
-// runs version 1 of the state machine, the client waits for the session as usual.
+// With Config.OneShot, a client saves a round trip by sending its call without waiting for its
+// session to open. Until the node confirms the session, every attempt at the call must be preceded
+// by a request to open the session. Version 1 of the state machine does not support this, so there
+// the client must wait for the session as usual.
 func TestOneShot(t *testing.T) {
 	for machine, want := range map[int]string{
 		1: "describe open(0) call",
@@ -146,8 +149,9 @@ func TestOneShot(t *testing.T) {
 	}
 }
 
-// The timeout of an attempt allows for the round-trip time and the size of the request. The timeout
-// is extended while the request is queued behind other requests that are getting responses.
+// The timeout of a single attempt must grow with the round-trip time and the size of the request.
+// An overdue request must not be retried while the node is still responding to earlier requests on
+// the same connection, because the request may just be queued behind them.
 func TestAttemptsAllowForTheNetwork(t *testing.T) {
 	c := &Client{core: &core{started: time.Now(), kicked: make(chan struct{}, 1)}}
 	call := func(bytes int) *request {

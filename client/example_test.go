@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// connect starts a node in this process and deploys built-in objects. A program would call
-// client.Dial with the addresses of its cluster.
+// connect starts a node in this process, deploys the named built-in objects, and returns a client
+// of that node. A real program would call client.Dial with the addresses of its cluster instead.
 func connect(objects ...string) (c *client.Client, stop func()) {
 	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1})
 	check(err)

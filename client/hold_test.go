@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// TTL: 10 compiles but means 10 ns, so the work would start with the lock already
-// expired. Hold rejects it.
+// HoldOptions{TTL: 10} compiles, but means 10 nanoseconds. The lock would expire before the caller
+// could use it, so Hold must reject such a TTL.
 func TestHoldRejectsTTLWithoutUnit(t *testing.T) {
 	c, stop := connect("lock")
 	defer stop()
@@ -27,7 +27,7 @@ func TestLostLockIsReportedOnce(t *testing.T) {
 	err := c.Hold(t.Context(), "lock", "a", client.HoldOptions{Owner: "ann"}, func(ctx context.Context, _ int64) error {
 		_, err := c.Call(ctx, "lock", "release", "a", "ann")
 		check(err)
-		return client.ErrLost // the value that context.Cause(ctx) has once the lock is lost
+		return client.ErrLost // as if returning context.Cause(ctx) after losing the lock
 	})
 	if !errors.Is(err, client.ErrLost) || strings.Count(err.Error(), client.ErrLost.Error()) != 1 {
 		t.Errorf("got %q", err)
@@ -66,8 +66,10 @@ func TestCancelledHoldLeavesLockFree(t *testing.T) {
 	}
 }
 
-// A call that waits for a migration must not block its session. The test makes more calls to
-// another object than fit in the session's window, and all of them must complete.
+// A call to an object whose data is being migrated waits until the migration ends. That call must
+// not block the client's other calls. The test makes more calls to another object than a session
+// may have in flight (command.SessionWindow), and all of them must complete while the first call
+// waits.
 func TestCallToMigratingObjectDelaysNoOther(t *testing.T) {
 	c, stop := connect("counter")
 	defer stop()

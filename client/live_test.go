@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A liveNode is a fake node on which every mirror and live query has the same value.
+// A liveNode is a fake node that serves mirrors (local copies of an object's state) and live
+// queries (queries whose result the node keeps up to date). It gives all of them the same value.
 type liveNode struct {
 	wiretest.Node
 	addr string
@@ -95,8 +96,8 @@ func (n *liveNode) result(w liveWatch) {
 	w.conn.Send(wire.AppendResultFrame(nil, w.id, result))
 }
 
-// set changes the result of all live queries. If raises is not empty, the queries fail with that
-// message instead.
+// set changes the result of all live queries to the given value. If the argument raises is not
+// empty, the queries fail instead, with that string as their error message.
 func (n *liveNode) set(value any, raises string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -120,7 +121,7 @@ func (n *liveNode) end(object string, reason uint64) {
 	}
 }
 
-// await waits until the node's request counts equal want.
+// await waits until the node has received exactly the given number of each kind of request.
 func (n *liveNode) await(t *testing.T, want liveCounts) {
 	t.Helper()
 	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
@@ -159,8 +160,9 @@ func mustWrite(t *testing.T, c *Client) {
 	}
 }
 
-// A live query reports the query's error and recovers. A result that is repeated after a
-// reconnection is not a change.
+// A live query must report an error while its query method fails, and recover afterwards. If the
+// live query is restarted and the node sends the same result again, the client must not signal a
+// change. If the object is dropped, the live query must fail with not_found.
 func TestLiveResults(t *testing.T) {
 	n := startLiveNode(t, 0)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
@@ -194,7 +196,8 @@ func TestLiveResults(t *testing.T) {
 	wantCode(t, err, CodeNotFound, "dropped")
 }
 
-// A result older than the last one is ignored, and the query is restarted.
+// A live query receives a result with a lower log index than its previous result. The client must
+// ignore the outdated result, and restart the live query to get a current one.
 func TestLiveNeverGoesBack(t *testing.T) {
 	n := startLiveNode(t, 0)
 	l := openLive(t, dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience}), "o")
@@ -240,8 +243,8 @@ func TestWatchesShareAConnection(t *testing.T) {
 	}
 }
 
-// If a node ends one watch, that watch moves to the next node. The other watches stay where they
-// are.
+// If a node ends one of a client's watches, the client must move only that watch to the next node.
+// The client's other watches must stay on the first node.
 func TestWatchMovesAlone(t *testing.T) {
 	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
 	c := dialFirst(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience})

@@ -18,8 +18,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A machine is the state machine that a test's fake nodes share. It opens
-// sessions and executes each sequence number once.
+// A machine is a fake state machine that all of a test's fake nodes share. It opens sessions and,
+// like the real state machine, executes a retried call only once. It recognizes a retry by the
+// call's session and sequence number.
 type machine struct {
 	mu       sync.Mutex
 	sessions map[uint64]map[uint64]int64 // each session's results, by sequence number
@@ -76,8 +77,9 @@ func (m *machine) log() string {
 	return fmt.Sprint(m.tries)
 }
 
-// startNode starts a fake node that executes requests on the shared state machine. The spoil
-// function may withhold or replace a response. It is not called for requests that open a session.
+// startNode starts a fake node that executes requests on the shared state machine, and returns the
+// node's address. If the function spoil is not nil, it receives each result, and returns the result
+// to send instead, or nil to send no response. Requests that open a session bypass that function.
 func (m *machine) startNode(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
@@ -101,8 +103,9 @@ func (m *machine) startNode(t *testing.T, spoil func(c *wiretest.Conn, r wire.Re
 
 func errorResult(code Code) []byte { return command.AppendError(nil, 0, code, "not now", "", nil) }
 
-// The first response is lost or leaves the outcome unknown. The call is
-// retried, on the other node if that may help, and executes exactly once.
+// A call is executed, but the client can't tell, because the connection is lost or the node
+// responds with a timeout error. The client must retry the call with the same sequence number, so
+// that the call executes exactly once.
 func TestLostResponseIsRetried(t *testing.T) {
 	for name, spoil := range map[string]func(c *wiretest.Conn) []byte{
 		"connection lost": func(c *wiretest.Conn) []byte { c.Close(); return nil },
@@ -115,8 +118,8 @@ func TestLostResponseIsRetried(t *testing.T) {
 				switch calls.Add(1) {
 				case 2:
 					return spoil(c)
-				// The second attempt gets no_leader, which does not tell the client whether the
-				// first attempt was executed.
+				// The first retry gets a no_leader error. That does not tell the client whether the
+				// original attempt was executed.
 				case 3:
 					return errorResult(CodeNoLeader)
 				}
@@ -136,8 +139,10 @@ func TestLostResponseIsRetried(t *testing.T) {
 	}
 }
 
-// If a user loses the permission between two attempts, the outcome is reported
-// as unknown, not as denied.
+// A call's first attempt has an unknown outcome, and its retry is denied, as if the user had lost a
+// permission in between. The first attempt may have executed, so the call must fail with timeout
+// (outcome unknown), not with denied. The next call, whose only attempt is denied, must fail with
+// denied.
 func TestDeniedAfterALostResponse(t *testing.T) {
 	m := new(machine)
 	var calls atomic.Int32
@@ -155,8 +160,8 @@ func TestDeniedAfterALostResponse(t *testing.T) {
 	}
 }
 
-// If a node takes too long to respond to a call, the call is retried on another
-// node.
+// If an attempt at a call gets no response in time, the client must retry the call with the same
+// session and sequence number.
 func TestSilentAttempt(t *testing.T) {
 	m := new(machine)
 	arrived := make(chan struct{})
@@ -226,7 +231,8 @@ func TestSessionNeverAccepted(t *testing.T) {
 	wantCode(t, err, CodeSession, "not now")
 }
 
-// A request to open a session is retried, just like a call that had no effect.
+// The first request to open a session gets a no_leader error, and the second loses its connection.
+// The client must keep retrying, and the call that waits for the session must then succeed.
 func TestSessionOpening(t *testing.T) {
 	m := new(machine)
 	var asked atomic.Int32
@@ -256,8 +262,9 @@ func TestSessionOpening(t *testing.T) {
 	}
 }
 
-// Calls that don't fit in the window wait in the client, in order. Responses
-// may arrive in any order.
+// A session may have at most command.SessionWindow calls in flight, so the client must queue any
+// further calls. The node responds in random order. The client must never acknowledge a call whose
+// response it has not received.
 func TestSessionWindow(t *testing.T) {
 	const total = 3000
 	var mu sync.Mutex
@@ -380,8 +387,9 @@ func TestCloseInSession(t *testing.T) {
 	}
 }
 
-// A read moves to another node if its node goes silent. If the node is still working on
-// it or is sending a large response, the read stays there and is not restarted.
+// A query is overdue. If its node has gone silent, the client must retry the query on another node.
+// If the node still responds to status requests, or is in the middle of sending the response, the
+// client must keep waiting instead of restarting the query.
 func TestLongRead(t *testing.T) {
 	for _, what := range []string{"silent", "works", "sends"} {
 		t.Run(what, func(t *testing.T) {
@@ -412,7 +420,8 @@ func TestLongRead(t *testing.T) {
 			defer first.Stop()
 			other := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "elsewhere") })
 			c := dialFirst(t, Config{Addrs: []string{addr, other}, Timeout: wiretest.Patience})
-			// Dial sends a status request of its own. This second one completes only after it.
+			// Dial sends a status request in the background. Wait for that request to finish by
+			// sending a second one, whose response arrives later.
 			if _, err := c.NodeStatus(context.Background()); err != nil {
 				t.Fatal(err)
 			}
@@ -441,7 +450,8 @@ func TestLongRead(t *testing.T) {
 			case "silent":
 				want = "[elsewhere] <nil>"
 			case "works":
-				// The node responds to the client's status request before it responds to this one.
+				// Wait until the client's own status request has been answered, by sending a second
+				// one, whose response arrives later.
 				if _, err := c.NodeStatus(context.Background()); err != nil {
 					t.Fatal(err)
 				}

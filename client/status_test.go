@@ -71,8 +71,9 @@ func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 	}
 }
 
-// Status works through a joining node, which knows no members, and through a removed node,
-// whose list of members is out of date.
+// Client.Status must work even if the client is connected to a node that is not a member of the
+// cluster. A node that is still joining knows no members, and a removed node has an outdated list
+// of members.
 func TestStatusThroughANonMember(t *testing.T) {
 	serve := func(name, role, leader string) (*NodeStatus, Member) {
 		s := &NodeStatus{Cluster: "c1", Name: name, ID: "id-" + name, Role: role, Term: 7, Leader: leader}

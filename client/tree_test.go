@@ -48,9 +48,9 @@ func sameTables(a, b any) bool {
 	return len(x) == len(y) && (len(x) == 0 || reflect.TypeOf(a) == reflect.TypeOf(b))
 }
 
-// A tree holds a decoded Lua value and applies changes to it. After any sequence of changes, each
-// table must have the Go type that decoding it afresh would produce. Values that the tree returned
-// earlier must not change.
+// The type tree holds a decoded Lua value and applies changes to it. After any sequence of changes,
+// each Lua table in the tree must have the same Go type (a slice or a kind of map) as if the table
+// had just been decoded. Values that the tree returned earlier must not change.
 func TestTree(t *testing.T) {
 	keys := []any{int64(1), int64(2), int64(3), int64(1), int64(2), "a", true}
 	for seed := range uint64(200) {

@@ -20,8 +20,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the definitions in the comments of types.go")
 
-// alias matches the declaration of an alias for an internal type, together with the copy of that
-// type's definition at the end of its doc comment.
+// alias matches a type alias in types.go that refers to an internal type. The doc comment of such
+// an alias ends with a copy of the internal type's definition, and the match includes that copy.
 var alias = regexp.MustCompile(`(?m)(?:^//(?:\t.*)?\n)*^type (\w+) = (command|wire)\.(\w+)$`)
 
 func TestAliasesShowTheirDefinitions(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A node of release 0.3 refuses watches from a user who only has method permissions. A client that
-// waits for a lock or a job then polls frequently, however long its configured interval is.
+// A client that waits for a lock or a job normally watches the object. A node of release 0.3 denies
+// that watch if the user may only call methods. The client must then fall back to frequent polling,
+// and ignore its configured polling interval, which is an hour here.
 func TestWaiterPollsAtOlderNode(t *testing.T) {
 	old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.LiveSince - 1}}
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -48,8 +49,8 @@ func TestHoldWakesOnSignals(t *testing.T) {
 			if spec.Topic != "acquired" || !spec.Signals {
 				return answerCode(b, r, CodeDenied, "only methods")
 			}
-			// Remember the actual subscription. The client's other watch request only asks for the
-			// current position in the topic.
+			// The client sends two watch requests. The first only asks for the topic's current
+			// position, and the second subscribes from there. Remember the second.
 			if spec.Start == wire.WatchAfterNumber {
 				defer watcher.Store(&subscriber{conn, r.ID})
 			}

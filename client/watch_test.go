@@ -24,8 +24,9 @@ func TestWatchAtSilentNode(t *testing.T) {
 	})
 }
 
-// If a node refuses a watch, the client retries it. A not_found error ends the watch instead,
-// because every other node would give the same error.
+// If a node temporarily refuses to serve a watch, the client must retry the watch. If the node
+// responds with not_found, the client must end the watch instead, because every other node would
+// give the same error.
 func TestWatchRefused(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -51,15 +52,17 @@ func TestWatchRefused(t *testing.T) {
 	}
 }
 
-// Each progress report states how much time has passed since the node received the watch request.
-// If that request was slow to arrive, every report looks old to the client. The client then repeats
-// the request, with increasing pauses. It must not do so for reports that are late only because
-// they were queued behind other messages.
+// A node sends periodic progress reports on a watch. Each report states the time elapsed since the
+// node received the watch request, from which the client estimates the report's age. If the request
+// was slow to reach the node, every report therefore looks older than it is. The client must then
+// repeat the watch request, with increasing pauses between repeats. It must not repeat the request
+// if a report is late only because it was queued behind other messages.
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// The field took is the duration of the watch request, lag is the delay of the progress
-		// report, and run is the elapsed time that the report states.
+		// The field took is the time until the node responded to the watch request. The field lag
+		// is how old the progress report looks to the client, and the field run is the elapsed time
+		// stated in the report.
 		took, lag, run time.Duration
 		repeats        int // how often the request has been repeated before
 		want           bool
@@ -87,8 +90,8 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 	}
 }
 
-// A watch that no node accepts backs off between attempts. The test checks only an upper bound on
-// the attempts, so it also passes on a slow host.
+// If no node accepts a watch, the client must back off between attempts. The test checks only an
+// upper bound on the number of attempts, so it also passes on a slow host.
 func TestWatchBacksOff(t *testing.T) {
 	var asked atomic.Int32
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -121,8 +124,10 @@ func beforeSuspension(t *testing.T, d time.Duration) time.Time {
 	return then
 }
 
-// A mirror's age includes the time for which the host was suspended. A progress report that
-// was buffered during that time does not make the mirror current.
+// A mirror is a local copy of an object's state, and its age is the time since it was last known to
+// be current. That age must include any time for which the host was suspended. A progress report
+// from the node may have been buffered during the suspension, so the client must resubscribe
+// instead of trusting the report.
 func TestMirrorAfterSuspension(t *testing.T) {
 	m := &Mirror{c: &Client{core: &core{}}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
 	if _, err := m.Get(t.Context()); CodeOf(err) != CodeStale || m.Age() < time.Hour {
@@ -135,8 +140,8 @@ func TestMirrorAfterSuspension(t *testing.T) {
 	}
 }
 
-// A node without a cluster may later join any cluster, so a watch can't trust
-// its events.
+// A node that has not joined a cluster yet might later join a different cluster from the client's.
+// The client must therefore fail a watch instead of accepting events from such a node.
 func TestWatchAtNodeWithoutCluster(t *testing.T) {
 	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, "red") }}
 	addr, err := n.StartAt(wiretest.Addrs(t, 1)[0])

@@ -10,7 +10,7 @@ func TestBestAddr(t *testing.T) {
 	for host, want := range map[string]string{
 		"lo=127.0.0.1,eth0=203.0.113.7,docker0=172.17.0.1,br-0123456789ab=172.18.0.1,virbr0=192.168.122.1": "203.0.113.7",
 		"docker0=172.17.0.1,eth0=203.0.113.7,eth1=10.0.0.5":                                                "10.0.0.5",
-		"lo=127.0.0.1,eth0=172.17.0.2":                                                                     "172.17.0.2", // a container's own interface
+		"lo=127.0.0.1,eth0=172.17.0.2":                                                                     "172.17.0.2", // in a container, eth0 has an address in Docker's range
 		"kube-ipvs0=10.96.0.1,cni0=10.244.0.1,br-lan=192.168.1.2":                                          "192.168.1.2",
 		"vEthernet (WSL (Hyper-V firewall))=172.20.0.1,vEthernet (External)=192.168.1.2":                   "192.168.1.2",
 		"docker0=172.17.0.1,eth0=fe80::1,eth0=2001:db8::7":                                                 "2001:db8::7",

@@ -15,8 +15,8 @@ func newMember(id raft.ID, expect int) Member {
 	return Member{Name: name, Alive: true, Meta: Meta{ID: id, Addr: name + ":7400", Expect: expect}}
 }
 
-// bootstrapStep makes one bootstrap decision for member m, and updates m with the metadata that the
-// decision publishes.
+// bootstrapStep lets member m make one bootstrap decision, based on the members that it has seen.
+// If the decision is to publish new metadata, bootstrapStep stores that metadata in m.
 func bootstrapStep(b *Bootstrap, m *Member, seen []Member) Decision {
 	d := b.Decide(m.Name, m.Meta, seen)
 	if d.Kind == Publish {
@@ -138,7 +138,7 @@ type simNode struct {
 	Member
 	boot    *Bootstrap
 	disk    BootstrapState
-	history []Meta       // all metadata that this node has ever published
+	history []Meta       // every version of this node's metadata that it has published
 	heard   map[int]int  // per node, how many of its updates have arrived; 0 if never seen
 	lost    map[int]bool // the other nodes that this node believes are gone
 	founded *Decision
@@ -218,8 +218,8 @@ func (w *world) decide(i int, crash bool) {
 	}
 }
 
-// checkCluster compares the cluster that node n has just entered with the clusters that other nodes
-// have bootstrapped.
+// checkCluster checks the cluster that node n has just joined or bootstrapped. It records a
+// violation if any node has become a member of two different clusters.
 func (w *world) checkCluster(n *simNode) {
 	for _, o := range w.nodes {
 		if o.founded == nil {
@@ -250,7 +250,8 @@ func (w *world) fail(format string, args ...any) {
 // runRandomEvents simulates the given number of random events, such as updates, lost contacts and
 // restarts.
 func (w *world) runRandomEvents(steps int) {
-	// Each seed has its own mix of updates, losses and restarts.
+	// Each seed has its own mix of events. These three variables are cumulative thresholds for a
+	// random number that selects an update, a lost contact or a restart.
 	news := 3 + w.rng.IntN(10)
 	lose := news + w.rng.IntN(4)
 	restart := lose + w.rng.IntN(4)
@@ -297,7 +298,8 @@ func (w *world) converge() {
 	}
 }
 
-// runSeed simulates one seed and returns the violation, if any.
+// runSeed runs the simulation with one seed. It returns the first violation of an invariant, if
+// any, and the number of bootstrap attempts that nodes abandoned.
 func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken string, revoked int) {
 	w := newWorld(t, seed, nodes, expect)
 	w.forgetful = forgetful
@@ -324,9 +326,10 @@ func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (brok
 	return w.broken, w.revoked
 }
 
-// These are the numbers of seeds to simulate for each cluster size. Conflicts are most common when
-// there are three nodes and two suffice to bootstrap, so that case gets simSeedsMost. About one in
-// 1,250 of its seeds detects the deliberate bug in TestBootstrapSimulationDetectsMutant.
+// simSeeds is the number of seeds to simulate for most cluster sizes. Conflicts are most common
+// when there are three nodes and two suffice to bootstrap, so that case runs simSeedsMost seeds.
+// About one in 1,250 of those seeds detects the deliberate bug in
+// TestBootstrapSimulationDetectsMutant.
 const (
 	simSeeds     = 200
 	simSeedsMost = 5000

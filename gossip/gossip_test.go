@@ -46,7 +46,7 @@ type peer struct {
 	addr    string
 	keys    secure.Keys
 	log     *logBuffer
-	changes chan struct{} // capacity 1; signals a change since the last check
+	changes chan struct{} // receives a value when Gossip reports a change; buffers at most one
 }
 
 // peerConfig is a gossip Config, plus the addresses and keys that startPeer needs to bind the
@@ -154,8 +154,9 @@ func withJoin(addrs ...string) func(*peerConfig) {
 	return func(c *peerConfig) { c.Join = addrs }
 }
 
-// awaitPeer waits until the function holds returns true. It calls the function whenever p reports a
-// change, and every 20 ms.
+// awaitPeer waits until the given condition is true. It checks the condition whenever the peer p
+// reports a change, and every 20 ms. The parameter "what" describes the condition for the failure
+// message.
 func awaitPeer(t *testing.T, p *peer, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.After(wiretest.Patience)
@@ -182,8 +183,8 @@ func (p *peer) aliveNames() string {
 	return names(list)
 }
 
-// checkGoroutineLeaks reports goroutines that outlive the test, except for memberlist's, which
-// sleep until their interval ends after a shutdown.
+// checkGoroutineLeaks fails the test if any goroutines outlive it. It ignores some goroutines of
+// the memberlist library, because after a shutdown they keep sleeping until their next timer fires.
 func checkGoroutineLeaks(t *testing.T) {
 	t.Helper()
 	opt := goleak.IgnoreCurrent()
@@ -335,8 +336,9 @@ func TestKeysMustMatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer packet.Close()
-	// Send the unencrypted packet before n2 starts. n1 does not log such packets from an address
-	// that also sends encrypted ones.
+	// Send the unencrypted packet before n2 starts. The packet comes from the same IP address as
+	// n2's packets, and n1 does not log unencrypted packets from an address that also sends
+	// encrypted ones.
 	awaitPeer(t, n1, "a packet without a key is logged", func() bool {
 		packet.Write([]byte("let me in")) // the error is ignored, because the next line checks for arrival
 		return n1.log.has("not encrypted with a known cluster key")
@@ -418,7 +420,8 @@ func TestAdvertiseAddr(t *testing.T) {
 	}
 }
 
-// Streams beyond streamsMax are closed at once instead of piling up.
+// The transport keeps at most streamsMax incoming connections (streams) open, and must close any
+// further connection at once. Closing a stream must make room for a new one.
 func TestStreamsAreBounded(t *testing.T) {
 	tr := &transport{slots: make(chan struct{}, streamsMax), streams: make(chan net.Conn, streamsMax+1)}
 	tr.ctx = t.Context()
@@ -441,8 +444,9 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// A member is detected as dead even if its address is taken over by a node that has the same name
-// but belongs to another cluster. The member can later return at that address.
+// Member n2 stops, and its address is taken over by a node that is also named n2 but belongs to
+// another cluster. Member n1 must still detect that its own n2 is dead. When that n2 later returns
+// at the same address, n1 must see it as alive again.
 func TestNamesakeOfAnotherCluster(t *testing.T) {
 	of := func(cluster string, join ...string) func(*peerConfig) {
 		return func(c *peerConfig) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }

@@ -8,7 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// A ping with the right name and key gets a response, and does not change the member list.
+// A node responds to a ping only if the ping has the node's name and the right cluster key. The
+// node must not mistake the sender of a ping for a new member.
 func TestPing(t *testing.T) {
 	checkGoroutineLeaks(t)
 	key := secure.Keys{secure.NewKey()}

@@ -27,8 +27,8 @@ func TestAutomaticBackupToS3(t *testing.T) {
 }
 
 // backUpLoseRestore runs a node with automatic backups, destroys the node, and restores it from its
-// backup. The parameter "to" is the directory or S3 URL for the backups. env holds extra
-// environment variables, such as S3 credentials.
+// backup. The parameter "to" is the directory or S3 URL for the backups. The parameter "env" holds
+// extra environment variables, such as S3 credentials.
 func backUpLoseRestore(t *testing.T, to string, env []string) {
 	addr, data := wiretest.Addrs(t, 1)[0], filepath.Join(t.TempDir(), "n1")
 	command := func(args ...string) *exec.Cmd {

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Giving a finished backup file its final name must work even on a file system without hard links.
-// It must never overwrite an existing file.
+// A backup is written to a temporary file, which nameNew then gives its final name. That step must
+// work even on a file system without hard links, and must never overwrite an existing file.
 func TestBackupFileNaming(t *testing.T) {
 	for name, link := range map[string]func(string, string) error{
 		"links":    os.Link,

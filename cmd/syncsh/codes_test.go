@@ -49,7 +49,7 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 // startMuteNode). It is large enough that the channel never fills during a test.
 const requestsMax = 1 << 12
 
-// sessionID is the id of every session opened by the fake node that mute starts.
+// sessionID is the id that the fake node of startMuteNode assigns to every session.
 const sessionID = 2
 
 // startMuteNode starts a node that opens sessions but responds to nothing else. The
@@ -107,7 +107,7 @@ func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	checkExitOnSignal(ts, args[1], args[2], args[3:], func(out *output) bool {
 		for deadline := time.After(patience); ; {
-			wrote := out.has(args[0])
+			wrote := out.nextWriteIfMissing(args[0])
 			if wrote == nil {
 				return true
 			}
@@ -151,8 +151,8 @@ func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []s
 	if got != want {
 		ts.Fatalf("%s: exit code %d, want %d\n%s", name, got, want, out)
 	}
-	// The signal may arrive just before or just after a call is sent, so the notice about a
-	// call in flight is optional.
+	// An interrupted command must not print an error. The one exception is the notice that a call
+	// was in flight, which appears only if the signal arrived after the call was sent.
 	rest := strings.Replace(out.String(), "syncsh: "+shell.ErrInterruptedWrite.Error(), "", 1)
 	if want == exitInterrupted && strings.Contains(rest, "syncsh: ") {
 		ts.Fatalf("an interrupt is told as an error: %s", out)
@@ -176,9 +176,9 @@ func (o *output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// has returns nil if the output contains the text. Otherwise it returns a
-// channel that is closed on the next write.
-func (o *output) has(text string) <-chan struct{} {
+// nextWriteIfMissing returns nil if the output already contains the given text. Otherwise it
+// returns a channel that is closed on the next write, so that the caller can wait and check again.
+func (o *output) nextWriteIfMissing(text string) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if bytes.Contains(o.all, []byte(text)) {

@@ -33,8 +33,8 @@ func TestContrib(t *testing.T) {
 }
 
 // rolloutWithFakes is a shell script that runs rollout.sh against a fake kubectl. The fake reports
-// the disruption budget given in $BUDGET, and one pod that is outdated until the file $EVICTED
-// exists.
+// the PodDisruptionBudget given in $BUDGET, and a single pod that runs an outdated revision.
+// Evicting the pod creates the file $EVICTED, and from then on the pod is reported as up to date.
 const rolloutWithFakes = `
 kubectl() {
 	case "$*" in
@@ -48,7 +48,9 @@ sleep() { :; }
 . ../../contrib/kubernetes/rollout.sh
 `
 
-// rollout.sh evicts no pod unless the disruption budget protects the quorum.
+// rollout.sh relies on a Kubernetes PodDisruptionBudget to keep a quorum of nodes running. The
+// script must refuse to evict any pod if that budget is missing, selects other pods, or allows more
+// than one pod to be unavailable.
 func TestRolloutRequiresBudget(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("rollout.sh is a shell script")

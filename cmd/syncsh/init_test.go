@@ -22,9 +22,11 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// listing is Lua code that prints the name of every global and function available to a script. It
-// also prints the fields of handles, the values that represent a timer, a watch and so on.
-const listing = `
+// nameListers is Lua code that defines two helpers for finding the names available to a script. The
+// Lua function "list" reports the names in a table, such as the globals, and in its subtables. The
+// Lua function "known" reports which of the given field names exist on a handle, which is the value
+// that represents a timer, a watch and so on.
+const nameListers = `
 local function list(say, prefix, t)
   for name, v in pairs(t) do
     if tostring(name):match("^%a[%w_]*$") then say(prefix .. name) end
@@ -110,7 +112,7 @@ func clientNames(t *testing.T) string {
 	var b bytes.Buffer
 	s := shell.New(shell.Config{Cluster: shelltest.New(), Out: &b, Err: io.Discard})
 	defer s.Close()
-	err := s.Run(t.Context(), "names", listing+`
+	err := s.Run(t.Context(), "names", nameListers+`
 list(print, "", _G)
 local timer, call = every(1, print), counter.async:inc(1)
 known(print, "syncsh.Timer.", timer, "stop await wait")
@@ -131,7 +133,7 @@ func specNames(t *testing.T) string {
 	if err := os.WriteFile(filepath.Join(filepath.Dir(file), "names.lua"), []byte(failing), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(listing+`
+	if err := os.WriteFile(file, []byte(nameListers+`
 test("names", function(t)
   local function say(name) t:log(name) end
   list(say, "", _G)

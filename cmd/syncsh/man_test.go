@@ -15,7 +15,8 @@ import (
 
 var manDir = flag.String("man", "", "write the man pages into this directory")
 
-// Each command has a man page with its examples; `make man` writes them.
+// Every command must have a man page, which must include the command's examples. "make man" also
+// uses this test to generate the pages.
 func TestManPages(t *testing.T) {
 	dir := cmp.Or(*manDir, t.TempDir())
 	root := newRoot()

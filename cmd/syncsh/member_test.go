@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// memberError replaces a member's id in an error message with its name. That works only if package
-// raft formats ids the same way as the status command does.
+// memberError rewrites an error message from package raft, replacing a member's id with the
+// member's name. That works only if raft's messages format ids the same way as the member list
+// does, so the test uses a real error from raft.
 func TestMemberErrorNamesTheMember(t *testing.T) {
 	twice := raft.Member{ID: 0xabc, Role: raft.Voter}
 	_, err := raft.New(raft.Config{ID: twice.ID}, raft.Initial{

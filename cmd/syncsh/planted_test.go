@@ -29,9 +29,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// These tests inject the faults that verify, restore, status and doctor exist to catch.
-// Each command must report each fault, in its output and its exit code, with and without
-// --json.
+// The tests in this file inject the faults that the syncsh commands verify, restore, status and
+// doctor are meant to detect. Each command must report each fault in both its output and its exit
+// code, with and without --json.
 
 // checkFaultReported checks that a syncsh command reports a fault, by running it with and without
 // --json. It returns an error unless both runs exit with the given code and print something that
@@ -100,7 +100,8 @@ func (c *faultCluster) check(err error) {
 	}
 }
 
-// eventually retries until the attempt succeeds.
+// eventually calls the given function until it returns nil, and fails the test if that takes too
+// long.
 func (c *faultCluster) eventually(attempt func() error) {
 	c.Helper()
 	poll := time.NewTicker(100 * time.Millisecond)
@@ -130,7 +131,7 @@ func (c *faultCluster) run(args ...string) {
 	}
 }
 
-// set stores a value of the given size under one key.
+// set writes a string of the given size to the kv object, always under the same key.
 func (c *faultCluster) set(size int) {
 	c.Helper()
 	_, err := c.client.Call(c.Context(), "kv", "set", "k", strings.Repeat("x", size))
@@ -179,9 +180,9 @@ func (c *faultCluster) corruptInTurn(file string, check func() error) {
 	c.check(os.WriteFile(file, content, 0o600))
 }
 
-// For every file in a data directory, syncsh verify must either detect its corruption or say that
-// it did not check the file. The test finds the files by listing the directory, so it also covers
-// kinds of file that are added later.
+// The test corrupts each file of a data directory in turn. syncsh verify must either detect the
+// corruption or say that it did not check that file. The test finds the files by listing the
+// directory, so it will also cover new kinds of file.
 func TestPlantedFaultsVerify(t *testing.T) {
 	t.Parallel()
 	c := newFaultCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
@@ -242,8 +243,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	c.check(checkFaultReported(1, `was interrupted here`, "verify", dir))
 }
 
-// syncsh restore creates nothing from a corrupt backup, and never falls back to an older backup.
-// syncsh verify must reach the same verdict on the same backup.
+// Given a corrupt backup, syncsh restore must fail without creating a data directory, and must not
+// fall back to an older backup. syncsh verify must reject the same backup with the same exit code.
 func TestPlantedFaultsRestore(t *testing.T) {
 	t.Parallel()
 	c := newFaultCluster(t, 1, node.Config{})

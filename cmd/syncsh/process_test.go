@@ -91,8 +91,8 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump: exitUsage,
 		syscall.ENOSPC:    exitFailed,
 		persist.ErrDead:   exitFailed,
-		// A permission error maps to exitFailed here. During startup it is a usage error instead,
-		// but the function startError handles that case.
+		// damageError leaves a permission error unchanged, so the exit code is exitFailed. Only
+		// startError, which is tested below, turns it into a usage error.
 		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
@@ -110,8 +110,8 @@ func TestDamageError(t *testing.T) {
 	}
 }
 
-// If two members have the same name, the error lists their ids instead of
-// picking one.
+// pickMember finds a member by name or id. If two members have the requested name, pickMember must
+// return an error that lists their ids, instead of choosing one.
 func TestPickMember(t *testing.T) {
 	members := []client.Member{
 		{Name: "n1", ID: "0a", Role: "voter", Alive: true},
@@ -148,8 +148,8 @@ func TestExitTimeout(t *testing.T) { retryWithLongerTimeout(t, time.Second, exit
 
 // retryWithLongerTimeout runs a test of what happens when a timeout expires. The test is the
 // function "try", which receives the timeout to use. On a slow host, the timeout may expire too
-// early, during the test's setup. try then returns false, and retryWithLongerTimeout runs it again
-// with a longer timeout.
+// early, during the test's setup. The function must then return false, and is run again with a
+// longer timeout.
 func retryWithLongerTimeout(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
 	for ; !try(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {
@@ -164,9 +164,9 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 	_, addr, _ := strings.Cut(ready, "addr=")
 	addr, _, _ = strings.Cut(addr, " ")
 	p.AwaitLine(t, "msg=deployed")
-	// Keep one eval process running for two calls. The first call connects and opens a session
-	// before the node is paused. Otherwise the second call would fail as "not sent" instead of
-	// timing out.
+	// Make two calls from the same "syncsh eval" process. The first call connects and opens a
+	// session before the node is paused. Without that session, the second call would never be sent,
+	// and so could not time out with an unknown outcome.
 	cmd := exec.Command("syncsh", "eval", "-c", addr, "--timeout", timeout, "-")
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -46,8 +46,8 @@ func (p *terminalUser) checkExit(cmd *exec.Cmd, code int) {
 	}
 }
 
-// When the REPL receives a termination signal, at its prompt or while running
-// code, it restores the terminal and leaves no directory behind.
+// When the REPL receives a termination signal, at its prompt or while running code, it must restore
+// the terminal's settings and remove its temporary directories.
 func TestTerminalOnSignal(t *testing.T) {
 	for _, k := range []struct {
 		name, keys, seen string

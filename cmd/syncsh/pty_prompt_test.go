@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// enterLine types a line at the prompt, then waits for each string in want and for the next prompt.
+// enterLine types a line at the prompt. It then waits for each of the expected strings to appear,
+// in order, and finally for the next prompt.
 func (p *terminalUser) enterLine(line string, want ...string) {
 	p.t.Helper()
 	p.typeKeys(line + "\r")
@@ -194,8 +195,8 @@ func TestPromptInterrupts(t *testing.T) {
 	p.enterLine("6 * 7", "\n42\n") // the interrupted io.read must not consume this line
 	p.enterLine(`io.write("\27]0;title\27[8m\n")`, `\027]0;title\027[8m`)
 
-	// Interrupt a command that ignores signals and has changed the terminal's
-	// modes.
+	// Run a shell command that ignores signals and puts the terminal into raw mode. Then send
+	// SIGHUP and SIGTERM to the REPL, which must still exit and restore the terminal's settings.
 	p.typeKeys(`os.execute("trap '' TERM HUP; stty raw; echo be''gun; while kill -0 $PPID; do sleep 0.05; done 2>/dev/null")` + "\r")
 	p.awaitText("begun")
 	for _, signal := range []os.Signal{syscall.SIGHUP, syscall.SIGTERM} {

@@ -11,7 +11,8 @@ import (
 	"github.com/creack/pty"
 )
 
-// startInShell runs a shell command as the leader of a new terminal session.
+// startInShell runs sh with the given arguments in a new pseudo-terminal, and returns a simulated
+// user at that terminal.
 func startInShell(t *testing.T, args ...string) (*terminalUser, *exec.Cmd) {
 	t.Helper()
 	cmd := exec.Command("sh", args...)

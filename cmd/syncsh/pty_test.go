@@ -26,7 +26,7 @@ type terminalUser struct {
 	cond *sync.Cond
 	seen []byte
 	gone bool
-	all  []byte // all bytes received so far
+	all  []byte // the complete output; the field seen holds only the part that is not yet matched
 }
 
 // escapes matches the control sequences that readline uses to redraw the input line.
@@ -91,9 +91,9 @@ func (p *terminalUser) outputLen() int {
 
 var patience = wiretest.Patience
 
-// await blocks until the function "ok" returns true. It calls ok with p.mu held, each time more
-// output arrives. On a timeout or at the end of the output, it fails the test with the message that
-// complaint returns.
+// await blocks until the function "ok" returns true. That function is called with p.mu held, each
+// time more output arrives. On a timeout or at the end of the output, await fails the test with the
+// message returned by the function "complaint".
 func (p *terminalUser) await(ok func() bool, complaint func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
@@ -120,7 +120,7 @@ func (p *terminalUser) awaitText(text string) {
 	p.awaitAnyText(text)
 }
 
-// awaitAnyText waits until one of the texts appears, and returns which.
+// awaitAnyText waits until any of the given strings appears in the output, and returns that string.
 func (p *terminalUser) awaitAnyText(texts ...string) string {
 	p.t.Helper()
 	var plain []byte
@@ -171,7 +171,7 @@ func TestTerminal(t *testing.T) {
 	p.awaitText("inc()\n1\n")
 	p.awaitText(prompt)
 
-	// Tab completes the object, then the method.
+	// The Tab key completes first the object's name and then the method's name.
 	p.typeKeys("cou\t")
 	p.awaitText("counter")
 	p.typeKeys(":i\t")
@@ -208,8 +208,8 @@ func TestTerminal(t *testing.T) {
 		p.awaitText(prompt)
 	}
 
-	// An interrupt while no code is running, such as a Ctrl-C before the prompt
-	// appears, does not end the REPL.
+	// The REPL must not exit if it receives SIGINT while no code is running. That happens, for
+	// example, when the user presses Ctrl-C just before the prompt appears.
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,8 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
-// exitREPL exits the REPL, which must be at its prompt, and returns its history.
+// exitREPL exits the REPL, which must be at its prompt, and returns the contents of its history
+// file.
 func (p *terminalUser) exitREPL(cmd *exec.Cmd) string {
 	p.t.Helper()
 	p.typeKeys("\x04")
@@ -289,7 +290,8 @@ func TestTerminalShows(t *testing.T) {
 	p.awaitText("387\n")
 	p.awaitText(prompt)
 
-	// The REPL shows the position of an error, and the source of a method.
+	// A syntax error is shown with a caret under its position, and "??" shows a method's source
+	// code.
 	p.typeKeys("x = = 3\r")
 	p.awaitText("syntax error near '='\n    1 | x = = 3\n      |     ^\n")
 	p.typeKeys("kv:set('id', 1234567890123456789)\r")
@@ -468,7 +470,8 @@ func TestTerminalTools(t *testing.T) {
 	p.exitREPL(cmd)
 }
 
-// A script that is pasted or typed line by line is deployed as a single script.
+// The source of an object can be entered at the prompt, either by pasting it or by typing it line
+// by line. In both cases the REPL must deploy all the lines together, as one script.
 func TestTerminalDefines(t *testing.T) {
 	p, cmd := startREPL(t)
 	p.awaitText(prompt)
@@ -635,9 +638,9 @@ func TestTerminalEscapesUntrustedText(t *testing.T) {
 	}
 }
 
-// The REPL must keep working through two failures. First, two of the three nodes are killed: the
-// REPL must report that it is waiting for an election, and later name the new leader. Then a node
-// is killed after the other two have restarted, and calls must still succeed.
+// The REPL must keep working while nodes of a three-node cluster fail. First, n1 and n2 are killed.
+// The REPL must report that it is waiting for an election, and must name the new leader once n1 has
+// restarted. Then n2 is restarted and n3 is killed, and calls must still succeed.
 func TestTerminalLosesLeader(t *testing.T) {
 	t.Parallel()
 	p, cmd := startREPL(t, "dev")
@@ -660,7 +663,7 @@ func TestTerminalLosesLeader(t *testing.T) {
 	p.awaitText("restart n2\n")
 	p.typeKeys(".kill n3\r")
 	p.awaitText("kill n3\n")
-	// This call waits until a new leader has been elected.
+	// If n3 was the leader, this call waits until a new leader has been elected.
 	p.typeKeys("counter:inc(1)\r")
 	p.awaitText("\n8\n")
 	p.awaitText("> ")
@@ -693,9 +696,9 @@ func TestTerminalColours(t *testing.T) {
 	}
 }
 
-// checkRawOutput waits until the terminal shows the call inc(5) and its result, 5. If want is true,
-// the raw output must contain all of the given escape sequences. Otherwise it must contain none of
-// them.
+// checkRawOutput waits until the terminal shows the call inc(5) and its result, 5. If the argument
+// "want" is true, the raw output must contain all of the given escape sequences. Otherwise it must
+// contain none of them.
 func (p *terminalUser) checkRawOutput(want bool, sequences ...string) {
 	p.t.Helper()
 	result := regexp.MustCompile(`inc\((\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\)\r\n(?:\x1b\[\?2004l)?(\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\r\n`)
@@ -738,8 +741,8 @@ func TestTerminalPastes(t *testing.T) {
 	p.exitREPL(cmd)
 }
 
-// Home, End, word left and word right work with the sequences that different
-// terminals send.
+// Terminals send different escape sequences for Home, End and the keys that move the cursor by one
+// word. The REPL must understand each of these variants.
 func TestTerminalKeys(t *testing.T) {
 	p, cmd := startREPL(t)
 	p.awaitText(prompt)

@@ -18,8 +18,8 @@ type tmuxWindow struct {
 	socket string
 }
 
-// openWindow starts the REPL with an embedded node in a terminal of the given width.
-// The REPL keeps its history in home.
+// openWindow starts the REPL, with an embedded node, in a tmux window of the given width. The REPL
+// keeps its history file under the directory "home".
 func openWindow(t *testing.T, columns, home string) *tmuxWindow {
 	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {

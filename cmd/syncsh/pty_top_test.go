@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// awaitFrame waits until `syncsh top` has drawn a complete screen for which ok returns true. It
-// discards the output up to that point. The parameter "what" describes the expected screen for the
-// failure message.
+// awaitFrame waits until `syncsh top` has drawn a complete screen whose lines satisfy the predicate
+// "ok", and discards the output up to that point. The parameter "what" describes the expected
+// screen for the failure message.
 func (p *terminalUser) awaitFrame(what string, ok func(lines []string) bool) {
 	p.t.Helper()
 	p.await(func() bool {
@@ -130,8 +130,9 @@ func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := startInProcessNodes(t, 3, nil)
 	cl := dialNode(t, nodes[0])
-	// call returns a predicate on the screen's lines. As a side effect, the predicate calls the
-	// given method. Waiting on it therefore repeats the call until the screen shows the method.
+	// The function "call" returns a predicate for awaitFrame. The predicate reports whether the
+	// screen lists the given method of the counter. It also calls that method each time it runs, so
+	// the calls continue until they appear on the screen.
 	call := func(method string) func([]string) bool {
 		return func(lines []string) bool {
 			cl.Call(context.Background(), "counter", method) // the error is ignored: some calls are meant to fail
@@ -139,7 +140,7 @@ func TestTop(t *testing.T) {
 		}
 	}
 	p, cmd := startREPL(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
-	p.awaitAltScreen()
+	p.awaitFirstFrame()
 	p.awaitFrame("three nodes", func(lines []string) bool {
 		return hasLineWith("healthy: leader n")(lines) && hasLineWith("n1 ", " ok")(lines) && hasLineWith("n2 ", " ok")(lines) && hasLineWith("n3 ", " ok")(lines) &&
 			len(lines) == 24 && lines[23] == "q to quit"
@@ -181,8 +182,8 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// awaitAltScreen waits until the command has switched the terminal to its alternate screen.
-func (p *terminalUser) awaitAltScreen() {
+// awaitFirstFrame waits until the command has drawn a complete screen, whatever its contents.
+func (p *terminalUser) awaitFirstFrame() {
 	p.t.Helper()
 	p.awaitFrame("a picture", func([]string) bool { return true })
 }

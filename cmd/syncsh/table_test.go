@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endings maps each command to the exit codes that it can return, followed by "json" if the command
-// has a --json flag. Code 1 (failure) is omitted where only a disk failure or a bug could cause it.
-// Code 4 (timeout) is omitted where no request can have an unknown outcome. Code 7 stands for any
-// exit code that a Lua script chooses.
-var endings = map[string]string{
+// exitCodesByCommand maps each command to the exit codes that it can return, followed by "json" if
+// the command has a --json flag. Code 1 (failure) is omitted where only a disk failure or a bug
+// could cause it. Code 4 (timeout) is omitted where no request can have an unknown outcome. Code 7
+// stands for any exit code that a Lua script chooses.
+var exitCodesByCommand = map[string]string{
 	"syncsh":                  "0 1 2 7 130 143 json",
 	"syncsh at":               "0 1 2 5 json",
 	"syncsh backup":           "0 2 3 4 5 130 json",
@@ -45,7 +45,8 @@ var endings = map[string]string{
 	"syncsh keygen":           "0 2 json",
 	"syncsh log":              "2",
 	"syncsh log cat":          "0 1 2 json",
-	// Exit code 130 needs a terminal, so TestLoginAtTerminal covers it instead of a script.
+	// "syncsh login" can also exit with 130 (interrupted), but only at a terminal.
+	// TestLoginAtTerminal covers that case, because the test scripts have no terminal.
 	"syncsh login":          "0 1 2 3 5 json",
 	"syncsh member":         "2",
 	"syncsh member promote": "0 1 2 3 4 5 130 json",
@@ -117,7 +118,7 @@ func TestEveryExitCodeIsCovered(t *testing.T) {
 			}
 		}
 	}
-	for cmd, want := range endings {
+	for cmd, want := range exitCodesByCommand {
 		cells := strings.Fields(want)
 		for _, cell := range cells {
 			if !seen[cmd][cell] {
@@ -132,7 +133,7 @@ func TestEveryExitCodeIsCovered(t *testing.T) {
 	}
 	var look func(cmd *cobra.Command)
 	look = func(cmd *cobra.Command) {
-		if _, ok := endings[cmd.CommandPath()]; !ok {
+		if _, ok := exitCodesByCommand[cmd.CommandPath()]; !ok {
 			t.Errorf("%s is not in the table", cmd.CommandPath())
 		}
 		for _, c := range cmd.Commands() {

@@ -21,15 +21,16 @@ var (
 	tableKey       = regexp.MustCompile(`(\w+) =`)
 )
 
-// namesAfter gives, for each command, how many of its leading arguments are names, such as an
-// object, a method or a file. The remaining arguments are data, in which a typo can't be detected.
-var namesAfter = map[string]int{"call": 2, "deploy": 9, "run": 1, "test": 9, "generate": 2, "transfer": 1}
+// nameArgCount gives, for each command, how many of its leading arguments are names of objects,
+// methods, files and the like; 9 stands for all of them. The remaining arguments are data, in which
+// a typo can't be detected.
+var nameArgCount = map[string]int{"call": 2, "deploy": 9, "run": 1, "test": 9, "generate": 2, "transfer": 1}
 
 // commandTypos returns copies of a command in which one name, long flag or option key is misspelt.
 func commandTypos(args []string) (mutants [][]string) {
 	for i, arg := range args {
 		var typos []string
-		if i <= namesAfter[args[0]] || strings.HasPrefix(arg, "--") {
+		if i <= nameArgCount[args[0]] || strings.HasPrefix(arg, "--") {
 			typos = append(typos, arg+"x")
 		}
 		for _, m := range tableKey.FindAllStringSubmatchIndex(arg, -1) {

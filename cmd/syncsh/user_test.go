@@ -7,9 +7,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// The connection string that syncsh prints for a user must list addresses that other hosts can
-// reach. If the administrator connected through one of these addresses, that address is listed
-// first.
+// The connection string that syncsh prints for a user must list the addresses that the
+// administrator connected through, followed by those of the other voters. Other hosts can't reach
+// loopback addresses, so those must be left out unless there is no other address.
 func TestAddrsForOthers(t *testing.T) {
 	members := func(addrs ...string) (all []client.Member) {
 		for _, a := range addrs {

@@ -88,8 +88,8 @@ func TestWatch(t *testing.T) {
 	for _, k := range []struct {
 		args    []string
 		watches int
-		// want lists the expected lines. A command with several watches may print them in any
-		// order.
+		// The field want has a regular expression for each expected line of output. A command with
+		// several watches may print the lines in any order.
 		want []string
 	}{
 		{[]string{"tally"}, 1, []string{

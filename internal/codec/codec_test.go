@@ -66,7 +66,7 @@ func encodeWithLibrary(t *testing.T, v any) []byte {
 	return buf.Bytes()
 }
 
-// boundaryInts returns the boundary values of the integer formats, and their neighbours.
+// boundaryInts returns the integers at and around the limits of each MessagePack integer format.
 func boundaryInts() []int64 {
 	var out []int64
 	for _, e := range []int64{0, -32, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, -1 << 7, -1 << 15, -1 << 31, -1 << 53,
@@ -271,8 +271,8 @@ func TestCanonicalNumbers(t *testing.T) {
 	}
 }
 
-// An integer in a longer format than necessary is accepted, because a client may send it. It is
-// re-encoded in the shortest form.
+// The decoder must accept an integer in a longer MessagePack format than necessary, because a
+// client may send one. Encoding that integer again must produce the shortest format.
 func TestLongFormsAreReadAndShortenedWhenWritten(t *testing.T) {
 	for _, long := range [][]byte{
 		{0xcc, 5}, {0xcd, 0, 5}, {0xce, 0, 0, 0, 5}, {0xcf, 0, 0, 0, 0, 0, 0, 0, 5},
@@ -408,7 +408,8 @@ func TestLengthExceedsInput(t *testing.T) {
 			t.Errorf("%x: %v allocations", head, n)
 		}
 	}
-	// Each key-value pair takes at least two bytes, so a map of two pairs can't fit in three.
+	// Each key-value pair takes at least two bytes. This map declares two pairs but only three
+	// bytes follow, so MapLen must already report it as truncated.
 	d := NewDecoder([]byte{0x82, 1, 1, 1})
 	if _, err := d.MapLen(); !errors.Is(err, ErrTruncated) {
 		t.Errorf("map of 2 pairs in 3 bytes: %v", err)

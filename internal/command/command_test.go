@@ -18,8 +18,8 @@ import (
 
 var twoArgs = codec.AppendString(codec.AppendInt(codec.AppendArrayLen(nil, 2), -7), "x")
 
-// commands lists an encoded command of each kind. In each case, head is the expected header, and
-// the function read decodes and checks the fields that follow the header.
+// This table has an encoded command of each kind. In each case, the field head is the expected
+// header, and the function read decodes and checks the fields that follow the header.
 var commands = []struct {
 	name    string
 	encoded []byte
@@ -223,8 +223,8 @@ func TestQueriesRoundTrip(t *testing.T) {
 	}
 }
 
-// The clock in a batch header is bounded, because a snapshot can hold only values that are exact in
-// a float64.
+// DecodeBatchHead must reject a clock value above clockMax. A snapshot can hold only numbers that
+// are exact in a float64, so it could not store a larger clock value.
 func TestClockIsBounded(t *testing.T) {
 	d := codec.NewDecoder(AppendBatchHead(nil, BatchHead{Clock: clockMax + 1}))
 	if h, err := DecodeBatchHead(&d); err == nil {
@@ -510,7 +510,8 @@ func TestFlippedBytes(t *testing.T) {
 	}
 }
 
-// Any result that decodes survives a round trip.
+// If the input decodes to a Result, then encoding that Result and decoding it again must give an
+// equal Result.
 func FuzzDecodeResult(f *testing.F) {
 	f.Add(AppendOK(nil, 7, twoArgs))
 	f.Add(AppendOK(nil, 0, nil))

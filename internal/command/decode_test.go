@@ -36,8 +36,8 @@ func TestDecode(t *testing.T) {
 		if got, err := Decode(tc.encoded); err != nil || !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("Decode(%x) = %+v, %v; want %+v", tc.encoded, got, err, tc.want)
 		}
-		// Decode leaves a call's arguments for the state machine to validate, so it does not detect
-		// the corruption below.
+		// The check below truncates or extends the command, and expects Decode to fail. Skip it for
+		// calls, because Decode leaves a call's arguments for the state machine to validate.
 		if tc.want.Kind == Call {
 			continue
 		}

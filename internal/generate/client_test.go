@@ -16,8 +16,8 @@ import (
 
 const tsc = "../../.ci/node_modules/.bin/tsc"
 
-// The constant names holds a Lua script whose identifiers are reserved or invalid in at least one
-// of the languages that clients are generated for.
+// The Lua script in this constant has identifiers that are reserved or invalid in at least one of
+// the languages that clients are generated for.
 const names = `
 ---@class class
 ---@field from integer
@@ -65,8 +65,9 @@ function B:init() end
 // programs. They are only checked here; the tests in internal/test/e2e run them.
 func TestClients(t *testing.T) {
 	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
-	// An object's name must not clash with an identifier in the client's runtime code, so add an
-	// object for every capitalized word in the Python and TypeScript runtimes.
+	// A generated client contains fixed runtime code and a class for each object. To check that a
+	// class name never clashes with a name in the runtime code, add an object named after every
+	// capitalized word in the Python and TypeScript runtime code.
 	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" waiter recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})

@@ -63,8 +63,8 @@ func TestGoWrappers(t *testing.T) {
 		"func (o Lock) Live() LockLive {",
 		"func (o LockLive) IsAcquired(ctx context.Context, name string) (_ LockLiveIsAcquired, err error)",
 		"func (o LockLiveIsAcquired) Value(ctx context.Context) (owner *string, seconds time.Duration, token *int64, err error)",
-		// An object's own method named "live" keeps the Go name Live, even though the generator
-		// also uses that name for live queries.
+		// The generator normally adds a method Live, which gives access to live queries. The object
+		// T has a Lua method named "live", and that method must get the Go name Live instead.
 		"func (o T) Live(ctx context.Context, ",
 		"Reserve(ctx context.Context, seconds *time.Duration) (job *QueueJob, err error)",
 		"pause time.Duration, type_ []string, node Node,",

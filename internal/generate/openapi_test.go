@@ -84,8 +84,9 @@ func TestOpenAPIIsValid(t *testing.T) {
 	}
 }
 
-// samples returns valid and invalid arguments and results, in the format that
-// validate.mjs reads.
+// samples returns test cases for the script validate.mjs, as one line of JSON each. A case has the
+// location of a schema in the OpenAPI document, a request or response body, and whether the schema
+// must accept that body.
 func samples(t *testing.T) string {
 	const call, answer = "/post/requestBody/content/application~1json/schema", "/post/responses/200/content/application~1json/schema"
 	var b strings.Builder

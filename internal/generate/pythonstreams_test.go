@@ -21,7 +21,7 @@ import (
 type sharingNode struct {
 	name     string
 	messages chan string
-	requests atomic.Int32 // a counter that a test case's intercept function may use
+	requests atomic.Int32 // lets a test case's intercept function count requests
 }
 
 func (n *sharingNode) result(where string) string {
@@ -65,8 +65,8 @@ func refuseWith(w http.ResponseWriter, status int, code, detail string) bool {
 
 var pythonStreamCases = []struct {
 	name, program string
-	// intercept sees each request before the mock node (named a or b) does. It returns true if it
-	// has written the response itself.
+	// The function intercept receives each request before the mock node does. It returns true if it
+	// has written the response itself, and false to let the node respond.
 	intercept func(n *sharingNode, w http.ResponseWriter, r *http.Request) bool
 	want      string
 }{

@@ -25,7 +25,7 @@ type mockNodes struct {
 	sessions atomic.Int32  // number of sessions opened
 	calls    atomic.Int32  // number of requests to /v1/calls
 	executed atomic.Int32  // number of batch lines executed
-	released chan struct{} // closed by release
+	released chan struct{} // a handler can wait on this channel until release is called
 	release  func()
 	left     chan struct{} // receives a value when a watch has ended
 }
@@ -54,7 +54,8 @@ func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.Resp
 		t.Cleanup(c.servers[i].Close)
 		addrs = append(addrs, c.servers[i].Listener.Addr().String())
 	}
-	// Unblock any handler that is still waiting, or its server could not close after a failed case.
+	// Unblock any handler that is still waiting when the test ends. Otherwise, closing that
+	// handler's server would hang after a failed test case.
 	t.Cleanup(c.release)
 	return c, strings.Join(addrs, ",")
 }
@@ -70,8 +71,10 @@ func (c *mockNodes) sendEvent(w http.ResponseWriter, r *http.Request, value any)
 	}
 }
 
-// execute responds to a batch of calls, one per line. If accept returns true for a line, its result
-// is the number of lines executed so far. Otherwise the line is refused.
+// execute responds to a batch request, which has one call per line. The result of each call is the
+// number of calls executed so far. A call is refused as overloaded if the function accept returns
+// false for its line, or if the line contains "rows" and the previous call was refused that way. A
+// line that starts with "null" gets a bad_argument error.
 func (c *mockNodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
 	body, _ := io.ReadAll(r.Body)
 	var out strings.Builder
@@ -303,8 +306,8 @@ calls = [cluster.submit(f"o{i >> 9}", "m") for i in range(3000)]
 print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.Header.Get("Idempotency-Key"), "1.1") {
-				// Delay the first batch for longer than the client lets a batch hold up calls to
-				// other objects.
+				// After a short wait, a client lets calls to other objects overtake a stalled
+				// batch. Delay the first batch for longer than that wait.
 				time.Sleep(300 * time.Millisecond)
 			}
 			c.execute(w, r, func(string) bool { return true })
@@ -532,8 +535,8 @@ def together(*calls, object="o"):  # in one batch
 	pyFoot = "\nos.sys.stdout.flush()\nos._exit(0)\n"
 )
 
-// TestRuntimes checks how the clients handle nodes that are down, slow or
-// behind a proxy.
+// TestRuntimes checks how the generated TypeScript and Python clients handle nodes that are down,
+// slow or behind a proxy.
 func TestRuntimes(t *testing.T) {
 	requirePrograms(t, "node", "python3", tsc)
 	dir := t.TempDir()

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// encoded returns a Go value in the cluster's encoding.
+// encoded returns the MessagePack encoding of a Go value, as a client would send it to the cluster.
 func encoded(t *testing.T, v any) []byte {
 	t.Helper()
 	b, err := client.EncodeArgs(v)
@@ -46,8 +46,9 @@ func TestValues(t *testing.T) {
 		if !json.Valid(b) {
 			t.Errorf("%s is no JSON", b)
 		}
-		// Skip the round trip for maps whose keys may have been converted to strings. Every other
-		// value must parse back unchanged.
+		// A map with non-string keys may be written as a plain JSON object, which turns its keys
+		// into strings. Skip the round trip for such maps. Every other value must give the same
+		// JSON after it is parsed and written again.
 		if m, ok := c.value.(map[any]any); ok && !strings.Contains(c.json, "$map") && len(m) > 0 {
 			continue
 		}

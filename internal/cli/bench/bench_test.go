@@ -30,7 +30,8 @@ type counter struct {
 	value  atomic.Int64
 	calls  atomic.Int64
 	answer func(n int64, r wire.Request, b []byte) ([]byte, bool)
-	// enough is set by the load method, and ends the run once there have been enough calls.
+	// If the function "enough" is set, the node runs it on the 1000th call of inc. runLoad uses
+	// this to end the run.
 	enough func()
 }
 
@@ -130,8 +131,8 @@ func TestCheckFails(t *testing.T) {
 	}
 }
 
-// With a million calls or more, the counter's increase is still printed in full,
-// so it can be compared with the number of calls.
+// The report must print the counter's increase with all its digits, even if it is a million or
+// more, so that the user can compare it with the number of calls.
 func TestReportOfMillions(t *testing.T) {
 	r := Report{Acknowledged: 1521949, Unknown: 1}
 	for grew, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949, 1 unknown"} {
@@ -316,8 +317,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// BenchmarkRun measures the client against a node in the same process that does
-// nothing but count.
+// BenchmarkRun measures the throughput and latency of the benchmark's own client. The fake node
+// runs in the same process and only increments a counter.
 func BenchmarkRun(b *testing.B) {
 	k := &counter{}
 	addr := k.start(b)

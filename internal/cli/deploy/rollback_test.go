@@ -9,9 +9,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A rollback either restores a set of sources that once ran together, or is refused. In each case's
-// history, deploys are separated by commas and numbered from 1. The scripts shop and bank require
-// the module money, which requires the module round. "shop2" means the second version of shop.
+// A rollback must either restore a set of script versions that once ran together, or be refused. In
+// each case, the field "history" lists the past deploys, separated by commas and numbered from 1.
+// The field "names" lists the scripts to roll back. The scripts shop and bank require the module
+// money, which requires the module round. "shop2" means the second version of shop.
 func TestRollbackIsConsistent(t *testing.T) {
 	const first = "shop1 money1 round1, "
 	for _, c := range []struct{ history, names, want string }{

@@ -36,8 +36,8 @@ func (p *fakeLineEditor) key(r rune) {
 }
 
 // A pasted character may occupy several terminal cells. Even so, one press of an arrow key must
-// move over it, and one Backspace must delete it. The test also checks that each pasted line starts
-// at the left margin.
+// move over the whole character, and one Backspace must delete it. The test also checks that the
+// cursor is at the left margin after a pasted line break.
 func TestCells(t *testing.T) {
 	const text = "ab\n\n語c\t語語語語語e\u0301\nabcdefghijk\n"
 	p := &fakeLineEditor{}

@@ -6,8 +6,9 @@ import (
 )
 
 // Normally, output is written directly to the terminal. While the user is editing a line, output
-// must go through readline instead, so that the prompt is redrawn. The write blocks until readline
-// is ready for that.
+// must go through readline instead, which prints it above the line and redraws the prompt. Such a
+// write must wait until readline is ready to redraw. Here, readline becomes ready on the third
+// poll.
 func TestScreen(t *testing.T) {
 	var above, plain strings.Builder
 	polls := 0

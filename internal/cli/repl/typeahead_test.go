@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// Some terminals don't mark pasted text (they lack bracketed paste). There, a tab that arrives in
-// the middle of other text is assumed to be pasted, and must not trigger completion. Each case maps
-// the bytes of one read to the number of tabs that count as key presses.
+// Some terminals don't mark pasted text (they lack bracketed paste). The REPL therefore assumes
+// that a tab in the middle of other text was pasted, and does not trigger completion for it. Each
+// case maps the bytes of one read from the terminal to the number of tabs that must count as key
+// presses.
 func TestPastedTabs(t *testing.T) {
 	for read, keys := range map[string]int{
 		"kv:set('a', {\r\tcount\t= 5,\r\t\tn\t= 2,\r})\r": 0,

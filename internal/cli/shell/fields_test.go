@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// inventory defines an object with 3,000 rows of 1 kB each, so reading all rows takes twelve paged
-// responses.
+// inventory is a Lua script whose object holds 3,000 rows of 1 kB each. Large tables are fetched in
+// pages, and reading all these rows takes twelve pages.
 const inventory = `local Inv = object "inv"
 function Inv:init()
   self.rows, self.mixed, self.small = {}, {"a", "b", [false] = 1, [-1] = 2, [7] = 3}, {list = {3, 1, 2}, name = "x"}
@@ -27,8 +27,8 @@ end
 function Inv.replicated:rename(i, who) self.rows[i].who = who return i end
 function Inv.query:last() return #self.rows end`
 
-// meteredCluster is a fake cluster that counts the bytes of its responses. It keeps no older
-// versions of the state, like a node that the client has just connected to.
+// meteredCluster is a fake cluster that counts the bytes of its responses. It keeps only the
+// current state, so it can't serve the next page of a table from an earlier version of the state.
 type meteredCluster struct {
 	*shelltest.Cluster
 	bytes atomic.Int64
@@ -132,9 +132,10 @@ func TestTerminalShowsFirstPage(t *testing.T) {
 	}
 }
 
-// A loop over a large Lua table fetches it page by page. Here the table changes during the loop,
-// and the node does not keep the old version. The loop must continue if the change affects only
-// rows that it has not read yet. If a row that it has read changes, it must fail.
+// A loop over a large Lua table fetches the table page by page. Here a row changes during the loop,
+// and the node does not keep the table's old version. If the loop has not read that row yet, the
+// loop must continue and see the new value. If the loop has already read the row, the loop must
+// fail.
 func TestLoopAfterVersionIsLost(t *testing.T) {
 	_, _, input := inventorySession(t, false, nil)
 	const loop = `n = 0 for i, row in pairs(inv.rows) do n, last = n + 1, row.who if i == 1 then inv:rename(%d, "new") end end return n, last`

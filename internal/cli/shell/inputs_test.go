@@ -118,8 +118,8 @@ func TestInputs(t *testing.T) {
 			got := runREPLInput(t, c.in)
 			want := c.want
 			switch c.name {
-			// The callback of the asynchronous call prints its result before the response to the
-			// second call arrives.
+			// In the case "async", the callback of the first call must print its result before the
+			// script prints the result of the second call.
 			case "async":
 				want = "counter =\t1\tnil\n2"
 			case "async local":

@@ -14,8 +14,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Each of these calls blocks until a Lua timer has created the file "go". The timer can run only if
-// the blocking call yields to other tasks.
+// In each case, a Lua call blocks until a timer in the same script has created the file "go". The
+// timer can run only if the blocked call yields to the script's other tasks, so a call that does
+// not yield makes the test time out.
 func TestBlockingCallsYield(t *testing.T) {
 	const await = "until [ -e go ]; do sleep 0.01; done"
 	for name, code := range map[string]string{

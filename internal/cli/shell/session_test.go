@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// While one task waits for a response, other tasks run: the timer fires even
-// though the first call has no response yet.
+// While one Lua task waits for a response, other tasks must keep running. Here a timer fires and
+// completes a call of its own while the main script is still waiting for its response.
 func TestOthersRunWhileOneWaits(t *testing.T) {
 	f := shelltest.New()
 	f.Held = make(chan func(), 16)
@@ -89,14 +89,14 @@ func TestReadAfterAsync(t *testing.T) {
 	for _, answer := range []func(){second, first} {
 		parked := make(chan struct{})
 		s.sched.post(func() { close(parked) })
-		<-parked // once this has run, the script is blocked on its read
+		<-parked // the posted function can run only after the script has blocked on its read
 		if n := len(f.Held); n != 0 {
 			t.Fatal("the read was sent while a call had no answer")
 		}
 		answer()
 	}
-	// Respond to the read. A read waits only for earlier writes, so the script must have sent it
-	// without waiting for the asynchronous get.
+	// Respond to the read of counter.value. A read waits only for earlier writes, so the script
+	// must have sent it even though the query counter.async:get() has no response yet.
 	(<-f.Held)()
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -187,8 +187,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// A script does not exit while it has a repeating timer. If a tick is due before the timer's
-// previous callback has returned, that tick is skipped.
+// A script must not exit while it has a repeating timer. The timer's callback must never overlap
+// with itself: a tick that is due before the previous callback has returned is skipped.
 func TestEvery(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	err := s.Run(context.Background(), "main.lua", `

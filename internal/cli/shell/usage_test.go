@@ -41,9 +41,9 @@ func TestIgnoredInput(t *testing.T) {
 		`pcall(http.get, "nowhere", {headers = {"a: b"}})`:                      `must map names to strings`,
 		`require("syncsh.time").time{year = 1, month = 1, day = 1, minute = 5}`: `unknown option "minute"`,
 
-		// These calls must not warn about extra arguments. In each, the extra arguments come from
-		// another function's results, from "..." or from the caller of a callback. That is normal
-		// in Lua.
+		// These calls must not warn about extra arguments. It is normal in Lua to pass on extra
+		// arguments that come from another function's results, from "..." or from the caller of a
+		// callback. Standard Lua functions, such as string.len, never warn.
 		`json.encode(("a"):gsub("a", "b"))`:                           "",
 		`local function f(...) return json.encode(...) end f(1, 2)`:   "",
 		`("a=b"):gsub("(.)=(.)", json.encode)`:                        "",

@@ -46,9 +46,9 @@ func (w *watchCluster) Watch(ctx context.Context, o client.WatchOptions) iter.Se
 	}
 }
 
-// The Lua method wait blocks until a watch receives an update, the watch is stopped, or the timeout
-// expires. It returns at once if an update has already arrived. If the cluster can't provide a
-// watch, wait falls back to polling.
+// A Lua watch has a method "wait", which blocks until the watch receives an update, the watch is
+// stopped, or the timeout expires. The method must return at once if an update has already arrived.
+// It must also return if the watch has failed, so that the script can poll instead.
 func TestWatchWait(t *testing.T) {
 	w := &watchCluster{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
@@ -172,7 +172,8 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 	}
 }
 
-// newLibraryClient returns a client of a node that has the library objects deployed.
+// newLibraryClient starts a node, deploys the built-in queues, locks and other coordination
+// objects, and returns a client of that node.
 func newLibraryClient(t *testing.T) *client.Client {
 	t.Helper()
 	ctx := context.Background()

@@ -62,8 +62,8 @@ func deliverInWorld(t *testing.T, conf Config) (*Session, *fakeWorld, *shelltest
 	return s, h, out
 }
 
-// An hour of sleeps and timers passes instantly, and tasks run in the order of
-// the simulated clock.
+// With a simulated clock, an hour of sleeps and timers must pass without any real waiting, and
+// tasks must run in the order of their simulated due times.
 func TestWorldTime(t *testing.T) {
 	s, h, out := deliverInWorld(t, Config{})
 	const src = `
@@ -89,8 +89,9 @@ print(pcall(http.get, "http://127.0.0.1:1/"))
 	}
 }
 
-// Killing a simulated Process ends its tasks and timers, including those that are waiting, and
-// leaves the rest of the session running.
+// A Process is a group of Lua tasks that simulates a separate client. Killing a Process must cancel
+// its timers and end its tasks, even those that are sleeping. The session's other tasks must keep
+// running.
 func TestProcessDies(t *testing.T) {
 	var p *Process
 	conf := Config{Open: func(s *Session, l *lua.LState) {

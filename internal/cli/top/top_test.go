@@ -71,7 +71,8 @@ func TestRestartedNode(t *testing.T) {
 			t.Errorf("%+v", v)
 		}
 	}
-	// Here the node's uptime has kept growing, and only the method's call counter was reset.
+	// Here the node has not restarted, because its uptime has kept growing, but the method's call
+	// counter was reset. All 10 calls must count as new.
 	v := New(sampleStatus(100, 1000), sampleStatus(101, 10))
 	if v.CallsPerSecond != 10 {
 		t.Errorf("%+v", v)
@@ -116,8 +117,7 @@ func TestPlainDisplay(t *testing.T) {
 	}
 }
 
-// The display fits a terminal of any size, with the cluster on the first line
-// and the footer on the last.
+// The display must fit a terminal of any size, and its last line must be the footer.
 func TestDisplayFits(t *testing.T) {
 	now := sampleStatus(102, 1200)
 	for i := range 40 {

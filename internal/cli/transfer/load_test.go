@@ -32,7 +32,7 @@ type lossyCluster struct {
 	*shelltest.Cluster
 	random  *rand.Rand
 	delayed [][]byte
-	left    int // requests until the cluster fails permanently; negative means never
+	left    int // number of requests left before the cluster fails for good; negative means never
 
 	onRefusal string // passed to the Loader: what it does when a row is refused
 }
@@ -88,8 +88,9 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// importRows imports 400 numbered rows, starting at the position "from". If line is not 0, the row on
-// that line is replaced by text. It returns the Loader and the final state of the tally object.
+// importRows imports 400 numbered rows, starting at the position "from". If the argument "line" is
+// not 0, the row on that line is replaced by the argument "text". importRows returns the Loader and
+// the final state of the tally object.
 func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
@@ -137,8 +138,9 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// For even seeds, resume from the position that was printed at the start of the import,
-		// which is all that a user has after kill -9.
+		// For even seeds, resume from the position that is printed when an import starts, not from
+		// the one printed when it stops. A user has only the former after killing the import with
+		// kill -9.
 		if seed%2 == 0 && from.Session != 0 {
 			from.Line, from.Serial = 1, 1
 		}
@@ -161,8 +163,8 @@ func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
 		return l.Load(context.Background(), rows, from)
 	}
 	const n = 2 * command.SessionWindow
-	// Run the import twice from the same starting position. Repeating it with the same rows must
-	// succeed.
+	// The first run stores its starting position in the variable start, and the second run resumes
+	// from that position. Both runs import the same rows, so both must succeed.
 	for range 2 {
 		if err := load(`{"a":1}`, n, start); err != nil {
 			t.Fatal(err)
@@ -175,8 +177,9 @@ func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
 	}
 }
 
-// The loader notices that a row was refused even if the response that said so was lost. Each row is
-// either applied once or reported.
+// An object refuses a row by returning nil or false. The loader must notice a refusal even if the
+// response that contained it was lost. Each row that was sent must be either applied once or
+// reported as refused.
 func TestLoadStopsAtRefusal(t *testing.T) {
 	const script = `local T = object "tally"
 function T:init() self.n, self.room = 0, 250 end

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
-// readRows returns the arguments of each row as JSON, followed by the error that
-// stopped the reading.
+// readRows reads the rows of an import file, and returns the call arguments for each row as JSON.
+// If an error stops the reading, the result ends with "! " and the error message.
 func readRows(file io.Reader, o Options) string {
 	var got []string
 	rows, err := NewRows(file, o)

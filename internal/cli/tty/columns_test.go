@@ -25,8 +25,8 @@ func TestColumns(t *testing.T) {
 	}
 }
 
-// A paragraph is rewrapped if one of its lines does not fit. Other paragraphs
-// stay as written.
+// WrapParagraphs must rewrap a paragraph only if one of its lines is wider than the given width.
+// Other paragraphs must keep their line breaks.
 func TestWrapParagraphs(t *testing.T) {
 	text := "  one two three four\n  five\n\n  six\n  seven"
 	if got, want := WrapParagraphs(text, 12), "  one two\n  three four\n  five\n\n  six\n  seven"; got != want {

@@ -49,8 +49,9 @@ func TestCanvas(t *testing.T) {
 	}
 }
 
-// A buffer may be flushed in the middle of a character. That must not cause the character
-// to be escaped.
+// The bytes of one UTF-8 character may be split across two writes, for example when a buffer is
+// flushed. Such a character must reach the terminal intact, instead of being escaped as invalid
+// UTF-8.
 func TestWholeCharacters(t *testing.T) {
 	const text = "東京 ö 🙂\xe6 end\n"
 	for size := 1; size <= len(text); size++ {

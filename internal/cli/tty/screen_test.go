@@ -125,8 +125,8 @@ func TestScreen(t *testing.T) {
 	}
 }
 
-// After a panic, the terminal echoes input again, regardless of whether the panicking code deferred
-// Close or CloseOnPanic.
+// If code panics while a Screen is open, the terminal's settings must be restored and the panic
+// must propagate. Deferring either Close or CloseOnPanic must be enough for that.
 func TestScreenAfterPanic(t *testing.T) {
 	for name, panics := range map[string]func(s *Screen){
 		"where it is closed": func(s *Screen) {

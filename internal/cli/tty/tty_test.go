@@ -101,8 +101,8 @@ func TestBar(t *testing.T) {
 	}
 }
 
-// The bar is narrower than the terminal, because a full line would wrap on
-// every redraw.
+// The progress bar must be at least one column narrower than the terminal. A line that fills the
+// whole width would wrap, so every redraw would start a new line.
 func TestBarFitsTerminal(t *testing.T) {
 	for width := 1; width < 120; width++ {
 		b, out, _ := newTestBar(width)

@@ -17,7 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Each faulty script in testdata/check has a file of expected findings next to it.
+// Check must report findings for every faulty script in testdata/check. The findings must match the
+// .txt file that has the same base name as the script.
 func TestCheck(t *testing.T) {
 	files, err := filepath.Glob("testdata/check/*.lua")
 	if err != nil || len(files) < 30 {
@@ -64,9 +65,9 @@ local T = object "t"
 		build + `function T.replicated:n() local f = function() build() end f() end`:       1,
 		`local n = 0 local function f() n = n + 1 f() end local T = object "t"`:            0,
 		`local n = 0 local T = object "t" function T:init() n = n + 1 end`:                 1,
-		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // no finding; the loader rejects it
+		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // the linter misses this, but the script fails to load
 		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // assigns to a global
-		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // no finding; the loader rejects it
+		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // the linter misses this, but the script fails to load
 	} {
 		if got := Check([]command.Script{{Name: "t.lua", Source: src}}, nil); len(got) != want {
 			t.Errorf("%s\n%d findings, want %d: %v", src, len(got), want, got)
@@ -167,8 +168,9 @@ func TestManyCalls(t *testing.T) {
 	}
 }
 
-// BenchmarkChain checks a chain of 4,000 functions that call each other. The time must be linear,
-// because the leader lints every script that a client deploys.
+// BenchmarkChain lints a chain of 4,000 functions, each of which calls the previous one. The time
+// must be linear in the length of the chain, because the leader lints every script that a client
+// deploys.
 func BenchmarkChain(b *testing.B) {
 	var src strings.Builder
 	src.WriteString("local X = object 'x'\nlocal function f0() emit('x') end\n")

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Code that runs only while a script loads may assign the script's locals. Code that a
-// method runs may not.
+// The linter must allow an assignment to a script's top-level local variable if the assignment runs
+// only while the script loads. It must reject the assignment if a method could run it.
 func TestAssignmentsWhileLoading(t *testing.T) {
 	for source, allowed := range map[string]bool{
 		`pcall(function() n = 1 end)`:                                            true,

@@ -47,8 +47,8 @@ var typos = []struct {
 var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
 
 // TestTypos introduces typos into the annotations, options and special names of the example
-// scripts. Each typo must be reported. A strict object enforces its type annotations at run time,
-// so a typo in one of those must even fail the deploy.
+// scripts. Each typo must be reported. An object declared with strict = true enforces its type
+// annotations at run time, so a typo in an enforced annotation must make the deploy fail.
 func TestTypos(t *testing.T) {
 	files, _ := filepath.Glob("../../../examples/*/*.lua")
 	more, _ := filepath.Glob("../../../examples/*/*/*.lua")

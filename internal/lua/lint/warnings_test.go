@@ -17,8 +17,10 @@ func formatFindings(findings []luafsm.Finding) string {
 	return strings.Join(lines, "\n")
 }
 
-// expectFindings checks scripts that follow the declaration of an object S. Each must have one
-// finding with the given prefix, or none.
+// expectFindings runs the lint function "find" on each of the cases, which map Lua source to the
+// expected finding. The source is appended to the declaration of an object S with the given
+// options. If the expected text is empty, there must be no finding. Otherwise there must be exactly
+// one, and it must start with that text.
 func expectFindings(t *testing.T, find func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
 	t.Helper()
 	for source, want := range cases {

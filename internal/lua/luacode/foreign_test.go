@@ -69,7 +69,8 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestNoBlockHint checks that a colon in a string, comment or label does not trigger the hint about blocks.
+// BlockHint suggests Lua's syntax when a block is opened with a colon, as in Python. A colon in a
+// string, a comment or a label must not trigger that hint.
 func TestNoBlockHint(t *testing.T) {
 	for _, source := range []string{
 		"x = [[ if you read this: yes",

@@ -8,7 +8,8 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 )
 
-// plainDialect returns a Dialect that uses gopher-lua's own tables.
+// plainDialect returns a Dialect whose table constructors build ordinary gopher-lua tables. A
+// Dialect is the set of helper functions that compiled code calls.
 func plainDialect() *Dialect {
 	fill := func(t *lua.LTable, l *lua.LState, items, layoutAt int) {
 		at := layoutAt + 1
@@ -81,9 +82,10 @@ func run(t *testing.T, src string, d *Dialect) string {
 	return strings.Join(out, " ")
 }
 
-// TestCompile has cases for the known bugs in gopher-lua's compiler, and one case for each decision
-// that this package's compiler makes. Broader coverage comes from the tests in
-// internal/lua/luatest, which compare generated programs with real Lua.
+// TestCompile has a case for each known bug in gopher-lua's compiler, which this package replaces,
+// and a case for each choice that this package's compiler makes when it generates code. Broader
+// coverage comes from the tests in internal/lua/luatest, which compare the results of generated
+// programs with those of real Lua.
 func TestCompile(t *testing.T) {
 	for _, c := range []struct{ src, want string }{
 		{`local a, b = 1, 2 a, b = b, a return a, b`, "2 1"},

@@ -5,10 +5,11 @@ import (
 	"math/big"
 )
 
-// This file has slow, high-precision versions of the math functions, computed as series in
-// big.Float. The tests use them to generate tables.go and to measure the error of math.go. refBits
-// is their precision. It is far above the 53 bits of a float64, so a reference value rounds
-// correctly except at ties.
+// This file has slow, high-precision reference versions of the math functions, computed as series
+// in big.Float. The tests use them to generate tables.go and to measure the rounding error of the
+// functions in math.go. The constant refBits is their precision in bits. That is far more than the
+// 53 bits of a float64, so a reference value rounds to the correct float64 unless it lies halfway
+// between two.
 
 const refBits = 320
 
@@ -25,7 +26,8 @@ func shift(x *big.Float, n int) *big.Float {
 	return newBig().SetMantExp(x, n)
 }
 
-// isNegligible reports whether x is too small to affect a sum of y's magnitude.
+// isNegligible reports whether x is so much smaller than y that adding it to y has no effect at the
+// precision refBits.
 func isNegligible(x, y *big.Float) bool {
 	return x.Sign() == 0 || y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits
 }
@@ -112,7 +114,8 @@ func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 	return sin, cos
 }
 
-// piLongBits is the precision needed for the argument reduction of 2^1024.
+// piLongBits is the precision, in bits, to which pi is computed for sine and cosine. It is enough
+// to reduce even the largest float64, about 2^1024, modulo pi/2.
 const piLongBits = 1600
 
 var bigPiLong = func() *big.Float {
@@ -160,7 +163,8 @@ func bigAtan2(y, x *big.Float) *big.Float {
 	return add(a, bigPi)
 }
 
-// ulpError returns |got - want| in units of the last place of want.
+// ulpError returns the difference between a computed result and its exact reference value, in units
+// in the last place (ulp) of the reference value as a float64.
 func ulpError(got float64, want *big.Float) float64 {
 	if want.Sign() == 0 {
 		if got == 0 {

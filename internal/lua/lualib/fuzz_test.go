@@ -11,8 +11,9 @@ import (
 // fuzzMeter returns a meter with a small budget for fuzz inputs.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
-// checkNoOverrun fails the test if the meter has counted more steps than its budget allows. Steps are
-// charged in batches of meterBatch, so it tolerates an excess of two batches plus the given slack.
+// checkNoOverrun fails the test if the meter has counted more steps than its budget allows. Steps
+// are charged meterBatch at a time, so the count may exceed the budget by two such batches, plus
+// the number of steps given as slack.
 func checkNoOverrun(t *testing.T, m *testMeter, slack int) {
 	t.Helper()
 	if m.steps > m.maxSteps+2*meterBatch+slack {
@@ -102,8 +103,8 @@ func FuzzFormat(f *testing.F) {
 		m := fuzzMeter()
 		out, err := Format(m, format, numberOrStringArgs{x, s})
 		checkKnownError(t, err)
-		// Format must charge for every byte of its result, unless the result is a suffix of the
-		// format string and so needs no allocation.
+		// Format must charge the meter for every byte of its result. The exception is a result that
+		// is a suffix of the format string, because returning it needs no allocation.
 		if err == nil && len(out) != m.bytes && !strings.HasSuffix(format, out) {
 			t.Errorf("%d bytes charged for %d", m.bytes, len(out))
 		}

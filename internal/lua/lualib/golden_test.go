@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// goldenRounds is how many results of each function go into its hash.
+// goldenRounds is the number of random inputs on which TestGolden runs each math function.
 const goldenRounds = 100000
 
 type goldenHash struct{ hash.Hash }
@@ -47,8 +47,9 @@ func TestGolden(t *testing.T) {
 	run("pow", func(r *Rand, h goldenHash) { h.float(Pow(moderate(r)+100, moderate(r))) })
 	run("pow whole", func(r *Rand, h goldenHash) { h.float(Pow(math.Floor(moderate(r)), math.Floor(moderate(r)))) })
 	run("pow of any bits", func(r *Rand, h goldenHash) { h.float(Pow(bits(r), bits(r))) })
-	// Hash both halves of the unrounded double-double results. Rounding would hide most of the
-	// differences that a fused multiply-add causes in the low half.
+	// Internally, results are computed as the sum of two float64 values (the type dd). Hash both
+	// values, because rounding them to a single float64 would hide most of the differences that a
+	// fused multiply-add causes in the smaller one.
 	pair := func(h goldenHash, x dd) { h.float(x.hi); h.float(x.lo) }
 	run("exp unrounded", func(r *Rand, h goldenHash) {
 		y, k := expDD(twoProd(moderate(r), 1.1))

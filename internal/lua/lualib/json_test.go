@@ -39,8 +39,8 @@ func bracket(array bool, ofArray, ofObject string) string {
 	return ofObject
 }
 
-// parse returns the trace of parsing s, or the error message. It has to call Builder.String
-// explicitly, because trace has a String method of its own.
+// parse runs ParseJSON on s, and returns the recorded events or the error message. It has to call
+// Builder.String explicitly, because the type trace has its own String method for JSON strings.
 func parse(m Meter, s string) string {
 	h := &trace{}
 	err := ParseJSON(m, s, h)

@@ -52,7 +52,7 @@ func (a numberArgs) String(i int) (string, error) {
 func TestReadNumberCharges(t *testing.T) {
 	for _, c := range []struct {
 		text string
-		more int // steps in addition to those for the length
+		more int // expected steps on top of the fixed cost and the cost of the text's length
 	}{
 		{"", 0}, {"0", 0}, {"12345.678e3", 1}, {"0.12345678901234567", 0}, {"-17", 0}, {"1e22", 2},
 		{"5e-324", 415}, {"2.4703282292062327208299439634110686182e-324", 462},

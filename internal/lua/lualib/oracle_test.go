@@ -8,7 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// patternItems are combined into patterns, some of which are malformed.
+// patternItems lists the pieces from which randomPattern builds Lua patterns. Some combinations are
+// malformed.
 var patternItems = []string{"a", "b", ".", "%a", "%d", "[ab]", "[^a]", "[a-c1]", "(", ")", "()", "%1", "%b()", "1", " ", "%s", "%W", "$", "%(", "%)", "[%a]", "[^%d]"}
 
 // randomPattern returns a random subject and pattern.
@@ -38,7 +39,8 @@ func randomPattern(r *Rand) (s, p string) {
 	return s, p + strings.Repeat(")", open)
 }
 
-// TestPatternOracle compares find with gopher-lua's, for patterns that both consider well formed.
+// TestPatternOracle compares Find with gopher-lua's string.find on random patterns. It skips
+// patterns that either implementation rejects as malformed.
 func TestPatternOracle(t *testing.T) {
 	l := lua.NewState()
 	defer l.Close()

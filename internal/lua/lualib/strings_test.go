@@ -59,7 +59,7 @@ func TestRep(t *testing.T) {
 	}
 }
 
-// noMeter has no limits.
+// noMeter is a Meter that counts nothing and imposes no limits.
 type noMeter struct{}
 
 func (noMeter) Steps(int) error { return nil }
