@@ -29,9 +29,9 @@ func openSmallStore(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Reco
 	return d, rec
 }
 
-// A save to a full disk is not reported as durable until Store.reserve has found space for it and
-// synced it. A power failure right after that loses nothing, in either durability mode (scenario 55
-// in docs/EVIDENCE.md).
+// When the disk is full, the store keeps new log entries in memory and must not report them as
+// durable. Once there is space again, Store.reserve writes and syncs them. A power failure right
+// after that must lose nothing, in either durability mode (scenario 55 in docs/EVIDENCE.md).
 func TestStoreWithoutSpace(t *testing.T) {
 	for name, mode := range map[string]Durability{"fsync": Fsync, "async": Async} {
 		t.Run(name, func(t *testing.T) {
@@ -80,9 +80,10 @@ func storeWithoutSpace(t *testing.T, mode Durability, seed int64) {
 	}
 }
 
-// TestVoteWithoutSpace saves a vote while the disk is full, so the write is held back. The vote
-// must not be reported as durable until it has been synced. This applies even in async mode, where
-// the saves that follow it need no sync.
+// TestVoteWithoutSpace saves a vote while the disk is full, so the store keeps the vote in memory.
+// Once there is space again, the next save writes the vote too. That save must sync the disk even
+// in async mode, which normally skips the sync for log entries, or a power failure could lose the
+// vote.
 func TestVoteWithoutSpace(t *testing.T) {
 	vote := raft.HardState{Term: 3, Vote: 2}
 	for seed := range int64(20) {
@@ -97,8 +98,8 @@ func TestVoteWithoutSpace(t *testing.T) {
 		}
 		for save(nil) == nil {
 		}
-		// These saves are held back, and together they fill more than half of a segment. The space
-		// freed below fits only one segment.
+		// The disk is full, so these saves stay in memory. Together they are larger than half a log
+		// segment. The test then frees enough space for one segment, but not for two.
 		for i := range 8 {
 			if err := save(&vote); !errors.Is(err, persist.ErrNoSpace) {
 				t.Fatalf("there is space for save %d: %v", i, err)
@@ -118,8 +119,8 @@ func TestVoteWithoutSpace(t *testing.T) {
 	}
 }
 
-// TestSavedDataSurvivesPowerFailure checks that data that Save reports as durable survives a power failure.
-// With Fsync that covers everything; in async mode, the term, the vote and configurations.
+// Data must survive a power failure once Save has returned. In fsync mode this guarantee covers all
+// data. In async mode it covers only the term, the vote and cluster configurations.
 func TestSavedDataSurvivesPowerFailure(t *testing.T) {
 	batch := []raft.Entry{{Index: 1, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: []byte("x")}}
 	config := []raft.Entry{raft.Bootstrap(raft.Configuration{Members: []raft.Member{{ID: 1, Role: raft.Voter}}})}

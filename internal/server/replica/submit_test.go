@@ -15,8 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// testReplica runs a single replica, which is member 1 of its cluster. The test simulates its
-// peers and its applier, and saves are durable immediately.
+// testReplica runs a single replica, which is member 1 of its cluster. The test plays the other
+// members and the applier (the goroutine that applies committed entries to the state machine). Log
+// writes count as durable immediately.
 type testReplica struct {
 	Effects
 	t        *testing.T
@@ -60,7 +61,8 @@ func newTestReplicaWith(t *testing.T, voters int, core raft.Config) *testReplica
 	return o
 }
 
-// Users implements Effects. No other method of Effects is called.
+// Users implements Effects and does nothing. The tests never reach the interface's other methods,
+// so testReplica leaves them unimplemented.
 func (o *testReplica) Users(access.Users) {}
 
 // Reply implements Replier.
@@ -131,14 +133,16 @@ func (o *testReplica) becomeLeader() {
 	o.ackAll(2)
 }
 
-// winElection wins an election with the vote of member 2, which reports the same clock.
+// winElection makes the replica the leader with the vote of member 2. Member 2 then reports a wall
+// clock time that agrees with the replica's own.
 func (o *testReplica) winElection() {
 	o.t.Helper()
 	o.winElectionWithoutClock()
 	o.deliverClockReport(2, o.now)
 }
 
-// winElectionWithoutClock wins an election without a clock report from member 2.
+// winElectionWithoutClock makes the replica the leader with the vote of member 2. Unlike in
+// winElection, member 2 does not report its wall clock time to the new leader.
 func (o *testReplica) winElectionWithoutClock() {
 	o.t.Helper()
 	for i := 0; o.r.State() != raft.Leader; i++ {
@@ -203,7 +207,8 @@ func (o *testReplica) wantResponses(answers ...string) {
 	o.answers = nil
 }
 
-// waitingIDs returns the ids of the requests that wait for entries passed to the applier.
+// waitingIDs returns the ids of the client requests whose entries have been committed and passed to
+// the applier, in log order.
 func (o *testReplica) waitingIDs() (ids []uint64) {
 	for _, w := range o.works {
 		for _, t := range w.Tickets {
@@ -266,8 +271,9 @@ func TestNonCallsAreRejected(t *testing.T) {
 func TestUncommittedBytesAreBounded(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
-	// Make the admission window so large that it does not limit the calls. Heavy traffic on a fast
-	// link would enlarge it too.
+	// The leader has a second limit, the admission window, which would hold these calls back before
+	// they reach the limit under test. Make that window very large, as heavy traffic on a fast link
+	// would.
 	o.r.admission.window = 1 << 30
 	big := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", 3<<20))
 	for id := range uint64(3) {
@@ -277,8 +283,9 @@ func TestUncommittedBytesAreBounded(t *testing.T) {
 	o.wantResponses("1 overloaded", "2 overloaded")
 }
 
-// A follower forwards a call to the leader once, and accepts one response from that leader only
-// (scenario 25 in docs/EVIDENCE.md).
+// A follower forwards each call to the leader exactly once. It passes the leader's first response
+// on to the client, and ignores duplicates and responses from other members (scenario 25 in
+// docs/EVIDENCE.md).
 func TestForwardedOnce(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.call(1)
@@ -313,9 +320,8 @@ func TestForwardedOnce(t *testing.T) {
 	}
 }
 
-// When a follower loses its connection to the leader, its forwarded calls fail in the order in
-// which they were forwarded, regardless of Go's map order. The request ids wrap around in this
-// test.
+// When a follower loses its connection to the leader, the calls that it has forwarded fail. They
+// must fail in the order in which they were forwarded, although the follower stores them in a map.
 func TestForwardsAreLostInOrder(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -331,9 +337,9 @@ func TestForwardsAreLostInOrder(t *testing.T) {
 	o.wantResponses(want...)
 }
 
-// A follower forwards a request to transfer leadership, and the transfer starts a new term before
-// the old leader responds. The follower must wait for that response instead of reporting an unknown
-// outcome.
+// A follower forwards a request to transfer leadership. The transfer starts a new term before the
+// old leader responds. A new term makes ordinary forwarded calls fail with an unknown outcome, but
+// for the transfer request the follower must keep waiting for the old leader's response.
 func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -368,9 +374,10 @@ func TestDeadlinesDoNotFollowTheWallClock(t *testing.T) {
 	o.wantResponses("1 timeout")
 }
 
-// A leader checks each deploy with a dry run before proposing it. A new leader must first catch up,
-// because the request may be the retry of a deploy that the old leader committed. An early dry run
-// could wrongly report that the deploy had no effect.
+// A leader checks each deploy with a dry run before proposing it. A new leader must reject deploys
+// until it has committed an entry of its own term. The request may be the retry of a deploy that
+// the old leader committed, and a dry run on outdated state could wrongly report that it had no
+// effect.
 func TestNewLeaderDelaysDryRunOfDeploy(t *testing.T) {
 	o := newTestReplica(t, 3)
 	deploy := func(id uint64) {
@@ -410,8 +417,9 @@ func (o *testReplica) callTimestamp() int64 {
 	return 0
 }
 
-// A jump in the leader's wall clock has no immediate effect. Timestamps follow elapsed time,
-// running 5% faster or slower until they match the wall clock again.
+// The log clock supplies the timestamps of log entries. When the leader's wall clock jumps, the log
+// clock must not jump with it. Instead, the log clock runs 5% faster or slower until the two clocks
+// agree again.
 func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	const day, minute = 24 * 3_600_000, 60_000
 	o := newTestReplica(t, 1)
@@ -441,21 +449,23 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	}
 }
 
-// If a new leader's wall clock is ahead of the log clock, the log clock jumps forward to it. That
-// happens when all nodes were down overnight. Otherwise the log clock continues from the last
-// timestamp, plus the time that has elapsed since.
+// This test checks the first timestamp that a new leader gives a log entry. If the members' wall
+// clocks are ahead of the log's timestamps, as after a night of downtime, the leader jumps forward
+// to the wall clock time. If they are behind, it continues from the last timestamp plus the time
+// that has elapsed since.
 func TestNewLeadersClock(t *testing.T) {
 	const hour = 3_600_000
 	for _, c := range []struct {
 		name string
-		// wall is the wall clock at the election, and began is the new leader's first timestamp.
-		// Both are relative to the last timestamp in the log.
+		// The field wall is the wall clock time at the election, and the field began is the
+		// expected first timestamp of the new leader. Both are in ms after the last timestamp in
+		// the log.
 		wall, began int64
 	}{{"ahead", 8 * hour, 8 * hour}, {"behind", -hour, 20_000}} {
 		o := newTestReplica(t, 3)
 		o.becomeLeader()
 		last := o.callTimestamp()
-		o.now += 24 * hour // this jump has no effect while the replica is a follower
+		o.now += 24 * hour // a follower must ignore this jump of its wall clock
 		o.becomeFollower()
 		for range 1000 {
 			o.tickN(1)
@@ -501,8 +511,9 @@ func TestTimestampsNeverDecrease(t *testing.T) {
 	}
 }
 
-// A leader that steps down does not know the outcome of its pending calls. The next leader commits
-// them (scenario 26 in docs/EVIDENCE.md).
+// A leader steps down while a call is in its log but not yet committed. It must not fail the call,
+// because the next leader may still commit the entry. When that happens here, the client's request
+// must still be waiting for the result (scenario 26 in docs/EVIDENCE.md).
 func TestCallsOutliveTheTerm(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
@@ -562,9 +573,9 @@ func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o.wantResponses("1 timeout")
 }
 
-// A replica must not queue the writing of a snapshot behind the installation of one, because the
-// installation moves the state machine to another index. Seed 29 of internal/test/simulator found
-// this case.
+// A client requests a snapshot while the replica is installing one from the leader. The replica
+// must not queue the new snapshot until the installation has finished, because the installation
+// changes the state machine's log index. Seed 29 of internal/test/simulator found this case.
 func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	dumps := func(o *testReplica) (n int) {
 		for _, w := range o.works {
@@ -593,8 +604,10 @@ func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	o.wantResponses("1 ok")
 }
 
-// A member without a leader asks to join even if its own log lists it as a learner, because that
-// entry may never have been committed (seed 1141 of internal/test/simulator).
+// A member that knows no leader must ask to join the cluster, even if its own log already lists it
+// as a member, because that log entry may never have been committed (seed 1141 of
+// internal/test/simulator). The leader adds an unknown node as a learner, but must not demote a
+// voter that asks.
 func TestAsksToJoinWithoutALeader(t *testing.T) {
 	o := newTestReplica(t, 3)
 	if me := o.r.JoinRequest(); me == nil || me.Role != raft.Learner {
@@ -620,8 +633,9 @@ func TestAsksToJoinWithoutALeader(t *testing.T) {
 	}
 }
 
-// A node can't join under the name of a member that still responds. If that member has stopped
-// responding, the node replaces it. This lets a node that lost its data rejoin under its old name.
+// A new node must not join under the name of a member that still responds. If that member has
+// stopped responding, the new node replaces it. This lets a node that lost its data rejoin under
+// its old name.
 func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
@@ -701,8 +715,8 @@ func TestReadsWaitForARound(t *testing.T) {
 	if len(o.works) != 1 || len(o.works[0].Queries) != 3 {
 		t.Fatalf("works %+v", o.works)
 	}
-	// A leader that is deposed before the round completes does not serve the read, which then times
-	// out.
+	// A leader that is deposed before a majority has responded to its heartbeat must not serve the
+	// read. The read times out instead.
 	o.works, o.messages = nil, nil
 	o.r.Submit(o, wire.Request{ID: 4, Op: wire.OpQuery, TimeoutMs: 200})
 	o.processOutput()
@@ -714,8 +728,8 @@ func TestReadsWaitForARound(t *testing.T) {
 	o.wantResponses("4 timeout")
 }
 
-// A transfer without a target goes to the most up-to-date voter, and calls are rejected from then
-// on (scenario 45 in docs/EVIDENCE.md).
+// If a request to transfer leadership names no target, the leader picks the most up-to-date voter.
+// Once the transfer has started, the leader rejects new calls (scenario 45 in docs/EVIDENCE.md).
 func TestTransferToAny(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
@@ -736,8 +750,9 @@ func TestTransferToAny(t *testing.T) {
 	o.wantResponses("2 no_leader")
 }
 
-// The commands waiting for a dry run are bounded in number and bytes. The applier runs them one at
-// a time, and each finished one makes room.
+// Deploys and checks wait in a queue for their dry run (a trial execution that changes no state).
+// The queue limits both their number and their total size, and further requests are rejected as
+// overloaded. Each dry run that finishes must free its share of both limits.
 func TestDryRunsAreBounded(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
@@ -777,9 +792,9 @@ func TestDryRunsAreBounded(t *testing.T) {
 	}
 }
 
-// A follower rejects a command that is too large for the log instead of forwarding it. Forwarding
-// can make the request id longer, so a frame at the size limit would exceed the limit and break the
-// follower's connection to the leader.
+// A follower must reject a command that is too large for the log, and not forward it to the leader.
+// Forwarding can give the request a longer id, so a request that only just fit into a network frame
+// might no longer fit. The oversized frame would break the follower's connection to the leader.
 func TestTooLargeToForward(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -818,7 +833,8 @@ func TestSnapshotRequestsAreBounded(t *testing.T) {
 	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
 	o.answers = nil
-	// The first request starts a snapshot, the next DumpAsksMax wait, and the last two are refused.
+	// The first request starts a snapshot. The following requests wait, up to the limit
+	// DumpAsksMax. The last two requests exceed that limit and must be rejected.
 	for i := range uint64(DumpAsksMax + 3) {
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// applyTicks simulates the applier of a state machine that has *due timers waiting to fire. It
-// returns the number of tick commands in each applied entry. A tick command fires one timer.
+// applyTicks simulates applying the committed entries, which hold tick commands. Each tick command
+// fires one timer, and decrements *due, the number of timers that are waiting to fire. The result
+// is the number of tick commands in each entry.
 func (o *testReplica) applyTicks(due *int, done Applied) (ticks []int) {
 	o.t.Helper()
 	for len(o.works) > 0 {
@@ -65,8 +66,8 @@ func TestTicksFollowTheTimers(t *testing.T) {
 	}
 }
 
-// If a tick command, which fires a timer, can't be appended to the log, the leader proposes it
-// again later.
+// The leader fires a due timer by proposing a tick command. If the leader is too overloaded to
+// append that command to the log, it must propose the command again once the overload has ended.
 func TestTickIsNotLost(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()

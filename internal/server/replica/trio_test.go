@@ -25,8 +25,10 @@ type trio struct {
 	now     int64
 	calls   uint64
 	every   uint64 // the members' Config.SnapshotEntries
-	keeps   uint64 // the members' raft.Config.CompactHoldBytes; 0 is treated as 1
-	lied    bool   // a member sends false messages, so alarms and unstorable data are expected
+	keeps   uint64 // the members' raft.Config.CompactHoldBytes; 0 means 1 byte, not Raft's default
+	// Set lied if the test forges messages from a member. Alarms, malformed responses and snapshot
+	// chunks that can't be stored then do not fail the test.
+	lied bool
 }
 
 type sentMessage struct {
@@ -43,7 +45,7 @@ type member struct {
 	a       *Applier
 	works   []Work
 	dumped  []func()
-	spoil   raft.Index // the first entry at or after this index is applied wrongly
+	spoil   raft.Index // if not 0, corrupt the first batch that is applied at or after this index
 	hold    bool       // blocks snapshot installations
 	down    bool
 	skew    int64 // the offset of the member's wall clock, in ms
@@ -79,13 +81,16 @@ func newTrio(t *testing.T, voters, observers int) *trio {
 		m.start(config)
 	}
 	c.members[0].campaign()
-	c.tickN(1) // the members report their machine versions, and the leader upgrades
+	// Let the members report which state machine version they support, so that the leader upgrades
+	// the cluster to that version.
+	c.tickN(1)
 	c.mustRequest(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}}))
-	c.tickN(1) // the followers learn that the upgrade is committed
+	c.tickN(1) // let the followers learn the leader's latest commit index
 	return c
 }
 
-// start boots a member from its disk, or bootstraps the cluster.
+// start starts the member from the data on its simulated disk. If the disk is empty and config
+// lists any members, it first bootstraps the log with that configuration.
 func (m *member) start(config raft.Configuration) {
 	t := m.c.t
 	must := func(err error) {
@@ -174,7 +179,7 @@ func (m *member) Read(v *luafsm.Version, queries []Query) {
 	v.Release()
 }
 
-// Dump implements Effects. The file is written with the next tick.
+// Dump implements Effects. It delays writing the snapshot file until the next tick.
 func (m *member) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	m.dumped = append(m.dumped, func() {
 		meta, err := m.store.Dump(v, meta)
@@ -272,8 +277,8 @@ func (m *member) run() (moved bool) {
 	return moved
 }
 
-// corruptBatch returns a corrupted copy of the entry's batch, in which each call adds 1000 more to
-// the counter.
+// corruptBatch returns a corrupted copy of the entry's batch of commands, in which every command is
+// replaced by a call that adds 1000 to the counter.
 func corruptBatch(e raft.Entry) []byte {
 	d := codec.NewDecoder(e.Data)
 	h, err := command.DecodeBatchHead(&d)
@@ -307,7 +312,8 @@ func (c *trio) tickN(n int) {
 	}
 }
 
-// request submits a request and returns its response as soon as there is one.
+// request submits a request to a member, runs the cluster until it is idle, and returns the
+// response. No simulated time passes. The result ok is false if there is no response yet.
 func (c *trio) request(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	c.t.Helper()
 	c.calls++
@@ -333,7 +339,8 @@ func inc() []byte {
 	return command.AppendCall(nil, 0, 0, "counter", "inc", codec.AppendArrayLen(nil, 0))
 }
 
-// inc makes a call and waits one tick, so that all members learn of its commit.
+// inc increments the counter through the given member. It then advances time by one tick, so that
+// all members learn that the call is committed.
 func (c *trio) inc(id raft.ID) {
 	c.t.Helper()
 	c.mustRequest(id, wire.OpPropose, inc())
@@ -360,7 +367,8 @@ func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
 	}
 }
 
-// wantRefused checks that a member rejects requests.
+// wantRefused checks that a member rejects reads, calls, checks and snapshot requests, because its
+// state has diverged from that of the other members.
 func (c *trio) wantRefused(id raft.ID) {
 	c.t.Helper()
 	for name, req := range map[string]wire.Request{

@@ -38,7 +38,8 @@ func (o *testReplica) upgradesProposed() (out []int) {
 	return out
 }
 
-// tickAsLeader advances one tick, in which member 2 keeps following.
+// tickAsLeader advances time by one tick and simulates member 2's responses, so that the replica
+// keeps its majority and remains the leader.
 func (o *testReplica) tickAsLeader() {
 	o.t.Helper()
 	o.tickN(1)
@@ -74,8 +75,8 @@ func (o *testReplica) wantUpgrades(what string, ticks int, want ...int) {
 	}
 }
 
-// The leader raises the machine version only once every member has recently reported that its
-// binary supports it.
+// The leader may upgrade the cluster to a new state machine version only if every member has
+// recently reported that its binary supports that version.
 func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = 3
@@ -136,7 +137,9 @@ func TestFollowerReportsItsMachineVersion(t *testing.T) {
 	}
 }
 
-// The first deploy of a new cluster waits until the members have reported their versions.
+// The first deploy to a new cluster waits until the state machine version is settled. That is the
+// case when an upgrade has been applied, when a member reports that it supports no newer version,
+// or when the leader gives up waiting for a member's report.
 func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 	deploy := wire.Request{ID: 1, Op: wire.OpDeploy, Payload: command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}})}
 	for name, settle := range map[string]func(*testReplica){

@@ -25,9 +25,9 @@ func (m *member) reportedUsers() string {
 	return fmt.Sprint(slices.Sorted(maps.Keys(m.users[len(m.users)-1])))
 }
 
-// TestHostIsNotifiedOfUsers checks that a replica reports the users to the node that hosts it,
-// through Effects.Users. It must do so at startup and whenever an entry or an installed snapshot
-// changes them, and at no other time.
+// A replica passes the cluster's list of users to the node that hosts it, through Effects.Users. It
+// must do so at startup and whenever a log entry or an installed snapshot changes the list, and at
+// no other time.
 func TestHostIsNotifiedOfUsers(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)

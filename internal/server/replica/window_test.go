@@ -35,8 +35,8 @@ func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
 	o.submitSizedCall(2, 100, 10)
 	logged(2)
 
-	// The commit makes room for more calls. The second client's small call is admitted ahead of
-	// most of the first client's large ones.
+	// Committing the first two calls lets the leader accept more. The second client's small call
+	// (id 100) must get into the log ahead of most of the first client's large calls.
 	o.ackAll(2)
 	if got := o.waitingIDs(); slices.Index(got, 100) != 3 {
 		t.Errorf("committed in the order %v", got)
@@ -89,7 +89,9 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 	reply(ids[0])
 	forwarded("[2]")
-	reply(ids[2]) // the window has doubled, so two calls are forwarded
+	// The limit on forwarded bytes in flight has doubled by now, so this response makes room for
+	// two calls.
+	reply(ids[2])
 	forwarded("[7 3]")
 	o.wantResponses("1 ok", "2 ok")
 
@@ -100,9 +102,9 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	}
 }
 
-// A follower whose applier falls behind reports Backlogged, which tells its node to stop reading
-// from the network. It must do so early, while it still has room for all the entries that the
-// leader may have in flight.
+// If a follower applies entries more slowly than they arrive, its Backlogged method returns true,
+// which tells the node to stop reading from the network. This must happen while the follower still
+// has room for an entry that is already in flight, so that the entry is not discarded.
 func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	const size = 16 << 20
 	o := newTestReplica(t, 3)
@@ -126,8 +128,9 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 	}
 }
 
-// takeForwarded returns the calls and probes that the replica has forwarded since this method was
-// last called.
+// takeForwarded returns the requests that the replica has sent to the leader since this method was
+// last called. They are split into client calls and probes, which are the status requests that
+// measure the link's delay.
 func (o *testReplica) takeForwarded() (calls, probes []*wire.Request) {
 	for _, p := range o.peer {
 		switch f := p.msg.Forward; {
@@ -154,8 +157,8 @@ func (o *testReplica) respond(requests ...*wire.Request) {
 }
 
 // A follower has a slow link to the leader. It must reject a call that would time out on the way,
-// even if the forwarding window has room. It forwards other calls, but subtracts the link's delay
-// from their timeout.
+// even if few other calls are in flight. It forwards calls with longer timeouts, but subtracts the
+// link's delay from the timeout.
 func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -187,9 +190,9 @@ func TestFollowerRejectsWhatCannotArriveInTime(t *testing.T) {
 	}
 }
 
-// If the forwarding window is full, a call that is close to its deadline is rejected at once
-// instead of being queued. Otherwise its deadline could pass before the follower next checks the
-// queue.
+// A follower queues calls while it has too many forwarded bytes in flight. A call with a very short
+// timeout must be rejected at once instead, because its deadline could pass before the follower
+// next checks the queue.
 func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -198,8 +201,9 @@ func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o.wantResponses("2 overloaded")
 }
 
-// Forwarded calls that are slow because they wait for the leader's applier must not cause other
-// calls to be rejected, because the link itself is fast.
+// A forwarded call gets no response for a long time, as if the leader were slow to execute it, but
+// the leader responds promptly to the probes that measure the link's delay. The follower must
+// conclude that the link is fast, and still forward a call with a short timeout.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
@@ -216,8 +220,9 @@ func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	}
 }
 
-// A process that is starved of CPU time gets only one tick per 200 ms. Its deadlines follow the
-// clock, not the ticks, so it still rejects a queued call before the client gives up.
+// This test simulates a follower that is so short of CPU time that it ticks only once per 200 ms.
+// The follower must measure deadlines with the clock, not by counting ticks, so that it still
+// rejects a queued call before the client's timeout.
 func TestDeadlinesSurviveLostTicks(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()

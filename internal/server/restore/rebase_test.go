@@ -11,9 +11,10 @@ func TestIndexesToSkip(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		taken time.Time
-		// A restore skips a range of log indexes. A later restore must skip more, so that its
-		// cluster's indexes stay ahead of those of a cluster that was restored earlier. perSecond
-		// is the minimum growth of the range per second of delay.
+		// Restoring a backup skips a range of log indexes. If the same backup is restored again
+		// later, the range must be larger, so that the second cluster's indexes are ahead of the
+		// first's. The field perSecond is how much the range must grow if the restore is one second
+		// later.
 		perSecond uint64
 	}{
 		{"fresh", now, 5e6},

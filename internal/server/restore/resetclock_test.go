@@ -16,7 +16,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// clockedMachine applies commands at a log clock that the test sets.
+// clockedMachine is a state machine whose time the test controls. Each command is applied with the
+// timestamp in the field now.
 type clockedMachine struct {
 	*luafsm.Machine
 	t   *testing.T
@@ -67,8 +68,9 @@ func (m *clockedMachine) state(object string) string {
 }
 
 func TestResetClock(t *testing.T) {
-	// Use a wrong clock whose timestamps start with 7777, so that the pattern finds them and
-	// matches no other number in the states.
+	// Set the clock far into the future, to a Unix time that starts with the digits 7777. The
+	// regular expression wrongTime can then tell these timestamps from all other numbers in an
+	// object's state.
 	wrong, wrongTime := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
 	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, wrong}
 	m.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
@@ -120,15 +122,15 @@ func TestResetClock(t *testing.T) {
 	}
 	for _, s := range append(scripts.All(), command.Script{Name: "doors"}) {
 		name := strings.TrimSuffix(s.Name, ".lua")
-		// The built-in objects' timestamps are corrected. The one in kv is a user's value, so it
-		// must remain.
+		// The restore must have corrected the timestamps that the built-in objects maintain. The
+		// timestamp in kv is a value that a user stored, so it must be unchanged.
 		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") {
 			t.Errorf("%s is %s", name, state)
 		}
 	}
 
-	// At the time of the backup, 20 of the 60 seconds were left. The deadlines must pass 20 seconds
-	// after the restore.
+	// The lock and the scheduler's timer were both 20 seconds from their deadlines at the time of
+	// the backup. After the restore, they must be due after 21 seconds, but not after 19.
 	for _, step := range []struct {
 		seconds time.Duration
 		due     bool

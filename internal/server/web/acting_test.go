@@ -15,8 +15,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A login needs an "as:" permission that matches the user it acts for. Without one, every operation
-// is denied, whatever other permissions the login has.
+// An application can act for one of its end users by naming that user in a request. The
+// application's login needs an "as:" permission that matches the name. Otherwise every operation
+// must be denied, whatever other permissions the login has.
 func TestActingRequiresThePermission(t *testing.T) {
 	s := boardSite(t).newUserSite("app", "deploy", "as:shop:*")
 	for _, o := range operations {
@@ -48,8 +49,8 @@ func TestActingHeader(t *testing.T) {
 		root.expect(200, `/\["anybody"\]`, "POST /v1/exec", `{"source":"return (select(2, caller()))"`+kind+`}`, "Syncsh-As: anybody")
 	}
 
-	// Try a short and a long batch, because the server sends a long batch through a separate
-	// client.
+	// Try both a short and a long batch of calls, because the server sends long batches to the
+	// cluster over a separate connection, which must also pass on the user's name.
 	for _, lines := range []int{2, 5000} {
 		_, text := app.ask("POST /v1/calls", strings.Repeat(`["board","take"]`+"\n", lines), anna)
 		if n := strings.Count(text, `["shop:anna"]`); n != lines {
@@ -57,7 +58,9 @@ func TestActingHeader(t *testing.T) {
 		}
 	}
 
-	// A request that is meant to act for a user never runs as the login itself.
+	// The parameter acting=true declares that a request must act for an end user. If that user's
+	// name is missing or invalid, the request must fail instead of running as the application's own
+	// login.
 	app.expect(400, `/requires the header Syncsh-As`, "POST /v1/call/board/take?acting=true", "")
 	app.expect(400, `/expected true`, "POST /v1/call/board/take?acting=shop:anna", "")
 	for _, name := range []string{"", "shop:100%", "shop:%0A", "shop:%FF", "shop:" + strings.Repeat("a", 252)} {
@@ -77,8 +80,8 @@ func TestActingHeader(t *testing.T) {
 	app.expect(200, first, "POST /v1/call/board/take", "", key, anna)
 }
 
-// A server that relays through a client, as "syncsh web" does, passes the name of the user being
-// acted for on to the cluster.
+// The server of "syncsh web" is not part of a node, and relays requests to the cluster through a
+// client. It must pass on the user name in the Syncsh-As header.
 func TestActingThroughAClient(t *testing.T) {
 	s := boardSite(t)
 	server := OfClient(s.member, nil)
@@ -123,8 +126,8 @@ func TestChangedPermissions(t *testing.T) {
 	anna.expect(403, `/may not act`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
 	anna.expect(200, `/"values"`, "POST /v1/call/kv/set", `["a",1]`)
 
-	// Calls that remain permitted succeed and execute once while the permissions
-	// change.
+	// Change anna's permissions repeatedly while she makes calls that both the old and the new
+	// permissions allow. Each call must succeed and execute exactly once.
 	var callers sync.WaitGroup
 	for range 4 {
 		callers.Go(func() {

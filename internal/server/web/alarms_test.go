@@ -11,8 +11,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Every user sees that there is an alarm. Its text may quote any object's data, so only a user
-// who may read all objects sees the text, over both HTTP and the binary protocol.
+// Every user can see that a node has an alarm. The alarm's text may quote any object's data, so
+// only users who may read all objects see that text. The test checks this over both HTTP and the
+// binary protocol.
 func TestAlarmTextRequiresRead(t *testing.T) {
 	const private = "salary 91000"
 	s := newSecuredSite(t)

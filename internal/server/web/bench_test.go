@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// BenchmarkCall measures one call per request, and BenchmarkBatch a hundred. Both
-// include the client's time. To load a cluster, use `syncsh bench --http`.
+// BenchmarkCall sends one call per HTTP request, and BenchmarkBatch sends a hundred. Both include
+// the time spent in the HTTP client. To benchmark a real cluster, use `syncsh bench --http`.
 func BenchmarkCall(b *testing.B) { benchmark(b, "/v1/call/counter/inc", []byte(`[1]`), 1) }
 
 func BenchmarkBatch(b *testing.B) {
@@ -33,7 +33,7 @@ func benchmark(b *testing.B, path string, body []byte, calls int) {
 				b.Error(err)
 				return
 			}
-			io.Copy(io.Discard, answer.Body) // an error here would fail the next request
+			io.Copy(io.Discard, answer.Body) // drain the body so that the connection is reused
 			answer.Body.Close()
 		}
 	})

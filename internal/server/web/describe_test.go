@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// If there are many instances, the server's catalog of objects omits some. The server must then
-// look up an omitted instance when it is called. That must work even if the caller may not read the
-// instance's prototype.
+// An instance is an object that was created from another object, its prototype. If there are many
+// instances, the server's cached list of objects omits some, and the server must look those up when
+// they are called. That must work even if the caller may not read the prototype.
 func TestUnlistedInstances(t *testing.T) {
 	s := newSecuredSite(t)
 	owner, anna := s.newUserSite("owner", "deploy"), s.newUserSite("anna", "call:z*")
@@ -25,8 +25,8 @@ func TestUnlistedInstances(t *testing.T) {
 		t.Fatalf("%d %.300s", status, text)
 	}
 	anna.expect(200, `/"values":\[1\]`, "POST /v1/call/z1/inc", "")
-	// The empty table is encoded as a JSON array only if the server has found the type alias Names
-	// in the prototype's script.
+	// The method returns an empty table. The response has [] instead of {} only if the server has
+	// found the method's return type, Names, in the prototype's script.
 	anna.expect(200, `/"values":\[\[\]\]`, "GET /v1/call/z2/names", "")
 	anna.expect(404, `/no object 'a999'`, "POST /v1/call/a999/inc", "")
 	owner.expect(200, `/(?s)\[1\].*not_found.*\[2\]`, "POST /v1/calls", `["a999","inc"]`+"\n"+`["zz","inc"]`+"\n"+`["z1","inc"]`)

@@ -33,7 +33,7 @@ func (s *site) sendRaw(text string) *bufio.Reader {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	conn.SetDeadline(time.Now().Add(patience)) // ignore the error: the write below would fail too
 	if _, err := io.WriteString(conn, text); err != nil {
 		s.t.Fatal(err)
 	}
@@ -117,8 +117,9 @@ func startNodes(t *testing.T, confs ...node.Config) (nodes []*node.Node) {
 	return nodes
 }
 
-// Without a leader, every kind of request ends within its own timeout, and a read that
-// accepts stale state still succeeds. An EventSource is told to retry.
+// When the cluster has no leader, every kind of request must fail within the timeout that it
+// specifies. The exception is a watch from a browser's EventSource, which gets status 200 and is
+// told to reconnect later.
 func TestTimeoutWithoutLeader(t *testing.T) {
 	nodes := startNodes(t, node.Config{}, node.Config{})
 	nodes[1].Kill()
@@ -134,11 +135,12 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 		if path += "?timeout=300ms"; c.body == "topic" {
 			path += "&topic=x"
 		}
-		// This context expires first if the server uses the default timeout instead of the
-		// requested one.
+		// This context expires just before the server's default timeout would. If it does expire,
+		// the server has ignored the request's timeout of 300 ms.
 		ctx, cancel := context.WithTimeout(t.Context(), client.DefaultTimeout*9/10)
 		r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(c.body))
-		// For a GET, the body in the table only selects a variant of the request, so don't send it.
+		// For a GET, the table's "body" column only names a variant of the request ("events" or
+		// "topic"), so send no body.
 		if method == "GET" {
 			r.Body, r.ContentLength = http.NoBody, 0
 		}
@@ -157,9 +159,9 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 	}
 }
 
-// The memory for unread responses is limited. At the limit, a large response is
-// replaced by an error that reports the call's outcome, and small responses are still
-// sent.
+// The server limits the memory for responses that clients have not yet read. At that limit, it must
+// replace a large response with an error that says whether the call took effect. Small responses
+// must still be sent.
 func TestUnreadResponses(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 2*largeBytes)+`"]`)
@@ -190,7 +192,8 @@ func TestUnreadResponses(t *testing.T) {
 	}
 }
 
-// disconnectingWriter is a client that disconnects when it receives its first bytes.
+// disconnectingWriter is a ResponseWriter that simulates a client that disconnects as soon as it
+// receives the first bytes of the response.
 type disconnectingWriter struct {
 	*httptest.ResponseRecorder
 	leave func()
@@ -212,8 +215,9 @@ func TestDisconnectedClients(t *testing.T) {
 	if n := server.calls.Load(); n < 20 {
 		t.Errorf("%d calls count, 20 go on", n)
 	}
-	// Here the request's context is cancelled while its client is still connected, as when the
-	// server stops. The client must be told that the outcome is unknown.
+	// Send a call with the context that is now cancelled, but keep reading the response. This is
+	// what happens when the server shuts down during a request. The response must say that the
+	// call's outcome is unknown.
 	w := httptest.NewRecorder()
 	r = httptest.NewRequestWithContext(ctx, "POST", "/v1/call/counter/inc", nil)
 	r.Host = "localhost"
@@ -243,11 +247,12 @@ func TestStalledRequestBodies(t *testing.T) {
 	}
 }
 
-// Many streams on one connection are served, and neither disconnected clients nor
-// failed watches leak anything.
+// The server must handle hundreds of concurrent HTTP/2 requests. Neither clients that disconnect
+// nor watches that fail may leak goroutines.
 func TestHTTP2(t *testing.T) {
 	s := newSecuredSite(t).newUserSite("anna", "call")
-	// Limit the connections. TestBurstOfConnections covers a client that opens more.
+	// Keep the client below the server's limit on unauthenticated HTTP/2 connections.
+	// TestBurstOfConnections covers a client that exceeds that limit.
 	s.http.Transport.(*http.Transport).MaxConnsPerHost = 16
 	s.expect(200, `/values`, "POST /v1/call/counter/set", `[0]`)
 	before := runtime.NumGoroutine()
@@ -296,8 +301,8 @@ func TestHTTP2(t *testing.T) {
 }
 
 // A client may open many connections before it authenticates on any of them, as Go's HTTP client
-// does when many requests start together. The server closes none of them, and those over the HTTP/2
-// limit fall back to HTTP/1.1.
+// does when many requests start together. The server must keep all of them open. It allows only 64
+// unauthenticated HTTP/2 connections, so the remaining connections must fall back to HTTP/1.1.
 func TestBurstOfConnections(t *testing.T) {
 	s := newSecuredSite(t).newUserSite("anna", "call")
 	var conns []*http.ClientConn
@@ -310,8 +315,8 @@ func TestBurstOfConnections(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	byVersion := map[int]int{}
-	// Use the newest connections first. They speak HTTP/1.1, so the server would close them if they
-	// sent no request within headTimeout.
+	// Use the newest connections first. They are the HTTP/1.1 connections, which the server closes
+	// if their first request does not arrive soon enough (see headTimeout).
 	for i, conn := range slices.Backward(conns) {
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)
@@ -333,7 +338,9 @@ func TestUnauthenticatedHTTP2(t *testing.T) {
 	s := newSecuredSite(t).newUserSite("anna", "call")
 	config := s.http.Transport.(*http.Transport).TLSClientConfig.Clone()
 	config.NextProtos = []string{"h2"}
-	s.expect(200, `/values`, "GET /v1/call/counter/get", "") // this authenticated connection must survive
+	// Open an authenticated connection first. The server must not close it to make room for the
+	// others.
+	s.expect(200, `/values`, "GET /v1/call/counter/get", "")
 	var first *tls.Conn
 	for range 80 {
 		conn, err := tls.Dial("tcp", s.node.Addr(), config)
@@ -341,12 +348,14 @@ func TestUnauthenticatedHTTP2(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // an error here would make the next read fail
+		// Send the HTTP/2 connection preface, but no request. A write error is harmless, because
+		// the server is expected to close some of these connections.
+		fmt.Fprint(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00")
 		if first == nil {
 			first = conn
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	first.SetReadDeadline(time.Now().Add(patience)) // ignore the error: the read below would fail too
 	if _, err := io.Copy(io.Discard, first); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the first of many strangers keeps its place")
 	}
@@ -391,14 +400,16 @@ func TestOverload(t *testing.T) {
 	}
 }
 
-// A renewed certificate is served without a restart. If one of its files is
-// missing, the old certificate stays in use.
+// When the TLS certificate is renewed on disk, the server must use the new one without a restart.
+// If the private key's file is then deleted, the server must keep using the certificate that it has
+// loaded.
 func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
 	s := newSecuredSiteWith(t, &conf)
 	shown := func() string {
-		// Skip verification, because the test only inspects the certificate. Offer the protocol
-		// http/1.0, as curl -0 does.
+		// Skip verification, because the test only reads the certificate's serial number. Offer
+		// only http/1.0 in the TLS handshake, as "curl -0" does, to check that the server accepts
+		// that too.
 		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.0"}})
 		if err != nil {
 			t.Fatal(err)
@@ -443,8 +454,8 @@ func TestWatchAndSnapshot(t *testing.T) {
 	place()
 	cut.Store(true)
 	text, calls := strings.Repeat("x", 1<<20), 0
-	// third returns the third node's snapshot index, and whether it needs a snapshot because the
-	// others have compacted entries that it lacks.
+	// The function third reports on the partitioned node. It returns the index of that node's
+	// latest snapshot, and whether the other nodes have compacted log entries that it lacks.
 	third := func() (snapshot uint64, needs bool) {
 		status, err := cl.Status(ctx)
 		if err != nil {

@@ -2,8 +2,9 @@ package web
 
 import "testing"
 
-// A node that listens on a host name advertises the address that the name resolves to.
-// It accepts both as its own.
+// A node that listens on a host name advertises the IP address that the name resolves to. The
+// server must accept both the name and the address in a request's Host header, and reject other
+// names.
 func TestOwnHosts(t *testing.T) {
 	s := newServer(nil, []string{"n1.example.test", "192.0.2.1"})
 	defer s.Close()

@@ -27,8 +27,8 @@ func TestInstances(t *testing.T) {
 	s.expect(200, `/applies only to queries`, "POST /v1/calls?read=linearizable", `{"drop":"a"}`)
 }
 
-// A retry counts as the same request even if its names and keys are in a
-// different order.
+// A retry with the same idempotency key must count as the same request even if its JSON is written
+// differently, for example with the named arguments or the object keys in another order.
 func TestRetryInAnotherOrder(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()

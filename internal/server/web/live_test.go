@@ -48,8 +48,9 @@ func (sh *sharedStreamClient) expectResult(n int, want string) streamRecord {
 	return r
 }
 
-// A plain EventSource on a live query receives results, the query's errors and progress reports,
-// and is told when the object is dropped.
+// A live query is a query that the server reruns when its result may have changed. Its stream of
+// server-sent events must deliver each new result, the errors that the query raises, and progress
+// reports. If the object is dropped, the stream must report that as an error.
 func TestLiveQuery(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
@@ -87,7 +88,8 @@ func TestLiveQuery(t *testing.T) {
 		}
 		s.expect(204, ``, "DELETE /v1/objects/shelf", "")
 		r, _ := records()
-		// Skip failures, because the query may run again before the drop is reported.
+		// Skip any "failed" records, because the query may be rerun on the missing object before
+		// the server reports that the object was dropped.
 		for r.Kind == "failed" {
 			r, _ = records()
 		}
@@ -128,16 +130,18 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 		sh.expectResult(2, `["string",0]`)
 		sh.expectResult(3, `[2]`)
 
-		// This deploy also swaps the parameters of minus, so the query's result must become -2.
-		// With the old argument positions the result would stay 2, and no new result would reveal
-		// the deploy. The server must therefore notice the deploy from a progress report.
+		// Among other changes, this deploy turns minus(a, b) = a - b into minus(b, a) = b - a, so
+		// the live query with a=5 and b=3 must now yield -2. If the server kept passing the
+		// arguments in the old order, the result would stay 2. No changed result would reveal the
+		// deploy, so the server has to check for deploys whenever it reports progress.
 		redeploy("(a, b) return a - b", "(b, a) return b - a", "id string", "id number", "string[]", "table", `or ""] or {}`, `or ""] or {}, 1`)
 		sh.expectResult(1, `[{},1]`)
 		sh.expectResult(2, `["number",0]`)
 		sh.expectResult(3, `[-2]`)
 
-		// A live query whose parameter or method was removed keeps failing until a deploy brings it
-		// back, even if the client reconnects.
+		// Remove a parameter that one live query uses, and the method that another calls. Both
+		// queries must keep failing, even after a reconnection, until a later deploy restores the
+		// script.
 		redeploy("(a, b) return a - b", "(a, c) return a - c", "query:mine", "query:yours")
 		if r := sh.expectNext(3, "failed"); !strings.Contains(r.Problem.Detail, "unknown named argument") {
 			t.Errorf("without the parameter: %+v", r)
@@ -154,8 +158,9 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 	})
 }
 
-// Each item of a shared stream acts for the user named in the request that added it, and ends when
-// the client closes it.
+// Several live queries (items) share one HTTP stream. Each must run as the user named in the
+// Syncsh-As header of the request that added it. An item must end when the client deletes it or
+// closes the whole stream.
 func TestLiveItemsActForTheirUsers(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
@@ -188,8 +193,9 @@ func TestLiveItemsActForTheirUsers(t *testing.T) {
 	})
 }
 
-// A live query can reconnect during a stepwise migration, and gets its result when the migration
-// has finished.
+// An object is unavailable during a stepwise migration, which converts its state over several log
+// entries. A new live query fails during that time. A live query that reconnects must be accepted,
+// and get its result when the migration has finished.
 func TestLiveQueryReconnectsInMigration(t *testing.T) {
 	s := newSite(t, node.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -208,8 +214,9 @@ function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor
 	sh.expectResult(2, `[700]`)
 }
 
-// The memory that the server retains for a live query's request counts against the budget until
-// the query ends.
+// The server keeps a live query's request in memory for as long as the query runs. That memory must
+// count against the node's budget for watches: further live queries are rejected once the budget is
+// used up, and the memory is released when the queries end.
 func TestLiveItemsAreBudgeted(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 32 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -252,7 +259,8 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// BenchmarkLiveItems reports the node's memory for each live query of five rows on a shared stream.
+// BenchmarkLiveItems opens many live queries on one shared stream, each with a result of five rows,
+// and reports the memory used per query.
 func BenchmarkLiveItems(b *testing.B) {
 	const users = 2000
 	used := func() float64 {

@@ -81,7 +81,7 @@ func awkwardMetrics() *metrics {
 	}}
 	m := &metrics{}
 	m.node(s)
-	m.calls(c) // adds the histogram buckets
+	m.calls(c) // ignore the error, which only reports a malformed latency histogram
 	m.process()
 	return m
 }
@@ -167,8 +167,8 @@ func TestMonitoring(t *testing.T) {
 	runPromtool(t, "", "check", "rules", "alerts.yml")
 	runPromtool(t, "", "test", "rules", "alerts_test.yml")
 	rules := "groups: [{name: dashboard, rules: [\n"
-	// Have Prometheus check the dashboard's queries as rules. Only Grafana's $__rate_interval
-	// variable has to be replaced first.
+	// Check the syntax of the dashboard's queries by giving them to promtool as recording rules.
+	// Prometheus does not know Grafana's variable $__rate_interval, so replace it with a constant.
 	for i, expr := range exprs {
 		rules += fmt.Sprintf("{record: 'q%d', expr: %q},\n", i, strings.ReplaceAll(expr, "$__rate_interval", "1m"))
 	}
@@ -191,7 +191,7 @@ func BenchmarkMetrics(b *testing.B) {
 	for b.Loop() {
 		m := &metrics{}
 		m.node(&client.NodeStatus{Name: "n1"})
-		m.calls(c) // adds the histogram buckets
+		m.calls(c) // ignore the error, which only reports a malformed latency histogram
 		m.process()
 		b.SetBytes(int64(len(m.text)))
 	}

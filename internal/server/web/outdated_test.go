@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// The server caches a description of each object that it calls: its methods, their kinds and their
-// annotations. Each deploy must invalidate that cache.
+// The server caches a description of each object that it calls: the methods, whether each is a
+// query or a write, and their type annotations. Each deploy must invalidate that cache.
 func TestDeploysInvalidateTheDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	session := s.session()
@@ -56,8 +56,9 @@ func (s *site) redefine(method string) {
 	}
 }
 
-// If no line of a batch could reach a leader, the whole batch fails as unavailable. Clients try
-// another node after a status of 503 or 504, but not after errors in individual lines.
+// Each line of a batch request is one call. If none of the calls could reach a leader, the whole
+// request must fail as unavailable. Clients try another node after an HTTP status of 503 or 504,
+// but not after errors in individual lines.
 func TestBatchWithoutLeader(t *testing.T) {
 	b := &batch{}
 	for _, c := range []struct {

@@ -13,8 +13,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// docs/HTTP.md has the sections that errors link to, an example command for each route,
-// and the current limits.
+// TestPage checks that docs/HTTP.md matches the server. The document must have an anchor for each
+// error code, because error responses link to it. It must also have an example command for each
+// route, and state the current limits.
 func TestPage(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/HTTP.md")
 	if err != nil {

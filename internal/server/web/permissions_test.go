@@ -18,8 +18,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// holders lists one user for each kind of permission. The tables below refer to these users by
-// letter.
+// holders lists the test's users, one for each kind of permission. Each user's name is a single
+// letter, so the tables below can write a set of users as a string, such as "DA".
 var holders = []struct {
 	letter     rune
 	permission string
@@ -104,9 +104,10 @@ var operations = []struct {
 	{wire.OpBackup, nil, "A"},
 }
 
-// requests lists the HTTP requests by route. The field allowed has the letters of the users who may
-// send the request. The field blind has those of the users who can't see the object at all, and so
-// may get "not_found" instead of "denied".
+// requests lists sample HTTP requests for every route. The fields "allowed" and "blind" are sets of
+// users, written with one letter per user (see holders). The users in "allowed" may send the
+// request. The users in "blind" can't see that the object exists, so they may get the error
+// "not_found" instead of "denied".
 var requests = []struct{ route, path, body, allowed, blind string }{
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
@@ -156,8 +157,9 @@ var requests = []struct{ route, path, body, allowed, blind string }{
 	{"GET /readyz", "/readyz", "", anyone, ""},
 }
 
-// boardSite returns a secured cluster with an object for tenants, and another whose existence
-// must be hidden from them.
+// boardSite returns a cluster that requires authentication and has two extra objects. The tests
+// grant users various permissions on the object "board". The object "hidden_tenant" must stay
+// invisible to users who have no permission on it.
 func boardSite(t *testing.T) *site {
 	s := newSecuredSite(t)
 	_, _, err := s.member.Deploy(t.Context(), []client.Script{
@@ -176,8 +178,8 @@ function B.query:all() return self.note end`},
 	return s
 }
 
-// send sends one request of the native protocol as the site's user. A client.Client would add
-// a session and retries.
+// send sends a single request over the binary protocol, logged in as the site's user. It writes the
+// frames itself, because a client.Client would open a session and retry failed requests.
 func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, error) {
 	secret, _ := secure.ParseSecret(s.login.Secret)
 	user, err := s.node.Login(s.login.User, secret)
@@ -209,8 +211,8 @@ func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, erro
 // TestPermissions sends every operation and route as a user with each kind of permission.
 func TestPermissions(t *testing.T) { checkPermissions(t, "") }
 
-// A login has the same permissions whether or not it acts for a user, even if that user's name is
-// the name of an administrator.
+// A login can act for an end user by naming that user in a request. Doing so must not change the
+// login's permissions, even if the name ("A" here) is also that of an administrator.
 func TestPermissionsWhileActing(t *testing.T) { checkPermissions(t, "A") }
 
 func checkPermissions(t *testing.T, as string) {
@@ -253,7 +255,8 @@ func checkPermissions(t *testing.T, as string) {
 	}
 }
 
-// finiteBody returns the body of a response, or nothing if it is an endless stream.
+// finiteBody sends a request and returns the body of the response. If the response is a stream of
+// server-sent events, which would never end, it returns "".
 func (s *site) finiteBody(what, body string, headers ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
@@ -344,8 +347,9 @@ func TestSingleMethods(t *testing.T) {
 }
 
 // The test looks up a misspelt object name twice. The first lookup queries the cluster, and returns
-// the other objects as candidates for "did you mean". The second is served from the cache and
-// returns no candidates. It needs none, because its caller would query the cluster next.
+// the existing objects as candidates for a "did you mean" hint. The second lookup is served from
+// the cache and returns no candidates. An HTTP request must still get the hint, because the server
+// bypasses the cache before it reports that an object does not exist.
 func TestUncachedObjectHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}

@@ -39,7 +39,8 @@ func (s *site) openSharedStream(ctx context.Context, heads ...string) *sharedStr
 	return sh
 }
 
-// nextMessage returns the next message that has data.
+// nextMessage returns the name and data of the next server-sent event, skipping events without
+// data.
 func (sh *sharedStreamClient) nextMessage() (event, data string) {
 	sh.t.Helper()
 	for sh.lines.Scan() {
@@ -84,7 +85,8 @@ func (sh *sharedStreamClient) next(n int) streamRecord {
 	return r
 }
 
-// expectNext returns item n's next record other than progress, which must be of the given kind.
+// expectNext returns item n's next record, and fails the test unless the record is of the given
+// kind. It skips progress records, unless that is the expected kind.
 func (sh *sharedStreamClient) expectNext(n int, kind string) streamRecord {
 	sh.t.Helper()
 	r := sh.next(n)
@@ -97,7 +99,9 @@ func (sh *sharedStreamClient) expectNext(n int, kind string) streamRecord {
 	return r
 }
 
-// A mirror, a path watch and a topic watch share a stream, and each ends without disturbing the others.
+// Three watches share one stream: a mirror (which keeps a client's copy of some state up to date),
+// a watch on a state path, and a watch on an event topic. When one of them ends, the others must
+// continue.
 func TestSharedStream(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		sh := s.openSharedStream(ctx)
@@ -122,7 +126,8 @@ func TestSharedStream(t *testing.T) {
 			}
 		}
 
-		// A closed item resumes from its last id.
+		// Close item 3, then reopen its watch as item 4 with the last event id that item 3
+		// received. Item 4 must get the event that was emitted in between.
 		for range 2 {
 			s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/3", "")
 		}
@@ -169,9 +174,9 @@ func TestItemErrors(t *testing.T) {
 	})
 }
 
-// The request that adds a live query to a shared stream must get a response even if the stream ends
-// before the query's first result. In that case the query's watch is closed silently, so the
-// request's handler can't rely on hearing from it.
+// The request that adds a live query to a shared stream waits for the query's first result. If the
+// stream ends before that, the query is closed without delivering a result or an error. The request
+// must still get a response instead of hanging.
 func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	s := newSite(t, node.Config{})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -202,7 +207,8 @@ func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	}
 }
 
-// A stream is invisible to other logins, and ends when its user is removed.
+// A shared stream belongs to the user who opened it. Other users, even administrators, can't add or
+// delete its items. The stream must end when its owner's account is deleted.
 func TestSharedStreamBelongsToLogin(t *testing.T) {
 	admin := boardSite(t)
 	root, anna := admin.newUserSite("root", "admin"), admin.newUserSite("anna", "read")
@@ -224,8 +230,9 @@ func TestSharedStreamBelongsToLogin(t *testing.T) {
 	}
 }
 
-// While a large mirror loads on a shared stream, the updates of other items are still delivered. A
-// watch whose initial value is one large message is told to use a separate connection.
+// A mirror receives a large initial value in pages, so other watches on the same shared stream must
+// still get their updates meanwhile. A plain watch would receive that value as one large message
+// and block the stream, so the server must tell its client to use a separate connection.
 func TestLargeItem(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.fill(1000, 20_000) // more data than the socket buffers can hold

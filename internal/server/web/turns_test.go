@@ -46,11 +46,13 @@ func TestBatchRunsInOrder(t *testing.T) {
 		return pairs
 	}
 	s.expectLines("/v1/calls", lines(1))
-	s.expectLines("/v1/calls", lines(linesMax/4)) // a batch with more lines than can be in flight at once
+	// This batch has more lines than the server keeps in flight at once (linesMax).
+	s.expectLines("/v1/calls", lines(linesMax/4))
 	s.expectLines("/v1/calls", lines(20), "Idempotency-Key: "+s.session()+".1")
 }
 
-// A line of a batch sees the objects that earlier lines created, and not those that they dropped.
+// A call in a batch must see the objects that earlier lines of the batch created, and must not see
+// the objects that earlier lines dropped.
 func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s := newSite(t, node.Config{})
 	var pairs []string

@@ -43,8 +43,9 @@ func TestLargeIntegers(t *testing.T) {
 			t.Fatalf("%d: got %s, want %s", first+i, lines[i], want)
 		}
 	}
-	// The TypeScript client of release 0.1 sends 2^60 in this rounded form. The server accepts it
-	// only from that client, which it recognizes by the exact text "timeout=3000ms".
+	// The TypeScript client of release 0.1 sends 2^60 as 1152921504606847000, which is how
+	// JavaScript prints it. The server accepts such an inexact integer only from that client, which
+	// it recognizes by the exact text "timeout=3000ms" in the URL.
 	s.expect(200, `/\[1152921504606846976\]`, "POST /v1/calls?timeout=3000ms", `["e","any",1152921504606847000]`)
 	s.expect(200, `/can't hold`, "POST /v1/calls?timeout=3.0s", `["e","any",1152921504606847000]`)
 }
@@ -126,7 +127,8 @@ func TestBodiesAsEditorsSaveThem(t *testing.T) {
 	}
 }
 
-// A type name is resolved in the script that defines the method.
+// Two scripts define the type alias Zip differently. The server must convert an argument in the URL
+// path according to the alias in the script that defines the called method.
 func TestPathArgumentsUseTheScriptsTypes(t *testing.T) {
 	s := newSite(t, node.Config{})
 	for name, typ := range map[string]string{"towns": "string", "areas": "integer"} {

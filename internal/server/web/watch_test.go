@@ -75,7 +75,8 @@ type streamRecord struct {
 	Problem        problem
 }
 
-// records reads a stream record by record, each with the id of its message.
+// records opens a stream of server-sent events, each of which holds a JSON array of records. It
+// returns a function that yields the next record, and the id of the event that contained it.
 func (s *site) records(ctx context.Context, path string, heads ...string) (next func() (streamRecord, string)) {
 	messages := s.events(ctx, path, heads...)
 	var rest []streamRecord
@@ -104,8 +105,8 @@ func (s *site) state(path string) (value json.RawMessage, index uint64) {
 	return res.Values[0], res.Index
 }
 
-// An initial value that is streamed in pages has the same form as one that is encoded in
-// one piece.
+// A watch begins by sending the current value, which the server encodes piece by piece if it is
+// large. The resulting JSON must equal what a plain read of the same state returns.
 func TestPagedInitialValue(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		for _, path := range []string{"shapes?values=plain", "shapes?values=exact", "shapes/list", "shapes/small/a", "shapes/none"} {
@@ -119,8 +120,8 @@ func TestPagedInitialValue(t *testing.T) {
 	})
 }
 
-// addPage adds the entries of one page of an initial value to table, at the given path, and returns
-// the result.
+// A mirror receives a large initial value in several pages. addPage adds the entries of one page to
+// the nested table at the given path, and returns the updated top-level table.
 func addPage(table any, path []any, page streamRecord) any {
 	list, isList := table.([]any)
 	switch {
@@ -163,8 +164,8 @@ func TestMirrorLoads(t *testing.T) {
 
 func TestMirrorFollows(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		// Open a second watch that overlaps the mirror. The mirror must still get all changes of a
-		// call together.
+		// Open a second watch on the same object, so that the two overlap. When one call makes
+		// several changes, the mirror must still receive them as one group.
 		s.events(ctx, "/v1/watch/shapes")
 		next := s.records(ctx, "/v1/mirror/shapes/small?heartbeat=15s")
 		load, _ := next()
@@ -207,14 +208,14 @@ func TestMirrorFollows(t *testing.T) {
 	})
 }
 
-// A mirror that resumes with the id of another cluster, as happens after a restore, gets an error
-// that says so.
+// A restore creates a cluster with a new id. If a mirror reconnects with a Last-Event-ID that names
+// another cluster, it must get an error that mentions the restore.
 func TestMirrorOfAnotherCluster(t *testing.T) {
 	newSite(t, node.Config{}).expect(404, `/restored`, "GET /v1/mirror/kv", "", "Last-Event-ID: 00ff.1")
 }
 
-// A mirror that was disconnected during a drop must not continue with a new object of the
-// same name.
+// While a mirror is disconnected, its object is dropped and a new object with the same name is
+// created. On reconnecting, the mirror must get an error instead of the new object's state.
 func TestMirrorMissesADrop(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.Create(ctx, "twice", "kv"); err != nil {
@@ -232,16 +233,17 @@ func TestMirrorMissesADrop(t *testing.T) {
 	})
 }
 
-// The cursor of an idle topic advances with the events of other topics. The error for an expired
-// cursor says where to resume.
+// A subscriber resumes from a cursor, which is the number of the last event that it has seen. The
+// cursor must advance with the events of all topics, so that it does not expire while the
+// subscribed topic is quiet. If a cursor has expired, the error must name the oldest valid one.
 func TestQuietTopic(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		if err := s.member.SetSetting(ctx, "events", 100); err != nil {
 			t.Fatal(err)
 		}
 		lines := bufio.NewScanner(s.request(ctx, "GET /v1/watch?topic=quiet", "").Body)
-		// Emit the events in two steps, so that the watch's first cursor can't expire before the
-		// watch has started.
+		// The cluster keeps only 100 events. Emit the 150 events in two steps, because emitting
+		// them at once could expire the watch's initial cursor before the watch has started.
 		for _, step := range [][2]string{{"100", "id: 100." + s.node.Cluster()}, {"50", "id: 150." + s.node.Cluster()}} {
 			s.expect(200, `/values`, "POST /v1/call/shapes/say", `["noise",`+step[0]+`]`)
 			for lines.Text() != step[1] {
@@ -273,8 +275,8 @@ func TestQuietTopic(t *testing.T) {
 	})
 }
 
-// Watchers of a large table that stop reading stay within the budget, and other clients are
-// still served.
+// Clients open watches on a large table and then stop reading. The server must reject further such
+// watches before it exceeds its memory budget, and must still serve a watch on a small value.
 func TestStalledWatchers(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 64 << 20})
 	for i := range 500 {
@@ -304,8 +306,9 @@ func TestStalledWatchers(t *testing.T) {
 	}
 }
 
-// The pacer limits the rate of messages over all streams. It must not delay a stream on an idle
-// node, and must delay it by at most gatherMax on a busy one.
+// The pacer limits the total rate of messages on all streams by making the streams pause. On an
+// idle node there must be no pause. On a busy node, the pause must not exceed the constant
+// gatherMax.
 func TestPacer(t *testing.T) {
 	var p pacer
 	if pause := p.pause(); pause > 0 {
@@ -318,8 +321,9 @@ func TestPacer(t *testing.T) {
 	}
 }
 
-// At the connection limit, requests get 503 and a warning, but probes, monitoring and an
-// administrator are still served. Each watch takes one connection.
+// The test uses up the node's connections by opening watches. Further requests must get status 503,
+// and the node must log a warning. Health checks, monitoring and an administrator's client must
+// still be served.
 func TestConnectionLimit(t *testing.T) {
 	var warned atomic.Bool
 	log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -327,7 +331,9 @@ func TestConnectionLimit(t *testing.T) {
 		return a
 	}}))
 	s := newSite(t, node.Config{Memory: 32 << 20, Logger: log})
-	const limit = 64 - 64/8 // the connection limit of a node with very little memory
+	// A node with this little memory accepts 64 connections, and reserves an eighth of them for
+	// administrators.
+	const limit = 64 - 64/8
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for i := range limit {
@@ -396,8 +402,9 @@ func TestRelayAfterRestore(t *testing.T) {
 	}
 }
 
-// A mirror that reconnects during a stepwise migration keeps its value, unless it may have missed
-// a change before the migration began.
+// An object is unavailable during a stepwise migration, which converts its state over several log
+// entries. A mirror that reconnects during that time may continue with the value that it has, but
+// only if it was up to date when the migration began. Otherwise it gets status 503.
 func TestMirrorReconnectsInMigration(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		deploy := func(name, source string) uint64 {

@@ -34,7 +34,8 @@ import (
 
 var patience = wiretest.Patience
 
-// site is a single-node cluster that serves HTTP, together with a client.
+// site is a single-node test cluster that serves HTTP. It has an HTTP client for the requests under
+// test, and a client of the binary protocol (the field member) for setting things up.
 type site struct {
 	t      testing.TB
 	node   *node.Node
@@ -123,9 +124,9 @@ func (s *site) ask(what, body string, heads ...string) (status int, text string)
 	return answer.StatusCode, strings.TrimSuffix(string(b), "\n")
 }
 
-// expect sends a request, where what is "METHOD PATH" and heads are the headers. It checks that the
-// response has the given status, and that its body equals want. If want starts with a slash, the
-// rest of it is a regular expression that the body must match.
+// expect sends a request and checks the response's status and body. The parameter "what" has the
+// form "METHOD PATH", and "heads" holds the request's headers. The parameter "want" is the exact
+// expected body, or a slash followed by a regular expression that the body must match.
 func (s *site) expect(status int, want, what, body string, heads ...string) {
 	s.t.Helper()
 	got, text := s.ask(what, body, heads...)
@@ -194,8 +195,8 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// An empty table could be a JSON array or an object. The annotations decide
-// which.
+// An empty Lua table could be encoded in JSON as either [] or {}. The server must choose according
+// to the method's @return annotations.
 func TestEmptyLists(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/x.lua", `local X = object 'x'
@@ -212,7 +213,8 @@ function X.query:g() return {} end`)
 	s.expect(200, `/^{"values":\[\[\],`, "POST /v1/calls", `["x","f"]`)
 	s.expect(200, `/"/v1/call/x/f"`, "GET /v1/openapi.json", "")
 
-	// Annotations are user input: an alias may refer to itself, or expand exponentially.
+	// Users may write type aliases that refer to themselves or that expand exponentially. Such
+	// aliases must not make the server hang or crash.
 	odd := []string{"---@alias L L|number", "---@alias A99 string[]"}
 	for i := range 99 {
 		odd = append(odd, fmt.Sprintf("---@alias A%d A%d|A%d", i, i+1, i+1))
@@ -226,8 +228,9 @@ function Odd.query:f() return 1, {} end`)
 	s.expect(200, `/"/v1/call/odd/f"`, "GET /v1/openapi.json", "")
 }
 
-// A node's readiness depends only on that node. It must not come from the server's cluster-wide
-// client, which may have moved to another node while this one was unresponsive.
+// /readyz must report on the local node only. The server also has a client that can fail over to
+// any node of the cluster, and must not use that client for this check. Here the client is
+// connected to a healthy node, while the local node has no cluster and so is not ready.
 func TestReadinessIsLocal(t *testing.T) {
 	other := newSite(t, node.Config{})
 	alone, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Expect: 2}) // the second node never joins
@@ -276,9 +279,8 @@ func TestNotReadyWhileLagging(t *testing.T) {
 	callUntil(http.StatusOK)
 }
 
-// A deploy can change which methods exist, their kinds and their parameter names. The server must
-// use the new definitions for the next request, even though the request does not mention the
-// deploy.
+// A deploy can add methods, turn a query into a write or the reverse, and reorder parameters. The
+// very next request must use the new definitions, not the ones that the server has cached.
 func TestDeploysAreNoticed(t *testing.T) {
 	s := newSite(t, node.Config{})
 	put := func(source string) {
@@ -351,8 +353,8 @@ func TestBatch(t *testing.T) {
 	s.expect(200, `/array of object, method`, "POST /v1/calls", `["counter"]`)
 }
 
-// events reads a stream of server-sent events, and returns each data line with
-// its id.
+// events opens a stream of server-sent events. It returns a function that yields the id and the
+// data of the next event. The data is "" once the stream has ended.
 func (s *site) events(ctx context.Context, path string, heads ...string) (next func() (id, data string)) {
 	s.t.Helper()
 	answer := s.request(ctx, "GET "+path, "", heads...)
@@ -448,8 +450,8 @@ func TestWatchTopic(t *testing.T) {
 	s.expect(400, `/no event 10 yet, the newest is 9`, "GET /v1/watch?topic=acquired", "", "Last-Event-ID: 10")
 }
 
-// A client that stops reading blocks nobody else, and ends with the right value when it
-// resumes.
+// A watcher that stops reading must not block writes or other watchers. When it resumes reading, it
+// must eventually receive the latest value.
 func TestSlowReader(t *testing.T) {
 	s := newSite(t, node.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -501,7 +503,8 @@ func newSecuredSiteWith(t *testing.T, conf *node.Config) *site {
 	roots.AppendCertsFromPEM(writeCertificate(t, *conf, 1))
 	s := newSite(t, *conf)
 	s.url = "https://" + s.node.Addr()
-	// With a session cache, the client requests TLS tickets, as most clients do.
+	// Give the client a TLS session cache, so that it asks the server for session tickets as most
+	// real clients do.
 	config := &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 	s.http.Transport = &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true}
 	return s
@@ -625,8 +628,8 @@ func (d *deadlineCheckingWriter) Write(b []byte) (int, error) {
 	return d.ResponseRecorder.Write(b)
 }
 
-// Every response has a write deadline, so a client that stops reading can't
-// hold it forever.
+// The server must set a write deadline for every response. Otherwise a client that stops reading
+// could block the request's handler forever.
 func TestResponsesHaveDeadlines(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 1<<20)+`"]`)
@@ -643,8 +646,9 @@ func TestResponsesHaveDeadlines(t *testing.T) {
 	}
 }
 
-// A body is accepted up to the size limit, unless its values need too much memory. No
-// memory is reserved for bytes that are announced but not yet sent.
+// The server rejects a request whose body exceeds the size limit, or whose decoded JSON values
+// would need too much memory. If the Content-Length is too large, it must respond without waiting
+// for the body. It also rejects oversized headers.
 func TestBodies(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
@@ -663,7 +667,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /v1/calls HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", int64(bodyBytesMax)+1)
-	conn.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	conn.SetReadDeadline(time.Now().Add(patience)) // ignore the error: the read below would fail too
 	answer, err := bufio.NewReader(conn).ReadString('\n')
 	if err != nil || !strings.Contains(answer, "413") {
 		t.Errorf("%q, %v", answer, err)
@@ -678,7 +682,7 @@ func TestBodies(t *testing.T) {
 	}
 	defer flood.Close()
 	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", heads.String())
-	flood.SetReadDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	flood.SetReadDeadline(time.Now().Add(patience)) // ignore the error: the read below would fail too
 	if answer, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(answer, "431") {
 		t.Errorf("flood of heads: %q", answer)
 	}

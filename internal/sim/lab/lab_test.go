@@ -93,7 +93,8 @@ func TestSameSeedSameWorld(t *testing.T) {
 	}
 }
 
-// TestControl exercises the operations with which a Lua spec controls the simulated nodes.
+// TestControl isolates, kills and restarts simulated nodes, as a user's Lua test can. The cluster
+// must keep serving calls for as long as a majority of its nodes is available.
 func TestControl(t *testing.T) {
 	w := newCounterCluster(t, 1, nil)
 	c := w.NewClient("c")
@@ -147,8 +148,8 @@ func TestDeadClient(t *testing.T) {
 	}
 }
 
-// TestOpenCalls starts many more calls than a session allows at once. Each waits for its turn
-// without slowing down the others.
+// TestOpenCalls starts far more calls than a client's session allows in flight at once. The excess
+// calls must wait for their turn, and every call must execute exactly once.
 func TestOpenCalls(t *testing.T) {
 	const calls = 20_000
 	w := newCounterCluster(t, 1, nil)
@@ -183,7 +184,9 @@ func (v *recordingView) Sent(m Message) {
 func (v *recordingView) Started(node string, _ *persist.Recovered) { v.written[node] = 0 }
 func (v *recordingView) Wrote(node string, s *raft.Save)           { v.written[node] += len(s.Entries) }
 
-// TestView cuts and restores a link, and checks the nodes' status along the way.
+// TestView cuts and restores the link between the leader and a follower. The follower's status must
+// show it falling behind and catching up. The View, which is the observer used to visualise a
+// simulation, must be notified of messages and disk writes.
 func TestView(t *testing.T) {
 	v := &recordingView{sent: map[MessageKind]int{}, written: map[string]int{}}
 	w := New(Config{Seed: 1, Nodes: 3, View: v})

@@ -7,9 +7,11 @@ import (
 	"time"
 )
 
-// The simulator skips idle time, and does not count it towards Config.Limit. A Lua test can
-// therefore sleep for a month under a limit of ten minutes. Timers of objects and of clients must
-// fire on time and in order, and calls and watches must still work afterwards.
+// The simulator skips the time in which nothing happens, and does not count it towards
+// Config.Limit, the limit on a test's simulated duration. A Lua test can therefore sleep for a
+// month under a limit of ten minutes. The timers of objects and clients must fire on time and in
+// order, and calls and watches must still work afterwards. A test that waits forever must still
+// fail.
 func TestIdleTimeIsSkipped(t *testing.T) {
 	dir := t.TempDir()
 	for name, source := range map[string]string{

@@ -19,7 +19,7 @@ import (
 
 const library = "../../../scripts/spec"
 
-// defaultConfig returns the command's default configuration, with the given number of seeds.
+// defaultConfig returns the default configuration of "syncsh test", with the given number of seeds.
 func defaultConfig(seeds uint64) *Config {
 	return &Config{Seeds: seeds, Faults: true, Nodes: NodesDefault, Limit: LimitDefault}
 }
@@ -33,7 +33,8 @@ func load(t *testing.T, paths ...string) []*File {
 	return files
 }
 
-// run runs files and returns the report and its printed form.
+// run runs the given spec files, which hold tests written in Lua. It returns the report and the
+// text that was printed.
 func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 	t.Helper()
 	var b bytes.Buffer
@@ -106,8 +107,8 @@ func TestSpecsFindBugs(t *testing.T) {
 	}
 }
 
-// plantBug inserts a bug into one of the built-in scripts that a spec uses, by replacing right with
-// wrong.
+// plantBug inserts a bug into one of the scripts that a spec file uses. The parameter "right" is
+// the code to replace, which must occur exactly once, and "wrong" is its replacement.
 func plantBug(t *testing.T, f *File, script, right, wrong string) {
 	t.Helper()
 	i := slices.IndexFunc(f.Scripts, func(x command.Script) bool { return x.Name == script })
@@ -118,8 +119,9 @@ func plantBug(t *testing.T, f *File, script, right, wrong string) {
 	*source = strings.Replace(*source, right, wrong, 1)
 }
 
-// TestCampaignsResume covers the built-in election object. If a candidate's calls fail for a while,
-// as they would with full disks, the candidate must keep trying and be elected afterwards.
+// TestCampaignsResume covers the built-in election object. It patches the object so that a
+// candidate's calls fail for five minutes, as they would if the disks were full. The candidate must
+// keep retrying, and be elected once the calls succeed again.
 func TestCampaignsResume(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "campaign_spec.lua")
 	const spec = `test("campaign", function(t)
@@ -141,8 +143,8 @@ end)
 	}
 }
 
-// TestNamedClient checks that a name always refers to the same client, so that a test kills the one
-// it intends to.
+// In a Lua test, t:client("w1") must return the same client every time. Otherwise
+// t:kill(t:client("w1")) would kill a new client and leave the intended one running.
 func TestNamedClient(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "client_spec.lua")
 	const spec = `test("clients", function(t)
@@ -164,8 +166,9 @@ end)
 	}
 }
 
-// TestSameSeedSameRun checks that a seed determines every event, even with clients that come and go
-// and tasks that wait for each other.
+// Running a Lua test twice with the same seed must give exactly the same events, and different
+// seeds must give different events. The chosen tests kill clients and have concurrent tasks that
+// wait for a lock.
 func TestSameSeedSameRun(t *testing.T) {
 	f := load(t, filepath.Join(library, "lock_spec.lua"))[0]
 	tell := func(name string, seed uint64) string {

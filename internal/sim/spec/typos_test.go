@@ -25,9 +25,9 @@ var typoSites = []*regexp.Regexp{
 	regexp.MustCompile(`"(call):`),
 }
 
-// misspeltVariants returns copies of source that each have one name misspelt, keyed by a
-// description of the change. Each name yields at most two copies: one for its first occurrence
-// inside a t:fails call, and one for its first occurrence elsewhere.
+// misspeltVariants returns copies of a Lua script that each have one name misspelt. The map's keys
+// describe the changes. Each name yields at most two copies: one for its first occurrence inside a
+// call of t:fails (which expects an error), and one for its first occurrence elsewhere.
 func misspeltVariants(source string) map[string]string {
 	mutants, seen := map[string]string{}, map[string]bool{}
 	for _, site := range typoSites {
@@ -44,8 +44,8 @@ func misspeltVariants(source string) map[string]string {
 	return mutants
 }
 
-// asSpec wraps a client script in a test. It runs for at most 10 s, like a worker that is
-// then killed.
+// asSpec returns a Lua test that runs the setup code and then the given client script. The test
+// kills the client after 10 simulated seconds, because a worker script may never end.
 func asSpec(setup, script string) string {
 	return "test('script', function(t) " + setup + `
 local c, done = t:client(), false

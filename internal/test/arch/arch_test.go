@@ -88,28 +88,29 @@ var allowed = map[string][]string{
 	"examples":                {".", "client"},
 }
 
-// core lists the packages that must perform no I/O, plus internal/sim/virtual, which runs them in
-// simulated time.
+// core lists the packages that must be deterministic and perform no I/O. It includes
+// internal/sim/virtual, which runs the other core packages in simulated time.
 var core = []string{"raft", "luafsm", "internal/server/replica", "internal/sim/virtual", "internal/access", "internal/codec", "internal/command", "internal/lua"}
 
-// ofTime lists the names from package time that the core packages may use. Types and UTC calendar
-// functions are allowed, but nothing that reads a clock or a time zone.
-var ofTime = []string{"Time", "Duration", "Date", "Month", "UTC"}
+// allowedTimeNames lists the names from package time that the core packages may use. Types and UTC
+// calendar functions are allowed, but nothing that reads a clock or a time zone.
+var allowedTimeNames = []string{"Time", "Duration", "Date", "Month", "UTC"}
 
-// ofFmt lists the functions of package fmt that the core must not use, because they perform I/O.
-var ofFmt = []string{"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"}
+// forbiddenFmtNames lists the functions of package fmt that the core must not use, because they
+// perform I/O.
+var forbiddenFmtNames = []string{"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"}
 
-// inCore lists the standard packages that the core packages may import. They have no side effects
-// and behave the same on all replicas. This is an allow list because a deny list would never be
-// complete: for example, hash/maphash is a random source, context reads clocks, and iter starts
-// goroutines.
-var inCore = []string{
+// coreImports lists the standard packages that the core packages may import. They have no side
+// effects and behave the same on all replicas. This is an allow list because a deny list would
+// never be complete: for example, hash/maphash is a random source, context reads clocks, and iter
+// starts goroutines.
+var coreImports = []string{
 	"bytes", "cmp", "encoding/binary", "encoding/hex", "errors", "fmt", "io", "maps", "math", "math/bits", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 }
 
-// inCoreExcept lists, for each core package, the additional imports that it is allowed, with the
-// reasons.
-var inCoreExcept = map[string][]string{
+// extraCoreImports lists the packages that a particular core package may import in addition to
+// coreImports.
+var extraCoreImports = map[string][]string{
 	"luafsm": {
 		// luafsm needs synchronization because queries and snapshots read the state on other
 		// goroutines while the state machine keeps writing.
@@ -137,10 +138,10 @@ var inCoreExcept = map[string][]string{
 // files and connections from the caller.
 var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
-// ofFS matches the source files that implement package persist's file system interface. The rest of
-// that package must access the disk only through the interface, so that a simulator sees every
-// operation.
-var ofFS = regexp.MustCompile(`^persist/(osfs(_[a-z]+)?|inspect_fs)\.go$`)
+// fsImplementation matches the source files that implement package persist's file system interface.
+// The rest of that package must access the disk only through the interface, so that a simulator
+// sees every operation.
+var fsImplementation = regexp.MustCompile(`^persist/(osfs(_[a-z]+)?|inspect_fs)\.go$`)
 
 // moduleRoot returns the directory that contains go.mod.
 func moduleRoot(t *testing.T) string {
@@ -229,7 +230,8 @@ func within(list []string, pkg string) bool {
 	})
 }
 
-// nearestListed returns pkg or its nearest parent that has an entry in allowed.
+// nearestListed returns pkg if it has an entry in the import table "allowed". Otherwise it returns
+// the nearest parent directory that has an entry, or "" if there is none.
 func nearestListed(pkg string) string {
 	for pkg != "" && allowed[pkg] == nil {
 		pkg, _, _ = cutLast(pkg, "/")
@@ -260,7 +262,7 @@ func checkImport(pkg, path string) string {
 		}
 		return ""
 	}
-	if slices.Contains(core, nearestListed(pkg)) && !slices.Contains(inCore, path) && !slices.Contains(inCoreExcept[nearestListed(pkg)], path) {
+	if slices.Contains(core, nearestListed(pkg)) && !slices.Contains(coreImports, path) && !slices.Contains(extraCoreImports[nearestListed(pkg)], path) {
 		return fmt.Sprintf("%s must not import %s, which the table of internal/test/arch does not allow: the core decides and never acts", pkg, path)
 	}
 	if (path == "net" || path == "os" || strings.HasPrefix(path, "net/") && path != "net/netip") && !within(osAndNet, pkg) {
@@ -278,7 +280,7 @@ func TestPersistHasOneFS(t *testing.T) {
 		if s.pkg != "persist" || !slices.ContainsFunc(s.imports(), func(path string) bool { return path == "os" || strings.HasPrefix(path, "golang.org/x/sys/") }) {
 			continue
 		}
-		if found++; !ofFS.MatchString(s.name) {
+		if found++; !fsImplementation.MatchString(s.name) {
 			t.Errorf("%s: persist must reach files through its FS only", s.name)
 		}
 	}
@@ -287,9 +289,9 @@ func TestPersistHasOneFS(t *testing.T) {
 	}
 }
 
-// pastGuard matches Go code that writes directly to standard output or standard error, which
+// directOutput matches Go code that writes directly to standard output or standard error, which
 // bypasses the escaping of terminal control characters.
-var pastGuard = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
+var directOutput = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
 
 // TestTextIsGuarded checks that the CLI prints only through tty.Stdout and tty.Stderr, which escape
 // terminal control characters. Its output includes text from other users, which can't be trusted.
@@ -302,7 +304,7 @@ func TestTextIsGuarded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, found := range pastGuard.FindAllString(string(text), -1) {
+		for _, found := range directOutput.FindAllString(string(text), -1) {
 			t.Errorf("%s: %s: write to tty.Stdout or tty.Stderr", s.name, found)
 		}
 	}
@@ -318,9 +320,9 @@ func TestImportsPointInward(t *testing.T) {
 	}
 }
 
-// layers orders the groups of packages from innermost to outermost; a group must not import a later
-// one. Packages that are not listed (the public ones and the internal ones that they share) form
-// the innermost layer.
+// layers lists the groups of packages from innermost to outermost. A package must not import from a
+// group that comes later in the list. The packages that are not listed, which are the public
+// packages and the internal ones that they depend on, form the innermost layer.
 var layers = []string{"internal/server", ".", "contrib", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
 
 // TestGroupsPointInward checks that the import table "allowed" respects the order of layers. For
@@ -405,7 +407,7 @@ func forbiddenEffects(fset *token.FileSet, file *ast.File) []string {
 			if !ok || !imports(file, x.Name) {
 				break
 			}
-			if x.Name == "time" && !slices.Contains(ofTime, n.Sel.Name) || x.Name == "fmt" && slices.Contains(ofFmt, n.Sel.Name) {
+			if x.Name == "time" && !slices.Contains(allowedTimeNames, n.Sel.Name) || x.Name == "fmt" && slices.Contains(forbiddenFmtNames, n.Sel.Name) {
 				list = append(list, fmt.Sprintf("%d: the core must not use %s.%s", fset.Position(n.Pos()).Line, x.Name, n.Sel.Name))
 			}
 		}
@@ -457,7 +459,7 @@ func TestChecksDetectViolations(t *testing.T) {
 	}
 	fset := token.NewFileSet()
 	for src, want := range map[string]int{
-		// This has two violations: it starts a goroutine and reads the clock.
+		// The first source has two violations: it starts a goroutine and reads the clock.
 		"import \"time\"\nfunc f(t time.Time) { go f(time.Now()) }":        2,
 		"import . \"time\"\nfunc f() { Now() }":                            1,
 		"import \"fmt\"\nfunc f() { fmt.Println(fmt.Sprint(1)) }":          1,

@@ -32,7 +32,8 @@ var (
 	modulePath        = regexp.MustCompile("`([a-z.]+\\.[a-z]+/[^`]+)`")
 )
 
-// TestDependenciesAreListed compares the table in docs/ARCHITECTURE.md with go.mod.
+// TestDependenciesAreListed checks that the Dependencies section of docs/ARCHITECTURE.md lists
+// exactly the modules that go.mod requires directly.
 func TestDependenciesAreListed(t *testing.T) {
 	matches := func(re *regexp.Regexp, file, after string) (all []string) {
 		b, err := os.ReadFile(filepath.Join(moduleRoot(t), file))

@@ -21,8 +21,8 @@ var formats = []struct{ row, file, constant string }{
 	{"client and peer protocols", "internal/wire/version.go", "Version"},
 }
 
-// The versions in docs/FORMATS.md match the code, both in the table and where the text repeats the
-// protocol version.
+// The version numbers in docs/FORMATS.md must match the constants in the code. The test checks the
+// document's table of formats, and the sentence that states the network protocols' version.
 func TestFormatVersions(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/FORMATS.md")
 	if err != nil {

@@ -113,7 +113,8 @@ func TestArchitectureNames(t *testing.T) {
 	}
 }
 
-// headings returns the link anchors of the headings in a Markdown document.
+// headings returns the set of link anchors that a Markdown document defines. For example, the
+// heading "Exit codes" defines the anchor "exit-codes".
 func headings(page string) map[string]bool {
 	all := map[string]bool{}
 	for line := range strings.Lines(fenced.ReplaceAllString(page, "")) {

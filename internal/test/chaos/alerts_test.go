@@ -27,9 +27,9 @@ var testAlerts = flag.Bool("alerts", false, "check that each fault raises one of
 const (
 	rulesFile = "../../../contrib/monitoring/alerts.yml"
 
-	// The test speeds up time: it scrapes the nodes once per scrapeEvery, but tells the alert rules
-	// that the scrapes are a minute apart. An alert with "for: 10m" thus fires once its condition
-	// has held for ten scrapes.
+	// scrapeEvery is the real time between two scrapes of the nodes' metrics. To speed things up,
+	// the test tells Prometheus that the scrapes are a minute apart. An alert with "for: 10m" thus
+	// fires once its condition has held for ten scrapes.
 	scrapeEvery   = time.Second
 	scrapeTimeout = 2 * time.Second
 	// evaluateEvery is the number of scrapes between two runs of promtool.
@@ -41,7 +41,8 @@ const (
 	quietScrapes = 25
 )
 
-// alertOf lists, for each fault, the labels of an alert that must fire while the fault lasts.
+// alertOf maps each class of fault to the alert that must fire while the fault lasts. The alert is
+// given as a PromQL label selector.
 var alertOf = map[string]string{
 	"kill":     `alertname="SyncshMemberDown"`,
 	"pause":    `alertname="SyncshMemberDown"`,
@@ -68,8 +69,8 @@ var alertOf = map[string]string{
 	"clock behind": `alertname="SyncshAlarm",alarm="clock_skew"`,
 }
 
-// momentary lists the faults that end immediately. They are harmless unless they recur, so the test
-// has to repeat them to trigger an alert.
+// momentary lists the faults that are single events without a duration. One such event is harmless,
+// so the test has to repeat it to trigger an alert.
 var momentary = []string{"transfer", "reset clients"}
 
 func faultClasses() (classes []string) {
@@ -100,8 +101,8 @@ func TestAlerts(t *testing.T) {
 		for p.scrapes < quietScrapes {
 			p.scrape(nil)
 		}
-		// Wait for alerts to clear instead of failing at once, because an overloaded host may
-		// really slow the disk down for a while.
+		// No fault was injected, so no alert should be firing. Give alerts time to clear before
+		// failing, because a busy test host can briefly trigger a genuine alert about a slow disk.
 		p.await(`absent(ALERTS{alertstate="firing"})`, nil)
 	})
 	for _, class := range faultClasses() {
@@ -117,8 +118,8 @@ func checkAlertFires(t *testing.T, class string) {
 	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
 	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
 
-	// Inject the fault into a follower, or into the link between the two followers. The cluster
-	// then keeps serving requests, which makes this the hardest case for an alert to detect.
+	// Inject the fault into a follower, or into the link between the two followers. Such a fault is
+	// the hardest to detect, because the cluster keeps serving requests.
 	m, leader := newNemesis(p.c), -1
 	p.c.await("a leader", func() bool { leader = p.c.leader(); return leader >= 0 })
 	at := (leader + 1) % 3
@@ -146,7 +147,9 @@ type prometheus struct {
 	series  map[string]map[int]string // for each time series, its values indexed by scrape number
 }
 
-// newPrometheus starts a cluster of three nodes, and clients that keep calling it.
+// newPrometheus starts a cluster of three nodes and clients that keep calling it, and returns a
+// collector for the cluster's metrics. The parameter "class" names the fault that the test will
+// inject.
 func newPrometheus(t *testing.T, class string) *prometheus {
 	ofNetwork := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, class) })
 	c := newClusterAt(t, clusterConfig{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
@@ -172,8 +175,8 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	return &prometheus{t: t, c: c, http: direct, series: map[string]map[int]string{}}
 }
 
-// await scrapes the nodes until a PromQL expression has a result. If the function repeat is not
-// nil, it is called once during each scrape.
+// await keeps scraping the nodes until the PromQL expression expr has a non-empty result. If the
+// function "repeat" is not nil, await calls it once during each scrape.
 func (p *prometheus) await(expr string, repeat func()) {
 	p.t.Helper()
 	for began := p.scrapes; ; {
@@ -240,8 +243,9 @@ func (p *prometheus) fetch(ctx context.Context, addr string) string {
 	return "up 1\n" + string(text)
 }
 
-// evaluate runs promtool to check that a PromQL expression has a result at the last scrape. If the
-// expression has no result, the output lists the alerts at that time.
+// evaluate uses promtool to evaluate a PromQL expression at the time of the last scrape. If the
+// result is empty, it returns an error, and promtool's output lists the alerts that were active at
+// that time.
 func (p *prometheus) evaluate(expr string) (output []byte, err error) {
 	type object = map[string]any
 	var input []object

@@ -95,8 +95,8 @@ func TestChaos(t *testing.T) {
 
 func runChaos(t *testing.T, s runConfig, nodes int) {
 	args, leases := []string{"--snapshot-entries", "300"}, 0
-	// Lease reads stay safe under the clock faults: those change only wall clocks, and leases use
-	// the host's monotonic clock.
+	// Lease reads remain safe when the test injects clock faults. Those faults shift only the
+	// nodes' wall clocks, whereas leases are measured with the monotonic clock.
 	if s.leases {
 		args, leases = append(args, "--lease-reads"), 1
 	}
@@ -132,8 +132,9 @@ func runChaos(t *testing.T, s runConfig, nodes int) {
 	t.Logf("\n%s", formatReport(s, m, l, verdict, end))
 }
 
-// check fails the test unless the run injected at least one fault from each lane (a group of
-// related faults). A long run must have injected every class of fault.
+// check verifies that the run really injected faults. It requires at least one fault from each lane
+// (a group of related faults, such as disk faults). If the parameter "long" is true, it requires
+// every class of fault in every lane.
 func (m *nemesis) check(long bool) {
 	for _, lane := range lanes {
 		struck := 0
@@ -248,7 +249,7 @@ func formatReport(s runConfig, m *nemesis, l *load, verdict porcupine.CheckResul
 	}
 	row("starts of a node", "%d", lives)
 	row("calls", "%d acknowledged, %d refused, %d of unknown outcome, %d that happened and whose result was lost",
-		l.fates[happened], l.fates[refused], l.fates[outcomeUnknown], l.fates[kept])
+		l.fates[happened], l.fates[refused], l.fates[outcomeUnknown], l.fates[resultLost])
 	row("registers", "%d calls on %d keys, %d open to the end: porcupine says %s", len(l.ops), len(keys), unanswered, verdict)
 	leases := "on"
 	if !s.leases {
@@ -274,7 +275,8 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	defer near.Close()
 	l := &load{c: c, began: time.Now()}
 	var ops []porcupine.Operation
-	// do runs an operation and records it as linearizable, even if it was really a stale read.
+	// The function do performs an operation and adds it to the history for the linearizability
+	// checker. It deliberately records a stale read as if it were a linearizable one.
 	do := func(cl *client.Client, in input) error {
 		w := &worker{load: l, cl: cl}
 		call := l.now()

@@ -42,8 +42,8 @@ func (in input) String() string {
 	return fmt.Sprintf("swap(%s, %q, %q)", in.key, in.expected, in.value)
 }
 
-// output is the result of a call: the previous value for a set, otherwise the
-// value after the call.
+// output is the result of an operation on a register. For a set, the field value holds the
+// register's previous value. For a get or a swap, it holds the value after the operation.
 type output struct {
 	value   string
 	swapped bool
@@ -97,8 +97,8 @@ var registers = porcupine.Model{
 	},
 }
 
-// checkStale reports stale reads that returned a value before its write had begun.
-// Even a node that is far behind can only have values that a client has sent.
+// checkStale checks the results of stale reads, and returns the violations. A stale read may return
+// an old value, but only one that a client had begun to write by the time the read returned.
 func checkStale(stales, ops []porcupine.Operation) []string {
 	// began maps a key and a value to the time at which the write of that value started. Each value
 	// is written only once.
@@ -119,10 +119,11 @@ func checkStale(stales, ops []porcupine.Operation) []string {
 	return wrong
 }
 
-// checkLedger compares the final state of the ledger object with the outcomes of the clients' calls
-// (adds). The map "times" says how often the ledger received each call's id. An acknowledged id
-// must appear once, a refused one never, and one with an unknown outcome at most once. No other id
-// may appear.
+// checkLedger compares the final state of the ledger object with the outcomes that the clients saw,
+// and returns the violations. Each element of adds is a call that added a unique id to the ledger,
+// and the map "times" says how often the ledger contains each id. The id of an acknowledged call
+// must appear once, that of a refused call never, and that of a call with an unknown outcome at
+// most once. No other id may appear.
 func checkLedger(adds []ledgerAdd, total int64, times map[string]int64) []string {
 	var wrong []string
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
@@ -142,7 +143,7 @@ func checkLedger(adds []ledgerAdd, total int64, times map[string]int64) []string
 			if got != 1 {
 				say("%s was acknowledged and happened %d times", a.id, got)
 			}
-		case kept:
+		case resultLost:
 			acked++
 			if got != 1 {
 				say("%s happened, it was said, and it happened %d times", a.id, got)
@@ -186,8 +187,8 @@ func checkGrants(grants []grant) []string {
 		byRet := slices.Clone(list)
 		slices.SortFunc(list, func(a, b grant) int { return cmp.Compare(a.call, b.call) })
 		slices.SortFunc(byRet, func(a, b grant) int { return cmp.Compare(a.ret, b.ret) })
-		// highest is the grant with the highest token among those acknowledged before g was
-		// requested.
+		// The loop visits the grants in the order in which they were requested. Of the grants that
+		// were acknowledged before the current one was requested, highest has the largest token.
 		var highest grant
 		for _, g := range list {
 			for len(byRet) > 0 && byRet[0].ret < g.call {
@@ -249,7 +250,7 @@ func TestRegisterChecker(t *testing.T) {
 
 // TestLedgerChecker checks that every kind of error in a ledger is detected.
 func TestLedgerChecker(t *testing.T) {
-	adds := []ledgerAdd{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", kept, 0}}
+	adds := []ledgerAdd{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", resultLost, 0}}
 	for _, c := range []struct {
 		name  string
 		wrong int
@@ -291,8 +292,9 @@ func TestGrantChecker(t *testing.T) {
 	}
 }
 
-// A bounded read may be as old as its bound, but no older. A stale read may be of
-// any age, but must not return a future write or a refused one.
+// TestReadChecker checks how the checkers judge reads that may return old values. A bounded read
+// may return a value that is outdated by at most its time bound. A stale read may return a value of
+// any age, but not one that is written only later or never.
 func TestReadChecker(t *testing.T) {
 	write := func(v string) input { return input{kind: set, key: "k", value: v} }
 	const ms = int64(time.Millisecond)

@@ -62,7 +62,8 @@ func (n *node) wait() {
 }
 
 // command tells the node to inject a fault, by sending it a line such as "disk full". It reports
-// whether the node was running. Set fatal if the fault may make the node exit.
+// whether the node was running. If the parameter "fatal" is true, the fault may make the node exit,
+// and the exit is not treated as a crash.
 func (n *node) command(line string, fatal bool) bool {
 	if fatal {
 		n.AllowExit()
@@ -75,9 +76,9 @@ type clusterConfig struct {
 	geography
 	key      bool
 	binaries map[int]string // paths of other syncsh binaries to run, by node index
-	// If anonymous is true, the proxies treat every connection as coming from a client. They then
-	// skip the slow search for the process that opened it. The drawback is that the test can't cut
-	// links between nodes.
+	// The proxy in front of each node normally finds out which node opened a connection, which is
+	// slow. If anonymous is true, the proxies skip that step and treat every connection as a
+	// client's. The test then can't cut links between nodes.
 	anonymous bool
 }
 
@@ -97,18 +98,18 @@ type cluster struct {
 // each node and each proxy has its own address in 127.0.0.0/8.
 const servicePort = 7400
 
-// hosts counts the loopback networks (127.x.y.0/24) that have been allocated, so that each test
+// subnets counts the loopback networks (127.x.y.0/24) that have been allocated, so that each test
 // cluster gets its own.
-var hosts struct {
+var subnets struct {
 	sync.Mutex
 	used byte
 }
 
 func network() [3]byte {
-	hosts.Lock()
-	defer hosts.Unlock()
-	hosts.used++
-	return [3]byte{127, 64 + byte(os.Getpid()%128), hosts.used}
+	subnets.Lock()
+	defer subnets.Unlock()
+	subnets.used++
+	return [3]byte{127, 64 + byte(os.Getpid()%128), subnets.used}
 }
 
 // newCluster prepares and starts n nodes that form a cluster. The arguments in extra are added to
@@ -231,8 +232,8 @@ func (c *cluster) status() *client.Status {
 	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
-// await waits until ok returns true, restarting any nodes that exited after a disk failure. The
-// parameter "what" describes the condition for the failure message.
+// await waits until the function ok returns true. Meanwhile it restarts any nodes that exited after
+// a disk failure. The parameter "what" describes the condition for the failure message.
 func (c *cluster) await(what string, ok func() bool) {
 	c.t.Helper()
 	nodetest.Await(c.t, c.nodes, c.status, what, func() bool {

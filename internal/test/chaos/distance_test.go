@@ -22,8 +22,9 @@ const (
 // geography describes the fixed latency and bandwidth of a network. The zero
 // value is plain loopback.
 type geography struct {
-	// roundTrips holds the round-trip times between nodes 1 and 2, 1 and 3, and 2 and 3. A
-	// single value applies to all pairs. Further nodes share the regions of the first three.
+	// roundTrips holds three round-trip times: between nodes 1 and 2, 1 and 3, and 2 and 3. Node 4
+	// is in the same region as node 1, and node 5 in the same region as node 2. If the slice has
+	// only one element, that time applies to every pair of nodes.
 	roundTrips []time.Duration
 	clients    time.Duration // round-trip time between a client and any node's proxy
 	mbit       float64       // Mbit/s per link and direction; 0 means no limit
@@ -58,7 +59,7 @@ type path struct {
 	bytes int
 }
 
-// path returns the state that simulates the delay and bandwidth of link k.
+// path returns the path that simulates the delay and bandwidth of link k, creating it on first use.
 func (l *links) path(k link) *path {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,8 +105,9 @@ type segment struct {
 	arrives time.Time
 }
 
-// carry reads from src until it ends, no faster than the path's bandwidth allows, and sends the
-// data to the segments channel.
+// carry reads from the connection src until a read fails, no faster than the path's bandwidth
+// allows. It sends each chunk of data to the segments channel, marked with the time at which the
+// chunk should arrive.
 func (p *path) carry(src net.Conn, segments chan<- segment) {
 	defer close(segments)
 	buf := make([]byte, segmentBytes)

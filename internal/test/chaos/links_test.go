@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// outside takes the place of a node index when a connection comes from a client. The test can reset
-// client connections, but not partition them.
+// outside is used instead of a node index for the end of a connection that belongs to a client. The
+// test can reset client connections, but it can't partition clients from nodes.
 const outside = -1
 
 // A link is the route from one node to another. The reverse direction is a
@@ -61,7 +61,8 @@ type nodeProxy struct {
 	udp        *net.UDPConn
 }
 
-// relay is one TCP connection that a node's proxy (its front) forwards.
+// relay is one TCP connection that a node's proxy forwards. The field near is the connection that
+// the proxy accepted, and far is the proxy's own connection to the node.
 type relay struct {
 	from, to  int
 	near, far net.Conn

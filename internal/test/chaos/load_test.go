@@ -26,11 +26,11 @@ const (
 	happened       callOutcome = iota
 	refused                    // the call had no effect
 	outcomeUnknown             // no response before the timeout
-	kept                       // the call took effect, but its result was lost
+	resultLost                 // the call took effect, but its result was lost
 )
 
-// classifyError classifies a call's error. The result "wrong" is true if none of the injected
-// faults could have caused the error.
+// classifyError determines a call's outcome from its error. The second result is true if the error
+// indicates a bug, because none of the injected faults could have caused it.
 func classifyError(err error) (f callOutcome, wrong bool) {
 	switch client.CodeOf(err) {
 	case client.CodeOK:
@@ -38,7 +38,7 @@ func classifyError(err error) (f callOutcome, wrong bool) {
 	case client.CodeTimeout:
 		return outcomeUnknown, false
 	case client.CodeHappened:
-		return kept, false
+		return resultLost, false
 	case client.CodeNoLeader, client.CodeOverloaded, client.CodeClosed, client.CodeDiverged, client.CodeSession:
 		return refused, false
 	}
@@ -53,12 +53,13 @@ const (
 	callsMax = 20_000
 	// pauseMax is the longest pause between two calls of a worker.
 	pauseMax = 12 * time.Millisecond
-	// The workers use keysAtOnce keys at a time and move to new ones after keyCalls
-	// calls, which keeps each key's history short enough to check.
+	// The workers share a small set of keys (keysAtOnce). After a fixed number of calls (keyCalls)
+	// they move on to new keys, so that each key's history stays short enough to check for
+	// linearizability.
 	keysAtOnce = 4
 	keyCalls   = 600
-	// bound is the maximum staleness that bounded reads allow. clockStep is the resolution of the
-	// clock with which a node measures staleness.
+	// The constant bound is how far out of date the result of a bounded read may be. clockStep is
+	// the resolution of the clock with which a node measures that.
 	bound     = 400 * time.Millisecond
 	clockStep = time.Millisecond
 	// lockTTL is short so that some locks expire and go to other workers.
@@ -170,8 +171,9 @@ type worker struct {
 	cl   *client.Client
 	do   func(*worker, int)
 	name string
-	// client is the worker's id in the checker's history. It changes after a call with an unknown
-	// outcome, because that call counts as still running.
+	// The field client identifies the worker in the history for the linearizability checker. The
+	// worker takes a new id after a call with an unknown outcome, because the checker treats that
+	// call as still running under the old id.
 	client int
 	rng    *rand.Rand
 	seen   map[string]string // the last value that this worker saw for each key
@@ -223,7 +225,7 @@ func (w *worker) randomRegisterOp(i int) {
 	case f == outcomeUnknown:
 		op.Return, out.unknown = open, true
 		w.client += 1000
-	case f == kept:
+	case f == resultLost:
 		out.unknown = true
 	case in.kind == set:
 		w.seen[in.key] = in.value
@@ -307,7 +309,8 @@ func (w *worker) addToLedger(i int) {
 	w.load.mu.Unlock()
 }
 
-// acquireOrRelease acquires or releases a lock.
+// acquireOrRelease performs the worker's i-th call on a random lock: an attempt to acquire it if i
+// is even, and a release if i is odd. It records successful acquisitions for checkGrants.
 func (w *worker) acquireOrRelease(i int) {
 	name := fmt.Sprintf("l%d", w.rng.IntN(2))
 	if i%2 == 1 {

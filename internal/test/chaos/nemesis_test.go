@@ -44,8 +44,9 @@ func (m *nemesis) run(plan [][]step) {
 	m.heal()
 }
 
-// runStep injects the fault that s describes, and ends it after s.hold. If the target node is down,
-// it uses the next node instead, so that every planned fault is injected.
+// runStep injects the fault that step s describes, and ends it after the duration s.hold. If the
+// fault can't be injected into the target node, for example because the node is down, runStep tries
+// the other nodes in turn.
 func (m *nemesis) runStep(s step) {
 	first := s.target
 	if first == leading {
@@ -78,8 +79,8 @@ func (m *nemesis) logf(format string, args ...any) {
 	m.story = append(m.story, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// inject starts the fault s on the node whose index is "at". It returns a function that ends the
-// fault, and reports whether the fault could be injected.
+// inject starts the fault that step s describes, on the node with the given index. It returns a
+// function that ends the fault, and reports whether the fault could be injected.
 func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	n := m.c.nodes[at]
 	switch s.class {
@@ -105,7 +106,8 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 		return m.injectDiskFault(n, "disk full", true)
 	case "clock ahead":
 		if undo, ok = m.shiftClock(n, m.nextClockOffset(s.amount)); ok {
-			// Only the leader's clock affects the cluster, so make this node the leader.
+			// Make this node the leader. A wrong clock could do the most harm there, because the
+			// leader assigns the timestamps in the log.
 			m.transfer(at)
 		}
 		return undo, ok
@@ -117,8 +119,8 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	return m.injectNetworkFault(s, at), true
 }
 
-// takeDown stops the given nodes by calling the function "end", which reports whether it succeeded.
-// The nodes stay down until the caller calls undo, which restarts them.
+// takeDown calls the function "end", which must stop the given nodes and report whether it
+// succeeded. The nodes stay down until the caller restarts them with the returned undo function.
 func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
 		n.down.Store(true)
@@ -156,9 +158,9 @@ func (m *nemesis) blackout() bool {
 	return true
 }
 
-// injectDiskFault sends a node a command that makes its disk fail. Set "ending" if the failure may
-// make the node exit. The returned undo function repairs the disk, and restarts the node if
-// necessary.
+// injectDiskFault sends a node a command that makes its disk slow, full or broken. The parameter
+// "ending" must be true if the fault may make the node exit. The returned undo function repairs the
+// disk, and restarts the node if necessary.
 func (m *nemesis) injectDiskFault(n *node, command string, ending bool) (undo func(), ok bool) {
 	ok = n.command(command, ending)
 	return func() {
@@ -173,9 +175,9 @@ func (m *nemesis) shiftClock(n *node, ahead time.Duration) (undo func(), ok bool
 	return func() { n.command("clock 0", false) }, ok
 }
 
-// nextClockOffset returns a clock offset larger than all previous ones. A clock fault is meant to
-// expire client sessions by advancing the time in the Raft log. That time never goes backwards, so
-// reusing an earlier offset would have no effect.
+// nextClockOffset returns a clock offset that exceeds all previous ones by the given duration. The
+// time in the Raft log never goes backwards, so if an earlier clock fault had advanced it, reusing
+// the same offset would test nothing.
 func (m *nemesis) nextClockOffset(by time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -183,7 +185,8 @@ func (m *nemesis) nextClockOffset(by time.Duration) time.Duration {
 	return m.ahead
 }
 
-// transfer requests a leadership transfer to a node that is not the leader.
+// transfer asks the cluster to transfer leadership to the node with the given index, and reports
+// whether the request succeeded.
 func (m *nemesis) transfer(at int) bool {
 	wait := 2*time.Second + 6*m.c.site.clients
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
@@ -209,8 +212,8 @@ func (m *nemesis) injectNetworkFault(s step, at int) (undo func()) {
 		other = (at + 1) % len(m.c.nodes)
 	}
 	half := map[int]bool{at: true}
-	// Add nodes to the partitioned side until it is the largest possible minority, for example two
-	// of five.
+	// The fault "halves" splits the cluster in two. Add nodes to the target node's side until that
+	// side is the largest possible minority, for example two nodes out of five.
 	if s.class == "halves" {
 		for i := 1; len(half) < len(m.c.nodes)/2; i++ {
 			half[(at+i)%len(m.c.nodes)] = true

@@ -19,8 +19,9 @@ const leading = -1
 type step struct {
 	class  string
 	target int // a node index, or the constant leading
-	// other is the index of a second node. For a fault on a link, it is the link's other end. For a
-	// fault aimed at the leader, it is the fallback target if the cluster has no leader.
+	// The field other is the index of a second node. A fault on a single link affects the link
+	// between the target and this node. A fault aimed at the leader hits this node instead if the
+	// cluster has no leader.
 	other     int
 	reject    bool // whether a cut link closes its connections
 	gap, hold time.Duration
@@ -40,8 +41,8 @@ type lane struct {
 	classes []string
 }
 
-// lanes groups the faults by what they affect. The groups run concurrently, and each has one active
-// fault at a time.
+// lanes groups the classes of fault by the resource that they affect. Faults from different lanes
+// can be active at the same time, but each lane injects only one fault at a time.
 var lanes = []lane{
 	{"process", []string{"kill", "pause", "power", "stop", "pause", "transfer", "blackout"}},
 	{"disk", []string{"disk slow", "disk fail", "disk full", "disk stall"}},
@@ -49,16 +50,16 @@ var lanes = []lane{
 	{"clock", []string{"clock ahead", "clock behind"}},
 }
 
-// These constants bound the durations of faults and of the gaps between them. holdMax is
-// deliberately longer than the longest election timeout (1.2 s) and than the time a client waits
-// for one node. Faults can therefore trigger both elections and client failovers.
+// These constants limit how long a fault lasts (hold) and the pause between faults (gap). holdMax
+// exceeds both the longest election timeout (1.2 s) and the time that a client waits for an
+// unresponsive node. A fault can therefore trigger elections and make clients switch nodes.
 const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second
 	lagMax           = 150 * time.Millisecond
 	slowMax          = 100 * time.Millisecond
-	// clockMax is the largest clock offset. It exceeds a session's time to live (one hour), so that
-	// a clock fault can make sessions expire.
+	// clockMax is the largest offset that one clock fault adds. It exceeds a session's time to live
+	// (one hour), so sessions would expire if the cluster trusted the wrong clock.
 	clockMax = 2 * time.Hour
 )
 

@@ -89,7 +89,7 @@ func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *clu
 	return c
 }
 
-// farthestFollower is the follower with the longest round trip to the leader.
+// farthestFollower returns the index of the follower with the longest round trip to the leader.
 func (c *cluster) farthestFollower() int {
 	leader := c.leader()
 	a, b := (leader+1)%3, (leader+2)%3
@@ -117,9 +117,9 @@ func reportAndCheckMetric(b *testing.B, unit string, value, least, most float64)
 	}
 }
 
-// measureLargeCall makes one call of the given size while small calls run concurrently. It returns
-// three results: the bytes sent between the nodes divided by the minimum needed; the number of
-// elections; and the number of small calls that failed.
+// measureLargeCall makes one call of the given size while small calls run concurrently. The first
+// result is the number of bytes sent between the nodes, divided by the minimum needed to copy the
+// call to both followers. The others are the numbers of elections and of failed small calls.
 func (c *cluster) measureLargeCall(size int, timeout time.Duration) (ratio float64, elections uint64, failed int) {
 	before, leader := c.awaitEqual(), c.leader()
 	large, small := c.dialDirect(leader, timeout), c.dialDirect(leader, timeout)
@@ -181,7 +181,8 @@ func benchBurst(b *testing.B, c *cluster, addr string) {
 	b.ReportMetric(float64(overloaded.Load()), "overloaded")
 }
 
-// timeEach calls run repeatedly and returns the sorted durations.
+// timeEach calls the function "run" the given number of times, and returns the durations of the
+// calls, shortest first.
 func timeEach(b *testing.B, runs int, run func() error) (took []time.Duration) {
 	b.Helper()
 	for range runs {
@@ -229,7 +230,8 @@ func benchFailover(b *testing.B, c *cluster) {
 		c.nodes[leader].start()
 	}
 	slices.Sort(took)
-	// The time limits assume a round trip of 300 ms, so scale them up for slower links.
+	// The limits of 4 s and 10 s below are meant for a round-trip time of up to 300 ms. Scale them
+	// up for slower links.
 	slack := max(1, c.links.geography.clients.Seconds()/0.3)
 	reportAndCheckMetric(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
 	reportAndCheckMetric(b, "worst-s", took[9].Seconds(), 0, 10*slack)
@@ -243,8 +245,8 @@ func benchOneShotCall(b *testing.B, c *cluster) {
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
 	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
 	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
-	// A cluster that includes an older binary may run state machine version 1. In that version,
-	// opening a session requires a Raft commit, and thus one more round trip.
+	// If one node runs an older binary, the cluster may be limited to state machine version 1. In
+	// that version, opening a client session requires a Raft commit, so allow one more round trip.
 	if len(c.site.binaries) > 0 {
 		most = 6
 	}

@@ -33,8 +33,8 @@ var (
 )
 
 const (
-	// appRequests is the number of requests that each server handles before a node is killed. It
-	// handles as many again afterwards.
+	// appRequests is the minimum number of requests that each application server handles before the
+	// test kills the cluster's leader, and again after that.
 	appRequests = 12
 	// appHang is how long a request or a shutdown may take before it counts as hanging. It is
 	// several times the timeout of the application's syncsh client.
@@ -56,12 +56,13 @@ const (
 // appSetup describes one configuration of an application server.
 type appSetup struct {
 	name string
-	// commands start the server. ADDR is replaced by the server's address, and PORT by the port of
-	// Celery's message broker.
+	// The field commands holds the command lines that start the server. In them, ADDR is replaced
+	// by the server's address, and PORT by the port of Celery's message broker.
 	commands []string
-	// interrupts is true if this server's requests can be interrupted, which is possible only if
-	// they run in a main thread or a greenlet. The test then fails unless at least one request was
-	// interrupted.
+	// The application simulates request timeouts by raising an exception in the middle of a syncsh
+	// call. It can do that only in a main thread or a gevent greenlet. The field interrupts is true
+	// if this server runs requests in either, and the test then requires at least one such
+	// interruption.
 	interrupts bool
 }
 
@@ -148,8 +149,8 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		servers = append(servers, startAppServer(t, dir, setup, env))
 	}
 
-	// Kill the leader once every server has handled its first requests. Faster servers keep getting
-	// requests while they wait for the slower ones.
+	// Kill the leader once every application server has handled appRequests requests. Servers that
+	// reach that number early keep getting requests until the others have reached it too.
 	var warm, done sync.WaitGroup
 	var killed atomic.Bool
 	for _, s := range servers {
@@ -228,8 +229,8 @@ func (s *appServer) fail(format string, args ...any) {
 	}
 }
 
-// load sends requests, three at a time, until the function "enough" returns true for the number of
-// requests served.
+// load sends requests to the server, three at a time. Before each request it calls the function
+// "enough" with the number of requests served so far, and stops if that returns true.
 func (s *appServer) load(enough func(served int64) bool) {
 	by := time.Now().Add(3 * appHang)
 	var senders sync.WaitGroup
@@ -286,8 +287,9 @@ func (s *appServer) stop() {
 	}
 }
 
-// awaitReplacedWorkers waits until no uWSGI worker is exiting after its last request. A shutdown
-// would kill such a worker at once, with the calls that it is still finishing.
+// awaitReplacedWorkers waits until uWSGI has replaced every worker process that has reached its
+// request limit. A shutdown would kill a worker that is still exiting, and lose the syncsh calls
+// that the worker has not finished sending.
 func (s *appServer) awaitReplacedWorkers() {
 	for by := time.Now().Add(appHang); s.name == "uwsgi" && !s.failed.Load(); {
 		time.Sleep(time.Second) // a worker logs its exit only after it has sent its last response

@@ -14,8 +14,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// startBookingSite runs the first code block of the booking example's README, which starts the
-// nodes and nginx.
+// startBookingSite starts the booking example's syncsh nodes and nginx, by running the commands in
+// the first code block of examples/booking/README.md.
 func startBookingSite(t *testing.T) *page {
 	needClients(t)
 	chromium.Find(t)
@@ -57,9 +57,9 @@ func newVisitor(t *testing.T, browser *chromium.Browser, addr, name string, tabs
 	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
 	for i := range tabs {
 		tab := browser.NewTab(profile)
-		// Log in once with the password in the URL, which the browser profile then remembers. The
-		// page itself must be opened without it, because fetch fails on a page whose URL contains
-		// credentials.
+		// Log in by loading one URL that contains the password, which the browser profile then
+		// remembers. The booking page itself must be opened without the password, because
+		// JavaScript's fetch fails on a page whose URL contains credentials.
 		if i == 0 {
 			tab.Must("Page.navigate", map[string]any{"url": fmt.Sprintf("https://%s:%[1]s-password@%s/page.js", name, addr)}, nil)
 		}
@@ -113,8 +113,9 @@ func TestBookingPage(t *testing.T) {
 	bob.awaitRows("mine", "Tosca")
 	ann.awaitRows("top", "Aida: 1, Tosca: 1")
 
-	// Bob can't see Ann's bookings. A forged Syncsh-As header has no effect, and a request with
-	// ?acting=true is rejected.
+	// Bob tries to read Ann's bookings by naming her in the Syncsh-As header. nginx overwrites that
+	// header, so he must get his own bookings. nginx also adds the parameter acting=true, so a
+	// request in which Bob supplies that parameter himself must be rejected.
 	const forged = `fetch("/syncsh/v1/call/booking/mine%s", {headers: {"Syncsh-As": "visitor:ann"}}).then(r => r.json()).then(r => r.code ?? r.values[0].map(t => t.show).join())`
 	bob.await(0, fmt.Sprintf(forged, ""), "Tosca")
 	bob.await(0, fmt.Sprintf(forged, "?acting=true"), "bad_argument")

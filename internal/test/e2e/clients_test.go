@@ -162,7 +162,7 @@ func (c *cluster) tally() (n int) {
 	return n
 }
 
-// awaitTally waits until n more calls have been counted.
+// awaitTally waits until the count of the tally object has grown by more than n.
 func (c *cluster) awaitTally(n int) {
 	before := c.tally()
 	c.await("calls that go on", func() bool { return c.tally() > before+n })

@@ -55,8 +55,9 @@ func (c *cluster) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// newCluster prepares nodes n1, n2, ... that discover each other through --join. The
-// test is marked parallel, because it mostly waits for timers.
+// newCluster prepares n nodes, named n1, n2, ..., without starting them. The nodes will discover
+// each other through --join. newCluster also calls t.Parallel, because these tests mostly wait for
+// timers.
 func newCluster(t *testing.T, n int, extra ...string) *cluster {
 	t.Helper()
 	t.Parallel()

@@ -52,9 +52,9 @@ func (l *load) stop() {
 	l.workers.Wait()
 }
 
-// TestKillLeaderAndPower is the main scenario: three nodes discover each other
-// by gossip, the leader is killed several times under load, and then all nodes
-// are killed at once.
+// TestKillLeaderAndPower starts three nodes and kills the leader several times while clients
+// increment a counter. It then kills all nodes and restarts them. No acknowledged call may be lost
+// or executed twice.
 func TestKillLeaderAndPower(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-entries", "500")
 	c.startAll()
@@ -85,8 +85,9 @@ func TestKillLeaderAndPower(t *testing.T) {
 	l.stop()
 	value := c.counter()
 	t.Logf("acknowledged %d, unknown %d, refused %d, counter %d", l.acked.Load(), l.unknown.Load(), l.refused.Load(), value)
-	// Clients retry within their sessions, so despite the kills every call must have got a response
-	// and executed exactly once.
+	// A client retries a call when the leader dies, and its session prevents the retry from
+	// executing twice. Every call must therefore have a known outcome, and the counter must equal
+	// the number of acknowledged calls, including the one made through each node at the start.
 	if want := l.acked.Load() + int64(len(c.nodes)); value != want || l.unknown.Load() != 0 {
 		t.Fatalf("counter is %d after %d acknowledged and %d unknown calls: want %d, and none unknown", value, l.acked.Load(), l.unknown.Load(), want)
 	}
@@ -157,8 +158,9 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 	}
 	c.await("the log to be compacted", func() bool {
-		// Keep writing to trigger further snapshots. One may not be enough: while the leader still
-		// believes that the killed node is alive, it keeps the log entries that the node needs.
+		// Keep writing to trigger further snapshots. The first snapshot may not compact the log,
+		// because the leader keeps the entries that the killed node needs until it notices that the
+		// node is down.
 		for range 20 {
 			if _, err := cl.Call(ctx, "kv", "set", "more", text); err != nil {
 				t.Fatal(err)
@@ -170,7 +172,8 @@ func TestSnapshotCatchUpAndJoin(t *testing.T) {
 		}
 		compacted := 0
 		for _, n := range s.Nodes {
-			// This node no longer has the next log entry that the stopped node needs.
+			// Count the running nodes that have compacted the next log entry that the stopped node
+			// needs.
 			if n.Alive && n.LogFirst > last+1 {
 				compacted++
 			}
@@ -274,9 +277,10 @@ func TestAsyncAndMemory(t *testing.T) {
 	}
 }
 
-// checkRejoinsAsNewNode kills and restarts a node that has no data directory. The node gets a new id,
-// which automatically replaces its old id as a voter. The commands "syncsh member replace",
-// "remove" and "promote" must still succeed afterwards, although they have nothing left to do.
+// checkRejoinsAsNewNode kills and restarts a node that keeps its data only in memory. The node
+// comes back with a new id, and must automatically take the place of its old id as a voter. The
+// commands "syncsh member replace", "remove" and "promote" must still succeed afterwards, although
+// they have nothing left to do.
 func (c *cluster) checkRejoinsAsNewNode(p *process) {
 	c.t.Helper()
 	old := ""

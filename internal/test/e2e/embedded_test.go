@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// TestEmbeddedFromAnotherModule builds examples/embedded as an application would, and checks
-// which packages it links.
+// TestEmbeddedFromAnotherModule builds examples/embedded in a separate Go module, as an application
+// that embeds syncsh would be built. The program must not link the packages that only the CLI or S3
+// backups need.
 func TestEmbeddedFromAnotherModule(t *testing.T) {
 	t.Parallel()
 	checkout, err := filepath.Abs("../../..")
