@@ -139,7 +139,8 @@ func TestScriptsAndRestart(t *testing.T) {
 	}
 }
 
-// awaitStatus polls a node's status until accept returns true.
+// awaitStatus polls a node's status until the predicate accept returns true, and returns that
+// status. It fails the test if that takes too long.
 func awaitStatus(t *testing.T, c *client.Client, accept func(*client.NodeStatus) bool) *client.NodeStatus {
 	t.Helper()
 	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {

@@ -35,7 +35,8 @@ func (r *rig) callMany(n int, object, method string, arg func(i int) []any) {
 	}
 }
 
-// steps returns the cost of a call, which must succeed.
+// steps makes a call, which must succeed, and returns the number of steps charged for it. A step is
+// the unit of a call's CPU budget, and corresponds to one Lua instruction.
 func (r *rig) steps(object, method string, values ...any) int {
 	r.t.Helper()
 	before := r.m.Charged().Steps
@@ -121,15 +122,17 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 	r.expect("after a day", known("k0")+known("one more")+show(r.query(command.AppendGet(nil, "ledger", args("keys_count")))), "falsefalse0")
 }
 
-// Updating a leaderboard costs about the same with many players as with few. Looking up a player's
-// rank must not scan all players, so it costs far less than one step per player.
+// A leaderboard with 50,000 players must still be cheap to use. Updating a score must stay under a
+// fixed number of steps. Looking up a player's rank must not scan all players, so it must cost far
+// less than one step per player.
 func TestLeaderboardCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
 	}
 	r := newRig(t)
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
-	// Call the rank query from a replicated method, so that its steps can be counted.
+	// Only commands in the log add to the state machine's step count, and queries don't. To measure
+	// the rank query, call it from a replicated method.
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const players = 50_000
 	r.callMany(players, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })

@@ -31,8 +31,9 @@ func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) fu
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
-		// For half of the seeds, lower the script's shift_most threshold, so that even short lists
-		// take the code path meant for long ones.
+		// The list object removes its first item differently once it holds more than shift_most
+		// items. For half of the seeds, lower that threshold so that short lists take this code
+		// path too.
 		if seed%2 == 1 {
 			source = strings.Replace(source, "shift_most = 1000", "shift_most = 1", 1)
 		}
@@ -404,7 +405,8 @@ func TestLedgerModel(t *testing.T) {
 
 func TestRateLimiterModel(t *testing.T) {
 	compareWith(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() modelCall {
-		// Both numbers are exact in binary, so the model need not reproduce rounding errors.
+		// The rate and the burst size are exactly representable as floats, so the model need not
+		// reproduce rounding errors.
 		const rate, burst = 0.5, 4
 		r.call("ratelimiter", "define", "r", rate, burst)
 		tokens, at := map[string]float64{}, map[string]int64{}
@@ -426,8 +428,9 @@ func TestRateLimiterModel(t *testing.T) {
 	})
 }
 
-// The leaderboard agrees with a simple model. The test uses enough players that its sorted blocks
-// split, become empty and merge.
+// The built-in leaderboard object must give the same results as a simple Go model. The object
+// stores its players in sorted blocks of limited size. The test adds and removes enough players
+// that blocks split, become empty and merge.
 func TestLeaderboardModel(t *testing.T) {
 	r, rng := newRig(t), rand.New(rand.NewSource(1))
 	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))

@@ -59,7 +59,8 @@ func firstDifference(got, want string) string {
 	return fmt.Sprintf("%d lines more", len(g)-len(w))
 }
 
-// runLibrary runs a transcript and returns it with the actual output.
+// runLibrary deploys the script s and runs the commands in a transcript. It returns the
+// transcript's text, with the actual output of each command in place of the expected output.
 func runLibrary(t *testing.T, s command.Script, lines []string) string {
 	d := &docRun{t: t, lines: lines}
 	d.section()

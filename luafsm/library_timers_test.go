@@ -9,8 +9,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryRig returns a rig with the named built-in object and a helper object called "run". The
-// helper's methods "write" and "read" execute the given Lua code.
+// libraryRig deploys the named built-in object and a helper object called "run". The last two
+// arguments are the Lua code of the helper's methods "write" and "read". libraryRig calls "write"
+// once, to set up the state. The test can then call "read" to inspect that state.
 func libraryRig(t *testing.T, object, write, read string) *rig {
 	r := newRig(t)
 	s, _ := scripts.Get(object + ".lua")
@@ -28,8 +29,9 @@ func (r *rig) read() string {
 	return show(r.query(command.AppendQuery(nil, "run", "read", args())))
 }
 
-// The built-in objects store a deadline and set a timer for it. If the timer fires before that
-// deadline, the object must set a new timer.
+// When a built-in object stores something that expires, such as a lock, it records the deadline and
+// sets a timer. If the timer fires before the deadline, the object must set a new timer, so that
+// the item still expires.
 func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	cases := map[string]struct{ write, ended string }{
 		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},
@@ -87,9 +89,10 @@ func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	}
 }
 
-// Built-in objects store a deadline and set a timer for it. Resetting the clock must keep the two
-// in step, to the millisecond. If a rounding error made the timer fire early, the object would have
-// no second timer to fall back on.
+// A script may store a deadline in its state and set a timer for the same time. ResetClock shifts
+// both, and they must still agree to the millisecond afterwards. If a rounding error made the timer
+// fire early, a script that sets only one timer would find that the deadline had not passed, and
+// would never check again.
 func TestResetClockKeepsDeadlinesWithTheirTimers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 10 {

@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The table in limits.go matches the settings, and values outside its ranges are rejected.
+// A comment in limits.go lists each setting's default, minimum and maximum. Those numbers must
+// match the code, and a value outside a setting's range must be rejected.
 func TestSettings(t *testing.T) {
 	text, err := os.ReadFile("limits.go")
 	if err != nil {

@@ -29,7 +29,8 @@ func newLiveBox(t *testing.T) (*rig, *Live) {
 	return r, NewLive(NewQuerier())
 }
 
-// catchUp runs all live queries that are due to run on the current state, and returns how many ran.
+// catchUp tells the live queries in l about the latest changes to the state, and runs every query
+// that needs to run. It returns the number of runs.
 func (r *rig) catchUp(l *Live) int {
 	before := l.Runs
 	l.Advance(r.m.LiveStep(true))
@@ -103,11 +104,12 @@ func TestLiveQueryThatOutgrowsTheLimitIsEvicted(t *testing.T) {
 	}
 }
 
-// A live query records what it reads, so that it runs again when that data changes. If it missed a
-// read, it would silently keep an outdated result. This test therefore scans the source for
-// functions that read a table's contents. Each must be listed below, with the method or field that
-// it uses to record the read. If you add such a function, make it record its reads, and add a query
-// that uses it to the script liveWorld.
+// A live query records what it reads, so that it runs again when that data changes. If a read went
+// unrecorded, the query would silently keep an outdated result. This test therefore scans the
+// source for functions that read a table's contents. The map below must list each such function,
+// along with the method or field that the function uses to record its reads. If you add such a
+// function, make it record its reads, and add a query that calls it to the Lua script in the
+// constant liveWorld.
 func TestEveryReadIsRecorded(t *testing.T) {
 	checkUses(t, "state", func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -129,8 +131,9 @@ func TestEveryReadIsRecorded(t *testing.T) {
 		// Iter.Next records nothing, because Table.Iter has already recorded a read of the whole
 		// table.
 		"*Iter.Next": "",
-		// These functions don't affect what a query sees. The encoder's methods are found only
-		// because the encoder has an unrelated method that is also named "at".
+		// These functions need not record reads, because they don't affect what a query sees. The
+		// encoder's methods are false positives: the scan looks for calls of Table.at by name, and
+		// the encoder has an unrelated method that is also named "at".
 		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
 		// These functions write, snapshot or fork the state, which a live query never does.
 		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",
@@ -138,8 +141,10 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	})
 }
 
-// A live query can also depend on facts that are not in tables, such as the clock, the caller or
-// the list of objects. Every function that reads such a fact must record the dependency.
+// A live query can also depend on values that are not stored in tables, such as the clock, the
+// caller or the list of objects. This test calls those values facts. It scans the source to check
+// that every function that reads a fact records the dependency, so that the query runs again when
+// the fact changes.
 func TestEveryFactIsRecorded(t *testing.T) {
 	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
 	checkUses(t, ".", func(n ast.Node) bool {
@@ -153,17 +158,19 @@ func TestEveryFactIsRecorded(t *testing.T) {
 		"*exec.generator": "Depend",
 		"globalMeta":      "Depend",
 		"ownCaller":       "askedCaller",
-		// These functions look up the query's own object, which Live.execute has already recorded.
+		// These functions need not record anything. They only look up the query's own object, and
+		// Live.execute has already recorded that dependency.
 		"*program.target": "", "*exec.owner": "", "*exec.innermostMethod": "",
-		// These functions either only assign the fields in question, or never run in a query
-		// method.
+		// These functions need not record anything either. Some only assign to the fields listed in
+		// facts, and the rest never run in a query.
 		"*Querier.begin": "", "*Machine.begins": "", "*Machine.migrateStep": "", "*exec.checkGlobals": "", "emit": "", "after": "",
 	})
 }
 
-// checkUses parses the Go files in dir, and finds the declarations that contain a syntax node for
-// which isUse returns true. Their names must be exactly the keys of the map "listed". If a name
-// maps to a non-empty string, its declaration must also use the field or method of that name.
+// checkUses parses the Go files in dir, and finds every declaration that contains a syntax node
+// matched by the predicate isUse. The names of those declarations must be exactly the keys of the
+// map "listed". Each value in that map names a field or method that the declaration must refer to,
+// or is empty if there is no such requirement.
 func checkUses(t *testing.T, dir string, isUse func(ast.Node) bool, listed map[string]string) {
 	t.Helper()
 	unseen := maps.Clone(listed)

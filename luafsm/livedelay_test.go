@@ -10,9 +10,10 @@ type delayedClient struct {
 
 func (c *delayedClient) Delayed([]byte) { c.delays++ }
 
-// A live query can't run while its object is being migrated. Each subscriber must be told of that
-// delay when it subscribes, even if it is not the query's first subscriber. The notice can't wait
-// for the next log entry, because a halted migration writes none.
+// A live query can't run while its object is being migrated. Each subscriber must be notified of
+// that delay as soon as it subscribes, even if the query already has other subscribers. The
+// notification can't wait for the next log entry, because none may arrive if the migration has
+// halted.
 func TestEverySubscriberLearnsThatItsQueryIsDelayed(t *testing.T) {
 	r, l := newLiveBox(t)
 	r.deploy("box.lua", `local Box = object("box", {version = 2, stepwise = true})

@@ -99,7 +99,7 @@ type liveClient struct {
 	query   []byte
 	results [][]byte
 	evicted bool
-	truth   map[raft.Index][]byte // the query's encoded result at each step
+	truth   map[raft.Index][]byte // the expected encoded result at each log index
 }
 
 func (c *liveClient) Result(result []byte) { c.results = append(c.results, result) }
@@ -112,10 +112,11 @@ func subscribe(l *Live, caller, object, method string, args []byte) *liveClient 
 	return c
 }
 
-// TestLiveQueriesAgainstReruns compares live queries with ordinary queries, which it reruns after
-// every step of a random history. A subscription's result must match the ordinary query's result at
-// the log index that the subscription reports. That index must be the latest, unless the live query
-// is waiting to run or its object is being migrated.
+// TestLiveQueriesAgainstReruns applies a random sequence of writes. After each step, it runs every
+// live query again as an ordinary query, to get the expected result. A subscription reports a
+// result and a log index, and that result must match the expected result for that index. The index
+// must also be the latest one, unless the live query is still waiting to run or its object is being
+// migrated.
 func TestLiveQueriesAgainstReruns(t *testing.T) {
 	checks, runs, migrating := 0, 0, 0
 	for seed := range effort.Pick(1, *liveSeeds, *liveSeeds) {
@@ -206,16 +207,17 @@ func (h *liveHistory) step(step int) {
 		h.clock += 700
 		h.m.SetQueryClock(h.clock)
 	}
-	// Vary the conditions. On some steps, the live queries are told what changed but are not given
-	// a version of the state to run on. On some steps, only a few of the waiting queries get to
-	// run.
+	// Make the live queries fall behind in two ways. If withVersion is false, they are notified of
+	// the changes but get no version of the state to run on. If runsAll is false, only a few of the
+	// waiting queries get to run in this step.
 	withVersion, runsAll := step%7 != 3, step%5 != 0
 	h.live.Advance(h.m.LiveStep(withVersion))
 	v := h.m.Publish()
 	defer v.Release()
 	for n := len(h.clients); n < 4*len(h.queries); n++ {
 		object, method, args := h.someObject(), h.queries[(n/4+step)%len(h.queries)], h.someArgs()
-		// Sometimes add a second subscriber to the same query, which may share its runs.
+		// Sometimes subscribe to the same query twice, because one run of a query can serve several
+		// subscribers.
 		for range 1 + h.rnd.IntN(2) {
 			h.clients = append(h.clients, subscribe(h.live, oneOf(h.rnd, "", "x", "y"), object, method, args))
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// rig drives a state machine as a node's applier does.
+// rig is a test harness that applies commands to a state machine, as a node would.
 type rig struct {
 	t     testing.TB
 	m     *Machine
@@ -32,7 +32,7 @@ func newRigV1(t testing.TB) *rig {
 	return &rig{t: t, m: New(Options{}), clock: 1_000_000, seed: 7}
 }
 
-// batch encodes the data of an entry with these commands.
+// batch encodes the given commands as the data of one log entry.
 func batch(clock int64, seed uint64, cmds ...[]byte) []byte {
 	b := command.AppendBatchHead(nil, command.BatchHead{Clock: clock, Seed: seed, Count: len(cmds)})
 	for _, c := range cmds {
@@ -159,8 +159,8 @@ func showValue(d *codec.Decoder) string {
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Lint holds lint.Check. This package can't import lint, because lint imports it, so lint_test.go
-// sets the variable.
+// Lint is the function lint.Check. This package can't import lint, because that would be an import
+// cycle. Instead, the external test file lint_test.go sets this variable.
 var Lint func(scripts []command.Script, known func(string) bool) []Finding
 
 func (r *rig) deploy(name, source string) command.Result {
@@ -341,7 +341,8 @@ end`)
 	}
 }
 
-// Timestamps in the log never decrease. If one did, the clock would stand still instead of going back.
+// If a log entry has an earlier timestamp than the previous entry, the clock that scripts see must
+// stand still instead of going back.
 func TestClockNeverGoesBack(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t" function T.replicated:at() return now() end`)

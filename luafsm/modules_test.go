@@ -68,9 +68,9 @@ func TestCaughtModuleError(t *testing.T) {
 	}
 }
 
-// Machine version 1 has no require function, so a script written for it may check whether require
-// exists before calling it. Such a script must still load under later versions, and behave the
-// same.
+// Machine version 1 does not support require. A script written for that version may try to load an
+// optional module, and carry on without the module if that fails. Such a script must still load and
+// behave the same under later machine versions.
 func TestRequireBeforeVersion2(t *testing.T) {
 	const guarded = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
 local A = object "a" function A.replicated:has() return lpeg, ok end`
@@ -99,7 +99,8 @@ func TestUUIDsAreReplicated(t *testing.T) {
 	}
 }
 
-// The built-in modules are charged by the size of their input.
+// A call to a function of a built-in Lua module must be charged steps in proportion to the size of
+// its input.
 func TestModulesAreMetered(t *testing.T) {
 	r := newRig(t)
 	for _, call := range []string{

@@ -22,8 +22,9 @@ function L.replicated:eachTail(f) return run(f) end
 function L.replicated:nothing() return run(function() end) end
 `
 
-// The functions after and emit act on behalf of the object whose code calls them, however that code
-// was reached.
+// The Lua function after() sets a timer, and emit() emits an event. The timer or event must belong
+// to the object whose code made that call, even if the code was reached through a tail call, a
+// callback or pcall.
 func TestOwnerOfTimersAndEvents(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{`lib:direct()`, "lib"},

@@ -8,9 +8,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Listing an object's timers page by page returns each timer once, in the order in which they are
-// due. One query examines only a limited number of timers. To reach that limit, the test gives
-// another object thousands of timers, which are due between those of the listed object.
+// Listing an object's timers page by page must return each timer once, ordered by due time. A
+// request for one page scans at most pendingVisitsMax timers, including those of other objects. To
+// hit that limit, the test gives a second object thousands of timers, which are due after some of
+// the listed object's timers and before the rest.
 func TestPendingTimersInPages(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

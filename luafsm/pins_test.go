@@ -68,8 +68,9 @@ end`)); got != "t: new, version 1 (t.lua)" {
 	}
 }
 
-// An idle Querier keeps no reference to the state machine that it last queried, because a snapshot
-// may have replaced it.
+// An idle Querier must not keep a reference to the state machine that it last queried. A node
+// replaces its state machine when it installs a snapshot, and such a reference would keep the old
+// state in memory.
 func TestQuerierHoldsNoState(t *testing.T) {
 	for name, query := range map[string][]byte{
 		"query": command.AppendQuery(nil, "t", "ask", args()), "error": command.AppendQuery(nil, "t", "fail", args()),

@@ -29,7 +29,9 @@ func largeTableRig(t *testing.T) *rig {
 	return r
 }
 
-// Prefetching reads ahead in commands that are not yet validated, and must not change any result.
+// When a batch of commands is applied, the state machine looks ahead at later commands to prefetch
+// the data that they will use. Those commands are not yet validated, so the test includes truncated
+// ones. Each command must give the same result in the batch as it does when applied alone.
 func TestPrefetchChangesNoResult(t *testing.T) {
 	var cmds [][]byte
 	for i, key := range slices.Repeat([]any{"row:1", "row:2", "", "r", "row:", "row:999999999999", "\xff", true, 7, nil}, 8) {
@@ -45,8 +47,9 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 }
 
 // A Querier can look ahead at upcoming queries, to prefetch the data that they will read. It must
-// do that only after a lookup in a large table, and only once for each group of state.PrefetchMax
-// queries. The upcoming queries are not yet validated, so the test truncates most of them.
+// do so only after a query has looked up a key in a large table, and then only once per
+// state.PrefetchMax queries. The look-ahead must also tolerate malformed queries, so the test
+// truncates most of the upcoming ones.
 func TestQueriesArePrefetchedInGroups(t *testing.T) {
 	v := largeTableRig(t).m.Publish()
 	defer v.Release()

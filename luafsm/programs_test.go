@@ -50,11 +50,13 @@ type generatedProgram struct {
 	restore int // the state machine is snapshotted and restored before this entry
 }
 
-// upgradeEntry is the position of the log entry that upgrades the state machine to the machine
-// version under test. The entries before it create the initial state.
+// upgradeEntry is the position, in generatedProgram.entries, of the entry that upgrades the state
+// machine to the machine version under test. The entries before that position create the initial
+// state.
 const upgradeEntry = 2
 
-// generate returns a program for one of the machine versions. Half of the programs are for the current one.
+// generate returns a random program. The seed also selects the machine version that the program
+// runs under: half of the seeds select the current version, and the rest select an older one.
 func generate(seed uint64) generatedProgram {
 	return generateAt(seed, min(1+int(seed%(2*MachineVersion-2)), MachineVersion))
 }
@@ -127,8 +129,9 @@ func (r *runner) restore() error {
 	return nil
 }
 
-// doNodeLocalWork does work that only some nodes would do: it dry-runs the entry's commands, as a
-// leader does, and runs an extra query. Neither may change the state machine.
+// doNodeLocalWork does work that happens on only some nodes of a cluster. It dry-runs the entry's
+// commands, as a leader does, and runs an extra query. This work must not change the state machine,
+// or replicas would diverge.
 func (r *runner) doNodeLocalWork(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
 	before := describeMachine(r.m)
@@ -203,7 +206,8 @@ func (a entryEffects) String() string {
 	return fmt.Sprintf("digest %v, %d steps, %d bytes, results %q, query %q, printed %q, events %s", a.digest, a.steps, a.bytes, a.results, a.query, a.printed, a.events)
 }
 
-// summarizeEffects summarizes the reports of a program.
+// summarizeEffects returns a one-line summary of the effects of all of a program's entries. The
+// line includes a hash of the effects, so that two runs can be compared by their summaries.
 func summarizeEffects(seed int, reports []entryEffects) string {
 	h := xxh3.New()
 	for _, r := range reports {
@@ -222,9 +226,10 @@ func runUninterrupted(p generatedProgram) []entryEffects {
 	return out
 }
 
-// straightLines caches TestGeneratedPrograms' summary lines by seed, so that the next test need not
-// recompute them.
-var straightLines map[int]string
+// summariesBySeed maps each seed to the summary of its program's uninterrupted run.
+// TestGeneratedPrograms fills it in, so that TestGeneratedProgramsInAnotherProcess need not run the
+// programs again.
+var summariesBySeed map[int]string
 
 // Each generated program runs twice: once uninterrupted, and once with a snapshot and restore at a
 // random index. Results, errors, charges, digests, events and queries must match after each entry.
@@ -257,9 +262,9 @@ func TestGeneratedPrograms(t *testing.T) {
 		lines.WriteString(summarizeEffects(seed, a))
 	}
 	t.Logf("%v", seen)
-	straightLines = map[int]string{}
+	summariesBySeed = map[int]string{}
 	for i, l := range strings.SplitAfter(lines.String(), "\n")[:n] {
-		straightLines[first+i] = l
+		summariesBySeed[first+i] = l
 	}
 	if n >= 500 {
 		for _, what := range sometimes {
@@ -277,8 +282,9 @@ func TestGeneratedPrograms(t *testing.T) {
 
 var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
-// tallyOutcomes tallies the notable outcomes of one program in the map "seen", so that the test can
-// check that rare outcomes occurred.
+// tallyOutcomes counts the outcomes that occurred in one program, such as each error code or a
+// fired timer, and adds the counts to the map "seen". The test uses the totals to check that the
+// generated programs cover the rare outcomes too.
 func tallyOutcomes(t *testing.T, seen map[string]int, p generatedProgram, reports []entryEffects) {
 	for i, r := range reports {
 		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {
@@ -311,7 +317,8 @@ func tallyOutcomes(t *testing.T, seen map[string]int, p generatedProgram, report
 	}
 }
 
-// A second process produces the same results.
+// The generated programs must give the same results in a second process as in this one. This
+// catches any dependence on values that differ between processes, such as hash seeds or addresses.
 func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 	if os.Getenv(envOut) != "" {
 		t.Skip("this is a second process")
@@ -332,7 +339,7 @@ func TestGeneratedProgramsInAnotherProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range strings.SplitAfter(strings.TrimSpace(string(other))+"\n", "\n")[:n] {
-		got := straightLines[first+i]
+		got := summariesBySeed[first+i]
 		if got == "" {
 			got = summarizeEffects(first+i, runUninterrupted(generate(uint64(first+i))))
 		}
@@ -375,7 +382,8 @@ func resultAt(t *testing.T, b []byte) (command.Result, int) {
 	return res, d.Offset()
 }
 
-// kindOf returns the kind of command k in a batch, or 0 if it can't be decoded.
+// kindOf returns the kind of the command at position k in an encoded batch, or 0 if that command
+// can't be decoded.
 func kindOf(data []byte, k int) command.Kind {
 	d := codec.NewDecoder(data)
 	if _, err := command.DecodeBatchHead(&d); err != nil {

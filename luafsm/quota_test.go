@@ -70,9 +70,10 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 func TestTimerOfFullStateSetsItselfAgain(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
-	// A timer must be able to set itself again in a full state, even if the new timer is slightly
-	// larger. This timer increments its argument each time it fires. Starting at 126 makes it grow,
-	// because encoding 128 takes one more byte than 127.
+	// A recurring timer must be able to schedule its next run when the state is over its quota,
+	// even if the new timer takes slightly more space than the old one. This timer increments its
+	// argument each time it fires. The argument starts at 126 so that the timer soon grows: 128
+	// takes one more byte to encode than 127.
 	r.call("hoard", "later", 126)
 	r.set("state_bytes", 1)
 	for range 4 {
@@ -137,7 +138,8 @@ func TestMeasureAgreesWithTheMachine(t *testing.T) {
 	if err := v.Dump(&dump); err != nil {
 		t.Fatal(err)
 	}
-	// This is the size of an object with its "rows" table and one entry, without the entry's data.
+	// Each object has two tables (itself and "rows") of 128 bytes each, two entries of 64 bytes
+	// each, and the 4-byte key "rows". The string that it stores comes on top of that.
 	const small = 128 + 64 + 4 + 128 + 64
 	want := []ObjectSize{{"b", small + 100_000}, {"d", small + 100_000}, {"a", small}}
 	size, objects, err := Measure(bytes.NewReader(dump.Bytes()), 3)

@@ -18,8 +18,9 @@ function F.replicated:later(n) after(0, "fail", ("x"):rep(n)) end
 function F.replicated:fail() error("no") end
 function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) end return #t end`
 
-// smallRig returns a rig with the smallest possible memory limits. Those limits are fractions of
-// the state quota, so it sets that quota very low.
+// smallRig returns a rig with the smallest possible memory limits for sessions, events and the
+// like. Those limits are computed as fractions of the state quota, so smallRig sets the quota very
+// low.
 func smallRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDeploy("flood.lua", flood)
@@ -27,8 +28,9 @@ func smallRig(t *testing.T) *rig {
 	return r
 }
 
-// checkPoolAtLimit checks that the named memory pool has been under pressure. The pool must be
-// within its limit, be at least half full, and have evicted something.
+// checkPoolAtLimit checks that the named memory pool, such as "sessions" or "events", has filled up
+// and stayed within its limit. As evidence that it filled up, the pool must be at least half full
+// and must have evicted something.
 func (r *rig) checkPoolAtLimit(name string) {
 	r.t.Helper()
 	all := r.m.Memory().Holders
@@ -47,8 +49,8 @@ func TestSmallResultsAreBounded(t *testing.T) {
 		if last = r.openSession(); c == 0 {
 			first = last
 		}
-		// Use the highest sequence number that the session accepts, so that its buffer of cached
-		// results grows to its full size.
+		// Use the highest sequence number that a new session accepts. This makes the session's
+		// buffer of cached results grow to its full size.
 		r.apply(sessionCall(last, window, 0, "flood", "count"))
 	}
 	r.checkPoolAtLimit("sessions")
@@ -127,8 +129,9 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 		r.mustDeploy("flood.lua", flood)
 		r.set(command.DerivedQuota, shareBaseMin)
 		r.m = restored(t, r.m)
-		// A 9 MiB string exceeds the default limits of a new cluster, but an upgraded cluster keeps
-		// its earlier limits.
+		// Return a 9 MiB string. This must fail on a new cluster, whose default limits are lower.
+		// It must succeed on an upgraded cluster, which keeps the limits that it had before the
+		// upgrade.
 		if res := r.call("flood", "text", 9<<20); res.Code != c.want {
 			t.Errorf("%s: %.100s, want %v", c.name, show(res), c.want)
 		}

@@ -46,7 +46,9 @@ func reachableFunctions() (paths []string) {
 	return paths
 }
 
-// readOnlyScript returns a script with state of every shape, and a query for each way to change it.
+// readOnlyScript returns a script whose state holds lists, maps and nested tables. Its query
+// "attempt" collects those tables in the Lua variable "targets", and then runs the given Lua code,
+// which can try to modify them.
 func readOnlyScript(body string) string {
 	return `local T = object "t"
 function T:init() self.list = {3, 1, 2, {5, 4}} self.nums = {3, 1, 2} self.map = {x = {9, 8, 7}, y = {z = {3, 2, 1}}} self[1] = 2 self[2] = 1 end
@@ -57,8 +59,8 @@ function T.query:attempt(i)
 end`
 }
 
-// A query can't change the state with any function, even while a call is being applied and the
-// state is writable.
+// No assignment or library function may let a query change the state. This must hold even if the
+// query runs while a call is being applied, when the state is writable.
 func TestQueriesChangeNothing(t *testing.T) {
 	const refused = "query methods can't change state"
 	var tries strings.Builder

@@ -23,9 +23,10 @@ function B.replicated:ring() emit("ring") return after(60, "ring") end`)
 		r.expect("timer id", show(r.call("b", "ring")), "1003")
 
 		v := r.m.Publish()
-		// A subscriber must not be able to resume from an event number of the old cluster. The
-		// backup has only two events, but the old cluster may have issued higher numbers after it
-		// was taken.
+		// After Rebase, the state belongs to a new cluster, so a subscriber must not be able to
+		// resume from an event number that the old cluster issued. This state has only two events,
+		// but higher numbers must be rejected too, because the old cluster may have kept running
+		// after this state was backed up.
 		for seq := range uint64(10) {
 			if _, complete := v.EventsAfter(seq, 10); complete {
 				t.Errorf("the old cursor %d is accepted", seq)

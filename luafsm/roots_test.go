@@ -98,8 +98,8 @@ function T.query:get() return self.n end`, version)
 		}
 	}
 	for _, cmd := range [][]byte{create("w"), drop("u"), command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: source(2)}})} {
-		// Change the list of objects first, so that the machine no longer shares it with a
-		// published version.
+		// The list of objects is copied on write while a published version shares it. Create and
+		// drop an object first, so that the dry run starts with a list that is not shared.
 		r.apply(create("z"), drop("z"))
 		r.m.DryRun(cmd, r.clock, nil)
 		now("after a dry run", "t u")

@@ -15,7 +15,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The values that a method can reach by name must match a golden list.
+// This test lists every global, library field and string method that a Lua method can access, and
+// compares the list with a golden file. Nothing can then be added to the sandbox unnoticed.
 func TestReachable(t *testing.T) {
 	l := defaultLimits()
 	p := newProgram(state.NewStore(), &l, nil)
@@ -161,10 +162,10 @@ text string nil `)
 	}
 }
 
-// walkScript has methods that list everything they can reach from the values available to them.
-// Those values are their own object, another object, the namespaces, arguments, iterators and
-// errors. The methods index each value with a list of likely field names, and inspect its
-// metatable.
+// walkScript is a Lua script whose methods try to escape from the sandbox. Each method starts from
+// the values available to it: its own object, another object, the namespaces, arguments, iterators
+// and errors. It indexes each value with a list of likely field names, inspects the value's
+// metatable, and returns a list of everything that it found.
 const walkScript = `local T = object "t"
 object("u", "t")
 local kept = {1, {2}}
@@ -201,7 +202,9 @@ const walkBody = `
   end
   return out`
 
-// Everything that a method can reach from the values it is given must match golden lists.
+// This test runs walkScript to list everything that a Lua method can reach from the values it is
+// given. It does so for a replicated method and for a query, and compares each list with a golden
+// file.
 func TestReachableFromValues(t *testing.T) {
 	names := []string{"replicated", "query", "async", "init", "migrate", "hold", "read", "write", "list", "text", "env", "data", "prog", "object", "name", "store", "version", "def",
 		"Value", "Metatable", "Env", "_G", "_ENV", "_LOADED", "__index", "__newindex", "__metatable", "__call", "__gc", "__mode", "__tostring", "__len", "__eq", "__name"}

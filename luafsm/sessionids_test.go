@@ -18,8 +18,9 @@ func TestChosenSession(t *testing.T) {
 		}
 	}
 
-	// End the session by evicting it. A delayed retry of the command that opened it must not bring
-	// it back.
+	// End the session by lowering the session limit to 1 and opening a second session. A delayed
+	// retry of the original open command must not revive the evicted session, or the call would run
+	// again.
 	r.apply(command.AppendSetting(nil, 0, 0, "sessions", 1))
 	r.openSession()
 	for i, res := range r.apply(open, call) {

@@ -54,9 +54,9 @@ func (r *rig) openSession() uint64 {
 	return command.OpenedSession(res)
 }
 
-// sessionCall encodes a call that belongs to the session with the given ID and has the sequence
-// number serial. The call also acknowledges the results of earlier calls, up to the sequence number
-// acked.
+// sessionCall encodes a call that is made within a session. The parameter "id" identifies the
+// session, and "serial" is the call's sequence number. The parameter "acked" is the highest
+// sequence number whose result the client acknowledges having received.
 func sessionCall(id, serial, acked uint64, object, method string, values ...any) []byte {
 	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
 }
@@ -177,8 +177,8 @@ func TestSessionFloorAndWindow(t *testing.T) {
 	r.expect("counter", r.counterValue(), "7")
 }
 
-// A session allows a limited number of calls in flight, called its window. Each call in a full
-// window is executed exactly once, in whatever order the calls and their retries arrive.
+// A client may have up to command.SessionWindow unacknowledged calls in a session. Each of those
+// calls must be executed exactly once, in whatever order the calls and their retries arrive.
 func TestSessionWindowInAnyOrder(t *testing.T) {
 	r, id := sessionRig(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -224,8 +224,8 @@ func TestSessionExpires(t *testing.T) {
 	}
 }
 
-// One log entry removes only a limited number of expired sessions. Calls in the expired sessions
-// that remain are rejected all the same.
+// Applying one log entry removes at most sessionsDropMax expired sessions. A call in a session that
+// has expired but has not been removed yet must still be rejected.
 func TestSessionExpiryIsBounded(t *testing.T) {
 	r, _ := sessionRig(t)
 	var ids []uint64
@@ -337,8 +337,9 @@ func TestSessionDryRun(t *testing.T) {
 	r.expect("nothing happened", r.counterValue(), "0")
 }
 
-// A command in a session can't open another session. At the session limit, that could evict the
-// session in which the command's result is then stored.
+// A command that is sent within a session must not be allowed to open a new session. If the session
+// limit had been reached, the new session could evict the very session that has to store the
+// command's result.
 func TestSessionOpensNoSession(t *testing.T) {
 	r, id := sessionRig(t)
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 1))
@@ -388,7 +389,8 @@ func TestSessionSurvivesTheUpgrade(t *testing.T) {
 	r.expect("retry", show(r.apply(call)[0]), "5")
 }
 
-// Two clusters with the same history don't accept each other's sessions.
+// A session ID from one cluster must be rejected by another cluster, even if both have applied the
+// same commands.
 func TestSessionBelongsToOneCluster(t *testing.T) {
 	var rigs [2]*rig
 	var ids [2]uint64

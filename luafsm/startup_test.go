@@ -7,12 +7,13 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// The scripts that a node deploys at startup never replace those of a newer deploy.
+// The scripts that a node deploys at startup must never replace scripts that were deployed more
+// recently.
 //
 // Each case is a list of steps, in which capital letters stand for variants of one script. The step
 // "n1 A B" means that node n1 starts with variant A, after which the cluster must be running
-// variant B. A step that begins with "deploy" is an operator's deploy instead of a node's start.
-// The step "upgrade" raises the machine version to 2, and "current" raises it to the latest.
+// variant B. In the step "deploy A B", an operator deploys variant A instead. The step "upgrade"
+// raises the machine version to 2, and "current" raises it to the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",

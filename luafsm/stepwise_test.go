@@ -10,7 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// inventory returns a script that migrates 10 rows per step and fails at row failAt.
+// inventory returns a script for an object with 45 rows, whose migration processes 10 rows per
+// step. The migration fails when it reaches the row whose number is failAt; 0 means that it never
+// fails.
 func inventory(version, failAt int) string {
 	return fmt.Sprintf(`local S = object("inv", {version = %d, stepwise = true})
 function S:init() self.rows, self.rung = {}, 0 for i = 1, 45 do self.rows[i] = {n = 1} end end
@@ -79,8 +81,8 @@ func TestStepwiseMigration(t *testing.T) {
 	if got := r.tryDeploy("inv.lua", inventory(3, 0)); !strings.Contains(got, "inv is being migrated to version 2") {
 		t.Errorf("a further version: %s", got)
 	}
-	// Nine migration steps are left, and each takes about one log entry. The count is not exact,
-	// because one entry can finish migrating an object and start on the next.
+	// Nine migration steps are left, and each takes about one log entry. Allow for one entry more
+	// or fewer, because a single entry can finish migrating one object and start on the next.
 	if entries := r.settle(); entries < 8 || entries > 10 {
 		t.Errorf("%d entries", entries)
 	}

@@ -9,8 +9,9 @@ import (
 )
 
 // A streak is a run of consecutive commands in the same session. As an optimization, the state
-// machine defers updating the session until the streak ends. Setting an observer disables that
-// optimization. The test runs with and without one, and expects the same results and digests.
+// machine defers updating the session until the streak ends. The test applies the same commands to
+// two state machines, and disables the optimization on the second by calling Observe. Both must
+// produce the same results and digests.
 func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 	for seed := range uint64(20) {
 		fresh := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]

@@ -14,8 +14,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// setUser returns a command that creates or updates a user with the given permissions. The user's
-// cryptographic keys are derived from the byte key.
+// setUser returns a command that creates or updates a user with the given permissions. The
+// parameter "key" stands for the user's secret: different values give the user different
+// cryptographic keys.
 func setUser(name string, key byte, rights ...string) []byte {
 	public, node := bytes.Repeat([]byte{key}, userKeyBytes), bytes.Repeat([]byte{key + 1}, userKeyBytes)
 	return command.AppendSetUser(nil, 0, 0, name, public, node, rights)
@@ -23,7 +24,8 @@ func setUser(name string, key byte, rights ...string) []byte {
 
 func removeUser(name string) []byte { return command.AppendSetUser(nil, 0, 0, name, nil, nil, nil) }
 
-// wrapAsUser wraps cmd as a command sent by user, under the user's current login.
+// wrapAsUser marks cmd as having been sent by the given user, authenticated with that user's
+// current secret.
 func (r *rig) wrapAsUser(user string, cmd []byte) []byte {
 	u := (*r.m.Users())[user]
 	u.Name = user // sets the name even if the user does not exist
@@ -86,7 +88,8 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: restored %v, want %v", c.name, *again, *r.m.Users())
 		}
 	}
-	// A state machine that gets the same users through different commands must have the same state.
+	// The stored users must not depend on the commands that led to them. Create the one remaining
+	// user directly on a new state machine, and compare the two.
 	other := newRig(t)
 	other.apply(setUser("anna", 5, "deploy"))
 	a, b := r.m.store.Section(sectionUsers), other.m.store.Section(sectionUsers)
@@ -125,7 +128,8 @@ func TestUsersAreBoundedInBytes(t *testing.T) {
 	r := rigAt(t, 2)
 	r.set(command.DerivedQuota, shareBaseMin)
 	add := func(name string, rights ...string) string { return show(r.apply(setUser(name, 1, rights...))[0]) }
-	// Add more users than the current limit allows. Machine version 2 has no such limit.
+	// Machine version 2 does not limit the memory that users take. Add enough users to exceed the
+	// limit that will apply after the upgrade.
 	for i := range 50 {
 		if got := add(fmt.Sprint("u", i), rights...); got != "" {
 			t.Fatal(got)
@@ -168,8 +172,8 @@ func TestRestoreRejectsMalformedUsers(t *testing.T) {
 	}
 }
 
-// Permissions are checked again when a command is applied, because the user may have lost them
-// since the node's own check.
+// A node checks a user's permissions when it receives a command, but they may be revoked before the
+// command is applied. The state machine must therefore check them again.
 func TestPermissionsAreCheckedOnApply(t *testing.T) {
 	r, _ := sessionRig(t)
 	r.apply(setUser("anna", 1, "read", "call:t"), setUser("dan", 3, "deploy"), setUser("root", 5, "admin"), setUser("rita", 7, "read"))
@@ -244,7 +248,7 @@ func TestSessionsHaveOwners(t *testing.T) {
 	try("", members, fmt.Sprintf("%016x nil", members))
 	try("anna", members, another)
 	r.apply(setUser("anna", 5, "call"))
-	try("anna", annas, another) // a login with the new secret can't use the old login's session
+	try("anna", annas, another) // anna's secret has changed since she opened the session
 	r.apply(setUser("anna", 1, "call"))
 	try("anna", annas, fmt.Sprintf("%016x anna", annas))
 
@@ -258,8 +262,9 @@ func TestSessionsHaveOwners(t *testing.T) {
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Error(got)
 	}
-	// A lagging node may still accept the user's old secret. A command that was authenticated with
-	// the old secret must not get the permissions that were granted with the new one.
+	// A lagging node may still accept a user's old secret. Give anna a new secret and the admin
+	// permission. A command that was authenticated with her old secret must now be denied, instead
+	// of running with her new permissions.
 	r.apply(setUser("anna", 7, "admin"))
 	if got := show(r.apply(call)[0]); got != "denied: user anna has another secret by now" {
 		t.Error(got)

@@ -39,8 +39,9 @@ func TestJSONKeepsValues(t *testing.T) {
 }
 
 // In Lua, an empty list looks the same as an empty map, and a list looks the same as a map with the
-// keys 1..n. Such a value must still be returned in the form in which it was sent, even after a
-// copy or a snapshot. Machine version 1 does not remember the form, and infers it from the keys.
+// keys 1..n. A value that was sent as a list must still be returned as a list, and a map as a map,
+// even after it is copied or restored from a snapshot. Machine version 1 does not record the
+// difference, and guesses from the keys instead.
 func TestTablesKeepTheirForm(t *testing.T) {
 	emptyList, emptyMap := codec.AppendArrayLen(nil, 0), codec.AppendMapLen(nil, 0)
 	list := codec.AppendBool(codec.AppendArrayLen(nil, 1), true)

@@ -13,8 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A query that uses a table of the state as a metatable finds the metamethods of its own
-// version, not those that later calls have written.
+// A query runs on a published version of the state. If it uses a table from the state as a
+// metatable, it must see the metamethods as they were in that version, and not as later calls have
+// changed them.
 func TestQueryReadsMetatableFromItsVersion(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -37,10 +38,10 @@ end`)
 	}
 }
 
-// Functions that read a table take a published version of the state to read from. Passing nil reads
-// the data that the state machine is currently modifying, which a query must never do. This test
-// scans the source to check that code that can run in a query never passes nil, even for a table
-// that it expects to be private.
+// The functions that read a table have a parameter for the published version to read from. If that
+// parameter is nil, they read the data that the state machine is currently modifying, which a query
+// must never do. This test scans the source and fails if any code that can run in a query passes
+// nil. The rule applies even to tables that the query itself is expected to have created.
 func TestReadersNeverPassTheWritersView(t *testing.T) {
 	// takesView maps each function's name to the positions of its version parameters.
 	takesView := map[string][]int{}

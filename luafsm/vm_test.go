@@ -53,8 +53,9 @@ program:
 	}
 }
 
-// vmCases are method bodies for what generated programs rarely reach: error positions and levels,
-// tracebacks, callbacks, and the boundaries of the fast paths.
+// vmCases are Lua method bodies that cover behaviour that the generated programs rarely exercise:
+// error positions and levels, tracebacks, callbacks, and the edge cases of the interpreter's fast
+// paths.
 var vmCases = strings.Split(strings.TrimSpace(`
 local function f() error("x", 2) end | local function g() f() end | g()
 local function f() error("x", 2) end | local function g() return f() end | g()
@@ -192,7 +193,8 @@ end`
 	}
 }
 
-// Nothing that a call has touched stays reachable through the interpreter.
+// After a call returns, the Lua interpreter must hold no reference to the values that the call
+// used. A table that the call deleted from the state must therefore be garbage collected.
 func TestVMKeepsNoGarbage(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

@@ -128,10 +128,10 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
-// Objects "a" and "b" are migrated together, and only "a" finishes. The first timer of "a" comes
-// due during the migration, so it is postponed. It must still fire before the second timer, without
-// waiting for "b". The test also starts under machine version 2, because a timer that was postponed
-// before an upgrade must keep its place too.
+// Objects "a" and "b" are migrated together, but the migration of "b" never finishes. Object "a"
+// has two timers. The first comes due while "a" is still migrating, so it is postponed. It must
+// then fire before the second timer, without waiting for "b". In one variant of the test, the timer
+// is postponed under machine version 2, and the order must survive the upgrade.
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)
@@ -167,8 +167,9 @@ func TestTimerWaitsForRoom(t *testing.T) {
 	r.call("g", "arm", "job")
 	r.fillQuota()
 	r.fireAll()
-	// The timer failed because the state quota is full. First free no space, and then too little.
-	// In both cases the timer must keep waiting, instead of being retried on every tick.
+	// The timer's method failed because the state is at its quota. Rewrite the filler string, first
+	// at the same size and then 100 bytes shorter. Neither frees enough space, so the timer must
+	// keep waiting instead of being retried on every tick.
 	for _, filler := range []int{5000, 4900} {
 		r.m = restored(t, r.m)
 		r.call("g", "fill", filler)
@@ -238,7 +239,7 @@ func TestResetClockMovesFailedTimers(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	for _, reset := range []func(m *Machine, toMs int64){
 		func(m *Machine, toMs int64) { m.ResetClock(toMs, nil) },
-		func(m *Machine, toMs int64) { m.clock = toMs }, // resets only the clock, as earlier releases did
+		func(m *Machine, toMs int64) { m.clock = toMs }, // earlier releases reset the clock without moving the timers
 	} {
 		r := newRig(t)
 		r.clock += year
@@ -315,8 +316,9 @@ function K.replicated:clear() self.data = nil end`)
 	runtime.KeepAlive(r)
 }
 
-// A deploy that exceeds its budget gets the same error on a restored state machine. The error is
-// stored in the session, so replicas would diverge if it differed.
+// A deploy that exceeds its budget must fail with the same error message on a state machine that
+// was restored from a snapshot as on the original. Sessions store error messages in the replicated
+// state, so replicas would diverge if the messages differed.
 func TestDeployBudgetErrorSurvivesRestore(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("b.lua", `object "b"`)

@@ -31,8 +31,8 @@ type twins struct {
 	calls      int            // commands applied so far
 	edges      map[string]int // how often each limit was reached
 
-	// held is the warm machine's version from before the last entry. heldQuery is a query, and
-	// heldWas is the result that it must still give on that version.
+	// held is the version of the state that the warm machine published before the last entry was
+	// applied. Running heldQuery on that version must still give the earlier result, heldWas.
 	held               *Version
 	heldQuery, heldWas []byte
 }
@@ -75,8 +75,9 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	w.tryQuery(query, cold.query)
 }
 
-// tryQuery runs a query through Querier.Try with several step limits, including limits at and just
-// below what the query needs. Each time, Try must either give up or return want.
+// tryQuery runs a query through Querier.Try with several step limits, including the exact number of
+// steps that the query needs and one fewer. Each time, Try must either give up or return the
+// expected result.
 func (w *twins) tryQuery(query, want []byte) {
 	w.t.Helper()
 	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
@@ -112,9 +113,9 @@ func (w *twins) apply(query []byte, cmds ...[]byte) {
 	w.applyEntry(raft.Entry{Index: w.warm.m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: batch(w.clock, 7, cmds...)}, query)
 }
 
-// edgeScript defines an object that can run code close to a limit, such as the instruction budget
-// or the call depth. Its methods first use up n units of the limit, and then run the code under
-// test.
+// edgeScript defines a Lua object that runs the code under test close to a limit, such as the
+// instruction budget or the call depth. The methods "call" and "query" take the name of a limit and
+// an amount n. They use up n units of that limit before they run the code.
 const edgeScript = `local Edge = object "edge"
 local NOTHING, pad = {}, {}
 function pad.instructions(n, f)
@@ -156,8 +157,9 @@ function Edge.query:disturb()
   end
 end`
 
-// edgeLimits lists the limits on a call. For each limit, the field "beyond" is an amount that is
-// sure to exceed it if edgeScript uses up that much.
+// edgeLimits lists the limits that edgeScript can approach. The field "beyond" is an amount that is
+// certain to exceed the limit. The field "instructions" is the instruction budget to set while that
+// limit is being tested.
 var edgeLimits = []struct {
 	name         string
 	beyond       int
@@ -171,10 +173,11 @@ var edgeLimits = []struct {
 	{"quota", 1 << 14, 20_000},
 }
 
-// driveToEdges runs a call so that it just fits or just exceeds each limit. To get there, the
-// script first uses up part of the limit, an amount called the padding. The call runs with the
-// largest padding that lets it succeed, with one unit more, and with a few larger paddings that
-// stop it midway. The query runs with the largest padding that let the call succeed.
+// driveToEdges runs the given Lua code on both state machines at the boundary of each limit in
+// edgeLimits. Before the code runs, edgeScript uses up part of the limit; that amount is the
+// padding. The code passed as "call" runs with the largest padding at which it succeeds, and with
+// several slightly larger paddings that make it fail at different points. The code passed as
+// "query" runs once, with the largest padding at which the call succeeded.
 func (w *twins) driveToEdges(call, query string) {
 	w.t.Helper()
 	setting := func(name string, value float64) []byte { return command.AppendSetting(nil, 0, 0, name, value) }
@@ -196,13 +199,15 @@ func (w *twins) driveToEdges(call, query string) {
 		if 0 < exceeds && exceeds < limit.beyond {
 			w.edges[limit.name]++
 		}
-		// The call that fits comes last, because it may change the state and so move the boundary.
+		// Run the call that succeeds last. It may change the state, and with it the amount of
+		// padding that reaches the limit.
 		w.apply(command.AppendQuery(nil, "edge", "query", args(limit.name, max(exceeds-1, 0))),
 			padded(exceeds+21), padded(exceeds+8), padded(exceeds+2), padded(exceeds+1), padded(exceeds), padded(exceeds-1))
 	}
 }
 
-// warmColdCases are method bodies whose deepest or last operation has a cache or fast path.
+// warmColdCases are Lua method bodies in which an operation with a cache or fast path either runs
+// last or uses the most stack. That operation is then the first to fail as a limit is approached.
 var warmColdCases = []string{
 	`local t = {}`,
 	`local t = {a = 1, x = "x"}`,
@@ -261,8 +266,9 @@ func TestWarmAgainstCold(t *testing.T) {
 	}
 }
 
-// This is TestWarmAgainstCold for generated programs, which also have deploys, timers and
-// sessions.
+// This test runs generated programs on a state machine with warm caches and on one with cold
+// caches, as TestWarmAgainstCold does, and expects identical effects. The generated programs add
+// coverage of deploys, timers and sessions.
 func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
 	first, n := programRange(t)
 	memo, edges := &Memo{}, map[string]int{}
@@ -281,7 +287,8 @@ func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
 	}
 }
 
-// This is TestWarmAgainstCold for a table that is large enough to be prefetched.
+// Prefetching is used only for large tables. This test makes calls on such a table, and expects the
+// same effects on a state machine that prefetches as on one whose fast paths are disabled.
 func TestPrefetchWarmAgainstCold(t *testing.T) {
 	w := newTwins(t, "large table", nil, nil)
 	w.apply(nil, command.AppendUpgrade(nil, MachineVersion), command.AppendSetting(nil, 0, 0, "instructions", 1e7),
@@ -293,9 +300,10 @@ func TestPrefetchWarmAgainstCold(t *testing.T) {
 	w.apply(command.AppendQuery(nil, "t", "get", args("row:1001")), cmds...)
 }
 
-// A restored machine starts with its own caches empty, but still shares the process-wide ones. For
-// the cold machine to be really cold, NoFastPaths must bypass those too. This test scans the source
-// for package variables that goroutines can share, and checks that each is known to be bypassed.
+// The tests in this file compare a normal state machine with one that must use no cached data.
+// Restoring a state machine empties its own caches, but not the process-wide ones, so
+// Store.NoFastPaths has to bypass those. This test scans the source for package variables that
+// could be such caches, and checks that each is on the list of caches known to be bypassed.
 func TestProcessWideCachesAreKnown(t *testing.T) {
 	bypassed := []string{"shapes"}
 	shared := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)

@@ -136,9 +136,10 @@ func TestWatchPlaces(t *testing.T) {
 	r.expect("an object that goes", r.lastChanges(), "12 u[] gone")
 }
 
-// When several watches cover the same data, each watch gets all of a call's changes in a row, not
-// interleaved with those for other watches. When an object is dropped, the watch for the drop
-// itself is notified first. Watches on paths that had no value are not notified.
+// If several watches cover the same data, a call's changes must be grouped by watch, not
+// interleaved. When an object is dropped, the watch created by WatchDrop must be notified before
+// the watches on the object's data. A watch on a path that had no value must not be notified of the
+// drop.
 func TestWatchOrder(t *testing.T) {
 	r := newWatchRig(t)
 	r.mustDeploy("u.lua", `local U = object "u"
@@ -181,7 +182,8 @@ func TestWatchEvents(t *testing.T) {
 	r.expect("timers, one of which fails", r.lastChanges(), "7 t.n[]=1; 9 t.n[]=2")
 }
 
-// A released watch gets no more changes and costs nothing.
+// Watching the same path twice returns the same reference-counted watch. After the last Release,
+// the watch must receive no more changes, and the state machine must no longer track it.
 func TestWatchRelease(t *testing.T) {
 	r := newWatchRig(t)
 	a, b := r.watchPath("t.n"), r.watchPath("t.n")
@@ -214,7 +216,8 @@ func TestWatchRelease(t *testing.T) {
 	}
 }
 
-// The cost that a watch can add to a call is bounded.
+// The size of the changes reported to watches is limited, both per change and per log entry. A
+// change that exceeds a limit must be reported as "too large", without its value.
 func TestWatchTooLarge(t *testing.T) {
 	r := newWatchRig(t)
 	r.watchPath("t.blob")

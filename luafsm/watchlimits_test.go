@@ -6,8 +6,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A long key is repeated in the path of every change below it. Those paths count against the limit
-// on the changes of one log entry, because otherwise a few thousand writes would take gigabytes.
+// Each change that is reported to a watch includes its full path, so a long key is repeated for
+// every write to the table under that key. The paths must count against the size limit on one log
+// entry's changes. Otherwise a few thousand writes could use gigabytes of memory.
 func TestWatchPathsAreBounded(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

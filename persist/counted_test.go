@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Bytes read are counted, and a read-only file stays read-only.
+// The file system that Counted returns must report the number of bytes that each read returns.
+// Wrapping it with readOnly must keep that counting, and must reject writes and removals.
 func TestCounted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte("0123456789"), 0o400); err != nil {

@@ -14,10 +14,11 @@ import (
 
 var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 
-// model records the expected state of the log after each Append.
+// model records the expected state of the log after each call to Dir.Append. Recovery after a crash
+// must return one of those states.
 type model struct {
 	states []modelState
-	acked  int // the position in states of the oldest one that recovery may return
+	acked  int // the position of the oldest state that recovery is allowed to return
 	snap   raft.Index
 }
 
@@ -43,8 +44,9 @@ func (s modelState) lastTerm() raft.Term {
 	return max(s.first, 1)
 }
 
-// entriesAfter returns the log entries that follow the snapshot m. If the log does not contain the
-// snapshot's last entry, it returns none, because §7 of the Raft paper says to discard such a log.
+// entriesAfter returns the log entries that follow the given snapshot. It returns no entries if the
+// log does not contain the snapshot's last entry, because §7 of the Raft paper says to discard such
+// a log.
 func (s modelState) entriesAfter(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
@@ -70,10 +72,11 @@ type crashRun struct {
 	fs   *MemFS
 	opt  Options
 	m    model
-	// terms is the highest term used so far.
-	terms raft.Term
-	// floor is the lowest term allowed for the next entry. After a truncation or a crash removes an
-	// entry, its index is never reused with the same term.
+	// highestTerm is the highest term that any entry or snapshot has used so far.
+	highestTerm raft.Term
+	// floor is the lowest term allowed for the next entry. It is raised when a truncation or a
+	// crash removes entries, because Raft never writes two different entries with the same index
+	// and term.
 	floor raft.Term
 	seen  map[string]int
 	again string // the command that reproduces this run
@@ -101,7 +104,7 @@ func TestCrash(t *testing.T) {
 	if *crashSeed != 0 {
 		return
 	}
-	// The test is only meaningful if it reached all these states.
+	// Check the test's coverage: each of these situations must have occurred for at least one seed.
 	for _, k := range []string{"torn", "in load", "killed", "reset by load", "kept unsynced", "lost unsynced", "compacted", "dropped segments",
 		"no space", "no space for a snapshot"} {
 		if seen[k] == 0 {
@@ -111,7 +114,7 @@ func TestCrash(t *testing.T) {
 }
 
 func run(t *testing.T, seed int64, seen map[string]int) {
-	c := &crashRun{t: t, seed: seed, terms: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: seen,
+	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: seen,
 		again: fmt.Sprintf("TestCrash -crash.seed %d", seed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: seed%4 != 0}
 	if seed%3 == 0 {
@@ -212,7 +215,8 @@ func (c *crashRun) check(rec *Recovered) {
 		formatEntries(rec.Entries), c.m.current().term, formatEntries(c.m.current().entries), formatEntries(c.m.states[c.m.acked].entries))
 }
 
-// work runs random operations until the fault occurs or a limit is reached.
+// work opens the directory and runs up to 150 random operations on it. It stops early when the
+// injected I/O error occurs.
 func (c *crashRun) work() {
 	d, rec, err := openLoad(c.opt)
 	if err != nil {
@@ -300,7 +304,8 @@ func (c *crashRun) append(d *Dir, s raft.Save) error {
 	return nil
 }
 
-// save generates a Save that a Raft might produce next.
+// save returns a random raft.Save that is valid for the current state of the log. The Save may
+// change the hard state, truncate the log and append entries.
 func (c *crashRun) save() raft.Save {
 	n := c.m.current()
 	var s raft.Save
@@ -327,11 +332,12 @@ func (c *crashRun) save() raft.Save {
 	return s
 }
 
-// newTerm returns a term that no entry or snapshot has yet, because equal index and term imply the
-// same history.
+// newTerm returns a term that no entry or snapshot has used yet. Data that replaces part of the log
+// needs a new term, because Raft assumes that two logs with the same index and term are identical
+// up to that point.
 func (c *crashRun) newTerm() raft.Term {
-	c.terms++
-	return c.terms
+	c.highestTerm++
+	return c.highestTerm
 }
 
 // snapshot takes a snapshot at some entry and compacts the log.

@@ -50,9 +50,9 @@ func buildDamagedLog(t *testing.T, compacted bool) *damagedLog {
 	return x
 }
 
-// check loads the corrupted log from c. The load must either return all entries, or fail with an
-// error that says where the corruption is. It can succeed because a flipped bit after the last
-// record looks like an interrupted write, which loses no entry.
+// check loads the log from the corrupted file system c. The load must either return all entries, or
+// fail with an error that says where the corruption is. Success is allowed because corruption after
+// the last record looks like an interrupted write, and no entry is lost in that case.
 func (x *damagedLog) check(c *MemFS, what string) error {
 	o := x.opt
 	o.FS = c
@@ -79,8 +79,8 @@ func (x *damagedLog) check(c *MemFS, what string) error {
 	return nil
 }
 
-// forEachFile calls f for every file of the log, with its contents and a copy of the file system to
-// corrupt.
+// forEachFile calls the function f once for each file of the log. It passes a copy of the file
+// system, which f may corrupt, along with the file's path and original contents.
 func (x *damagedLog) forEachFile(t *testing.T, f func(c *MemFS, path string, b []byte)) {
 	base := x.fs.Clone()
 	for _, name := range x.files {
@@ -93,8 +93,8 @@ func (x *damagedLog) forEachFile(t *testing.T, f func(c *MemFS, path string, b [
 
 var everything = flag.Bool("everything", false, "damage every bit and byte: half a minute instead of some seconds")
 
-// corruptionStep is the distance between corrupted bits or bytes. It is coprime to 8, so every bit
-// position in a byte is covered.
+// corruptionStep returns the distance between the bits or bytes that a test corrupts. The distance
+// is always odd, so that a test that steps through bits reaches all eight positions within a byte.
 func corruptionStep() int {
 	switch {
 	case *everything:
@@ -179,7 +179,8 @@ func TestZeroedRecords(t *testing.T) {
 				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: corrupt record", filepath.Base(path), x.at[i]))
 			}
 		}
-		// The last record counts as torn if a whole sector of it, or its end, is missing.
+		// Zero everything but the start of the last record. This looks like an interrupted write,
+		// so the load must succeed and report the record as torn.
 		z := append([]byte(nil), b...)
 		clear(z[x.at[last]+64:])
 		c := x.fs.Clone()
@@ -204,9 +205,10 @@ func TestZeroedRecords(t *testing.T) {
 	}
 }
 
-// TestFirstRecord checks that a damaged first record of a segment is never treated as an
-// interrupted write, even if it is also the log's last record. If a compacted log starts with that
-// segment, the record holds the only copy of the vote (scenarios 54 and 78 in docs/EVIDENCE.md).
+// TestFirstRecord corrupts the first record of a segment. Loading must report corruption and not an
+// interrupted write, even if no other record follows. Discarding the record would be unsafe,
+// because after compaction it may hold the only copy of the node's vote (scenarios 54 and 78 in
+// docs/EVIDENCE.md).
 func TestFirstRecord(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))

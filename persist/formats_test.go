@@ -11,8 +11,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The files in this test are built only from the tables in docs/FORMATS.md, without any function or
-// constant of this package. If the test fails, the tables or the code are wrong.
+// The helpers below build data files by following the format specification in docs/FORMATS.md,
+// without using any function or constant of this package. If the test fails, the specification and
+// the code disagree.
 
 type byteBuilder []byte
 
@@ -51,7 +52,7 @@ func handEncodedSegment(payloads ...[]byte) []byte {
 	var b byteBuilder
 	b.text("SYNCSHWL")
 	b.u32(1) // format version
-	b.u32(1) // flags: everything earlier was synced
+	b.u32(1) // flags: all earlier segments were synced
 	b.u64(handNode)
 	b.u64(1) // segment number
 	b.u64(4096)
@@ -76,7 +77,7 @@ func handEncodedSegment(payloads ...[]byte) []byte {
 		of.u32(crc32c(rest))
 		of.u32(prev)
 		of.u32(uint32(synced))
-		of.raw(0, 0, 0, 0xa5) // no all-zero sectors; 0xa5 marks the header as written
+		of.raw(0, 0, 0, 0xa5) // the record has 0 all-zero sectors; 0xa5 marks the header as written
 		sum := crc32c(of)
 		head.u32(uint32(len(p)))
 		head.u32(sum)

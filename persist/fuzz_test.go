@@ -15,8 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A fuzzer can't guess a checksum, so these targets wrap their input in valid framing,
-// which lets it reach the decoders. They then corrupt the file, to test the framing too.
+// A fuzzer can't guess a checksum, so random bytes would never get as far as the decoders. The fuzz
+// targets in this file therefore wrap their input in valid headers and checksums. They then corrupt
+// the resulting file, to test the validation of those headers and checksums too.
 
 // corrupted returns a copy of file in which mask is XORed into the bytes from offset on.
 func corrupted(file []byte, offset uint16, mask []byte) []byte {
@@ -33,8 +34,8 @@ func isBadData(err error) bool {
 	return errors.Is(err, ErrDamage) || errors.Is(err, ErrFormat) || errors.Is(err, ErrIdentity)
 }
 
-// segmentOf returns the first segment of a log, with one synced record for each payload.
-// It omits payloads that are empty or don't fit.
+// segmentOf builds the contents of a log's first segment file, with one synced record for each
+// payload. It skips payloads that are empty or don't fit in the segment.
 func segmentOf(payloads ...[]byte) []byte {
 	head := segmentHead{node: testNode, number: 1, size: segmentRoundBytes, flags: flagSynced}
 	file, prev := encodeStart(head, mark{})
@@ -50,8 +51,9 @@ func segmentOf(payloads ...[]byte) []byte {
 	return append(file, make([]byte, int(head.size)-len(file))...)
 }
 
-// Load either reports bad data or returns a log without gaps, which a second Load returns
-// too. Inspect predicts the result.
+// FuzzLog loads a log with arbitrary records. Load must either report bad data or return entries
+// without gaps, and a second Load must return the same entries. Inspect, which only reads the
+// directory, must predict both whether Load fails and which entries it returns.
 func FuzzLog(f *testing.F) {
 	one, two := entry(1, 1, 10), entry(2, 1, 600)
 	batch := raft.Entry{Index: 7, Term: 2, Span: 5, Kind: raft.EntryBatch, Data: []byte("five")}
@@ -144,8 +146,9 @@ func readSnapshotFile(t *testing.T, file []byte) (content []byte, err error) {
 	return content, err
 }
 
-// A snapshot that can be read has the content size that it declares. Once it is modified,
-// truncated or extended, it can't be read.
+// FuzzSnapshot builds a snapshot file from arbitrary parts. If the file can be read, its content
+// must have the size that the block header declares. Reading must then fail if the file is
+// modified, truncated or extended.
 func FuzzSnapshot(f *testing.F) {
 	meta := raft.AppendMembers(codec.AppendUints(codec.AppendArrayLen(nil, 5), 7, 2), testConfig)
 	text := bytes.Repeat([]byte("state "), 50)

@@ -118,8 +118,9 @@ func TestHistoryKeepsAll(t *testing.T) {
 		t.Errorf("%d snapshots of 10: all are smaller than the log between them", len(s))
 	}
 	k.d.Close()
-	// Reopen the directory without the History option. The existing history is kept but no longer
-	// extended, which leaves a gap.
+	// Reopen the directory without the History option. The existing history must be kept, but
+	// compacted segments are no longer added to it. This leaves a gap between the end of the
+	// history and the start of the log.
 	k = newHistoryMember(t, k.fs, Options{})
 	k.checkReadable(0)
 	for range 3 {
@@ -225,8 +226,9 @@ func TestHistoryHasBounds(t *testing.T) {
 	k.checkReadable(s[0].Index) // the log is complete from the first snapshot on
 }
 
-// datedFS fakes the modification times of snapshots from their indexes. Its hour field is the
-// number of log entries that count as one hour.
+// datedFS is a file system that derives the modification time of a snapshot from its log index: the
+// further the snapshot is behind the last entry, the older it appears. The field "hour" is the
+// number of log entries that correspond to one hour.
 type datedFS struct {
 	*MemFS
 	last *raft.Index
@@ -246,8 +248,8 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		snapshot int
 		keep     History
-		// The fields least and most bound the number of hours that the history must cover. The
-		// field bytes is the maximum total size of its files.
+		// The history must always reach back between "least" and "most" hours, and the total size
+		// of its files must never exceed "bytes".
 		least, most int
 		bytes       int64
 	}{
@@ -322,8 +324,10 @@ func TestHistoryExpiresByAge(t *testing.T) {
 	}
 }
 
-// TestHistoryBeginsWithASnapshot checks that the first snapshot is kept however large it is,
-// because later states can't be rebuilt without it.
+// TestHistoryBeginsWithASnapshot enables the history on a member whose log is already compacted.
+// The oldest existing snapshot must be kept in the history, even though it is much larger than the
+// log that follows. Past states are rebuilt by replaying the log from a snapshot, so the history
+// needs one to start from.
 func TestHistoryBeginsWithASnapshot(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{})
 	more := func() {
@@ -394,8 +398,8 @@ func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	}
 }
 
-// TestHistoryMayBeDeleted checks that the node keeps working if the history directory is deleted at any time,
-// or is not a directory.
+// TestHistoryMayBeDeleted checks that appending entries and taking snapshots still work if the
+// history directory is repeatedly deleted, or if every operation on that directory fails.
 func TestHistoryMayBeDeleted(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})

@@ -12,8 +12,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// CheckHistory finds a flipped bit anywhere in the data of a retired segment or snapshot,
-// even if the next segment is missing.
+// CheckHistory must detect a flipped bit in any segment or snapshot in the history directory. The
+// test corrupts every seventh byte in turn. It also deletes one segment, to check that corruption
+// is detected in the segment before such a gap too.
 func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A note is a small named file in the data directory. Writing one replaces its previous content and
-// survives a crash, and so does removing one.
+// A note is a small named file in the data directory. WriteNote must replace any previous content
+// of the note. The effects of both WriteNote and RemoveNote must survive a crash.
 func TestNotes(t *testing.T) {
 	for seed := range int64(20) {
 		m := NewMemFS()

@@ -28,7 +28,7 @@ func testOptions(m *MemFS) Options {
 	return Options{FS: m, SegmentBytes: 4096, Sync: true}
 }
 
-// mustOpen opens and loads the directory of a MemFS.
+// mustOpen opens and loads the data directory at testPath, and fails the test on any error.
 func mustOpen(t testing.TB, o Options) (*Dir, *Recovered) {
 	t.Helper()
 	d, rec, err := openLoad(o)
@@ -106,7 +106,7 @@ func formatEntries(entries []raft.Entry) string {
 	return b.String()
 }
 
-// snapshot makes a snapshot with some content.
+// snapshot writes a small snapshot with the given index and term to d, and returns its metadata.
 func snapshot(t testing.TB, d *Dir, index raft.Index, term raft.Term) raft.SnapshotMeta {
 	t.Helper()
 	w, err := d.CreateSnapshot(index, term, testConfig)
@@ -118,8 +118,8 @@ func snapshot(t testing.TB, d *Dir, index raft.Index, term raft.Term) raft.Snaps
 	return m
 }
 
-// compact takes a snapshot at the given index. It leaves the directory with only that snapshot and
-// the log segments needed to recover from it.
+// compact takes a snapshot at the given index and compacts the log. Afterwards the directory holds
+// only that snapshot, and the log segments needed to recover from that index.
 func compact(t testing.TB, m *MemFS, d *Dir, index raft.Index) raft.SnapshotMeta {
 	t.Helper()
 	older := snapshot(t, d, index-1, 1)
@@ -378,7 +378,9 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// TestLogDoesNotLeadToSnapshot simulates a crash between installing a snapshot and resetting the log.
+// TestLogDoesNotLeadToSnapshot simulates a crash after a snapshot was installed but before the log
+// was reset. If the log contains the snapshot's last entry, Load must keep the entries that follow.
+// Otherwise Load must discard the log. Either way, new entries can then be appended.
 func TestLogDoesNotLeadToSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		index raft.Index
@@ -453,8 +455,8 @@ func TestMissingPieces(t *testing.T) {
 			c := m.Clone()
 			k.do(c)
 			_, _, err := openLoad(testOptions(c))
-			// The case "identity is gone" expects no error, because opening the directory recreates
-			// the same identity.
+			// Only the case "identity is gone" expects no error. The helper openLoad replaces a
+			// missing identity file with an identical one.
 			if k.text == "" {
 				must(t, err)
 				return
@@ -470,8 +472,8 @@ func removeAll(t *testing.T, m *MemFS, names []string) {
 	}
 }
 
-// TestOlderSnapshot corrupts the newest snapshot. The log reaches back exactly to the previous one,
-// which is used instead.
+// TestOlderSnapshot corrupts the newest snapshot. Compaction keeps the log entries that follow the
+// previous snapshot, so Load must fall back to that snapshot without losing any entries.
 func TestOlderSnapshot(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -502,9 +504,9 @@ func TestOlderSnapshot(t *testing.T) {
 	must(t, d.Compact(50))
 }
 
-// TestDamageBeforeNewestSnapshot corrupts the part of the log that only the older snapshot needs.
-// The corruption is reported but does not prevent a start, and that part is deleted after the next
-// snapshot.
+// TestDamageBeforeNewestSnapshot corrupts a log segment that precedes the newest snapshot, and is
+// kept only for falling back to the older snapshot. Inspect must report the corruption, but Load
+// must still succeed. The next snapshot and compaction must delete the corrupt segment.
 func TestDamageBeforeNewestSnapshot(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -588,9 +590,9 @@ func TestStaleTmpFiles(t *testing.T) {
 	}
 }
 
-// TestDead checks that the log refuses all work after an I/O error, a short write or a failed
-// fsync. The next process must not treat data that the failed fsync lost as durable (scenarios 55
-// and 80 in docs/EVIDENCE.md).
+// TestDead checks that once a write or an fsync has failed, every later operation on the log fails
+// too. After a simulated crash, the log must contain only the entries that were synced before the
+// failure (scenarios 55 and 80 in docs/EVIDENCE.md).
 func TestDead(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
@@ -624,8 +626,9 @@ func TestDead(t *testing.T) {
 	}
 }
 
-// TestFailedSyncStillSeen covers a failed sync that leaves bytes readable but not on disk. The next
-// process must rewrite them before it acknowledges them (scenario 80 in docs/EVIDENCE.md).
+// After a failed fsync, data can still be readable from the page cache although it is not on disk.
+// A restarted process that loads such data must write it again, so that the data survives a later
+// power failure (scenario 80 in docs/EVIDENCE.md).
 func TestFailedSyncStillSeen(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))

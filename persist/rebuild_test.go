@@ -43,9 +43,9 @@ func makeOldMemberDir(t *testing.T, dir string) {
 	must(t, os.WriteFile(filepath.Join(dir, "async"), []byte("boot"), 0o600))
 }
 
-// checkRebuiltDir checks that dir belongs to the new member and has the old member's state. The
-// parameter entries is the expected number of log entries. If config has members, it is the
-// expected configuration.
+// checkRebuiltDir checks a directory that Recover or Restore has written. The directory must have a
+// new node ID and cluster ID, the state from makeOldMemberDir's snapshot, and the given number of
+// log entries. Its configuration must equal config, unless config is empty.
 func checkRebuiltDir(t *testing.T, dir string, entries int, config raft.Configuration) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
@@ -120,9 +120,10 @@ func (f *opsFS) MkdirAll(path string) error {
 	return f.FS.MkdirAll(path)
 }
 
-// The test interrupts Recover at each file operation in turn. Afterwards the directory must either
-// hold a complete member, old or new, or refuse to open. If the new member does not exist yet, a
-// second Recover must finish creating one (scenario 57 in docs/EVIDENCE.md).
+// Recover replaces the member in a data directory with a new member that has the same state. The
+// test interrupts Recover at each file operation in turn. Afterwards the directory must either be
+// complete, for the old member or the new one, or refuse to open. Unless the new member is already
+// complete, running Recover again must finish the job (scenario 57 in docs/EVIDENCE.md).
 func TestRecoverStopsAnywhere(t *testing.T) {
 	stopped := 0
 	for fail := 1; ; fail++ {
@@ -141,7 +142,8 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		begun, err := RecoveryBegun(dir, nil)
 		must(t, err)
 		id := raft.ID(0)
-		// If the recovery has begun, Open must fail, or a node would start with an empty state.
+		// Open must fail while a recovery is unfinished. Otherwise a node would start with an empty
+		// state.
 		if d, err := Open(dir, Options{}); begun {
 			wantErr(t, err, ErrUnfinished, "'syncsh recover --data "+dir+" --force-new-cluster'")
 		} else {
@@ -149,7 +151,8 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 			id = d.Identity().NodeID
 			must(t, d.Close())
 		}
-		// The new member already exists, so the recovery was interrupted only while cleaning up.
+		// If the directory already has the new member's ID, Recover was interrupted only while
+		// cleaning up, and the directory must be complete.
 		if id == 8 {
 			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 			continue
@@ -187,7 +190,8 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 		if err == nil {
 			break
 		}
-		// The identity file exists, so the restore was interrupted only while cleaning up.
+		// If the identity file exists, Restore was interrupted only while cleaning up, and the
+		// directory must be complete.
 		if _, err := os.Stat(filepath.Join(dir, IdentityFile)); err == nil {
 			checkRebuiltDir(t, dir, 0, raft.Configuration{})
 			continue
@@ -298,8 +302,8 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 	}
 }
 
-// Recover must treat a corrupt snapshot as a starting node does. If the log continues from an older
-// snapshot, both skip the corrupt one. Otherwise both fail.
+// Recover must handle a corrupt snapshot in the same way as Load. If there is an older snapshot and
+// the log continues from it, both must skip the corrupt snapshot. Otherwise both must fail.
 func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 	for _, older := range []bool{true, false} {
 		dir := t.TempDir()

@@ -148,8 +148,8 @@ func TestSnapshotReceiveRefuses(t *testing.T) {
 	}
 }
 
-// TestSnapshotEveryDamage flips each bit of a snapshot file and truncates it to each
-// length. None of the results may be accepted as a snapshot.
+// TestSnapshotEveryDamage flips each bit of a snapshot file in turn, and then truncates the file to
+// every possible length. Each of these corrupt files must be rejected.
 func TestSnapshotEveryDamage(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -255,8 +255,9 @@ func TestSentSnapshotStays(t *testing.T) {
 	}
 }
 
-// TestSnapshotFails fails each file operation in turn. No partial snapshot is left, older snapshots
-// remain, and the log stays usable.
+// TestSnapshotFails writes a snapshot while making each file operation fail in turn. If the write
+// reports an error, the previous snapshot must still be intact. If it succeeds, the new snapshot
+// must be complete. In both cases the log must stay usable.
 func TestSnapshotFails(t *testing.T) {
 	failed := 0
 	for n := 1; ; n++ {

@@ -27,9 +27,10 @@ func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
 	return 0, 0
 }
 
-// TestReserveDetectsFullDiskEarly checks that Reserve reports a full disk while half of the segment
-// is still free, so that no record is partly written, and that it succeeds again once there is
-// space (scenario 55 in docs/EVIDENCE.md).
+// Reserve preallocates the next segment once the current one is half full. On a full disk it must
+// report an error at that point, while the current segment still has room, so that no record is
+// ever partly written. Reserve must succeed again once there is space (scenario 55 in
+// docs/EVIDENCE.md).
 func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -55,9 +56,9 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	}
 }
 
-// TestNoSpaceHolds checks that writes to a full disk are held in memory, complete and in order, and
-// become durable only when there is space again. A process that starts in between finds everything
-// that was durable (scenario 55 in docs/EVIDENCE.md).
+// TestNoSpaceHolds appends entries while the disk is full. They must be kept in memory, and written
+// in order once there is space again. If the process restarts while the disk is still full, it must
+// find every entry that was reported as durable (scenario 55 in docs/EVIDENCE.md).
 func TestNoSpaceHolds(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
@@ -103,8 +104,8 @@ func TestNoSpaceHolds(t *testing.T) {
 	}
 }
 
-// TestCompactionGivesSpace checks that a snapshot frees segments, and that the log continues in
-// their space although the disk is otherwise full.
+// TestCompactionGivesSpace fills the disk and then compacts the log. The log must reuse the space
+// of the compacted segments to write the entry that did not fit before.
 func TestCompactionGivesSpace(t *testing.T) {
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
@@ -168,8 +169,9 @@ func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 	snapshot(t, d, 60, 1)
 }
 
-// TestFullDiskThatRemovesNothing covers file systems that need free space to delete a file. The log
-// stays usable and resumes as soon as it can.
+// Some file systems need free space even to delete a file. If a deletion fails for that reason,
+// Reserve must report a full disk and not a fatal error. Writing must resume once files can be
+// deleted again.
 func TestFullDiskThatRemovesNothing(t *testing.T) {
 	m, d := newFullDirWithOlderSnapshot(t, 60)
 	tryFill(t, d, 61)
@@ -186,8 +188,8 @@ func TestFullDiskThatRemovesNothing(t *testing.T) {
 }
 
 // TestWriteWithoutSpaceIsFatal checks that the log refuses all further work if a write or sync
-// finds no space. Segments are preallocated, so that means that the file system did not keep its
-// promise (scenarios 55 and 80 in docs/EVIDENCE.md).
+// fails with ENOSPC. Segments are preallocated, so this error should be impossible, and the file
+// system can no longer be trusted (scenarios 55 and 80 in docs/EVIDENCE.md).
 func TestWriteWithoutSpaceIsFatal(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		m := NewMemFS()
@@ -205,8 +207,9 @@ func TestWriteWithoutSpaceIsFatal(t *testing.T) {
 	}
 }
 
-// TestNoSpaceInTheMiddle covers a write whose first records fit in the segment and whose last ones
-// don't. The log must end cleanly after those that fit.
+// TestNoSpaceInTheMiddle syncs many records at once on a full disk, where only the first few fit in
+// the current segment. The log on disk must end after the last record that fits, with no partial
+// record. The remaining records must be written once there is space.
 func TestNoSpaceInTheMiddle(t *testing.T) {
 	m := NewMemFS()
 	o := Options{FS: m, SegmentBytes: 4 << 20, Sync: true}

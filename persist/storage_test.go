@@ -11,9 +11,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// These tests check storage exhaustively. `make storage` runs them in full, with the flag
-// -everything. `make test` corrupts only every 101st byte or bit, and interrupts only one workload
-// at each of its file operations.
+// These tests corrupt or interrupt storage at every possible position. That is slow, so they do it
+// only with the flag -everything, which `make storage` sets. Without the flag, they corrupt only
+// every 101st byte or bit, and the crash test uses a single random workload.
 
 // fullLog is a log with one 64 KiB segment, full of records that were synced one by one.
 type fullLog struct {
@@ -66,8 +66,9 @@ const (
 	isSilent  verdict = "silent"  // the tail is missing, and that is not reported
 )
 
-// load opens the corrupted copy and returns the outcome. It returns an error for what must never
-// happen: an entry that was never written, or a rejection without a location.
+// load loads the log from the corrupted file system c, and returns the outcome and the number of
+// entries found. It returns an error if the result is never acceptable, for example if the load
+// returns an entry that was never written, or fails without saying where the corruption is.
 func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 	o := x.opt
 	o.FS = c
@@ -98,7 +99,8 @@ func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 	return isSilent, n, nil
 }
 
-// stride is the distance between corrupted positions; 1 covers all of them.
+// stride returns the distance between the positions that the tests corrupt. A stride of 1 means
+// that they corrupt every position.
 func stride() int {
 	if *everything {
 		return 1
@@ -106,14 +108,16 @@ func stride() int {
 	return 101
 }
 
-// runSharded distributes the positions 0 to n-1 over parallel subtests.
-func runSharded(t *testing.T, n int, each func(t *testing.T, places func(visit func(i int)))) {
+// runSharded divides the positions 0 to n-1 among parallel subtests, skipping positions as stride
+// requires. Each subtest calls the function runShard with an iterator over its share of the
+// positions.
+func runSharded(t *testing.T, n int, runShard func(t *testing.T, places func(visit func(i int)))) {
 	const count = 8
 	t.Run("shards", func(t *testing.T) {
 		for s := range count {
 			t.Run(fmt.Sprint(s), func(t *testing.T) {
 				t.Parallel()
-				each(t, func(visit func(int)) {
+				runShard(t, func(visit func(int)) {
 					for i := s * stride(); i < n && !t.Failed(); i += count * stride() {
 						visit(i)
 					}
@@ -153,10 +157,10 @@ func TestStorageFlips(t *testing.T) {
 	})
 }
 
-// TestStorageCuts truncates the log at each byte, which must be rejected. It then zeroes
-// the log from each byte on, as a disk that lost the last writes would. Recovery must find
-// a prefix of the log, and report the discarded tail unless that is all zeros. FORMATS.md
-// has the rule.
+// TestStorageCuts does two things at each byte offset of a segment file. First it truncates the
+// file there, which Load must reject. Then it instead zeroes the rest of the file, as if the disk
+// had lost the last writes. Load must not invent entries, and must report any data that it discards
+// unless that data is all zeros. docs/FORMATS.md describes these rules.
 func TestStorageCuts(t *testing.T) {
 	x := buildFullLog(t)
 	counts, zeroed := newTally(t, "file cut at byte"), newTally(t, "zeros from byte on")
@@ -219,12 +223,12 @@ func TestStoragePrefixes(t *testing.T) {
 	}
 }
 
-// runCrashAtOperation runs the workload for seed, with all file operations failing from number n
-// on. It then simulates a crash, checks the recovery, and returns the number of operations. The
-// parameter mode selects how much unsynced data the crash loses, and torn varies the random choice
-// of that data.
+// runCrashAtOperation runs the random workload with the given seed, and makes file operation number
+// n and all later ones fail. It then simulates a crash, checks the recovery, and returns the number
+// of file operations that the workload attempted. The parameter "mode" selects how much unsynced
+// data the crash loses, and "torn" is an extra seed for choosing which data is lost.
 func runCrashAtOperation(t *testing.T, seed int64, n, mode int, torn int64) int {
-	c := &crashRun{t: t, seed: seed, terms: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
+	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
 		again: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", n, mode, torn)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: true}
 	c.m = model{states: []modelState{{}}}

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// tally counts the outcomes of an exhaustive test. It is logged for docs/EVIDENCE.md.
+// tally counts how often each outcome occurs in an exhaustive test. The test logs the counts, so
+// that they can be quoted in docs/EVIDENCE.md.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int

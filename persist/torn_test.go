@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tailLog is a one-segment log whose last record is under test.
+// tailLog is a log with one segment, for tests that corrupt or partly erase its last record.
 type tailLog struct {
 	fs   *MemFS
 	opt  Options
@@ -22,8 +22,9 @@ type tailLog struct {
 	next raft.Index // index of the entry in that record
 }
 
-// buildTailLog builds a log whose last record holds an entry with data. The record starts shift*8
-// bytes after its earliest possible offset.
+// buildTailLog builds a log with two records, the second of which holds an entry with the given
+// data. The first record is lengthened by shift*8 bytes, which lets tests vary how the second
+// record is aligned with disk sectors.
 func buildTailLog(t testing.TB, shift int, data []byte) *tailLog {
 	t.Helper()
 	x := &tailLog{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), next: 2}
@@ -52,7 +53,8 @@ func (x *tailLog) atomicRanges() (out [][2]int64) {
 	return out
 }
 
-// load reads a segment with these bytes and returns how many entries it has.
+// load loads a copy of the log in which the segment file's contents are replaced by b. It returns
+// the number of entries found, and the torn tail if one was discarded.
 func (x *tailLog) load(b []byte) (entries int, torn *Torn, err error) {
 	o := x.opt
 	c := x.fs.Clone()
@@ -75,8 +77,8 @@ func (x *tailLog) load(b []byte) (entries int, torn *Torn, err error) {
 	return len(rec.Entries), rec.Torn, nil
 }
 
-// tailPayloads returns test data for the last record: without zeros, with trailing zeros, with zero
-// sectors in the middle, all zeros, and small.
+// tailPayloads returns entry data for the log's last record, with runs of zeros in various places.
+// Zeros matter because the unwritten part of an interrupted write also reads as zeros.
 func tailPayloads() map[string][]byte {
 	some := []byte(strings.Repeat("data", 500))
 	zeros := make([]byte, 2000)
@@ -92,9 +94,9 @@ func tailPayloads() map[string][]byte {
 	}
 }
 
-// stepOrShort returns the distance between the positions that a test tries. Normally that is its
-// first argument. Under `go test -short`, which is used with the race detector, it is the second
-// and larger one.
+// stepOrShort returns the distance between the positions that a test tries. It normally returns its
+// first argument. With `go test -short`, which is how the tests run under the race detector, it
+// returns its second argument, so that fewer positions are tried.
 func stepOrShort(step, short int) int {
 	if testing.Short() {
 		return short
@@ -143,9 +145,9 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestDamagedTail flips a bit in the last record, for various offsets and patterns of zeros. The
-// record was fully written and may have been acknowledged, so this is corruption, not a torn write
-// (scenario 54 in docs/EVIDENCE.md).
+// TestDamagedTail flips a bit in the log's last record, for various alignments and contents of that
+// record. Loading must report corruption instead of discarding the record as a torn write, because
+// the record was fully written and may have been acknowledged (scenario 54 in docs/EVIDENCE.md).
 func TestDamagedTail(t *testing.T) {
 	for name, data := range tailPayloads() {
 		t.Run(name, func(t *testing.T) {
@@ -174,8 +176,9 @@ func TestDamagedTail(t *testing.T) {
 	}
 }
 
-// TestWipeInterrupted interrupts the removal of a torn tail at every operation and byte, with and
-// without a power failure. The next start must always succeed.
+// Load erases a torn record at the end of the log. TestWipeInterrupted makes each file operation of
+// that repair fail in turn, after writing various numbers of bytes. It then simulates a killed
+// process or a power failure. The next Load must always succeed.
 func TestWipeInterrupted(t *testing.T) {
 	for shift := 0; shift < 64; shift += stepOrShort(7, 31) {
 		x := buildTailLog(t, shift, tailPayloads()["letters"])
@@ -215,8 +218,9 @@ func TestWipeInterrupted(t *testing.T) {
 	}
 }
 
-// TestZerosCounted checks that a record's header counts its all-zero sectors. Without the count, a
-// flipped bit in such a record would look like a torn write.
+// An all-zero sector in the last record usually indicates a torn write, but a record's data may
+// also be zeros. The record's header must therefore store the number of all-zero sectors. Without
+// that number, a flipped bit in such a record would be mistaken for a torn write.
 func TestZerosCounted(t *testing.T) {
 	x := buildTailLog(t, 0, make([]byte, 2000))
 	h, _, ok := parseRecordHead(x.b, place{node: testNode, segment: 1, offset: x.at})

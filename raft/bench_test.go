@@ -29,7 +29,8 @@ func newBenchCluster(b *testing.B, voters int) *benchCluster {
 	return w
 }
 
-// settle executes all Outputs and delivers all messages until none are left.
+// settle runs the cluster until it is idle. It repeatedly processes each member's Output, and
+// delivers the messages that the members send.
 func (w *benchCluster) settle() {
 	for busy := true; busy; {
 		busy = false

@@ -32,8 +32,9 @@ func TestConfigurationBytes(t *testing.T) {
 	}
 }
 
-// A joint configuration needs a majority of both its old and its new voters (§4.3), so a departing
-// voter still counts.
+// During a membership change, a decision needs a majority of the old voters and a majority of the
+// new ones (§4.3 of the Raft dissertation). A voter that is being removed therefore still counts
+// until the change is complete.
 func TestMajorities(t *testing.T) {
 	voters := func(ids ...ID) (ms []Member) {
 		for _, id := range ids {
@@ -69,8 +70,8 @@ func TestMajorities(t *testing.T) {
 	}
 }
 
-// There is no limit on removals: once the list of removed ids is full, each new id replaces an
-// older one.
+// A configuration remembers the IDs of at most removedMax removed members. Removing a member must
+// still work when that list is full: the member's ID replaces another ID in the list.
 func TestRemovalsAreUnlimited(t *testing.T) {
 	const voter = 1 << 63
 	c := Configuration{Members: []Member{{ID: voter, Role: Voter}}}

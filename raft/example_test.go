@@ -15,7 +15,8 @@ type host struct {
 	read    raft.ReadState
 }
 
-// processOutputs executes the Raft's Outputs and returns the messages to send.
+// processOutputs performs the work that Raft has requested: it saves the log, applies committed
+// entries and records completed reads. It returns the messages to send.
 func (h *host) processOutputs() (leave []raft.Message) {
 	for h.HasOutput() {
 		out := h.Output()
@@ -23,8 +24,9 @@ func (h *host) processOutputs() (leave []raft.Message) {
 			h.disk = append(h.disk, out.Save) // a real program would write to a file and fsync it
 			h.Stored(out.Save.LSN)
 		}
-		// In this example every save is already durable. A program that writes on another goroutine
-		// must hold back each message until the save named in the message's After field is durable.
+		// The messages can be sent at once, because the Save above is already durable. A program
+		// that writes to disk asynchronously must hold back each message until the Save whose LSN
+		// is in the message's After field is durable.
 		leave = append(leave, out.Messages...)
 		for _, e := range out.Committed {
 			if e.Kind == raft.EntryBatch {

@@ -458,7 +458,8 @@ func (p *transcriptCluster) drain(a *transcriptMember) {
 				m.Snapshot = &c
 			}
 			a.waiting = append(a.waiting, m)
-			// Read ids start at a random number, so print them relative to it.
+			// Each member numbers its reads from a random base. Subtract the base, so that the
+			// transcript shows small, stable IDs.
 			switch m.Kind {
 			case MsgRead:
 				m.Round -= uint64(a.base)

@@ -39,8 +39,8 @@ func TestHostileMember(t *testing.T) {
 const (
 	liar         = ID(4)
 	hostileSteps = 600
-	// hostileBytes bounds the size of a correct member's log. It is the limit on uncommitted
-	// entries plus one frame.
+	// hostileBytes is the most uncommitted data that a correct member's log may hold. It is a
+	// generous margin above the UncommittedBytesMax that the members are configured with.
 	hostileBytes = 40_000
 )
 
@@ -322,9 +322,10 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		t.Errorf("the term rose to %d: elections will use up the rest", r.Term())
 	}
 
-	// Send the member an endless stream of entries. If the messages carry commit index 1, the
-	// entries are never committed. If they carry the maximum commit index, the entries are
-	// committed but never saved. The member's memory use must stay bounded in both cases.
+	// Send the member far more entries than it is allowed to buffer. With a commit index of 1, the
+	// entries are never committed. With the maximum commit index, they are committed, but the test
+	// never reports them as saved. In both cases the member must bound its memory use and raise an
+	// alarm.
 	for _, commit := range []Index{1, math.MaxUint64} {
 		r = start(1)
 		for i := Index(1); i < 1000; i++ {
@@ -342,9 +343,9 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		}
 	}
 
-	// The leader of a new term falsely claims that the member's log once reached index 99. The
-	// member must not conclude that it has lost entries, or it would never take part in an election
-	// again.
+	// A leader's heartbeat can tell a member how far that member's log once reached. Here the
+	// leader of a newer term falsely claims index 99. The member must not conclude that it has lost
+	// entries, because it would then never take part in an election again.
 	r = start(1)
 	if err := r.Step(Message{Kind: MsgHeartbeat, From: liar, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
 		t.Fatal(err)
@@ -352,10 +353,10 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	if r.Untrusted() || len(r.Output().Alarms) == 0 {
 		t.Error("a leader of a new term told a member that it had lost entries, and was believed")
 	}
-	// Now the leader claims that the member's log once reached index 99, in the same term in which
-	// the member started. The member may really have lost those entries in a crash, so it must stay
-	// out of elections. It may rejoin them once it has caught up with the next leader, even if its
-	// log never reaches index 99.
+	// Now the heartbeat that claims index 99 is from the term in which the member started. This
+	// time the claim could be true, because the member may have lost entries in a crash, so the
+	// member must stay out of elections. It may take part again once it has caught up with the
+	// leader of a later term, even if its log never reaches index 99.
 	r = start(2)
 	for _, m := range []Message{
 		{Kind: MsgHeartbeat, Term: 2, LogIndex: 99, Commit: 99, Stream: 1},
@@ -376,7 +377,8 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	}
 }
 
-// A follower that is far behind is never sent more entries in one append than it accepts.
+// One append message must hold at most AppendEntriesMax entries, however small they are, because
+// the receiver rejects a message with more.
 func TestAppendIsBounded(t *testing.T) {
 	entries := make([]Entry, AppendEntriesMax+1)
 	if got, _ := upToBytes(entries, math.MaxUint64); len(got) != AppendEntriesMax {

@@ -135,9 +135,10 @@ func (w *world) advanceMember(a *simMember) {
 	w.drain(a)
 }
 
-// depose makes the other members believe that the leader l is gone, so that they want to elect a
-// new one. Each of them has promised not to vote until l's lease has ended. Only that promise
-// prevents a new leader from being elected while l still serves reads.
+// depose makes the other members believe that the given leader is gone, so that they try to elect a
+// new one. Each follower has promised not to vote until the old leader's lease has ended. That
+// promise is all that prevents a new leader from being elected while the old one still serves
+// reads.
 func (w *world) depose(l *simMember) {
 	w.sometimes["depose"]++
 	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil

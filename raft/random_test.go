@@ -105,7 +105,7 @@ type simMember struct {
 type committedEntry struct {
 	entry Entry
 	sum   uint64 // hash of the state after this entry
-	term  Term   // term of the first member to report it committed
+	term  Term   // the current term of the first member that reported the entry as committed
 }
 
 type entryKey struct {
@@ -172,7 +172,8 @@ func (w *world) boot(a *simMember, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
 		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
 	a.started = w.ms
-	// The clock rates range from 0.9 to 1.1, so their ratio stays below the 1.25 that leases allow.
+	// Each member's clock runs at 0.9 to 1.1 times the real speed. Leases are safe as long as no
+	// clock runs more than 1.25 times as fast as another.
 	if w.leases {
 		cfg.PromiseMs, cfg.LeaseMs = 200, 160
 		a.speed = 0.9 + 0.2*w.rng.Float64()
@@ -290,14 +291,14 @@ func (w *world) snapshotIfRequested(a *simMember) {
 	}
 }
 
-// campaignTogether makes up to two members campaign at once, the way the target of a leadership
-// transfer does. They skip the pre-vote, and campaign even if they have just heard from the leader,
-// so terms change quickly. Raft must be safe without either of those precautions.
+// campaignTogether makes up to two members start an election at once. Like the target of a
+// leadership transfer, they skip the pre-vote, and campaign even if they have just heard from the
+// leader. Terms then change quickly, and Raft must remain safe.
 func (w *world) campaignTogether() {
 	for range 1 + w.rng.IntN(2) {
 		if a := w.randomMember(); a.r.State() != Leader && a.r.mayCampaign() {
-			// Sometimes cut the link to the leader first, so that it does not learn of the
-			// election.
+			// Sometimes partition the candidate from the leader first, so that the leader does not
+			// hear of the election from the candidate.
 			if l := w.leader(); l != nil && w.rng.IntN(2) == 0 {
 				w.cut[[2]ID{a.id, l.id}], w.cut[[2]ID{l.id, a.id}] = true, true
 			}
@@ -360,7 +361,8 @@ func (w *world) writeSome(a *simMember) {
 	}
 }
 
-// release sends the messages whose Save is durable.
+// release sends the member's waiting messages, except those that depend on a Save that is not yet
+// durable.
 func (w *world) release(a *simMember) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
@@ -744,14 +746,14 @@ func (w *world) heal() {
 	w.fail("no agreement after the faults ended")
 }
 
-// stalled reports whether the cluster is in one of the two situations in which it is not expected
-// to make progress.
+// stalled reports whether the cluster is in one of two situations in which no progress is expected.
 //
-// In the first, so many voters may have lost entries (see Initial.Untrusted) that the rest are not
-// a majority. No leader can be elected until an operator intervenes.
+// In the first situation, so many voters may have lost entries (see Initial.Untrusted) that the
+// remaining voters are not a majority. No leader can be elected until an operator intervenes.
 //
-// In the second, the leader's state is corrupt, and all other voters are waiting for a snapshot of
-// it. None of them can take over, and nothing new is committed until the leader restarts.
+// In the second, the leader's state is corrupt, and all other voters are waiting for the leader to
+// send them a snapshot. None of them can take over, so nothing new is committed until the leader
+// restarts.
 func (w *world) stalled() bool {
 	if l := w.leader(); l != nil && l.r.Refetching() {
 		needed := func(p *progress) bool { return p.id != l.id && p.voter && p.state != snapshotting }

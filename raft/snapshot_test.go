@@ -2,10 +2,11 @@ package raft
 
 import "testing"
 
-// A follower may apply and snapshot entries that are not yet on its own disk. The stored log must
-// not be compacted until those entries are durable. Otherwise a crash after the compaction could
-// leave the tail of a conflicting log after the snapshot, with no way to detect it (scenarios 49,
-// 76 in docs/EVIDENCE.md).
+// A follower may apply entries and take a snapshot before those entries are on its own disk. The
+// stored log must not be compacted until the entries are durable. Until then, the disk may still
+// hold conflicting entries from an earlier leader. A crash after the compaction could leave some of
+// the conflicting entries after the snapshot, with no way to detect them (scenarios 49, 76 in
+// docs/EVIDENCE.md).
 func TestCompactedWaitsForTheDisk(t *testing.T) {
 	config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: 3, Role: Voter}}}
 	r, err := New(Config{ID: 2, CompactKeepEntries: 1}, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(config)}})

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestTopologies cuts links permanently. Whenever some member can reach a majority in both
-// directions, a leader must emerge and remain the leader.
+// TestTopologies permanently cuts some of the network links between members, in one or both
+// directions. In each case some member can still exchange messages with a majority, so the cluster
+// must end up with a stable leader.
 func TestTopologies(t *testing.T) {
 	all := func(ID, ID) bool { return true }
 	star := func(hub ID, leaves ...ID) func(a, b ID) bool {
@@ -39,9 +40,10 @@ func TestTopologies(t *testing.T) {
 	}
 }
 
-// simulateTopology simulates a cluster of the given number of voters, in which the member "first"
-// starts as the leader. It then permanently cuts every connection for which the function link
-// returns false. One of the members in leads must become the leader and remain so.
+// simulateTopology simulates a cluster with the given number of voters, and elects the member whose
+// ID is given as "first". It then permanently cuts every connection for which the function link
+// returns false. One of the members listed in "leads" must end up as the leader, and stay the
+// leader.
 func simulateTopology(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
 	t.Helper()
 	w := newWorld(seed)

@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/spec"
 )
 
-// recording is Lua code that is prepended to a spec (an object's Lua test file in spec/). It
-// replaces the object under test with a proxy whose methods write their arguments and results to a
-// file. A missing value, or one that JSON can't represent, is written as null.
+// recording is Lua code that is prepended to an object's test file from spec/. It replaces the
+// object under test with a proxy, which writes the arguments and results of every method call to a
+// file as JSON. A nil value, or a value that JSON can't represent, is written as null.
 const recording = `do
   local real, out = NAME, assert(io.open("FILE", "a"))
   local function encoded(...)
@@ -40,16 +40,16 @@ const recording = `do
   end})
 end `
 
-// more holds, for each object, extra calls that its Lua tests in spec/ don't make, including calls
-// on an empty object.
-var more = map[string]string{
+// extraCalls maps each object's name to Lua code with calls that its tests in spec/ don't make,
+// such as calls on an empty object. The annotations are checked against these calls too.
+var extraCalls = map[string]string{
 	"barrier":     `barrier:arrive("a", "x", 2, 9) barrier:leave("a", "x")`,
 	"dict":        `dict:reset() dict:reset({a = 1}) dict:values() dict:values(1, "a")`,
 	"lease":       `lease:left(1) lease:left(lease:grant(9))`,
 	"ledger":      `ledger:configure({key_ttl = 60}) ledger:known("k") ledger:open("a") ledger:list() ledger:list(1, "a")`,
 	"list":        `list:append("a") list:count("a")`,
-	"pqueue":      `pqueue:peek() ` + strings.ReplaceAll(moreOfQueue, "queue", "pqueue"),
-	"queue":       `queue:peek() ` + moreOfQueue,
+	"pqueue":      `pqueue:peek() ` + strings.ReplaceAll(extraQueueCalls, "queue", "pqueue"),
+	"queue":       `queue:peek() ` + extraQueueCalls,
 	"ratelimiter": `ratelimiter:define("r", 1.5) ratelimiter:left("r", "k")`,
 	"rwlock":      `rwlock:status("a") rwlock:try_acquire("a", "x", "write", 9) rwlock:status("a") rwlock:prolong("a", "x", 9) rwlock:prolong("a", "y", 9)`,
 	"scheduler":   `scheduler:remove("a") scheduler:once("a", 1, {1}) scheduler:pending("a") scheduler:get("a") sleep(2) scheduler:get("a") scheduler:remove("a")`,
@@ -58,7 +58,7 @@ var more = map[string]string{
 	"set": `set:reset({"a", 1, true}) set:members() set:contains("a") set:remove("a") set:clear() set:reset() set:pop()`,
 }
 
-const moreOfQueue = `queue:configure({tries = 1}) queue:put({1}) queue:peek() local job = queue:reserve(9) queue:extend(job.receipt) queue:fail(job.receipt)
+const extraQueueCalls = `queue:configure({tries = 1}) queue:put({1}) queue:peek() local job = queue:reserve(9) queue:extend(job.receipt) queue:fail(job.receipt)
 	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()
 	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)`
 
@@ -78,7 +78,7 @@ func TestAnnotationsAreTrue(t *testing.T) {
 		}
 		log, file := filepath.Join(dir, o.Name+".log"), filepath.Join(dir, o.Name+"_spec.lua")
 		head := strings.ReplaceAll(strings.NewReplacer("NAME", o.Name, "FILE", filepath.ToSlash(log)).Replace(recording), "\n", " ")
-		if err := os.WriteFile(file, []byte(head+string(source)+"\ntest('more', function() "+more[o.Name]+" end)"), 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(head+string(source)+"\ntest('more', function() "+extraCalls[o.Name]+" end)"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		files, err := spec.Load([]string{file})
@@ -129,8 +129,9 @@ func TestAnnotationsAreTrue(t *testing.T) {
 	}
 }
 
-// valuesMatchFields reports whether a method's arguments or results have the types declared in
-// fields. Missing values at the end are treated as nil.
+// valuesMatchFields reports whether the given values, which are a method's arguments or results,
+// have the types that the corresponding fields declare. If there are fewer values than fields, the
+// missing values are treated as nil.
 func valuesMatchFields(types signature.Types, fields []signature.Field, values []any) bool {
 	for len(values) < len(fields) {
 		values = append(values, nil)

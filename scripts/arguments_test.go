@@ -78,8 +78,8 @@ func TestOptionsAreChecked(t *testing.T) {
 	}
 }
 
-// The error for an empty name states the allowed length, because "must be a string" alone would be
-// misleading.
+// When a method rejects an empty name, the error must state the allowed length. A plain "must be a
+// string" would be misleading, because the caller did pass a string.
 func TestEmptyNamesAreExplained(t *testing.T) {
 	l, length := newLibrary(t), regexp.MustCompile(`must be a string of 1 to \d+ bytes$`)
 	for _, c := range [][]any{

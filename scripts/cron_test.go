@@ -158,9 +158,9 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 	}
 }
 
-// nextOffsetChange returns the first time after "at" at which the zone's UTC offset changes, or the
-// zero time if it never changes again. It searches only a year or two ahead. If it finds no change
-// by then, it returns the time at which it stopped.
+// nextOffsetChange returns the next time at which the UTC offset changes in the given time's zone.
+// It returns the zero time if the offset never changes again. The search covers only a year or two;
+// if that period has no change, the result is the time at which the search stopped.
 func nextOffsetChange(at time.Time) time.Time {
 	_, offset := at.Zone()
 	for next := at; ; {

@@ -97,10 +97,11 @@ func TestSearchAfterCommonPrefix(t *testing.T) {
 	}
 }
 
-// A key that lacks a B-tree node's common prefix sorts before or after all of the node's keys, even
-// if the bytes after the prefix would place it among them.
+// A B-tree node records the prefix that all of its keys share. A search for a key with a different
+// prefix must end before the node's first key or after its last. This must hold even if the rest of
+// the key, on its own, would sort between two of the node's keys.
 func TestSearchChecksThePrefix(t *testing.T) {
-	// Try prefixes that are shorter than the abbr.prefix array, as long, and longer.
+	// A node caches the first 16 bytes of the prefix, so try lengths below, at and above 16.
 	for _, length := range []int{1, 8, 16, 17, 40} {
 		prefix := strings.Repeat("m", length)
 		n := NewStore().newNode()

@@ -8,9 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A table stores -0 as 0, and every NaN as the same bit pattern. This matters because the digest
-// hashes a number's bits. Without it, the digest of a state could differ from the digest of that
-// state's snapshot.
+// A table must store -0 as 0, and every NaN as one canonical bit pattern. The digest hashes the
+// bits of each number, so a state could otherwise have a different digest after being restored from
+// a snapshot.
 func TestNumbersAreCanonical(t *testing.T) {
 	const canonical = 0x7ff8000000000000
 	for _, c := range []struct {

@@ -100,7 +100,7 @@ func TestObserve(t *testing.T) {
 			g.Begin()
 			k.call(g)
 			must(g.Commit())
-			g.Rollback() // a dry run rolls back after its commit in the same way
+			g.Rollback() // undo the inner, committed call, as a dry run does
 			if len(o.lines) > 0 {
 				t.Fatalf("told of a call that was undone: %s", o.lines)
 			}
@@ -157,8 +157,9 @@ func TestObserveRandom(t *testing.T) {
 	}
 }
 
-// isTable reports whether the value in a notification is a table. The caller needs to know, because
-// replacing a table with an equal one causes a notification although the state looks unchanged.
+// isTable reports whether the new value in a recorded notification is a table. Replacing a table
+// with an equal table causes a notification although the state looks unchanged, so the test has to
+// allow for such notifications.
 func isTable(line string) bool {
 	_, value, _ := strings.Cut(line, "=")
 	return value[0] == '8' || value[0] == '9'

@@ -233,7 +233,8 @@ func TestDumpDamaged(t *testing.T) {
 	}
 }
 
-// TestDumpRefused checks that snapshots of impossible states are rejected.
+// TestDumpRefused checks that Restore rejects snapshots that Dump could never have written, such as
+// one with duplicate or unsorted keys.
 func TestDumpRefused(t *testing.T) {
 	for name, payload := range map[string]string{
 		"empty section":         "a161 920000",

@@ -8,8 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// TestFork checks that a call on a fork reads and writes as it would on the store itself. The store
-// is written to concurrently, and neither sees the other's changes.
+// A fork is a copy-on-write copy of a store. TestFork makes random writes to a fork and to the
+// original store at the same time. Each must match its own model afterwards, which shows that
+// neither sees the other's writes.
 func TestFork(t *testing.T) {
 	for seed := range uint64(100) {
 		w := newWorld(seed)
@@ -21,8 +22,8 @@ func TestFork(t *testing.T) {
 		s, view := v.Fork()
 		f := &world{s: s, m: w.m.clone(), r: rand.New(rand.NewPCG(seed, 2))}
 		done := make(chan error)
-		// Write to the store concurrently, so that the race detector sees any sharing with the
-		// fork.
+		// Write to the fork on this goroutine while the test writes to the original store, so that
+		// the race detector catches any mutable data that the two share.
 		go func() {
 			s.Begin()
 			for range 20 {
@@ -50,8 +51,9 @@ func TestFork(t *testing.T) {
 	}
 }
 
-// TestForkCommit checks that Commit on a fork returns the same errors and notifications as on the store
-// itself.
+// TestForkCommit makes the same writes to a store and to a fork (a copy-on-write copy) of that
+// store. In both, Commit must return the same error and send the same notifications to the
+// observer.
 func TestForkCommit(t *testing.T) {
 	n := func(f float64) lua.LValue { return lua.LNumber(f) }
 	for name, call := range map[string]func(s *Store, a *Table){

@@ -37,8 +37,9 @@ func FuzzDecodeValue(f *testing.F) {
 	})
 }
 
-// FuzzRestore checks that any input yields an error or a state that survives a snapshot and
-// restore. The input's digest is not checked, because a fuzzer can't guess it.
+// FuzzRestore checks that restoring arbitrary bytes either fails cleanly, or yields a state that
+// can be snapshotted and restored again. It skips the verification of the digest in the input,
+// because a fuzzer can't guess a valid digest.
 func FuzzRestore(f *testing.F) {
 	v := newTreeFixture().Publish()
 	var b bytes.Buffer

@@ -23,7 +23,9 @@ func newMixedTable(s *Store) *Table {
 	return t
 }
 
-// TestTraversal changes a table while it is traversed by Iter and by Next.
+// TestTraversal modifies a table in the middle of iterating over it, and checks which keys are
+// visited and in what order. Each case runs once with Table.Iter and once with Table.Next, and has
+// a separate expected order for each.
 func TestTraversal(t *testing.T) {
 	clear := func(t *Table, k lua.LValue) { must(t.Set(k, lua.LNil)) }
 	for _, c := range []struct {
@@ -80,7 +82,7 @@ func TestTraversal(t *testing.T) {
 			if k == lua.LNumber(2) {
 				clear(t, lua.LNumber(1))
 			}
-		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // the doc comment of Table.Next describes this case
+		}, "1 2 3 true -1 2.5 a b", "1 2 2.5 3 a b"}, // Next skips true and -1, a documented limitation of Table.Next
 	} {
 		s := NewStore()
 		tb := newMixedTable(s)
@@ -228,8 +230,10 @@ func TestCharges(t *testing.T) {
 	}
 }
 
-// Table.Moves predicts how many entries a Set will move. It counts them twice if the table is in
-// the state, and stops counting at the given limit.
+// Setting or clearing an integer key can move later entries into or out of a table's sequence (the
+// keys 1..n). Table.Moves must predict how many such moves a Set will be charged for. Each move
+// counts twice if the table is part of the state. Table.Moves may stop counting at the limit that
+// it is given.
 func TestMoves(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)

@@ -192,7 +192,8 @@ func dumpOf(t testing.TB, v *Version) []byte {
 	return b.Bytes()
 }
 
-// world is a store and its model, to which random calls are applied.
+// world pairs a store with a model of its expected contents. Its methods make the same random
+// changes to both.
 type world struct {
 	s *Store
 	m *modelTable
@@ -387,9 +388,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// checkContent checks that the store's digest, snapshot, encoding and table headers don't depend on
-// its history. It compares them with those of two stores that have the same content: one built from
-// the model, and one restored from a snapshot.
+// checkContent checks that the store's digest, snapshot, encoding and table headers depend only on
+// its content, and not on the writes that produced that content. It compares the store with two
+// others that have the same content: one built from the model, and one restored from a snapshot.
 func (w *world) checkContent(t *testing.T, at string) {
 	t.Helper()
 	if got, want := w.s.Root().Size(), w.m.size(); got != want {

@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// tableKinds has functions that fill the table for row i. Each produces a kind of table that
-// Restore builds in a different way.
+// tableKinds lists kinds of table that take different code paths in Restore. Each function fills in
+// the table t, which is row number i of a test state.
 var tableKinds = map[string]func(t *Table, i int){
 	"record": func(t *Table, i int) {
 		set(t, "id", lua.LNumber(i))
@@ -122,8 +122,9 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 	}
 }
 
-// Restore rejects a table with unsorted keys, even if its first keys are the same as those of the
-// previous table.
+// The test writes a snapshot of two tables with the same keys, and then alters one key of the
+// second table so that its keys are out of order. Restore must reject the snapshot, even if the
+// keys before the altered one match the first table's, whose order it has already checked.
 func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 	dump := dumpOf(t, rowsOf(2, func(t *Table, _ int) { fillKeys(t, 3, "key") }).Publish())
 	for from, to := range map[string]string{"key:0": "key:1", "key:1": "key:2", "key:2": "key:0"} {

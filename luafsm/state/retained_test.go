@@ -64,8 +64,10 @@ func TestRetained(t *testing.T) {
 	}
 }
 
-// Each string in a list is shifted toward the end and finally removed. An old published version can
-// still read the removed strings, so Store.Retained must count them even though they had moved.
+// The test publishes a version that holds a list of strings. It then repeatedly inserts a string at
+// the front of the list and removes the last one, until all the original strings are gone. The
+// published version keeps those strings alive, so Store.Retained must count them, even though they
+// changed position before they were removed.
 func TestRetainedAfterShifts(t *testing.T) {
 	const rows, size = 20, 10_000
 	s := NewStore()

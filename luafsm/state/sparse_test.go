@@ -8,9 +8,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Whether a small table uses the compact representation depends on its history, which differs
-// between replicas. A compact table must therefore behave and be charged exactly like one in the
-// general (wide) representation.
+// A small table is stored in either a compact or a general ("wide") representation. The choice
+// depends on the table's past writes, so it can differ between replicas. The two representations
+// must therefore give the same results and incur the same charges.
 func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 	story := func(seed uint64, wide bool) (told []string, compact int) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()

@@ -47,7 +47,8 @@ func (g *treeFixture) list(vs ...lua.LValue) *lua.LUserData {
 	return t.UserData()
 }
 
-// tableAt follows a path of names and indexes.
+// tableAt returns the nested table that is reached from t by following a path of string keys and
+// integer indexes.
 func tableAt(t *Table, path ...any) *Table {
 	for _, k := range path {
 		v := lua.LValue(lua.LNumber(0))
@@ -228,7 +229,7 @@ var treeCases = []struct {
 	{"an object that goes", func(g *treeFixture) { set(g.Root(), "a", lua.LNil) }, ""},
 }
 
-// chain returns n nested tables.
+// chain returns a new table that is nested n levels deep, counting the table itself.
 func (g *treeFixture) chain(n int) *lua.LUserData {
 	v := g.tab()
 	for range n - 1 {
@@ -300,7 +301,9 @@ func fromLua(v lua.LValue) any {
 	return modelOf(t)
 }
 
-// TestWritesRefused covers the writes that fail immediately, not at Commit.
+// Some invalid writes, such as one with a nil key or one to a frozen table, must fail immediately
+// instead of at Commit. TestWritesRefused checks their errors, and that similar valid writes
+// succeed.
 func TestWritesRefused(t *testing.T) {
 	g := newTreeFixture()
 	nan := lua.LNumber(0) / lua.LNumber(negZero())
@@ -420,7 +423,7 @@ func TestTreeRandom(t *testing.T) {
 	}
 }
 
-// collectTables returns the set of tables in t.
+// collectTables returns the set of all tables that are nested in t, at any depth.
 func collectTables(t *Table) map[*Table]bool {
 	all := map[*Table]bool{}
 	t.Each(nil, func(_, v lua.LValue) bool {

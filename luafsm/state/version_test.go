@@ -301,9 +301,9 @@ func TestChurn(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// TestReplacedTablesAreFreed modifies tables while a published version is held, and then replaces
-// them. After that version is released, the old tables must be freed within a few calls. That must
-// not depend on a moment at which no version is held, because a busy node may never have one.
+// TestReplacedTablesAreFreed modifies tables while a published version refers to them, and then
+// replaces the tables. Once that version is released, the old tables must be freed within a few
+// calls. This must work even if some newer version is always held, as it may be on a busy node.
 func TestReplacedTablesAreFreed(t *testing.T) {
 	const n, rounds = 1000, 60
 	for _, always := range []bool{false, true} {
@@ -345,7 +345,8 @@ func TestReplacedTablesAreFreed(t *testing.T) {
 	}
 }
 
-// TestMemory checks the limit on memory per entry.
+// TestMemory checks that a table with a million string keys uses at most 160 bytes of heap per
+// entry, whether the keys are inserted in ascending or random order.
 func TestMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second")
