@@ -16,8 +16,9 @@ function W.query:query() return (select(2, caller())) end`
 
 var callWho = command.AppendCall(nil, 0, 0, "who", "call", nil)
 
-// applyOnBehalfOf applies cmd on behalf of the person called name, and returns the formatted
-// result. The command's sender is the given user, or a cluster member if that parameter is empty.
+// applyOnBehalfOf applies cmd on behalf of the end user given by the parameter "name", and returns
+// the formatted result. The parameter "user" is the account that sends the command. If that
+// parameter is empty, the sender is a cluster member.
 func (r *rig) applyOnBehalfOf(user, name string, cmd []byte) string {
 	r.t.Helper()
 	by := command.Sender{As: name}
@@ -108,9 +109,10 @@ func TestRetryUnderAnotherName(t *testing.T) {
 	}
 }
 
-// A user's permissions can be changed without replacing the user's cryptographic keys. The user's
-// login and sessions then stay valid. However, the change must invalidate a client's cached catalog
-// of objects, because the permissions determine which objects the user sees.
+// A user's permissions can be changed without replacing the user's cryptographic keys, and the
+// user's login and sessions must then stay valid. However, a client that has cached the list of
+// objects (the catalog) must get a new list, because the permissions determine which objects the
+// user can see.
 func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("who.lua", whoScript)

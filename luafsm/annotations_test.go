@@ -13,10 +13,11 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// forms are annotations that lua-language-server accepts without a warning. Each describes a
-// parameter x, and comes with three lists of Lua values. Both a strict object and the language
-// server accept the values in the list "good", and reject those in "bad". The values in "worse" are
-// rejected only by the strict object.
+// forms lists the ways to write a type annotation that lua-language-server accepts without a
+// warning. Each annotation describes a parameter x, and comes with three lists of Lua values for x.
+// The values are checked by the language server, and by a strict object, which enforces annotations
+// at run time. Both must accept the values in the list "good" and reject those in the list "bad".
+// Only the strict object rejects the values in the list "worse".
 var forms = []struct {
 	comment          string
 	good, bad, worse []string
@@ -76,7 +77,8 @@ func formScript(comment string, values []string) string {
 	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", comment, strings.Join(values, ", "))
 }
 
-// put calls the put method of a script from formScript, passing value number i of that script.
+// put makes a call to a script that was built by formScript. It fetches the script's test value at
+// the zero-based index i, and passes that value to the script's Lua method "put".
 func (r *rig) put(i int) command.Result {
 	value := r.query(command.AppendQuery(nil, "s", "value", args(i+1)))
 	if value.Code != command.CodeOK {
@@ -105,7 +107,8 @@ func TestStrictReadsLanguageServerForms(t *testing.T) {
 	}
 }
 
-// The language server warns about the calls with bad values, and about nothing else.
+// This test confirms that the table "forms" agrees with the real lua-language-server. The server
+// must warn about each call that passes a value from a form's list "bad", and about nothing else.
 func TestLanguageServerAgrees(t *testing.T) {
 	program, err := osexec.LookPath("lua-language-server")
 	if err != nil {
@@ -157,8 +160,9 @@ const (
 	logged    = "local function logged(f) return function(self, ...) return f(self, ...) end end\n"
 )
 
-// misses are script fragments with annotations that are almost right. Each is appended to the
-// declaration of a strict object S, and is paired with the start of its expected error, if any.
+// misses lists script fragments whose annotations are slightly wrong, or only look wrong. Each
+// fragment is appended to a script that declares a strict object S. The second string is the start
+// of the error that the deploy must report, or is empty if the deploy must succeed.
 var misses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},
@@ -240,8 +244,10 @@ func TestStrictRejectsNearMisses(t *testing.T) {
 	}
 }
 
-// A module may contain comments that are meant for other tools. But if a strict object wraps a
-// module's annotated function, the annotation would have no effect, so the deploy fails.
+// A module's comments may be meant for other tools, so malformed annotations in a module do not
+// fail the deploy of a strict object. There is an exception. If a strict object's method is a
+// wrapper around an annotated function of the module, the annotation would be silently ignored, so
+// the deploy must fail.
 func TestStrictNearMissesInModules(t *testing.T) {
 	const module = "local M = {}\n-- @param n the count\n-- @field a thing\n---@private\nM.count = 0\n---@param x integer\nfunction M.set(self, x) end\nreturn M"
 	for method, want := range map[string]string{
@@ -261,10 +267,10 @@ func newRigV3(t *testing.T) *rig {
 	return r
 }
 
-// This test builds scripts from the test tables "forms" and "misses" above, and runs them under
-// machine version 3. Their results, charges and digests must match those recorded with release 0.3,
-// so that its logs still replay. The results of their calls must also be unchanged after an upgrade
-// and a restore from a snapshot.
+// This test builds scripts from the tables "forms" and "misses" above, and runs them under state
+// machine version 3. The results, execution costs and state digests must match those recorded with
+// release 0.3, so that logs written by that release still replay. The calls must also return the
+// same results after an upgrade and a restore from a snapshot.
 func TestVersion3Annotations(t *testing.T) {
 	var b strings.Builder
 	try := func(source string, values int) {

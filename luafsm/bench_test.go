@@ -16,8 +16,9 @@ import (
 
 const million = 1_000_000
 
-// setBatches returns log entries that together set a million 12-byte keys to consecutive numbers,
-// starting at from. Each entry has 1000 kv:set calls.
+// setBatches returns log entries that together set a million 12-byte keys. The values are
+// consecutive numbers, and the argument is the first of them. Each entry holds 1000 calls of
+// kv:set.
 func setBatches(from int) (out [][]byte) {
 	const n = 1000
 	for i := 0; i < million; i += n {
@@ -30,8 +31,9 @@ func setBatches(from int) (out [][]byte) {
 	return out
 }
 
-// filledKV returns a rig whose kv object maps a million 12-byte keys to numbers. It also returns
-// log entries that overwrite all those keys, and the heap memory used per key.
+// filledKV returns a test state machine whose object "kv" maps a million 12-byte keys to numbers.
+// It also returns log entries that overwrite all those keys, and the number of heap bytes used per
+// key.
 func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
 	b.Helper()
 	r = newRig(b)
@@ -114,9 +116,9 @@ func BenchmarkMillion(b *testing.B) {
 	})
 }
 
-// benchWhileDumping measures the write rate while a snapshot is being taken, and compares it with the
-// rate of the same number of writes afterwards. Each log entry has one command, so that stalls are
-// measured per call.
+// benchWhileDumping measures how much taking a snapshot slows down writes. It applies writes for as
+// long as the snapshot takes, and then times the same number of writes without a snapshot. Each log
+// entry has only one command, so that the longest pause of a single call can be measured.
 func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 	const rounds = 15
 	var res Results
@@ -129,7 +131,8 @@ func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 			r.m.Apply(raft.Entry{Index: r.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: single[next%len(single)]}, &res)
 			next++
 			if calls++; calls%256 == 0 {
-				// Yield as the node's applier does, which is after every 16 KiB of commands.
+				// A real node yields the CPU after every 16 KiB of commands that it applies.
+				// Approximate that by yielding after every 256 calls.
 				runtime.Gosched()
 			}
 			now := time.Now()
@@ -167,7 +170,7 @@ func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 	b.ReportMetric(alone.Seconds()/beside.Seconds()*100, "%throughput")
 	for name, of := range map[string][]float64{"µs-longest": longest, "µs-longest-alone": longestAlone} {
 		slices.Sort(of)
-		b.ReportMetric(of[rounds/2], name) // the median of the rounds, each of which takes one snapshot
+		b.ReportMetric(of[rounds/2], name) // the median, over all rounds, of the round's longest pause
 		b.ReportMetric(of[rounds-1], name+"-max")
 	}
 	b.ReportMetric(float64(publish.Nanoseconds())/1000, "µs-publish")

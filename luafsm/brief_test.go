@@ -30,8 +30,9 @@ func TestBrief(t *testing.T) {
 	}
 }
 
-// One log entry can hold several calls, each with its own index. A version of the state that is
-// published between two of them must include the earlier calls and none of the later ones.
+// One log entry can hold several calls, each with its own log index. PublishPartial makes the state
+// visible to queries in the middle of such an entry. A query must then see the effects of the calls
+// applied so far, and of none of the later calls.
 func TestPublishPartial(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))

@@ -43,13 +43,15 @@ function T.replicated:run()
 %s
 end`
 
-// longKeySpenders are loops that are expensive only if a table's keys are long. The loop here
-// switches a table between its compact and tree representations, which visits all its keys.
+// longKeySpenders lists loops that are expensive only if a table's keys are long. The loop below
+// repeatedly makes and fills a hole in a list. That switches the table between its compact and its
+// tree representation, and each switch visits all of the table's keys.
 var longKeySpenders = []costlyLoop{
 	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 }
 
-// spendSlowdownMax is the factor by which a loop in any context may be slower than the slowest plain loop.
+// spendSlowdownMax limits how much deep nesting or long table keys may slow down a loop. The limit
+// is a multiple of the time that the slowest loop takes without those conditions.
 const spendSlowdownMax = 2
 
 // BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget. Each
@@ -86,9 +88,10 @@ func BenchmarkSpendBudget(b *testing.B) {
 	}
 }
 
-// newCostlyLoopRig returns a rig, and a command that runs the given loop. The parameter "where"
-// selects the conditions, such as "plain", "pcalls" or "long keys". The command has already been
-// run once.
+// newCostlyLoopRig deploys a script with the given Lua loop on a new test state machine. It returns
+// that state machine and a command that runs the loop. The parameter "where" selects the conditions
+// under which the loop runs, such as "plain", "pcalls" or "long keys". The command has already been
+// applied once, as a warm-up.
 func newCostlyLoopRig(b *testing.B, where, body string) (*rig, []byte) {
 	r := newRig(b)
 	if where == "long keys" {

@@ -16,8 +16,8 @@ type costlyLoop struct {
 	ends       bool // whether the body finishes within the budget
 }
 
-// spenders are loops that run until a call's budget is exhausted. They show the worst-case cost of
-// a call.
+// spenders lists different ways for Lua code to make a call as expensive as possible. Most entries
+// are loops that run until the call's budget is exhausted.
 var spenders = []costlyLoop{
 	{"empty", `while true do end`, false},
 	{"tables", `local t while true do t = {} end`, false},
@@ -167,8 +167,9 @@ var spenders = []costlyLoop{
 // longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
-// manyLocals returns Lua code that uses n local variables. body is a format string with two verbs:
-// the first is replaced by the variables' declaration, and the second by the list of their names.
+// manyLocals returns Lua code that uses n local variables. The parameter "body" is a format string
+// with two verbs. The first verb is replaced by the variables' declaration, and the second by the
+// list of their names.
 func manyLocals(n int, body string) string {
 	names := make([]string, n)
 	for i := range names {
@@ -178,12 +179,14 @@ func manyLocals(n int, body string) string {
 	return "local last " + fmt.Sprintf(body, "local "+all, all)
 }
 
-// These constants limit how much a call may allocate for each step that it is charged. The tests
-// don't limit time, which depends on the host's load. They count allocations instead, because an
-// allocation takes about as long as a step should.
+// A call's work is counted in steps, and each step should take about the same time. The tests can't
+// check that reliably, because time depends on the host's load. Instead they limit the allocations
+// per step with these constants, since one allocation takes about as long as a step should.
 const (
-	stepAllocs = 1  // allocations per step
-	stepBytes  = 64 // bytes per step, in addition to the result and twice the charged bytes
+	stepAllocs = 1 // allocations per step
+	// stepBytes is the number of bytes that a call may allocate per step. On top of that, the call
+	// may allocate its result, and twice the bytes that were charged to its memory budget.
+	stepBytes = 64
 )
 
 // Every loop in spenders must terminate. A loop that is stopped by the budget must leave the state

@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A script's top-level chunk must not keep an iterator. The iterator's position would differ on a
-// restored state machine, which runs the chunk again.
+// A deploy must be rejected if the script's top-level code stores a stateful iterator for its
+// methods to use. Restoring a snapshot runs the top-level code again and so resets the iterator. A
+// restored node would then return different results from the other nodes.
 func TestChunkKeepsNoIterator(t *testing.T) {
 	for name, chunk := range map[string]string{
 		"gmatch":            `local it = ("a b c"):gmatch("%a+")`,

@@ -10,8 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// Each operation is charged at least a minimum amount. TestSpendBudget would miss an undercharge,
-// which only makes a loop run longer.
+// Each operation in this table must be charged at least the given number of steps. TestSpendBudget
+// can't detect a charge that is too low, because that test's loops would just run longer before
+// they exhaust the budget.
 func TestCharges(t *testing.T) {
 	for _, c := range []struct {
 		name, body string
@@ -72,18 +73,21 @@ func TestCharges(t *testing.T) {
 	}
 }
 
-// withLongStrings prefixes body with code that stores 20 strings of 16000 bytes in the state.
+// withLongStrings returns the given Lua code, preceded by code that stores 20 strings of 16000
+// bytes in the object's state.
 func withLongStrings(body string) string {
 	return `local a = ("x"):rep(16000) for i = 1, 20 do self[i] = a end ` + body
 }
 
-// withTableChain prefixes body with code that makes the variable t the head of a chain of 14
-// tables. Each table is linked to the next by the metamethod named by event, such as "__index".
+// withTableChain returns the given Lua code, preceded by code that builds a chain of 14 tables and
+// stores its head in the variable t. Each table is linked to the next by a metatable field. The
+// parameter "event" names that field, such as "__index".
 func withTableChain(event, body string) string {
 	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + event + " = t}) end " + body
 }
 
-// chargesFor returns the charges for a call that runs body.
+// chargesFor runs the given Lua code as a method call, and returns the steps and bytes that the
+// call was charged. The name is used only in the failure message.
 func chargesFor(t *testing.T, name, body string) Charges {
 	t.Helper()
 	r := newRig(t)
@@ -96,7 +100,9 @@ func chargesFor(t *testing.T, name, body string) Charges {
 	return Charges{after.Steps - before.Steps, after.Bytes - before.Bytes}
 }
 
-// A closure and each variable that it captures are charged as memory, whichever syntax defines it.
+// Creating a closure is charged to the call's memory budget: a fixed amount for the closure, plus
+// an amount for each captured variable. The charge must not depend on the syntax that defines the
+// closure.
 func TestClosuresAreCharged(t *testing.T) {
 	const one = tableBytes + 3*slotBytes
 	for _, c := range []struct {
@@ -122,8 +128,8 @@ func TestClosuresAreCharged(t *testing.T) {
 	}
 }
 
-// The compiler rewrites function definitions as assignments, and adds a charge after each local
-// function. The definitions must keep their meaning.
+// To charge for closures, the compiler rewrites function definitions as assignments, and inserts a
+// charge after each "local function" statement. These rewrites must not change what the code does.
 func TestFunctionDefinitions(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{`local function f(n) if n == 0 then return 0 end return 1 + f(n - 1) end return f(5)`, "5"},
@@ -246,8 +252,8 @@ func TestHolesOutsideTheStateAreChargedInVersion1(t *testing.T) {
 	}
 }
 
-// In machine version 1, cancelling the first timer leaves a hole in the list of timers, which moves
-// all the others. Those moves are charged.
+// In state machine version 1, cancelling the first timer leaves a hole in the list of timers, and
+// all later timers have to be moved. The call must be charged for each of those moves.
 func TestCancelIsCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'

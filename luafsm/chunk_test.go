@@ -55,7 +55,8 @@ func TestExec(t *testing.T) {
 	restored(t, r.m)
 }
 
-// A chunk that fails changes nothing.
+// If the Lua code of an exec command fails, the command must return the expected error and leave
+// the state unchanged. Each case begins with a write, which must not take effect.
 func TestExecFailures(t *testing.T) {
 	const write = "bank.cents.ann = 0 "
 	for source, want := range map[string]string{
@@ -112,7 +113,8 @@ func TestExecLimits(t *testing.T) {
 	}
 }
 
-// A retry in a session returns the first result, and does not run the chunk again.
+// If a client retries an exec command within its session, the retry must return the result of the
+// first attempt, and must not run the Lua code again.
 func TestExecRunsOnce(t *testing.T) {
 	r := newBank(t)
 	d := codec.NewDecoder(r.apply(command.AppendOpen(nil))[0].Values)

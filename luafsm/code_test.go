@@ -137,7 +137,9 @@ func TestDeployIsCharged(t *testing.T) {
 	}
 }
 
-// Checking a script with an error at every token takes time proportional to its length.
+// A script can have an error at every token, and each error message needs a column number.
+// Source.Column must therefore use an index instead of scanning the tokens on each call, which
+// would take quadratic time. To verify that, the test removes the tokens after the first lookups.
 func TestFaultsAreBounded(t *testing.T) {
 	src, f := readSource("t.lua", strings.Repeat("foo() ", 12_000), 1<<20)
 	if f != nil {

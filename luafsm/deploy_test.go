@@ -310,8 +310,8 @@ func TestUnreadableInput(t *testing.T) {
 	}
 }
 
-// Every timer that fires gets its own log index and budget, even if several are due together and
-// some of them fail.
+// When several timers are due at once, each must fire at its own log index and with its own
+// instruction budget. A timer that exhausts its budget must not affect the other timers.
 func TestTimersDueTogether(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -418,8 +418,8 @@ function T.replicated:echo(s) return s end
 	}
 }
 
-// A dry run of any command leaves the state machine unchanged, whether it succeeds or fails and
-// whichever clock it uses.
+// A dry run of any command must leave the state machine unchanged. That holds whether the command
+// succeeds or fails, and whatever time the dry run is given as the current time.
 func TestDryRunChangesNothing(t *testing.T) {
 	r := newRig(t)
 	const src = `local T = object("t", {version = %d})

@@ -55,7 +55,7 @@ type docRun struct {
 	ran    strings.Builder // all code that was run
 	rig    *rig
 	files  map[string]string
-	seen   uint64 // the number of the last event that was listed
+	seen   uint64 // sequence number of the last event that the method "events" returned
 	checks int
 }
 
@@ -173,7 +173,8 @@ func (d *docRun) compare(line int, what, got, want string) {
 	}
 }
 
-// evalDoc calls a method with this body.
+// evalDoc runs the given lines of Lua code as the body of a replicated method, on a new state
+// machine, and returns the result.
 func evalDoc(t testing.TB, body []string) command.Result {
 	r := newRig(t)
 	src := `local Example = object "example" function Example.replicated:run() ` + "\n" + strings.Join(body, "\n") + "\nend"
@@ -223,7 +224,9 @@ func isCommand(s string) bool {
 	return strings.HasPrefix(s, "> ") || strings.HasPrefix(s, "$ ") || strings.HasPrefix(s, "# ")
 }
 
-// command runs one line and returns what it prints.
+// command runs one command line from a text block of the manual, and returns the output lines. The
+// first character gives the kind of command: ">" is REPL input, "$" is a shell command, and "#"
+// advances the clock or lists events.
 func (d *docRun) command(line int, text string) []string {
 	r := d.rig
 	body := text[2:]
@@ -276,8 +279,8 @@ func (d *docRun) command(line int, text string) []string {
 	return nil
 }
 
-// call calls a method and returns its formatted results. list holds the arguments as Lua source,
-// separated by commas.
+// call calls a method of the named object and returns the formatted results. The parameter "list"
+// holds the method's arguments as comma-separated Lua expressions.
 func (d *docRun) call(object, method, list string) []string {
 	given := evalDoc(d.t, []string{"return " + list})
 	if given.Code != command.CodeOK {
@@ -291,7 +294,8 @@ func (d *docRun) call(object, method, list string) []string {
 	return docLines(d.rig.apply(command.AppendCall(nil, 0x2a, 1, object, method, given.Values))[0])
 }
 
-// syncsh simulates a CLI command.
+// syncsh simulates the shell command "syncsh NAME ARGS..." on the test's state machine, and returns
+// the lines that the real command would print.
 func (d *docRun) syncsh(line int, name string, args []string) []string {
 	switch name {
 	case "deploy":
@@ -375,7 +379,8 @@ func docLines(res command.Result) []string {
 	return docValues(res.Values)
 }
 
-// unquote reverses docValue's quoting of a string, and leaves other values unchanged.
+// unquote returns the contents of a quoted Lua string, as formatted by docValue. If s is not a
+// quoted string, it is returned unchanged.
 func unquote(s string) string {
 	q := s
 	if strings.HasPrefix(s, "'") {

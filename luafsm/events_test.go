@@ -9,8 +9,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// formatEvents formats the flag complete, followed by each event's number, log index, topic and
-// values.
+// formatEvents formats the results of Version.EventsAfter as one string. The string starts with
+// "true" if no requested event has been evicted, and with "false" otherwise. Each event follows as
+// SEQ@INDEX OBJECT.TOPIC(VALUES).
 func formatEvents(events []Event, complete bool) string {
 	out := []string{fmt.Sprint(complete)}
 	for _, e := range events {

@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// explain runs an explain query on a version of r's state machine.
+// explain runs an Explain query on the current state. The query predicts the result and the effects
+// of the given call, without applying the call.
 func (r *rig) explain(object, method string, values ...any) command.Explanation {
 	r.t.Helper()
 	v := r.m.Publish()
@@ -191,8 +192,9 @@ func TestExplainMatchesTheCall(t *testing.T) {
 	}
 }
 
-// Under a quota that a call just fits or just exceeds, explain predicts the call's real result,
-// including the size in the error message.
+// An Explain query must predict whether a call will exceed the state quota. The test sets the quota
+// to exactly what the call needs, to one byte less, and to a single byte. Each time, the predicted
+// result must equal the real result, including the size in the error message.
 func TestExplainRespectsQuota(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("box.lua", `

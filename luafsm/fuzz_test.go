@@ -20,8 +20,9 @@ func newSmallMachine(t testing.TB) *rig {
 	return r
 }
 
-// FuzzScript checks that any deploy returns a result. After an error, the state is unchanged. After
-// a success, it can be restored from a snapshot and its methods can be called.
+// FuzzScript deploys arbitrary source code, which must never cause a panic. If the deploy fails,
+// the state must be unchanged. If it succeeds, calls to the script must have the same effect on the
+// original state machine as on a copy restored from a snapshot.
 func FuzzScript(f *testing.F) {
 	f.Add("local X = object 'x'\nfunction X:init() self.n = 0 end\nfunction X.replicated:run(a, ...) self.n = self.n + (a or 1) return self.n, ... end\nfunction X.query:get() return self.n end")
 	f.Add("--- doc\nlocal X = object('x', {version = 2})\nlocal function f(t) for k, v in pairs(t) do t[k] = v .. 'x' end return t end\nfunction X.replicated:run() self.t = f({1, a = 2}) after(1, 'run') emit('e', json.encode(self.t)) end")
@@ -92,7 +93,8 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzMachineRestore puts arbitrary sections into a well-formed snapshot. The restore must fail, or
+// FuzzMachineRestore builds a well-formed snapshot whose sections (the top-level tables for
+// objects, timers, users and so on) have arbitrary contents. Restoring it must either fail, or
 // yield a state machine that can be used and snapshotted again.
 func FuzzMachineRestore(f *testing.F) {
 	r := newSmallMachine(f)
@@ -149,7 +151,8 @@ func FuzzMachineRestore(f *testing.F) {
 	})
 }
 
-// sectionsOf encodes a state machine's sections as one value.
+// sectionsOf encodes the top-level tables (sections) of a state machine's state as one MessagePack
+// map, keyed by section name. That is the input format of FuzzMachineRestore.
 func sectionsOf(t testing.TB, m *Machine) []byte {
 	v := m.store.Publish()
 	defer v.Release()

@@ -48,7 +48,8 @@ func (g *generator) variable(kind int) string {
 	return ""
 }
 
-// scoped runs body in a new variable scope.
+// scoped calls the function "body" to generate a nested Lua block. Variables that are declared in
+// the block go out of scope afterwards, so that later code does not use them.
 func (g *generator) scoped(body func()) {
 	saved := g.vars
 	for i := range g.vars {
@@ -98,7 +99,8 @@ func (g *generator) number(depth int) string {
 	return fmt.Sprintf("(%s and %s or %s)", g.condition(depth-1), n(), n())
 }
 
-// paren returns a string expression in parentheses, so that a method call may follow it.
+// paren returns a random Lua string expression, wrapped in parentheses so that the caller can
+// append a method call such as ":upper()".
 func (g *generator) paren(depth int) string { return "(" + g.text(depth) + ")" }
 
 // text returns an expression that usually evaluates to a string.
@@ -208,7 +210,9 @@ func (g *generator) block(n int) {
 	})
 }
 
-// local declares a new variable of the given kind, initialized to expr, and returns its name.
+// local generates the declaration of a new Lua variable with the initial value expr, and returns
+// the variable's name. The parameter "kind" says whether the variable holds a number, a string or a
+// table.
 func (g *generator) local(kind int, expr string) string {
 	v := g.name()
 	g.line("local %s = %s", v, expr)
@@ -472,7 +476,8 @@ func (g *generator) deploy(version int) []byte {
 	return command.AppendDeploy(nil, 1, 1, scripts)
 }
 
-// command returns a command of any kind. version is the object version for the next deploy.
+// command returns a random state machine command. The argument points to the version number of the
+// deployed objects, which a generated deploy may increase.
 func (g *generator) command(version *int) []byte {
 	switch g.IntN(24) {
 	case 0, 1:

@@ -73,7 +73,8 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 	}
 }
 
-// heapFreedByDrop drops a state machine and returns the heap bytes that this frees.
+// heapFreedByDrop sets *m to nil, and returns the number of heap bytes that are freed as a result.
+// That is the amount of memory that the state machine was using.
 func heapFreedByDrop(m **Machine) int {
 	with := liveHeapBytes()
 	*m = nil

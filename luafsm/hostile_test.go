@@ -125,21 +125,23 @@ func TestHostileScripts(t *testing.T) {
 	}
 }
 
-// manyMethods is Lua source that ends the current method and defines many more. This makes the Go
-// map of methods large enough that a lookup hashes the name. In a small map, Go would only compare
-// the name with each key.
+// manyMethods is Lua source to append to a method's body. It ends that method and defines ten more.
+// The Go map that holds the methods is then large enough that a lookup has to hash the whole name,
+// which is slow for a very long name. In a small map, Go would only compare the name with each key.
 const manyMethods = ` end function T.query:a() end function T.query:b() end function T.query:c() end function T.query:d() end function T.query:e() end
 function T.query:f() end function T.query:g() end function T.query:h() end function T.query:i() end function T.query:j() `
 
-// manyObjects is like manyMethods, but defines many objects.
+// manyObjects is Lua source to append to a method's body. It ends that method and defines nine more
+// objects, so that looking up an object in the Go map of objects has to hash the whole name.
 const manyObjects = ` end object "a" object "b" object "c" object "d" object "e" object "f" object "g" object "h" object "i" function T.query:a() `
 
-// These constants limit the cost of a hostile script. The budget stops such a script quickly only
-// if all of its work is charged. Uncharged work shows up only as CPU time, so the tests measure
-// that too if the flag -timed is set. The baseline is an empty loop that runs until its budget is
-// exhausted. The fastest of several attempts counts.
+// These constants limit the cost of running a hostile script. A call's budget stops such a script
+// quickly only if all of the script's work is charged to the budget. Uncharged work shows up only
+// as CPU time, so the tests also measure CPU time if the flag -timed is set. They compare it with
+// the time that an empty infinite loop takes to exhaust the budget. It is enough for one of several
+// attempts to stay within the limit.
 const (
-	hostileStepsMax = 1_200_000 // the steps of a call and its deploy together
+	hostileStepsMax = 1_200_000 // steps charged for deploying the script and calling it once
 	hostileBytesMax = 256 << 20
 	hostileLoopsMax = 10 // CPU time, as a multiple of the time that an infinite loop runs
 	hostileTries    = 4
@@ -147,8 +149,8 @@ const (
 
 var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
 
-// checkCostBounded passes a new rig to the given function, and checks that the function's cost
-// stays within the limits above.
+// checkCostBounded calls the given function with a new test state machine. It fails the test if the
+// function uses more steps, memory or CPU time than the constants above allow.
 func checkCostBounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
 	r := newRig(t)
@@ -256,7 +258,7 @@ func TestHostileArguments(t *testing.T) {
 	}
 }
 
-// manyFunctions defines n methods of X on one line.
+// manyFunctions returns one line of Lua source that defines n empty methods of the object X.
 func manyFunctions(n int) string {
 	var b strings.Builder
 	for i := range n {

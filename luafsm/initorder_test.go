@@ -33,8 +33,9 @@ func TestInitRunsBeforeFirstUse(t *testing.T) {
 	}
 }
 
-// A migrate method, or the init method of a new object, sees other objects only after they have
-// been migrated.
+// During a deploy, a migrate or init method may call another object whose own migration has not run
+// yet. That migration must then run before the call. Here each wallet's money must be converted to
+// cents before a payment is added to it.
 func TestMigrateRunsBeforeFirstUse(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("s.lua", `object "bonus"
@@ -86,7 +87,9 @@ func TestNestedInitFailures(t *testing.T) {
 	}
 }
 
-// Nested init methods together stay within the budget of the deploy, and are charged in full.
+// The init method of the object "a" uses the object "b", which makes b's init method run in the
+// middle of a's. Both methods must share the deploy's instruction budget, and the deploy must be
+// charged for the steps of both.
 func TestNestedInitSharesTheDeployBudget(t *testing.T) {
 	const source = `local A, B = object "a", object "b"
 function A:init() b.n = 1 for _ = 1, 600000 do end end

@@ -13,9 +13,10 @@ import (
 )
 
 // relay is a script whose object forwards calls to another object in several ways. OBJECT is a
-// placeholder for the target's name. The relay catches errors with pcall, which exposes a method
-// that changes the state before it fails. It also modifies the tables that it has passed and
-// received, which exposes a method that shares tables with its caller.
+// placeholder for the target's name. The script is designed to reveal two kinds of bug in the
+// target's methods. It catches errors with pcall, to reveal a method that changes the state and
+// then fails. And after a call it modifies the tables in the arguments and results, to reveal a
+// method that shares tables with its caller.
 const relay = `local Relay = object "relay"
 local function ruin(...)
   for i = 1, select("#", ...) do
@@ -48,10 +49,11 @@ for i, kind in ipairs({Relay.replicated, Relay.query}) do
 end
 `
 
-// runRelayed deploys the built-in script s and runs the given lines of its transcript. It returns all
-// the output, including the final state. The parameter "way" selects how the relay object forwards
-// each call; if it is empty, the calls are made directly. The name of each method that was called
-// is added to the map "called".
+// runRelayed deploys the built-in script s, and runs the given lines from its test transcript in
+// testdata/library. It returns all the output, including the final state. The parameter "way"
+// selects how the object "relay" forwards each call: "tail", "pcall" or "callback". If it is empty,
+// the calls are made directly. The name of each method that was called is added to the map
+// "called".
 func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
 	name := strings.TrimSuffix(s.Name, ".lua")
 	d := &docRun{t: t, rig: r}
@@ -79,8 +81,8 @@ func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, way stri
 }
 
 // It must not matter whether a built-in object's method is called by a client or by another object.
-// The results, events, timers and state must be the same in both cases, under every machine
-// version.
+// The results, events, timers and state must be the same in both cases. The calls from another
+// object are tested under both the current state machine version and version 1.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	for _, s := range effort.Sample(scripts.All(), 8, 2) {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -110,10 +112,11 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 	}
 }
 
-// The built-in objects issue identifiers, such as lock tokens and queue receipts. An identifier is
-// never less than the log index, and is greater than one issued earlier in the same call. Restoring
-// a backup can make the log index very large. The test uses such an index, to check that rounding
-// does not make two identifiers equal.
+// The built-in objects issue identifiers, such as lock tokens and queue receipts. An identifier
+// must be at least the current log index, and greater than any identifier that the object issued
+// earlier in the same call. This must hold even if the log index is very large, as it can be after
+// restoring a backup. The test uses such an index, to check that floating-point rounding does not
+// make two identifiers equal.
 func TestLibraryIdentifiers(t *testing.T) {
 	r := newRig(t)
 	if res := r.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))[0]; res.Code != command.CodeOK {

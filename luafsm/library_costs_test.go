@@ -10,11 +10,15 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryCosts lists, for each built-in object, calls to all of its methods. In the Lua code, n is
-// the number of entries in the object. The field "fill" is code that adds entry i with key k. The
-// calls in the field "constant" must not cost more in a larger object. The calls in "linear" may,
-// but must fit the default budget when the object is at its size limit. Both fields have one call
-// per line, and the calls run in order.
+// libraryCosts lists Lua code that calls every method of each built-in object. In that code, o is
+// the object and n is the number of entries in it. The fields are:
+//
+//   - limit: the number of entries up to which the object must remain usable.
+//   - fill: code that adds entry number i, with the key k.
+//   - constant: calls whose cost must not grow with the number of entries.
+//   - linear: calls whose cost may grow, but must fit the default budget at the limit.
+//
+// Each line of "constant" and "linear" is measured separately, and the lines run in order.
 var libraryCosts = map[string]struct {
 	limit                  int
 	fill, constant, linear string
@@ -118,8 +122,8 @@ o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
 )
 
 // measureCharges deploys the built-in script s, and adds n entries to its object by running the Lua
-// code in fill once per entry. It then makes the given calls, and returns the steps that each was
-// charged.
+// code in the parameter "fill" once per entry. It then makes the given calls, and returns the
+// number of steps that each call was charged.
 func measureCharges(t *testing.T, s command.Script, fill string, calls []string, n int) (steps []int) {
 	const batch = 100
 	source := fmt.Sprintf(`local P, n = object "probe", %d
@@ -128,7 +132,8 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 		source += fmt.Sprintf("\nfunction P.replicated:call%d() local o = OBJECT %s end", i, call)
 	}
 	r := newRig(t)
-	// Replace the random choice in registry:pick with the last entry, which is its worst case.
+	// The method registry:pick chooses a random entry, which would make its cost vary. Patch the
+	// source so that the method always chooses the last entry, which is the most expensive case.
 	r.mustDeploy(s.Name, strings.ReplaceAll(s.Source, "random(tables.size(", "(tables.size("))
 	r.mustDeploy("probe.lua", strings.ReplaceAll(source, "OBJECT", strings.TrimSuffix(s.Name, ".lua")))
 	r.callMany(n/batch, "probe", "fill", func(i int) []any { return []any{1 + i*batch} })
@@ -141,8 +146,9 @@ function P.replicated:fill(from) local o = OBJECT for i = from, from + %d do loc
 // Every method of the built-in objects must have its documented complexity. The test checks that by
 // comparing the steps that a call is charged on a small object and on a large one.
 func TestLibraryCosts(t *testing.T) {
-	// Some objects move or expire a bounded number of entries per call. Both sizes exceed those
-	// bounds, so that such work costs the same at either size.
+	// These are the two object sizes to compare, in entries. Some methods do housekeeping, such as
+	// expiring old entries, on a limited number of entries per call. Both sizes exceed those
+	// limits, so that the housekeeping costs the same at either size.
 	const small, large = 1200, 4800
 	for _, s := range effort.Sample(scripts.All(), 6, 1) {
 		name := strings.TrimSuffix(s.Name, ".lua")
@@ -151,8 +157,9 @@ func TestLibraryCosts(t *testing.T) {
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
 			few, many := measureCharges(t, s, c.fill, calls, small), measureCharges(t, s, c.fill, calls, large)
 			perEntry := 1.0
-			// Some collections, such as lists of waiters and leases, are limited to 1000 entries.
-			// The test fills those with only a tenth of the usual number.
+			// Some collections, such as the waiters for a lock, are limited to 1000 entries. To
+			// stay below that limit, the fill code adds only one in ten entries to such a
+			// collection. Scale the sizes accordingly.
 			if c.limit == 1000 {
 				perEntry = 0.1
 			}

@@ -36,7 +36,8 @@ func TestPreamble(t *testing.T) {
 			t.Errorf("%q: %v", c.in, err)
 		}
 	}
-	// The role is returned even for an unsupported version, so that the node can respond.
+	// ReadPreamble must return the sender's role even if the version is unsupported, because the
+	// node needs the role in order to respond.
 	if role, _ := ReadPreamble(strings.NewReader("SYNCSHC\x01")); role != RoleClient {
 		t.Errorf("role %q", role)
 	}
@@ -155,8 +156,9 @@ func TestReaderSetMax(t *testing.T) {
 	}
 }
 
-// A Reader does not allocate memory just because a frame declares a large length, and small frames
-// share one buffer.
+// A frame that declares a huge length must not make the Reader allocate that much memory before the
+// data has arrived. And many small frames must share a buffer, so that reading them allocates
+// little more than their total size.
 func TestReaderMemory(t *testing.T) {
 	in := binary.LittleEndian.AppendUint32(nil, FrameBytesMax)
 	in = append(in, make([]byte, 10_000)...) // more data than the Reader's first buffer holds

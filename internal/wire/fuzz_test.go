@@ -16,8 +16,9 @@ func FuzzDecodeHello(f *testing.F) {
 	fuzzForms(f, "hello", "welcome", "refuse", "peer-hello", "peer-welcome")
 }
 
-// fuzzForms passes each input to the decoders of the named forms. No decoder may panic or
-// modify its input, and a value that it accepts must survive encoding and decoding.
+// fuzzForms passes each fuzz input to the decoders for the named kinds of frame. No decoder may
+// panic or modify its input. If a decoder accepts the input, then encoding and decoding the
+// resulting value must give the same value again.
 func fuzzForms(f *testing.F, names ...string) {
 	chosen := slices.DeleteFunc(forms(), func(form form) bool { return !slices.Contains(names, form.name) })
 	if len(chosen) != len(names) {
@@ -39,8 +40,8 @@ func fuzzForms(f *testing.F, names ...string) {
 				continue
 			}
 			switch decoded := v.(type) {
-			// AppendHello always writes this build's protocol versions, so expect those after the
-			// round trip.
+			// AppendHello always writes the protocol versions that this build supports. After the
+			// round trip, those replace whatever versions the fuzz input had.
 			case helloValue:
 				v = helloValue{Spoken(), decoded.Name}
 			case WatchEnd:

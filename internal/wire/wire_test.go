@@ -77,7 +77,8 @@ func TestChangedBytes(t *testing.T) {
 	}
 }
 
-// formOf returns the name of the form that a sample is a variant of.
+// formOf returns the kind of frame that the named test sample belongs to. Samples whose names end
+// in "-options" or "-query" are variants of the kind without that suffix.
 func formOf(sample string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
 }
@@ -238,12 +239,14 @@ func allocatedBytes(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// A frame that declares a huge length but holds little data causes only a small allocation.
+// A frame may declare millions of log entries without containing a single valid one. The decoder
+// must reject such a frame without first allocating memory for all those entries.
 func TestHostileLengths(t *testing.T) {
 	head := AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend}})
-	head = head[:len(head)-2] // cuts off the fields for the entries and the snapshot
+	head = head[:len(head)-2] // remove the last two fields, which hold the entries and the snapshot
 	claim := append(append([]byte(nil), head...), 0xdd, 0x04, 0, 0, 0)
-	// Add one byte per declared entry, so that the length is plausible although no entry is valid.
+	// The array header above declares 0x4000000 entries. Append one byte for each, so that the
+	// frame is long enough for that count, although none of the entries is valid.
 	claim = append(claim, make([]byte, 0x4000000)...)
 	got := allocatedBytes(func() {
 		if _, err := DecodePeer(claim); err == nil {
@@ -358,8 +361,8 @@ func BenchmarkAppendMessage(b *testing.B) {
 
 func decodeStatus(b []byte) (*NodeStatus, error) { return DecodeStatusValues(AppendBackupPart(nil, b)) }
 
-// The number of entries per frame is limited, because a frame of small entries takes ten times its size in
-// memory.
+// The decoder must reject a frame with more than raft.AppendEntriesMax log entries. The limit
+// exists because small entries take ten times as much memory when decoded as they do in the frame.
 func TestEntriesAreBounded(t *testing.T) {
 	for _, n := range []int{raft.AppendEntriesMax, raft.AppendEntriesMax + 1} {
 		m := raft.Message{Kind: raft.MsgAppend, From: 1, To: 2, Term: 1}

@@ -72,8 +72,8 @@ func parseRecord(driver, line string) record {
 	return record{time.UnixMicro(int64(seconds * 1e6)), driver, f[1], f[2], n, strings.Trim(f[4], `"`)}
 }
 
-// began returns the start time of a record that describes a period. Such a record is logged at the
-// period's end, and its n is the duration in milliseconds.
+// began returns the start time of a record that describes a period, such as a fault. Such a record
+// is logged when the period ends, and its field n holds the duration in milliseconds.
 func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
 
 type history struct {
@@ -81,8 +81,9 @@ type history struct {
 	mirrors []string // the drivers that have mirrors
 	live    []string // the drivers that have live queries and act for users
 	records []record // the records of all drivers; each driver's are in the order it logged them
-	// exactTries is true if the deployed queue can release a job without counting an attempt, so
-	// that attempt numbers can be checked exactly.
+	// exactTries enables the check that a job's attempt number rises by exactly one each time the
+	// job runs. It is false when the test deploys the queue of an older commit, which may count an
+	// attempt for a job that was released without being run.
 	exactTries bool
 
 	violations []violation
@@ -112,8 +113,8 @@ func (h *history) recordsOf(kind, driver string) (out []record) {
 	return out
 }
 
-// A tenure is the period during which one client held a lease (a lock, an elected office or a job)
-// with one fencing token.
+// A tenure is the period during which one client held a lease with one fencing token. A lease is a
+// lock, the leadership won in an election, or a job reserved from the queue.
 type tenure struct {
 	enter record
 	// end is the first "lost", "leave", "finish" or "fail" record of the tenure. It is zero if
@@ -121,8 +122,8 @@ type tenure struct {
 	end record
 }
 
-// tenures returns, for each lease (a lock, an elected office or a job), the periods in which it was
-// held, ordered by fencing token.
+// tenures returns the periods in which each lease was held, ordered by fencing token. The map's key
+// is the name of the lease, which is a lock, an election or a job.
 func (h *history) tenures() map[string][]*tenure {
 	type key struct {
 		driver, lease string
@@ -237,12 +238,13 @@ func (h *history) checkEvents(driver string) {
 	}
 }
 
-// checkPair checks what a driver (a client program) read from the two counters of the object
-// "probe". Their sum must be zero, and a read must neither go back in time nor be too stale. kind
-// is "mirror" or "live", depending on whether the driver read a mirror or a live query.
+// checkPair checks the values that a driver (a client program) read from the two counters of the
+// object "probe". The counters must add up to zero. No read may return an older state than the
+// previous read, or exceed the staleness limit. The parameter "kind" is "mirror" or "live",
+// depending on whether the driver read a mirror or a live query.
 func (h *history) checkPair(kind, driver string, during faultFinder) {
-	// age is how old a value may be when it is logged: the staleness limit, plus some time for
-	// logging the read.
+	// A value that a driver logs may be at most this old. The limit is the clients' staleness limit
+	// of half a TTL, plus a margin for the time that logging takes.
 	const age = helperTTL/2 + helperTTL/10
 	emits, last := h.recordsOf("emit", ""), int64(0)
 	for _, r := range h.recordsOf(kind, driver) {

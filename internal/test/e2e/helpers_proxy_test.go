@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// responseFault is what a proxy does to the responses that clients get.
+// A responseFault is a way in which the test's proxy interferes with a node's responses to clients.
 type responseFault int32
 
 const (
@@ -24,9 +24,10 @@ const (
 	cutResponses                 // truncate some responses, large ones more often
 )
 
-// proxy listens on the address that a node advertises, so clients can't bypass it. Peer and
-// gossip traffic is not affected. Even without a fault, each client connection has some
-// latency.
+// A proxy sits in front of a node and injects faults into the node's responses to clients. It
+// listens on the address that the node advertises, so clients can't bypass it. Traffic between
+// nodes is forwarded unchanged. Client connections have some added latency even when no fault is
+// active.
 type proxy struct {
 	node    string
 	fault   atomic.Int32
@@ -53,8 +54,8 @@ func startProxy(t *testing.T, addr, node string, seed uint64) *proxy {
 			go p.serve(front)
 		}
 	}()
-	// Forward gossip packets to the node. Replies need no forwarding, because gossip sends them to
-	// the peer's advertised address.
+	// Forward incoming gossip packets (UDP) to the node. The reverse direction needs no forwarding,
+	// because the node sends its replies straight to the other node's advertised address.
 	go func() {
 		to, _ := net.ResolveUDPAddr("udp", node)
 		b := make([]byte, 1<<16)

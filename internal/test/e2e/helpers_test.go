@@ -34,7 +34,7 @@ var (
 
 const (
 	helperTTL = 4 * time.Second
-	// driversEnd is how long the client programs (drivers) get for each step of shutting down.
+	// driversEnd is the timeout for each step of shutting down the client programs (drivers).
 	driversEnd = client.DefaultTimeout + 3*helperTTL
 )
 
@@ -110,8 +110,8 @@ type helperRun struct {
 	fronts  []string       // the proxies' addresses
 	direct  *client.Client // a client that bypasses the proxies
 	version int            // version of the object "rows"
-	work    string         // the drivers' directory
-	inputs  []io.Closer    // the drivers' standard inputs
+	work    string         // the working directory of the client programs
+	inputs  []io.Closer    // the standard input of each client program
 
 	mu      sync.Mutex
 	history history
@@ -171,7 +171,8 @@ func (r *helperRun) call(object, method string, args ...any) []any {
 }
 
 // deployRows deploys the object "rows". If halt is true, it deploys a new version whose migration
-// fails partway. Otherwise it deploys code that lets the migration finish.
+// fails partway, which leaves the object unavailable. Otherwise it deploys corrected code, which
+// lets that migration finish.
 func (r *helperRun) deployRows(halt bool) {
 	if halt || r.version == 0 {
 		r.version++
@@ -240,16 +241,16 @@ func (r *helperRun) recordFault(kind string, began time.Time) {
 	r.addRecords(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
 }
 
-// hasRecord reports whether a driver has written a record of the given kind whose
-// number is at least n.
+// hasRecord reports whether the named driver (a client program) has logged a record of the given
+// kind with a value of at least n in its numeric field.
 func (r *helperRun) hasRecord(driver, kind string, n int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
 }
 
-// awaitRecord waits a limited time until each driver has written a record of the given kind whose
-// number is at least n.
+// awaitRecord waits until hasRecord(driver, kind, n) is true for each of the given drivers (client
+// programs). If the wait times out, it returns without failing the test.
 func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
 	pollUntil(driversEnd, func() bool {
 		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.hasRecord(driver, kind, n) })
@@ -265,11 +266,12 @@ func pollUntil(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// tick repeatedly calls probe:tick, which emits the "tick" event. That method also competes for the
-// drivers' own locks ("long-NAME" and "brief-NAME"): if one is free, it takes it briefly.
+// tick repeatedly calls the Lua method probe:tick, which emits the "tick" event. That method also
+// competes with the client programs for their locks "long-NAME" and "brief-NAME": it briefly takes
+// any of those locks that is free.
 //
-// A slow response is recorded as a fault. The test may not have caused it, but it shows that the
-// cluster was unhealthy at the time.
+// A slow response is recorded as a fault, even if the test did not cause it, because it shows that
+// the cluster was unhealthy at the time.
 func (r *helperRun) tick(ctx context.Context) {
 	var locks []string
 	for _, name := range r.history.drivers {
@@ -286,18 +288,19 @@ func (r *helperRun) tick(ctx context.Context) {
 			r.recordFault("slow", began)
 		}
 		r.addRecords(record{at: time.Now(), driver: "test", kind: "emit", n: n})
-		// The call held each of these locks at some unknown moment while it was in flight. Record
-		// the acquisition as late and the release as early as possible, so that the checks report
-		// only a definite overlap with another holder.
+		// The call of probe:tick held each of these locks at some unknown time while it was in
+		// flight. Record the latest possible time for acquiring the lock, and the earliest possible
+		// time for releasing it. The checks then report an overlap with another holder only if it
+		// is certain.
 		for lock, token := range tokens {
 			r.addRecords(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}
 	}
 }
 
-// produceJobs puts jobs into the queue. Some jobs take longer than their TTL, and some fail on their
-// first attempt. Some are very large. The cluster does not store a response of that size, so a
-// client that loses the response can't get it back by retrying.
+// produceJobs puts jobs into the queue until ctx is canceled. Some jobs take longer than their TTL,
+// and some fail on their first attempt. Others are so large that the cluster does not keep the
+// response that delivers them. A client that loses such a response can't get it back by retrying.
 func (r *helperRun) produceJobs(ctx context.Context, random *rand.Rand) {
 	for n := 1; ctx.Err() == nil; n++ {
 		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
@@ -355,7 +358,8 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 		}
 		time.Sleep(d)
 	}
-	// victim picks the node that a fault hits. It picks the leader more often than the others.
+	// victim picks a random node to inject a fault into. The leader is more likely to be picked
+	// than the other nodes.
 	victim := func() *process {
 		if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
 			return r.nodes[i]
@@ -385,8 +389,9 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 			r.awaitHealthy(3)
 		}},
 	}
-	// Halt a migration for longer than a TTL. This is not recorded as a fault, because it must not
-	// affect clients of the other objects.
+	// Make the migration of the object "rows" halt for longer than a TTL, and then let it finish.
+	// The halt is not recorded as a fault, so the checks will report it if clients of the other
+	// objects are affected.
 	time.Sleep(ttls(0.3, 0.5))
 	r.deployRows(true)
 	time.Sleep(ttls(1.1, 1.2))
@@ -399,8 +404,9 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 	}
 }
 
-// windDown lets the drivers finish the remaining jobs and events, stops them, and records what is
-// left unfinished. It does not fail on a timeout, because the history checks report that.
+// windDown lets the drivers (client programs) finish the remaining jobs and receive the remaining
+// events. It then stops the drivers, and records how many connections they left open. It fails the
+// test if jobs remain in the queue. Any other timeout is left for the history checks to report.
 func (r *helperRun) windDown() {
 	var jobs, ticks any
 	pollUntil(driversEnd, func() bool {

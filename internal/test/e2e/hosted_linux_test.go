@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// The Python client keeps its guarantees while its process forks, raises exceptions from
-// signal handlers and closes event loops. TestAppServers checks the same under real servers.
+// The Python client must keep its guarantees while its process forks, raises exceptions from signal
+// handlers and closes event loops. Application servers such as gunicorn do those things. This test
+// simulates them, whereas TestAppServers runs the real servers.
 func TestPythonInAHostileProcess(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

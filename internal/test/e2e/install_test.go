@@ -20,8 +20,9 @@ import (
 
 var distDir = flag.String("dist", "", "test the installation methods, with the packages that 'make dist' wrote to this directory")
 
-// shared lists the files that every installation method except "go install" must put under share/.
-var shared = []string{
+// shareFiles lists the man pages and shell completions that must be installed in the directory
+// share/. This applies to every installation method except "go install".
+var shareFiles = []string{
 	"man/man1/syncsh.1.gz", "man/man1/syncsh-member-promote.1.gz",
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
 }
@@ -47,7 +48,7 @@ func TestInstall(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, root, nil, "dpkg-deb", "--extract", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"), ".")
 		requireFiles(t, root, "lib/systemd/system/syncsh.service", "usr/lib/sysusers.d/syncsh.conf", "etc/syncsh/node.env")
-		requireFiles(t, filepath.Join(root, "usr/share"), shared...)
+		requireFiles(t, filepath.Join(root, "usr/share"), shareFiles...)
 		runREADMESession(t, filepath.Join(root, "usr/bin"))
 	})
 
@@ -59,7 +60,7 @@ func TestInstall(t *testing.T) {
 	t.Run("archive", func(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, root, nil, "tar", "--strip-components=1", "-xzf", artifact(t, "syncsh_*_linux_"+runtime.GOARCH+".tar.gz"))
-		requireFiles(t, filepath.Join(root, "share"), shared...)
+		requireFiles(t, filepath.Join(root, "share"), shareFiles...)
 		runREADMESession(t, root)
 	})
 
@@ -88,7 +89,7 @@ func TestInstall(t *testing.T) {
 	t.Run("make install", func(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, source, nil, "make", "install", "DESTDIR="+root, "PREFIX=/opt")
-		requireFiles(t, filepath.Join(root, "opt/share"), shared...)
+		requireFiles(t, filepath.Join(root, "opt/share"), shareFiles...)
 		runREADMESession(t, filepath.Join(root, "opt/bin"))
 		commandOutput(t, source, nil, "make", "uninstall", "DESTDIR="+root, "PREFIX=/opt")
 		if left := commandOutput(t, root, nil, "find", ".", "-type", "f"); left != "" {
@@ -119,7 +120,8 @@ func TestInstall(t *testing.T) {
 	})
 }
 
-// artifact returns the one file of "make dist" that matches pattern, after verifying its checksum.
+// artifact returns the path of the release file, built by "make dist", whose name matches the glob
+// pattern. It fails the test unless exactly one file matches and has the right checksum.
 func artifact(t *testing.T, pattern string) string {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(*distDir, pattern))
@@ -133,8 +135,8 @@ func artifact(t *testing.T, pattern string) string {
 	return files[0]
 }
 
-// pageWithInstalled prepares to run the commands of a Markdown document in an empty directory, with
-// the syncsh that is installed in bin.
+// pageWithInstalled prepares to run the commands of a Markdown document in an empty directory. The
+// commands will use the syncsh binary that is installed in the directory "bin".
 func pageWithInstalled(t *testing.T, file, bin string) *page {
 	t.Helper()
 	p := &page{t: t, file: file, dir: t.TempDir(), addrs: wiretest.Addrs(t, 4)}
@@ -152,8 +154,8 @@ func runREADMESession(t *testing.T, bin string) {
 	p := pageWithInstalled(t, "README.md", bin)
 	checked := false
 	for _, s := range parsePage(mustReadFile(t, "../../../README.md")) {
-		// A step without a command marks the start of the next code block. Stop there if an earlier
-		// block's output has been checked.
+		// A step without a command marks the start of a new code block. The test is done at that
+		// point if it has already checked the output of an earlier block.
 		if checked && s.command == "" {
 			break
 		}
@@ -188,7 +190,8 @@ func mustReadFile(t *testing.T, file string) string {
 	return string(b)
 }
 
-// commandOutput runs a command in dir, with additional environment variables.
+// commandOutput runs a command in the directory dir, with the variables in env added to its
+// environment. It returns the trimmed standard output, and fails the test if the command fails.
 func commandOutput(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder

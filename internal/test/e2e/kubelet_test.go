@@ -35,7 +35,7 @@ type kubelet struct {
 	api   string
 	http  *http.Client
 	image image
-	dir   string // contains one root directory for each persistent volume claim
+	dir   string // parent of the pods' chroot directories, one per persistent volume claim
 	port  string
 
 	unready sync.Map              // names of pods whose probe is made to fail
@@ -129,8 +129,9 @@ func (k *kubelet) sync() (errs error) {
 				c.status = "terminating"
 				c.Signal(syscall.SIGTERM)
 			}
-			// Start no new pods until this process has exited, because one of them may be its
-			// replacement.
+			// The pod has been deleted, but its process is still running. Start no new pods until
+			// that process has exited, because the deleted pod's replacement would use the same
+			// address and volume.
 			return nil
 		}
 	}
@@ -192,8 +193,9 @@ func (k *kubelet) secret(name string) (map[string][]byte, error) {
 	return secret.Data, err
 }
 
-// mount returns the root directory for the pod's persistent volume claim, after writing the pod's
-// Secrets into it.
+// mount prepares the directory that the pod is chrooted into, and returns its path. It writes the
+// image's files and the pod's Secrets there. The directory is named after the pod's persistent
+// volume claim, so the data survives when the pod is replaced.
 func (k *kubelet) mount(p *pod) (root string, err error) {
 	files := map[string][]byte{"/etc/nsswitch.conf": []byte("hosts: files\n")}
 	for i := range podsMax {
@@ -205,7 +207,8 @@ func (k *kubelet) mount(p *pod) (root string, err error) {
 	}
 	for _, v := range p.Spec.Volumes {
 		if name := v.PersistentVolumeClaim.ClaimName; name != "" && paths[v.Name] == "/data" {
-			// Decode the claim into the pod type, because only its metadata is needed.
+			// Only the claim's metadata is needed. Every Kubernetes object has the same metadata
+			// fields, so the Go type for pods can decode them.
 			var claim pod
 			err = errors.Join(err, k.request("GET", "persistentvolumeclaims/"+name, "", &claim))
 			root = filepath.Join(k.dir, claim.Metadata.UID)

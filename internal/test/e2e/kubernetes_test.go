@@ -27,8 +27,8 @@ const (
 	manifest = "contrib/kubernetes/syncsh.yaml"
 )
 
-// kube is a Kubernetes control plane that listens on loopback. It embeds the type cluster only for
-// the methods that run syncsh commands against the pods.
+// kube is a Kubernetes control plane that listens on loopback. It embeds *cluster only to reuse
+// that type's helpers for running syncsh commands against the pods.
 type kube struct {
 	*cluster
 	kubelet *kubelet
@@ -91,13 +91,13 @@ func (k *kube) status() *client.Status {
 	return nodetest.Status(k.command("status", "--json", "--timeout", "2s"))
 }
 
-// sh runs shell commands in the checkout.
+// sh runs a shell script in the root directory of the repository, and returns the script's output.
 func (k *kube) sh(script string) string {
 	k.t.Helper()
 	return commandOutput(k.t, sourceRoot, k.env, "timeout", fmt.Sprint(patience.Seconds()), "sh", "-ec", script)
 }
 
-// pods returns one field of every pod.
+// pods returns the value of the given field, such as "metadata.uid", for every pod.
 func (k *kube) pods(field string) []string {
 	k.t.Helper()
 	return strings.Fields(k.sh("kubectl get pods -o jsonpath='{.items[*]." + field + "}'"))
@@ -108,9 +108,10 @@ func (k *kube) awaitReady(want string) {
 	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
 }
 
-// checkRolloutBlocked runs rollout.sh and expects it to get stuck because Kubernetes refuses to
-// evict a pod. The parameter "progress" is the count of updated pods that the script must report at
-// that point. checkRolloutBlocked then waits until the function "stuck" returns true.
+// checkRolloutBlocked runs rollout.sh and expects it to get stuck, because Kubernetes refuses to
+// evict a pod. The parameter "progress" is the number of updated pods that the script must report
+// at that point, such as "0 of 3". The function "stuck" must report whether the pods have reached
+// the expected state. The script is killed once they have.
 func (k *kube) checkRolloutBlocked(progress string, stuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
@@ -142,9 +143,9 @@ func TestPlatformKubernetes(t *testing.T) {
 		kubectl create secret tls syncsh-tls --cert=tls.crt --key=tls.key
 		kubectl create secret generic syncsh-key --from-file=cluster.key
 		kubectl create secret generic syncsh-backup --from-literal=SYNCSH_BACKUP_TO=%s --from-literal=%s`, k.dir, backups, strings.Join(aws, " --from-literal=")))
-	// Earlier releases shipped this manifest without an updateStrategy, and users must be able to
-	// upgrade from it. So apply the manifest without that field first, and then apply the current
-	// one over it.
+	// Earlier releases shipped this manifest without the field updateStrategy. To test an upgrade
+	// from those releases, first apply the manifest without that field, and then apply the complete
+	// manifest.
 	k.sh("grep -v updateStrategy " + manifest + " | kubectl apply -f -; kubectl apply --validate=strict -f " + manifest)
 	k.awaitReady(allReady)
 	k.syncsh("deploy", "counter")

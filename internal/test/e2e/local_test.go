@@ -19,8 +19,9 @@ func TestClientsContainers(t *testing.T) {
 	runLocalPrograms(t, "containers", "../../../scripts/dict.lua", "list", "set")
 }
 
-// runLocalPrograms runs the named test program in each client language. Each program starts its own
-// node and must print "ok".
+// runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients
+// generated from the given scripts. Each version starts its own node. It must print "ok" and leave
+// no temporary files behind.
 func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	needClients(t)
 	c := newCluster(t, 0)

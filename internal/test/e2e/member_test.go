@@ -78,8 +78,9 @@ func (m *members) runLifecycle() {
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
 	m.inc(programs[0])
 
-	// Kill the second program. Its node must stop too, even if workers that the program forked are
-	// still running. Then check that a node also stops when its program closes it.
+	// Kill the second program. Its node must stop too, even if worker processes that the program
+	// forked are still running. Then tell the other two programs to close their nodes, which must
+	// also stop listening.
 	programs[1].kill()
 	m.await("the end of a killed owner's node", func() bool { return !isListening(m.addrs[1]) })
 	for _, p := range []*program{programs[0], programs[2]} {
@@ -145,7 +146,8 @@ func (m *members) inc(p *program) {
 	}
 }
 
-// fork makes a program fork workers, one of which lives until the test ends.
+// fork tells the program p to fork worker processes. One of the workers keeps running until the
+// test ends.
 func (m *members) fork(p *program) {
 	linger := filepath.Join(m.dir, "linger")
 	if err := syscall.Mkfifo(linger, 0o600); err != nil {

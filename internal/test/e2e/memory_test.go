@@ -39,10 +39,10 @@ const (
 	// A node's memory budget is divided into parts called holders, each with its own limit. The
 	// test tries to fill each holder to this multiple of its limit.
 	overload = 10
-	// missed is how much data is written while a lagging node is down, as a multiple of the log's
-	// memory limit.
-	missed   = 2
-	rowBytes = 100_000
+	// missedLogs is the amount of data that the test writes while a node is offline, so that the
+	// node falls behind. It is a multiple of the memory limit for the Raft log.
+	missedLogs = 2
+	rowBytes   = 100_000
 )
 
 const hogScript = `local H = object "hog"
@@ -79,16 +79,16 @@ type memoryStress struct {
 	cl     *client.Client
 	limits map[string]int64
 
-	acked, unknown atomic.Int64 // calls of inc that were acknowledged, or had an unknown outcome
+	acked, unknown atomic.Int64 // counts of hog:inc calls by outcome: acknowledged or unknown
 
 	mu    sync.Mutex
 	peaks map[string]client.HolderUsage // each holder's peak usage on any node during the current phase
-	open  []net.Conn                    // kept open until the phase ends
+	open  []net.Conn                    // connections to close at the end of the current phase
 }
 
-// loads maps the name of each memory holder (a part of a node's memory budget) to a function that
-// tries to fill it with the given number of bytes. The function for "log" also puts pressure on the
-// holder "peers".
+// loads maps the name of each holder (a part of a node's memory budget) to a function that tries to
+// fill that holder with the given number of bytes. The holder "peers" has no function of its own,
+// because the function for "log" fills it too.
 var loads = map[string]func(s *memoryStress, bytes int64){
 	"sessions": func(s *memoryStress, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
@@ -128,8 +128,8 @@ var loads = map[string]func(s *memoryStress, bytes int64){
 			readers = append(readers, s.dialNative(p.addr))
 		}
 		s.runConcurrently(1, bytes/rows/rowBytes, func(i int64) {
-			// Start a paged read on each node and never finish it, so that the node keeps this
-			// version of the state.
+			// Start a paged read on each node and never finish it. The node then has to keep the
+			// current version of the state in memory, although the next call overwrites rows.
 			for _, c := range readers {
 				c.request(wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "hog", Cursor: uint64(i + 1), Entries: 1, Bytes: 1}))
 			}
@@ -181,8 +181,8 @@ var loads = map[string]func(s *memoryStress, bytes int64){
 	},
 	"log": func(s *memoryStress, bytes int64) { s.makeCalls(2, bytes/1e6+1, "ignore", strings.Repeat("l", 1e6)) },
 	"queues": func(s *memoryStress, bytes int64) {
-		// Use so few connections that their requests fit within the memory limit for "requests".
-		// Any refusal must then come from a full queue.
+		// Use few connections, so that the node's memory limit for incoming requests is never
+		// reached. If the node refuses a request, the cause must then be a full queue.
 		const connections = 16
 		call := command.AppendCall(nil, 0, 0, "hog", "ignore", codec.AppendBytes(codec.AppendArrayLen(nil, 1), make([]byte, 1<<20)))
 		s.runOnEachNode(connections, func(addr string) {
@@ -230,7 +230,7 @@ func TestMemory(t *testing.T) {
 				times := int64(overload)
 				if name == "log" {
 					s.fallBehind(lagging, lagging.Kill, func() { lagging.Start() })
-					times -= missed
+					times -= missedLogs
 				}
 				load(s, times*s.limits[name])
 			})
@@ -276,7 +276,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// newMemoryStress starts the nodes and fills their quota, leaving room for a few timers.
+// newMemoryStress starts three nodes with limited memory, and fills the state almost up to its
+// quota. The remaining space lets later phases of the test set a few timers.
 func newMemoryStress(t *testing.T) *memoryStress {
 	s := &memoryStress{cluster: newCluster(t, 3), limits: map[string]int64{}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
@@ -310,8 +311,9 @@ func newMemoryStress(t *testing.T) *memoryStress {
 	return s
 }
 
-// runPhase runs a load while a client increments a counter, and then waits until the cluster serves
-// requests normally again.
+// runPhase runs one phase of the test. It calls the function "run" to put load on the cluster,
+// while a client keeps incrementing a counter. Afterwards the nodes must release the memory that
+// the load used, and serve calls again. No acknowledged increment may be lost.
 func (s *memoryStress) runPhase(name string, run func()) {
 	began := time.Now()
 	s.peaks = map[string]client.HolderUsage{}
@@ -366,8 +368,8 @@ func (s *memoryStress) runPhase(name string, run func()) {
 	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
 }
 
-// isTransientPool reports whether the named part of a node's memory budget should be unused once
-// the node has no clients.
+// isTransientPool reports whether the named part of a node's memory budget is used only for work in
+// progress. Such a part should be almost empty when the node is idle.
 func isTransientPool(holder string) bool {
 	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
 }
@@ -385,8 +387,8 @@ func (s *memoryStress) recordOutcome(err error) {
 	}
 }
 
-// sample fetches the nodes' status and updates s.peaks. For each part of the memory budget, it
-// keeps the highest usage and the highest count of refused or evicted items.
+// sample fetches the nodes' status and updates s.peaks. For each part of the memory budget, s.peaks
+// keeps the highest usage seen so far, and the highest count of items that were refused or evicted.
 func (s *memoryStress) sample() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
@@ -449,8 +451,9 @@ func (s *memoryStress) resources() (peakMiB []int, cpu []time.Duration) {
 	return peakMiB, cpu
 }
 
-// randomize makes the rows incompressible, so that a snapshot is as large as the state. That
-// matters only where snapshots are kept in memory, and would slow down the other phases.
+// randomize overwrites the rows with random bytes, so that compression can't make a snapshot
+// smaller than the state. Only the phase with a diskless node needs this, because that node keeps
+// its snapshots in memory. Random rows would slow down the other phases.
 func (s *memoryStress) randomize() {
 	var rows int64
 	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
@@ -465,12 +468,12 @@ func (s *memoryStress) randomize() {
 	})
 }
 
-// fallBehind makes node p fall so far behind that it needs a snapshot. It calls "leave" to take p
-// offline, makes the other nodes extend and compact their logs, and calls "back" to bring p online
-// again.
+// fallBehind makes node p fall so far behind that it needs a snapshot to catch up. The function
+// "leave" must take p offline, and the function "back" must bring p online again. In between, the
+// other nodes append many entries and compact their logs.
 func (s *memoryStress) fallBehind(p *process, leave func() bool, back func()) {
 	leave()
-	loads["log"](s, missed*s.limits["log"])
+	loads["log"](s, missedLogs*s.limits["log"])
 	for _, other := range s.nodes {
 		if other != p {
 			// The error is ignored: the request may fail if the log's size has already triggered a
@@ -496,7 +499,8 @@ func (s *memoryStress) follower() *process {
 	return s.nodes[(slices.Index(s.nodes, s.leader())+1)%3]
 }
 
-// supervise fails the test as soon as a node dies, and ends all loads.
+// supervise monitors node p in the background. If the node dies, supervise fails the test and
+// cancels s.ctx, which stops the goroutines that generate load.
 func (s *memoryStress) supervise(p *process) {
 	var watcher sync.WaitGroup
 	s.t.Cleanup(watcher.Wait)
@@ -510,7 +514,8 @@ func (s *memoryStress) supervise(p *process) {
 	})
 }
 
-// nextInstall returns a function that waits until a node has installed one more snapshot.
+// nextInstall returns a function that waits until node p has installed a snapshot from the leader.
+// Snapshots that p installed before the call of nextInstall don't count.
 func (s *memoryStress) nextInstall(p *process) (await func()) {
 	installs := func() int { return strings.Count(p.Log(), "installed the leader's snapshot") }
 	before := installs()
@@ -525,7 +530,7 @@ func (s *memoryStress) snapshot(p *process) error {
 	return err
 }
 
-// runConcurrently calls the function "do" n times, spread over the given number of goroutines. It
+// runConcurrently calls do(i) for each i from 0 to n-1, using the given number of goroutines. It
 // stops early if a node dies.
 func (s *memoryStress) runConcurrently(goroutines int, n int64, do func(i int64)) {
 	var next atomic.Int64
@@ -540,13 +545,14 @@ func (s *memoryStress) runConcurrently(goroutines int, n int64, do func(i int64)
 	all.Wait()
 }
 
-// runOnEachNode calls the function "do" n times with each node's address. All calls run concurrently.
+// runOnEachNode calls do(addr) n times for the address of each node. All calls run concurrently.
 func (s *memoryStress) runOnEachNode(n int64, do func(addr string)) {
 	nodes := int64(len(s.nodes))
 	s.runConcurrently(int(n*nodes), n*nodes, func(i int64) { do(s.nodes[i%nodes].addr) })
 }
 
-// makeCalls makes n calls with a new client, which retries them as usual.
+// makeCalls calls a method of the object "hog" n times, using the given number of goroutines, and
+// ignores errors. It uses a regular client, so requests that a node refuses are retried.
 func (s *memoryStress) makeCalls(goroutines int, n int64, method string, args ...any) {
 	cl := nodetest.Dial(s.ctx, s.t, client.Config{Addrs: strings.Split(s.connect(), ","), Timeout: 30 * time.Second})
 	defer cl.Close()

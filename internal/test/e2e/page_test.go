@@ -44,15 +44,16 @@ import (
 
 // step is one command or input from a document's code block, and the output that it must produce.
 type step struct {
-	kind, name string // kind and name of the fenced block
+	kind, name string // the words after the block's opening fence, as in "console ann"
 	line       int
 	command    string
 	input      []string // lines typed at the command's prompt
 	want       []string
 }
 
-// comments maps the language of a fenced code block to the prefix of that language's line comments.
-var comments = map[string]string{"lua": "-- ", "python": "# ", "ts": "// "}
+// commentPrefixes maps the language of a fenced code block to the prefix of a line comment in that
+// language.
+var commentPrefixes = map[string]string{"lua": "-- ", "python": "# ", "ts": "// "}
 
 func parsePage(text string) []step {
 	var steps []step
@@ -74,11 +75,12 @@ func parsePage(text string) []step {
 		typed, isInput := strings.CutPrefix(line, "> ")
 		command, isCommand := strings.CutPrefix(line, "$ ")
 		switch {
-		case comments[kind] != "":
+		case commentPrefixes[kind] != "":
 			s.want = append(s.want, line)
 		case isCommand:
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, command: command})
-		// In a block for a named terminal, each input line starts a separate step.
+		// In a block that names a terminal, such as "console ann", each input line starts a new
+		// step. The output is then checked after every line.
 		case isInput && name != "" && len(s.input)+len(s.want) > 0:
 			steps = append(steps, step{kind: kind, name: name, line: i + 1, input: []string{typed}})
 		case isInput:
@@ -115,8 +117,8 @@ type terminal struct {
 	printed chan struct{}
 }
 
-// openTerminal starts bash with a script in a directory. Every process that it
-// starts is killed when the test ends.
+// openTerminal starts bash with the given arguments in the directory dir. When the test ends, bash
+// and all of its child processes are killed.
 func openTerminal(t *testing.T, dir string, env []string, args ...string) *terminal {
 	t.Helper()
 	x := &terminal{t: t, cmd: exec.Command("bash", args...), ended: make(chan struct{}), printed: make(chan struct{}, 1)}
@@ -160,9 +162,10 @@ func (x *terminal) typeLine(line string) {
 	}
 }
 
-// take consumes part of the unread output. It calls its argument whenever more output arrives,
-// until that function returns ok. The function splits the output into the part to return (taken)
-// and the part to leave unread (rest). On timeout, take returns all unread output and false.
+// take waits for output from the terminal's process, and consumes part of it. The callback is given
+// all unread output each time that more arrives. Once the callback has seen enough, it must return
+// the part to consume, the part to leave unread, and true. take then returns the consumed part and
+// true. On timeout, take returns all unread output and false.
 func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (string, bool) {
 	deadline := time.After(patience)
 	for {
@@ -204,7 +207,8 @@ const commandEnd = "\x01end of command\n"
 // killed job.
 var killedNote = regexp.MustCompile(`(?m)^bash: line \d+: +\d+ Killed .*\n`)
 
-// run types a command at a shell and returns what it prints.
+// run types a command into the terminal's shell, and returns the command's output. The lines in
+// "input", if any, are passed to the command on its standard input.
 func (x *terminal) run(command string, input []string) string {
 	x.t.Helper()
 	if len(input) > 0 {
@@ -236,12 +240,14 @@ var (
 	startNode = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
 	looks     = regexp.MustCompile(`^(cat|grep) `)
 	fileName  = regexp.MustCompile(`^\w+\.\w+$`)
-	// tools matches a documented command that runs an external program, such as curl or python3.
-	// .ci/run installs these programs; without them the document's test is skipped.
+	// tools matches a command in a document that runs an external program, such as curl or python3.
+	// The document's test is skipped if such a program is missing. In CI, the script .ci/run
+	// installs all of them.
 	tools = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
 )
 
-// modules is the directory of the installed npm packages.
+// modules is the node_modules directory into which .ci/run installs the npm packages that tests
+// need.
 const modules = "../../../.ci/node_modules"
 
 // runDocument runs the commands in a Markdown document, given by its path in the checkout, and checks
@@ -274,7 +280,8 @@ func runDocument(t *testing.T, file string) (steps, nodes int) {
 			return steps, p.nodes
 		}
 	}
-	// A document that stops its nodes with this command must leave no background job running.
+	// If the document stops its nodes with "examples/nodes stop", check that no background job is
+	// still running afterwards.
 	if strings.Contains(string(text), "$ examples/nodes stop") {
 		running := ""
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -328,8 +335,9 @@ func newFakeCheckout(t *testing.T) string {
 		// Use a stub Makefile, because the real one would write its build output into the
 		// repository.
 		"Makefile": "build:\n\t@:\nrun:\n\t@bin/syncsh\n",
-		// The npm stub links to the packages that .ci/run has already installed. The go stub runs
-		// "go build -o FILE PACKAGE" in the real repository.
+		// Replace npm with a stub that only links to the packages that .ci/run has already
+		// installed. Replace go with a stub that runs "go build -o FILE PACKAGE" in the real
+		// repository.
 		"tools/npm": fmt.Sprintf("#!/bin/sh\nexec ln -sfn '%s' node_modules\n", filepath.Join(root, ".ci/node_modules")),
 		"tools/go":  fmt.Sprintf("#!/bin/sh\nout=$PWD/$3\ncd '%s' && exec '%s' build -buildvcs=false -ldflags=-w -o \"$out\" \"$4\"\n", root, goTool),
 	} {
@@ -360,7 +368,8 @@ func (p *page) env() []string {
 	return append(os.Environ(), connect, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 }
 
-// bind replaces the addresses written in the document with the ones that the test uses.
+// bind replaces the document's fixed addresses, such as 127.0.0.1:7400, with the free addresses
+// that the test has reserved.
 func (p *page) bind(text string) string {
 	return pagePort.ReplaceAllStringFunc(text, func(a string) string { return p.addrs[a[len(a)-1]-'0'] })
 }
@@ -373,7 +382,8 @@ func (p *page) unbind(text string) string {
 	return text
 }
 
-// step executes one step. It returns false if there was nothing to do.
+// step executes one command or input from the document, and checks its output. It returns false if
+// s contains nothing to execute.
 func (p *page) step(s step) bool {
 	p.t.Helper()
 	s.command = p.bind(s.command)
@@ -381,8 +391,8 @@ func (p *page) step(s step) bool {
 		s.input[i] = p.bind(s.input[i])
 	}
 	switch {
-	case comments[s.kind] != "":
-		name, ok := strings.CutPrefix(s.want[0], comments[s.kind])
+	case commentPrefixes[s.kind] != "":
+		name, ok := strings.CutPrefix(s.want[0], commentPrefixes[s.kind])
 		if !ok || !fileName.MatchString(name) {
 			return false
 		}
@@ -413,7 +423,8 @@ func (p *page) step(s step) bool {
 	return true
 }
 
-// atTerminal executes a step at its named terminal.
+// atTerminal executes a step from a "console NAME" code block, in the terminal called NAME. It
+// opens the terminal on first use, and returns false if the step is empty.
 func (p *page) atTerminal(s step) bool {
 	if s.command == "" && len(s.input)+len(s.want) == 0 {
 		return false

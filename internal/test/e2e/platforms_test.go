@@ -26,8 +26,9 @@ var platforms = flag.Bool("platforms", false, "run the deployments in contrib/ a
 
 const sourceRoot = "../../.."
 
-// requirePlatformRun skips the test unless it is run by "make platforms". It also checks for the
-// given tools, and for root permissions if a tool needs them.
+// requirePlatformRun skips the test unless it is run by "make platforms". It also requires the
+// given tools to be installed. If they include chroot or unshare, it skips the test unless the user
+// is root.
 func requirePlatformRun(t *testing.T, tools ...string) {
 	t.Helper()
 	if !*platforms {
@@ -61,7 +62,7 @@ func crossBuild(t *testing.T, file, target string) string {
 	return file
 }
 
-// image holds the settings of the Dockerfile's last stage.
+// image describes syncsh's container image, as defined by the last stage of the Dockerfile.
 type image struct {
 	user             string
 	env, cmd, health []string
@@ -84,8 +85,8 @@ func readImage(t *testing.T) (im image) {
 	return im
 }
 
-// unpack creates the image's file system in root. The image's user can write only
-// to /data.
+// unpack creates the container image's file system in the directory root. As in the real image, the
+// user that runs syncsh can write only to /data.
 func (im image) unpack(root string) error {
 	const script = `umask 022 && mkdir -p "$0/bin" "$0/etc" && install -m 755 "$1" "$0/bin/syncsh" && install -d -m 700 "$0/data" && chown "$2" "$0/data"`
 	if out, err := exec.Command("sh", "-c", script, root, binary, im.user).CombinedOutput(); err != nil {
@@ -94,8 +95,8 @@ func (im image) unpack(root string) error {
 	return nil
 }
 
-// process returns a process that runs syncsh in a chroot at the directory root. Its environment has
-// only the image's variables and those in env.
+// process returns a process, not yet started, that runs syncsh chrooted into the directory root.
+// The process sees only the container image's environment variables and those in the parameter env.
 func (im image) process(root string, env []string, args ...string) *nodetest.Process {
 	chroot, _ := exec.LookPath("chroot")
 	return &nodetest.Process{Name: filepath.Base(root), Binary: "env",
@@ -249,9 +250,9 @@ func TestPlatformWindows(t *testing.T) {
 		}
 		run(fmt.Sprintf(puts, 30, 60_000))
 
-		// Start a process that keeps the first log segment open as its standard input, so that the
-		// node can't delete the file. The process waits for a response from this listener, which
-		// never sends one.
+		// On Windows, an open file normally can't be deleted. To block the node from deleting its
+		// first log segment, start a process with that file as its standard input. The process
+		// stays alive because it waits for a response from this listener, which never sends one.
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
 		noError(t, err)
 		defer silent.Close()

@@ -16,9 +16,10 @@ import (
 // take a snapshot and restart.
 func TestFullStateSnapshotsAndRestarts(t *testing.T) {
 	const memory, quota = 320 << 20, 80 << 20
-	// size is the expected size of the full state: the overhead of the object and its rows field,
-	// plus 83 calls of add. Each call adds 100 strings of 10,000 bytes, whose numeric suffixes take
-	// another 192 bytes in total.
+	// The constant "size" is the expected size of the state in bytes when the quota is full. It is
+	// the overhead of the object and its field "rows", plus the data from 83 calls of the method
+	// "add". Each call adds 100 strings of 10,000 bytes, with 64 bytes of overhead per string. The
+	// strings' numeric suffixes take another 192 bytes per call.
 	const size = 128 + 64 + 4 + 128 + 83*(100*(64+10_000)+192)
 	c := newCluster(t, 1)
 	p := c.nodes[0]

@@ -101,8 +101,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// The code that checks the documentation's examples must detect output that is different, missing
-// or repeated.
+// TestPages tests the code that runs the documentation's examples. That code must parse code blocks
+// correctly, and must detect output lines that are wrong, missing or unexpected.
 func TestPages(t *testing.T) {
 	for _, k := range []struct {
 		got  string

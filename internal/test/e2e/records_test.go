@@ -87,8 +87,9 @@ func TestRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %v, want %d", method, got, err, want)
 		}
 	}
-	// batches calls a method repeatedly, passing it consecutive ranges of numbers, while the
-	// function "more" returns true. It returns the last number that it passed.
+	// batches calls the given method once per batch of records, passing the numbers of the batch's
+	// first and last record. The numbers start at 1. It continues for as long as the function
+	// "more" returns true, and returns the number of the last record.
 	batches := func(more func(from int) bool, method string, args ...any) (last int) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -123,8 +124,8 @@ func TestRecords(t *testing.T) {
 	measure("read a page of 100", func() { expect(100, "page", "acct5") })
 	measure("sum", func() { expect(5000*n, "sum") })
 	must(nil, cl.Use(ctx, p.addr))
-	// Take an untimed snapshot first, so that one already in progress does not distort the
-	// measurement below.
+	// Take an untimed snapshot first. Otherwise an automatic snapshot might still be in progress,
+	// and would distort the measurement below.
 	must(cl.Snapshot(ctx))
 	must(cl.Call(ctx, "accounts", "credit", 1, 1, n))
 	snapshot := measure("snapshot", func() { must(cl.Snapshot(ctx)) })

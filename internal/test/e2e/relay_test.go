@@ -54,8 +54,9 @@ func startRelay(t *testing.T, node string) *relay {
 
 func (r *relay) addr() string { return r.Addr().String() }
 
-// forward copies data from one connection to the other, until a connection closes or the function
-// "pass" returns false.
+// forward copies data between two connections in one direction. It calls the function "pass" with
+// each chunk of data before sending the chunk. If that function returns false or a read fails,
+// forward closes both connections.
 func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 	defer to.Close()
 	defer from.Close()
@@ -65,8 +66,8 @@ func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
 			return
 		}
 		if !r.frozen.Load() {
-			// The error is ignored, because the goroutine that reads from this connection will see
-			// it too.
+			// The write error is ignored. If the connection is broken, the goroutine that forwards
+			// the opposite direction will fail to read from it, and will close both connections.
 			to.Write(b[:n])
 		}
 	}

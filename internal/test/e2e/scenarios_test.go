@@ -19,24 +19,24 @@ import (
 // the program testdata/clients/driver.*.
 type scenario struct {
 	*program
-	name   string // a unique name for objects, keys and locks
+	name   string // unique to this subtest; used to name its objects, keys and locks
 	node   string
 	member *client.Client
 	http   bool
 }
 
-// long is a timeout, in seconds, that is long enough never to expire in a test.
-const long = 120
+// longTimeout is a timeout, in seconds, that should never expire during a test.
+const longTimeout = 120
 
 // scenarios holds a test for each behaviour that every client library must have.
 var scenarios = map[string]func(s *scenario){
 	"round trip": func(s *scenario) {
-		s.expect(`null`, "connect", s.node+"/", long)
+		s.expect(`null`, "connect", s.node+"/", longTimeout)
 		s.expect(`null`, "create", s.name, "kv")
 		s.expect(`"equal"`, "roundtrip", s.name, 1, 150)
 	},
 	"errors and instances": func(s *scenario) {
-		s.expect(`null`, "connect", s.node, long)
+		s.expect(`null`, "connect", s.node, longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		s.expect(`5`, "call", s.name, "inc", 5)
 		s.expect(`error script false`, "call", s.name, "inc", "x")
@@ -46,7 +46,7 @@ var scenarios = map[string]func(s *scenario){
 	},
 	"a lost response": func(s *scenario) {
 		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr(), long)
+		s.expect(`null`, "connect", r.addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		r.cut.Store(true)
 		s.expect(`1`, "call", s.name, "inc")
@@ -71,7 +71,7 @@ var scenarios = map[string]func(s *scenario){
 	},
 	"a call leaves a frozen node": func(s *scenario) {
 		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), long)
+		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		r.frozen.Store(true)
 		s.expect(`1`, "call", s.name, "inc")
@@ -79,9 +79,9 @@ var scenarios = map[string]func(s *scenario){
 	"a near node is preferred": func(s *scenario) {
 		far, near := startRelay(s.t, s.node), startRelay(s.t, s.node)
 		far.delay.Store(int64(400 * time.Millisecond))
-		s.expect(`null`, "connect", far.addr()+","+near.addr(), long)
+		s.expect(`null`, "connect", far.addr()+","+near.addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
-		for deadline := time.Now().Add(long * time.Second); near.calls.Load() == 0; {
+		for deadline := time.Now().Add(longTimeout * time.Second); near.calls.Load() == 0; {
 			if s.expect(`\d+`, "call", s.name, "inc"); time.Now().After(deadline) {
 				s.t.Fatalf("all %d calls went to the distant node", far.calls.Load())
 			}
@@ -89,7 +89,7 @@ var scenarios = map[string]func(s *scenario){
 	},
 	"a watch leaves a frozen node": func(s *scenario) {
 		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), long)
+		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), longTimeout)
 		s.expect(`null`, "watch", "kv", "data", s.name)
 		s.expect(`null`, "next")
 		r.frozen.Store(true)
@@ -103,7 +103,7 @@ var scenarios = map[string]func(s *scenario){
 		if s.http {
 			target = "http://" + startNginx(s.t, fmt.Sprintf("server { listen 8080; location /syncsh/ { proxy_pass http://%s/; } }", s.node)) + "/syncsh/"
 		}
-		s.expect(`null`, "connect", target, long)
+		s.expect(`null`, "connect", target, longTimeout)
 		s.expect(`60`, "burst", 60, 40_000)
 		key := s.name + "/../%2F?#"
 		s.call("kv", "set", key, "red")
@@ -114,12 +114,12 @@ var scenarios = map[string]func(s *scenario){
 		}
 	},
 	"a lock is waited for and renewed": func(s *scenario) {
-		s.call("lock", "try_acquire", s.name, "other", long)
-		s.expect(`null`, "connect", s.node, long)
+		s.call("lock", "try_acquire", s.name, "other", longTimeout)
+		s.expect(`null`, "connect", s.node, longTimeout)
 		s.expect(`error locked false`, "hold", s.name, 3, 0, 0)
 		s.expect(`error locked false`, "hold", s.name, 3, 0.1, 0)
 		s.await(nil, "held", s.name, "line")
-		s.send("hold", s.name, 3, long, 3.5)
+		s.send("hold", s.name, 3, longTimeout, 3.5)
 		s.await(int64(2), "held", s.name, "last")
 		s.call("lock", "release", s.name, "other")
 		s.expectLine(`\d+`)
@@ -128,14 +128,14 @@ var scenarios = map[string]func(s *scenario){
 	},
 	"a lost lock interrupts its holder": func(s *scenario) {
 		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr(), long)
-		s.expect(`\d+`, "hold", s.name, 1, long, long)
+		s.expect(`null`, "connect", r.addr(), longTimeout)
+		s.expect(`\d+`, "hold", s.name, 1, longTimeout, longTimeout)
 		r.frozen.Store(true)
 		s.expectLine(`interrupted`)
 		s.expectLine(`error lock_lost null`)
 	},
 	"a consumer waits, retries and renews": func(s *scenario) {
-		s.expect(`null`, "connect", s.node, long)
+		s.expect(`null`, "connect", s.node, longTimeout)
 		s.expect(`null`, "create", s.name, "queue")
 		s.send("consume", s.name, 3, 3, 3.5)
 		for _, job := range []string{"bad", "slow"} {
@@ -163,8 +163,9 @@ func TestClientScenarios(t *testing.T) {
 			dir, drivers := prepare(&own)
 			var running sync.WaitGroup
 			for name, run := range scenarios {
-				// Run the subtests on goroutines instead of with t.Parallel. They mostly wait, and
-				// t.Parallel would run only one per CPU.
+				// Run each subtest on its own goroutine instead of using t.Parallel. The subtests
+				// spend most of their time waiting, and t.Parallel would run only one subtest per
+				// CPU.
 				for _, driver := range drivers {
 					running.Go(func() {
 						t.Run(fmt.Sprint(name, "/", filepath.Base(driver[0]), driver[min(2, len(driver)):]), func(t *testing.T) {
@@ -242,7 +243,8 @@ func (s *scenario) call(object, method string, args ...any) {
 	}
 }
 
-// await waits until the lock object's state has the wanted value at the given path.
+// await waits until the value at the given path in the state of the object "lock" equals the
+// parameter "want". It fails the test on timeout.
 func (s *scenario) await(want any, path ...any) {
 	s.t.Helper()
 	var got any

@@ -78,15 +78,15 @@ func (c *cluster) runWithEnv(env string, args ...string) (code int, out string) 
 	return cmd.ProcessState.ExitCode(), string(b)
 }
 
-// addUser adds a user and returns the environment variable that logs in as that
-// user.
+// addUser adds a user with the given permissions. It returns an environment variable, in the form
+// NAME=VALUE, that makes a syncsh command log in as that user.
 func (c *cluster) addUser(name string, rights ...string) string {
 	c.t.Helper()
 	return "SYNCSH_CONNECT=" + c.syncsh(append([]string{"user", "add", name, "-c", c.connect()}, rights...)...)
 }
 
-// operations lists commands that send requests to a cluster, with the
-// permission that each needs.
+// operations lists syncsh commands that send requests to a cluster, and the permission that each
+// command requires.
 var operations = []struct {
 	right string
 	args  []string
@@ -166,7 +166,8 @@ func TestSecuredCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.syncsh("user", "remove", "anna", "-c", c.connect())
-		// The error from Wait is ignored, because the exit code says the same.
+		// Removing the user must end the watch with exit code 5. The error from Wait is ignored,
+		// because the exit code is checked directly.
 		if watch.Wait(); watch.ProcessState.ExitCode() != 5 {
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
@@ -240,8 +241,9 @@ type writerFunc func(b []byte) (int, error)
 func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 
 // checkSurvivesMaliciousPeer checks that a malicious peer with the cluster key can't crash any
-// node. The peer connects to n2, pretends to be n3 and the leader, and sends entries and a snapshot
-// from another log, followed by an endless stream of entries.
+// node. The peer impersonates one of the followers and connects to n2. It claims to be the leader,
+// and sends heartbeats, entries and a snapshot that contradict the real log. Each message is
+// followed by the start of a huge frame that is never completed.
 func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 	s := c.awaitHealthy(3)
 	ids := map[string]raft.ID{}
@@ -272,8 +274,8 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 		}
 		return proven
 	}
-	// Connect to the node that will be impersonated, to learn its identity from its welcome
-	// message.
+	// Each node process has a random ID, called Run, that the impersonator must present. To learn
+	// it, connect to the impersonated node as a client and read the node's welcome message.
 	real := dial(liar)
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := real.Write(wire.EndFrame(wire.AppendHello(hello, "liar"), mark)); err != nil {
@@ -314,8 +316,8 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Wait for a node to raise an alarm. await also fails the test if any node's process has
-	// exited.
+	// The node that received the forged messages must raise an alarm. While it waits, c.await also
+	// fails the test if any node has crashed.
 	c.await("an alarm", func() bool {
 		s := c.status()
 		return s != nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool {

@@ -34,10 +34,11 @@ func mountSmallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// TestFullDisk runs a node on a 6 MiB file system that another file almost fills. Calls
-// are rejected as overloaded, the status says why, and reads continue. Killing and
-// restarting the node loses nothing, and it resumes by itself once the other file is
-// deleted (scenario 55).
+// TestFullDisk runs a node on a 6 MiB file system, half of which is taken by an unrelated file, and
+// makes calls until the disk is full. The node must then reject calls as overloaded, report the
+// reason in its status, and continue to serve reads. Killing and restarting the node must lose no
+// data. Once the unrelated file is deleted, the node must accept calls again by itself (scenario 55
+// in docs/EVIDENCE.md).
 func TestFullDisk(t *testing.T) {
 	disk := mountSmallDisk(t, "6m")
 	other := filepath.Join(disk, "other")

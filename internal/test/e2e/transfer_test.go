@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// journal is an object that reveals any row that is lost, repeated or out of
-// order.
+// journal is a script whose object appends each imported row to a list. The test can therefore
+// detect a row that was lost, repeated or imported out of order.
 const journal = `local J = object "journal"
 function J:init() self.rows = {} end
 function J.replicated:add(row) self.rows[#self.rows + 1] = row.text end
@@ -37,8 +37,10 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		fmt.Fprintf(&want, `{"$key":%d,"$value":"x%0100d"}`+"\n", i, i)
 	}
 
-	// importWith pipes the rows into syncsh import, and calls the function "midway" after writing
-	// half of them. A pipe buffers little data, so the import is in progress at that point.
+	// importWith runs "syncsh import" with the extra arguments in args, and pipes the rows into it.
+	// It calls the function "midway" after writing part of the rows: a quarter in the first run,
+	// and three quarters in the run with --resume. A pipe buffers little data, so the import is in
+	// progress at that point.
 	importWith := func(midway func(*os.Process), args ...string) (string, error) {
 		cmd := c.command(append([]string{"import", "-c", c.connect(), "--timeout", patience.String(), "journal", "add", "-"}, args...)...)
 		var out strings.Builder

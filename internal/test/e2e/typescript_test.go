@@ -15,8 +15,9 @@ import (
 	"time"
 )
 
-// writeTypeScript compiles testdata/clients/NAME.ts with a client for the cluster's objects. It
-// returns the command to run in dir.
+// writeTypeScript generates a TypeScript client for the cluster's objects, and compiles it together
+// with the program testdata/clients/NAME.ts. It returns the directory with the compiled program,
+// and the command that runs the program there.
 func (c *cluster) writeTypeScript(name string) (dir string, command []string) {
 	c.t.Helper()
 	dir = c.t.TempDir()
@@ -49,8 +50,8 @@ func TestTypeScriptLive(t *testing.T) {
 	}
 }
 
-// manyStreams is a web page that opens twenty streams of each kind, and reports what they show
-// after a write.
+// manyStreams is a web page that opens a mirror, a live query and a watch for each of twenty keys.
+// It sets every key to 1, and posts the sum of the sixty values that it then sees to /result.
 const manyStreams = `<script type="module">
 import { Cluster, Kv } from "./syncsh.js";
 

@@ -86,9 +86,10 @@ func TestUnattended(t *testing.T) {
 	}
 }
 
-// replaceAllTwice restarts each node with an empty disk, in two rounds: the first stops nodes with
-// SIGTERM, and the second with SIGKILL. Like an orchestrator, it waits only for /readyz before
-// moving on to the next node.
+// replaceAllTwice restarts the nodes one by one, each with an empty disk, and then does so again.
+// The first round stops the nodes with SIGTERM, and the second round with SIGKILL. Like an
+// orchestrator such as Kubernetes, the test moves on to the next node as soon as the restarted
+// node's /readyz reports success.
 func (c *cluster) replaceAllTwice(*client.Client) {
 	for round := range 2 {
 		for _, p := range c.nodes {
@@ -140,8 +141,8 @@ func (c *cluster) skewAClock(cl *client.Client) {
 	c.setClock(p, 0)
 }
 
-// destroyAndRestore waits for a backup that includes every call so far, and rebuilds the
-// cluster from that backup alone.
+// destroyAndRestore waits until the bucket holds a backup that includes every call so far. It then
+// destroys all nodes and their data, and rebuilds the cluster from that backup.
 func (c *cluster) destroyAndRestore(bucket string) {
 	applied := c.awaitEqual(3).Index.Applied
 	c.await("a backup of the last call", func() bool {

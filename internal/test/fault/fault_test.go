@@ -56,8 +56,8 @@ func newUnsyncedFile(t *testing.T, seed uint64) (*Disk, persist.File, string) {
 	return d, f, path
 }
 
-// describeSectors describes the contents of each sector of a file, and fails the test if one is
-// torn.
+// describeSectors returns one character for each sector of the file contents b: the byte that fills
+// that sector. It fails the test if a sector is torn, that is, contains a mix of different bytes.
 func describeSectors(t *testing.T, b []byte) string {
 	t.Helper()
 	var s strings.Builder

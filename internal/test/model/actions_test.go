@@ -21,8 +21,9 @@ var (
 	objects    = append(prototypes[:2:2], instances...)
 )
 
-// An action generates the next command of a run. It may read the state as it was before the log
-// entry that will contain the command.
+// An action is one kind of operation that the model test can pick at random. Its function "command"
+// generates the next command for the log. That function may read the state, but does not see the
+// effects of earlier commands in the same log entry.
 type action struct {
 	name    string
 	weight  int
@@ -103,7 +104,7 @@ func (g *generator) next() action {
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// call calls a method of a random object.
+// call returns a command that calls the given method on a randomly chosen object.
 func (g *generator) call(method string, args ...any) []byte {
 	return g.maybeInSession(call(pick(g, objects...), method, args...))
 }
@@ -140,7 +141,7 @@ type config struct {
 	strict   bool
 	lean     bool // omits the method named "optional"
 	idle     bool // the migrate method changes nothing
-	payAt    int  // the migration step in which bonus pays into accounts; 0 means none
+	payAt    int  // migration step at which "bonus" pays money into "accounts"; 0 means never
 }
 
 func (c config) script() command.Script {
@@ -151,9 +152,10 @@ func (c config) script() command.Script {
 		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
 }
 
-// moneyModule returns the Lua module that migrations use to convert balances. The result depends on
-// whether a payment is made before or after the conversion, so the balances reveal a wrong order.
-// If bug is true, the conversion fails for some values.
+// moneyModule returns the Lua module that migrations use to convert account balances. Paying into
+// an account before the conversion gives a different balance than paying after it, so the balances
+// reveal migrations that ran in the wrong order. If the parameter "bug" is true, the conversion
+// fails for some balances.
 func moneyModule(bug bool) command.Script {
 	return command.Script{Name: "money.lua", Source: fmt.Sprintf(
 		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}

@@ -14,8 +14,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// checkHistory stores the run in a data directory, and checks the history queries that the CLI
-// makes on such a directory.
+// checkHistory writes the log of the test run r to a data directory. It then checks the queries
+// about past states that the CLI can answer from such a directory: Past.At, Past.Blame and
+// Past.Rehearse.
 func checkHistory(r *run) error {
 	p := writeDataDir(r)
 	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
@@ -82,9 +83,12 @@ func checkBlame(r *run, p *past.Past) error {
 }
 
 // checkRehearse checks Past.Rehearse, which previews a deploy by replaying past calls with the new
-// scripts. It picks two ranges of the log that contain no deploy, and rehearses scripts that should
-// not change any result. For the longest range, it uses the scripts that were deployed at the time.
-// For the range at the start of the log, it uses a new script version whose migration does nothing.
+// scripts. The check rehearses scripts that should not change any result, on ranges of the log
+// during which the deployed code stayed the same.
+//
+// First, it takes the longest such range after a change of code, and rehearses the scripts that
+// were deployed at the time. Second, it takes the range before the first change of code, and
+// rehearses a new version of "accounts" whose migration does nothing.
 func checkRehearse(r *run, p *past.Past) error {
 	var from, to, firstEnd, start raft.Index
 	for _, e := range r.entries[3:] {
@@ -114,8 +118,8 @@ func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Inde
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	if err != nil {
 		if end := r.steps[to]; end.running+end.halted > 0 || strings.Contains(err.Error(), "quota") {
-			// The rehearsal may fail during a migration or at a full quota, because a real deploy
-			// might fail there too.
+			// Accept the error if a migration was in progress or the state quota was full, because
+			// a real deploy might also fail in those situations.
 			return nil
 		}
 		return fmt.Errorf("rehearse from %d to %d: %w", from, to, err)

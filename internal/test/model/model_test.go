@@ -31,8 +31,8 @@ var oracles = []oracle{
 	{"history", checkHistory},
 }
 
-// expected lists situations that at least one run must reach. If the random runs never reached
-// them, passing the checks would prove little.
+// expected lists situations that must each occur in at least one of the random runs. If the runs
+// never produced these situations, passing the checks would prove little.
 var expected = map[string]func(s step) bool{
 	"several running migrations": func(s step) bool { return s.running > 2 },
 	"a halted migration":         func(s step) bool { return s.halted > 0 },
@@ -74,7 +74,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	if first == last || testing.Short() {
-		return // too few seeds to reach everything
+		return // with so few seeds, some actions and situations may never occur
 	}
 	for _, a := range actions {
 		if !reached[a.name] {
@@ -88,8 +88,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// run applies the oracle's check to r. It turns a panic into an error, so that the failing seed is
-// reported.
+// run applies the oracle's check to the test run r. It turns a panic into an error, so that the
+// test can report the failing seed. If a single seed was selected with a flag, it lets the panic
+// through.
 func (o oracle) run(r *run) (err error) {
 	defer func() {
 		if p := recover(); p != nil && *seed == 0 {
@@ -101,7 +102,9 @@ func (o oracle) run(r *run) (err error) {
 	return o.check(r)
 }
 
-// The model test's checks (oracles) must detect the known bugs of state machine version 2.
+// This test verifies that the model test can find real bugs. When the model test runs against state
+// machine version 2, its checks must detect the four known bugs of that version that are listed
+// below.
 func TestModelFindsFaultsOfVersion2(t *testing.T) {
 	const seedsMax = 100
 	missing := []struct {

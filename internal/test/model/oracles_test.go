@@ -15,8 +15,9 @@ import (
 )
 
 // checkRestore replays the log on a second state machine, which must produce the same results as
-// the original run. Between log entries, it often snapshots and restores that state machine, and
-// sends it dry runs and Explain queries.
+// the original run. Between log entries, the check often replaces that state machine with one
+// restored from its snapshot, or sends it a dry run or an Explain query. None of these may affect
+// the results.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -79,14 +80,15 @@ func checkBatching(r *run) error {
 	return nil
 }
 
-// settle makes the state machine finish all pending work. It removes the state quota and fixes the
-// bug that halts migrations. It then applies tick commands, as a leader would, until no work is
-// left. A timer that is always due must not keep migrations from finishing.
+// settle makes the state machine finish all pending migrations and timers. It removes the state
+// quota, and fixes the deliberate bug in money.lua that halts migrations. It then applies tick
+// commands, as a leader would, until no work is left. While the migrations run, it keeps a timer
+// due at all times, to check that timers can't starve them.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
-	// Deploy the bug-free money module if a migration has halted, or is still running and could yet
-	// hit the bug.
+	// Deploy the version of money.lua without the deliberate bug. That is needed if the bug has
+	// halted a migration, or if a migration is still running and could yet hit the bug.
 	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 {
 		r.commit(deploy(moneyModule(false)))
 	}
@@ -114,9 +116,9 @@ func settle(r *recorder) error {
 // checkTimers checks that timers fire at most once and in order, and that a migration does not
 // starve them.
 //
-// It returns the pending timers that are expected to fire by themselves, without an operator's
-// action or a deploy. The map's key is the log index at which a timer was set, and the value is the
-// name of the timer's object.
+// It returns the pending timers that must eventually fire without help from an operator or a
+// deploy. The returned map's keys are the log indexes at which those timers were set, and its
+// values are the names of the timers' objects.
 func checkTimers(r *run) (waiting map[any]string, err error) {
 	waiting = map[any]string{}
 	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
@@ -146,7 +148,8 @@ func checkTimers(r *run) (waiting map[any]string, err error) {
 				rang[token] = true
 				delete(waiting, token)
 				if due, ordered := valueAt(values, 3.0).(float64); ordered && current {
-					// Allow a difference of 1, because after() rounds a timer's due time up.
+					// Tolerate a difference of 1 ms, because the Lua function after() rounds a
+					// timer's due time up.
 					if due+1 < lastDue[e.Object] {
 						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
 					}
@@ -246,8 +249,8 @@ func (p objectPath) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// valueAfter returns the value at path p in the state after step s. The result "available" is
-// false while the object is being migrated.
+// valueAfter returns the value that the path p had after the command s was applied. The second
+// result is false if the object could not be read then, because it was being migrated.
 func (p objectPath) valueAfter(s step) (value any, available bool) {
 	read := s.objects[p.object]
 	return valueAt(valueAt(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
@@ -257,8 +260,9 @@ func (p objectPath) valueAfter(s step) (value any, available bool) {
 // the value. The copy must match the real state.
 func checkWatch(r *run) error {
 	m, random := newMachine(), r.random()
-	// Each watch's copy of the value is wrapped in a table under the key nil, so that replacing the
-	// whole value works like replacing any field.
+	// The map "mirrors" holds the local copy of each watched value. The copy is stored in a wrapper
+	// table, under the key nil. A change that replaces the whole value can then be applied in the
+	// same way as a change to one field.
 	places, mirrors := map[*luafsm.Watch]objectPath{}, map[*luafsm.Watch]table{}
 	for _, e := range r.entries {
 		if random.IntN(10) == 0 {

@@ -19,11 +19,13 @@ type run struct {
 	entries []entry
 	steps   []step // by log index; steps[0] is the empty state
 	// The field "since" is the log index at which the run upgrades to the state machine version
-	// under test. Before that index, the checks ignore known bugs of earlier versions.
+	// under test, or 0 if the run starts with that version. Before that index, the checks ignore
+	// known bugs of earlier versions.
 	since raft.Index
 }
 
-// entry is a log entry and a summary of the state machine after it.
+// An entry is a Raft log entry, together with its commands and a summary of the state machine after
+// the entry was applied.
 type entry struct {
 	raft.Entry
 	head     command.BatchHead
@@ -44,11 +46,12 @@ type step struct {
 	nextTimer                     int64 // when the next timer is due, or 0 if there is none
 }
 
-// summary holds what identical state machines must agree on after an entry.
+// A summary describes a state machine after it has applied a log entry. Two state machines that
+// apply the same log must have equal summaries.
 type summary struct {
 	digest    luafsm.Digest
 	usage     luafsm.Usage
-	charged   luafsm.Charges // the steps and bytes charged for applying the entry
+	charged   luafsm.Charges // the cost of applying the entry, in execution steps and bytes
 	nextTimer int64
 	results   string
 }
@@ -151,8 +154,8 @@ func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) ra
 		Data: command.AppendBatch(nil, head, commands...)}
 }
 
-// apply applies a log entry to m. If the callback "each" is not nil, it is called with the result
-// of every command in the entry.
+// apply applies a log entry to m, and returns a summary of the outcome. The optional callback
+// receives the position and the result of every command in the entry.
 func apply(m *luafsm.Machine, e raft.Entry, each func(i int, result []byte)) summary {
 	var results []byte
 	before := m.Charged()

@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// resumedMachine holds the state that a past release stored. The tests apply further commands to it
-// with the current code.
+// A resumedMachine is a state machine of the current code that has loaded the data stored by a past
+// release. The tests apply further commands to it.
 type resumedMachine struct {
 	t     *testing.T
 	m     *luafsm.Machine
@@ -41,8 +41,9 @@ func (c *resumedMachine) apply(cmd []byte) {
 	}
 }
 
-// run calls a replicated method with the given Lua body, the given number of times. In the body,
-// the variable n is the number of the call, starting from 0.
+// run deploys a replicated method whose body is the given Lua code, and calls that method the given
+// number of times. The Lua code can read the number of the call, starting from 0, from the variable
+// n.
 func (c *resumedMachine) run(times int, body string) {
 	c.t.Helper()
 	c.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "run.lua", Source: `local R = object "run" function R.replicated:run(n) ` + body + "\nend"}}))
@@ -60,9 +61,9 @@ func (c *resumedMachine) advanceClock(seconds int64) {
 }
 
 // This test loads the state that a past release stored (see the fixture script before.lua), and
-// deploys the current built-in objects over it. The deploy must be cheap even though the state is
-// large, and the objects must still work with the old data. The test runs both with and without an
-// upgrade of the state machine version.
+// adds thousands of entries to it. It then replaces the release's built-in objects with their
+// current versions. That deploy must be cheap despite the large state, and the new code must work
+// with the old data. The test runs both with and without an upgrade of the state machine version.
 func TestLibraryOverReleasedState(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

@@ -73,12 +73,13 @@ func TestNodeStarts(t *testing.T) {
 	})
 }
 
-// Early releases allowed large calls regardless of a node's memory. This test upgrades such a
-// cluster on a node with little memory. A large call must still succeed, so that existing programs
-// keep working, but the node must warn that the limit is too high.
+// Early releases allowed very large calls, however little memory a node had. This test starts a
+// current node with little memory on the data of such a release. A large call must still succeed,
+// so that existing programs keep working. But the node must warn that the setting call_bytes is too
+// high for its memory.
 //
-// Releases with machine version 3 or later are skipped, because their limits already depend on the
-// node's memory.
+// Releases with state machine version 3 or later are skipped, because their limits already depend
+// on the node's memory.
 func TestLargeCallAfterUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")

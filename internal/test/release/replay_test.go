@@ -41,7 +41,8 @@ func eachRelease(t *testing.T, test func(t *testing.T, fixtures string)) {
 	}
 }
 
-// unpack returns a copy of a release's data directory.
+// unpack extracts a past release's data directory from the archive in the directory "fixtures". It
+// returns the path of the extracted copy, which is temporary.
 func unpack(t *testing.T, fixtures string) string {
 	f := must(os.Open(filepath.Join(fixtures, "data.tar.gz")))
 	defer f.Close()

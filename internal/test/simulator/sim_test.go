@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// seedsThorough is the number of seeds that are run by "make thorough". After that many seeds,
-	// every counter in stats.go must be non-zero.
+	// seedsThorough is the number of seeds that "make thorough" runs. With that many seeds, every
+	// situation that stats.go counts must occur at least once, unless it is marked as optional.
 	seedsThorough = 300
-	// A run of at least classSeeds seeds must inject each class of fault at least classMin times.
+	// If the test runs classSeeds seeds or more, then each class of fault must have been injected
+	// at least classMin times in total.
 	classMin   = 1000
 	classSeeds = 10_000
 )
@@ -50,9 +51,9 @@ func TestSeeds(t *testing.T) {
 }
 
 // A leader may change the membership only after it has committed the first entry of its term. With
-// this seed, a leader is paused and commits that entry late, after its successor has committed its
-// own. The old leader then changes the membership. That is legal, so the simulator must not report
-// it.
+// this seed, a leader is paused, and its successor commits the first entry of a later term. Only
+// then does the old leader commit its own first entry and change the membership. Raft allows that,
+// so the simulator must not report a violation.
 func TestLateCommitOfAPausedLeader(t *testing.T) {
 	const seed = 7295
 	if _, err := play(seed); err != nil {

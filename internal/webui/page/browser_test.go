@@ -22,8 +22,8 @@ type browser struct {
 	tab *chromium.Tab
 }
 
-// findBrowser skips the test if no browser is installed.
-func findBrowser(t *testing.T) {
+// requireBrowser skips the test if no browser is installed.
+func requireBrowser(t *testing.T) {
 	t.Helper()
 	chromium.Find(t)
 }
@@ -78,9 +78,9 @@ func (b *browser) awaitTrue(js string) {
 	b.await("Boolean(" + js + ")")
 }
 
-// watchFor makes the web page itself watch for a condition, which may be true so briefly that polling
-// with b.awaitTrue would miss it. It returns a JavaScript expression that is true once the condition
-// has occurred.
+// watchFor installs an observer in the web page that waits for the JavaScript condition js. Use it
+// for a condition that may hold so briefly that polling with b.awaitTrue would miss it. watchFor
+// returns a JavaScript expression that becomes true, and stays true, once the condition has held.
 func (b *browser) watchFor(js string) (noticed string) {
 	b.t.Helper()
 	noticed = fmt.Sprintf("window[%q]", js)
@@ -100,7 +100,7 @@ func (b *browser) awaitPosition(element string) (x, y float64) {
 	return at[0].(float64), at[1].(float64)
 }
 
-// click clicks an element with real mouse events.
+// click sends real mouse events to click an element, which is given as a JavaScript expression.
 func (b *browser) click(element string) {
 	b.t.Helper()
 	x, y := b.awaitPosition(element)
@@ -122,7 +122,8 @@ func (b *browser) pressKey(name string, code int) {
 	}
 }
 
-// saveScreenshot writes a screenshot, if the test was given a directory for them.
+// saveScreenshot saves a screenshot under the given file name, in the directory set by the flag
+// -pictures. Without that flag it does nothing.
 func (b *browser) saveScreenshot(name string) {
 	b.t.Helper()
 	if *pictures == "" {

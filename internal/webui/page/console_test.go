@@ -100,8 +100,8 @@ func openConsole(t *testing.T, c *client.Client) *Console {
 	return console
 }
 
-// viewOf sends the console a request as its web page would, and returns the decoded result or the
-// error message.
+// viewOf sends the request r to the console server c, as the console's web page would. It returns
+// the decoded response, or else the error message that the page would show to the user.
 func viewOf[T any](t *testing.T, c *Console, r consoleRequest) (view T, problem string) {
 	t.Helper()
 	r.World = 1
@@ -126,8 +126,8 @@ func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) recor
 	return r
 }
 
-// span summarises a page of rows as "first..last", using their keys. It adds "<" if there are
-// earlier rows, and ">" if there are later ones.
+// span summarises a page of table rows as "FIRST..LAST", using the keys of its first and last row.
+// It prepends "<" if the table has rows before this page, and appends ">" if it has rows after it.
 func (r records) span() string {
 	if len(r.Rows) == 0 {
 		return "empty"
@@ -177,10 +177,10 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 }
 
-// This test covers the console's view of Lua tables with unusual keys and values. Keys of different
-// types, such as 5 and "5", must look different, and the user must be able to open each one. Large
-// values must be truncated, so that they neither inflate the response nor push rows onto the next
-// page.
+// This test covers how the web console shows Lua tables with unusual keys and values. Keys of
+// different types, such as 5 and "5", must look different, and the user must be able to open the
+// value under each key. Large values must be truncated, so that the response stays small and all
+// rows still fit on one page.
 func TestRecordsOfUnusualTables(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
@@ -270,9 +270,10 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	}
 }
 
-// This test checks two things about the web console. Tab completion must work before any input has
-// been run. And when the browser stops polling, the console must stop the timers and watches that
-// the user started, so that they don't keep writing unattended.
+// This test sends requests to the web console without a browser. First, tab completion must work
+// even before the user has run any input. Second, when the browser stops polling, the console must
+// stop the timers and watches that the user started. Otherwise they could keep writing to the
+// cluster after the user has left.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
 	e, err := repl.StartEmbedded(t.Context(), "", "test")

@@ -42,8 +42,9 @@ func (b *browser) fill(id, text string) {
 	b.typeText(text)
 }
 
-// checkFitsWindow fails the test if a control is outside the window, or the page scrolls sideways.
-// The parameter "picture" names the current view, for the error message and for a screenshot.
+// checkFitsWindow fails the test if a control is outside the window, or if the page scrolls
+// sideways. It also saves a screenshot. Its argument is a name for the current view, which is used
+// in the error message and as the screenshot's file name.
 func (b *browser) checkFitsWindow(picture string) {
 	b.t.Helper()
 	outside := b.eval(`[...document.querySelectorAll("header *, .bar > *, .bar button, input, #prompt, dialog")].filter(e => {
@@ -69,7 +70,7 @@ func addTenants(t *testing.T, c *client.Client) {
 // A user finds an object among 300, pages through its records and sees them change, reads errors
 // and timers, and deploys a script. The test runs at both desktop and phone screen sizes.
 func TestConsole(t *testing.T) {
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	for _, screen := range []struct {
 		name          string
@@ -160,9 +161,10 @@ func TestConsole(t *testing.T) {
 	}
 }
 
-// Keys, fields, values, errors, timers and sources are never interpreted as HTML.
+// The web console must display strings from the cluster literally, and never interpret them as
+// HTML. The test puts markup into keys, field names, values, errors, timers and script sources.
 func TestConsoleTextIsText(t *testing.T) {
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	const markup = `<img src=x onerror=document.title=1><b>x</b>`
 	admin, _ := startShop(t)
@@ -203,7 +205,7 @@ func TestConsoleTextIsText(t *testing.T) {
 // A user who may read only one object sees its records and timers. For everything else, the console
 // explains why it is not shown.
 func TestConsoleWithFewPermissions(t *testing.T) {
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	admin, login := startShop(t)
 	addTenants(t, admin)
@@ -233,7 +235,7 @@ func TestConsoleWithFewPermissions(t *testing.T) {
 // While an object is migrating, the console explains why it shows no records, and still lets the
 // user fix the object's source. The records reappear when the migration has finished.
 func TestConsoleDuringAMigration(t *testing.T) {
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	admin, _ := startShop(t)
 	addTenants(t, admin)
@@ -263,7 +265,7 @@ end`, 1))
 
 // The console keeps updating when the leader fails, and stays open when no node responds.
 func TestConsoleLosesNodes(t *testing.T) {
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	d := must(repl.StartDev(t.Context(), 3, "test"))
 	defer d.Close()

@@ -39,8 +39,8 @@ func startPlayground(t *testing.T) string {
 	return s.URL + "/#" + secret
 }
 
-// button returns JavaScript that finds the button with the given text in the instructions of the
-// playground's current guided step.
+// button returns a JavaScript expression that finds the button with the given text. It searches the
+// instructions for the current step of the playground's guided tour.
 func button(text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#say p button")].find(b => b.textContent === %q)`, text)
 }
@@ -109,7 +109,7 @@ func TestSite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiling to WebAssembly takes long")
 	}
-	findBrowser(t)
+	requireBrowser(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("go", "run", "./site", dir).CombinedOutput(); err != nil {
@@ -120,7 +120,9 @@ func TestSite(t *testing.T) {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
 	files := http.FileServer(http.Dir(dir))
-	for _, theme := range effort.Pick(nil, themes[:1], themes) { // TestVisit covers the other theme
+	// A normal run tests only the light theme here, and leaves the dark theme to TestVisit. A
+	// thorough run tests both themes.
+	for _, theme := range effort.Pick(nil, themes[:1], themes) {
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -163,7 +165,9 @@ var themes = []struct {
 
 func TestVisit(t *testing.T) {
 	t.Parallel()
-	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) { // TestSite covers the other theme
+	// A normal run tests only the dark theme here, and leaves the light theme to TestSite. A
+	// thorough run tests both themes.
+	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) {
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			b := openBrowser(t, startPlayground(t), theme.width, theme.height, theme.dark)
@@ -209,7 +213,9 @@ func TestWrite(t *testing.T) {
 	b.pressKey("Enter", 13)
 	b.awaitTrue(`document.querySelector("#out pre:last-child").textContent === "1"`)
 	b.awaitTrue(`[...document.querySelectorAll(".label span")].filter(e => e.previousSibling.data.startsWith("guests") && e.title === 'names = {"ann"}').length === 3`)
-	calls := effort.Pick(500, 500, 3000) // enough calls to time out unless later ones are faster than the first
+	// The playground shows a single call in slow motion, but must speed up for a loop of calls. If
+	// it did not, this many calls would make the test time out.
+	calls := effort.Pick(500, 500, 3000)
 	b.run(fmt.Sprintf("for i = 1, %d do counter:inc() end return counter.value", calls))
 	b.awaitTrue(fmt.Sprintf(`document.querySelector("#out pre:last-child").textContent === "%d"`, calls))
 	b.checkNoConsoleErrors()
@@ -254,8 +260,9 @@ func TestDrafts(t *testing.T) {
 	b.checkNoConsoleErrors()
 }
 
-// The playground's guided tour suggests calling a method that takes no arguments. The playground
-// must also work with a user's object that has no such method.
+// The playground's guided tour normally suggests calling a method that takes no arguments. In this
+// test the user supplies an object whose only method needs an argument. The tour must still work,
+// by offering tab completion instead of a complete call.
 func TestUserObject(t *testing.T) {
 	t.Parallel()
 	p, err := play.New([]command.Script{{Name: "tanks.lua", Source: "local Tanks = object 'tanks' function Tanks:init() self.left = 9 end function Tanks.replicated:destroy(n) self.left = self.left - n end"}}, 0)
@@ -344,8 +351,8 @@ func TestCrossOriginPage(t *testing.T) {
 	defer stranger.Close()
 	b := openBrowser(t, stranger.URL, 1280, 720, false)
 	b.awaitTrue(`document.body?.textContent.includes("404")`)
-	// The "void" keeps eval from waiting for the script to finish, because the script submits a
-	// form, which replaces the page.
+	// The script ends by submitting a form, which navigates away from the page. The JavaScript
+	// operator "void" discards the script's promise, so that b.eval does not wait for it.
 	b.eval(fmt.Sprintf(`void (async at => {
 		const login = {Authorization: "Basic " + btoa(":SECRET")};
 		for (const how of [{}, {headers: login}, {mode: "no-cors", headers: login}, {mode: "no-cors", credentials: "include"}])

@@ -30,7 +30,7 @@ func (b *browser) resetCluster() {
 	b.t.Helper()
 	b.resume()
 	b.click(`document.querySelector("#size button")`)
-	b.awaitTrue(`!beginning && log.length === 5`) // the last of these entries is the deploy
+	b.awaitTrue(`!beginning && log.length === 5`) // a new cluster's fifth log entry deploys the scripts
 }
 
 // run types a line of input at the playground's prompt.
@@ -47,9 +47,10 @@ const (
 	answers = `running === 0`
 )
 
-// squares is a JavaScript expression for the markers in the last row of the playground's log, which
-// show that entry's state on each node.
-const squares = `(log.at(-1)?.on || "")`
+// lastRowMarkers is a JavaScript expression for the status of the last entry in the playground's
+// log view. The status has one character per node, such as "." if the node lacks the entry and "w"
+// if the node has written it.
+const lastRowMarkers = `(log.at(-1)?.on || "")`
 
 // TestPictures takes the documentation's screenshots from the experiments in
 // docs/PLAY.md. Run it with "make screenshots". It needs the font Inter
@@ -70,7 +71,7 @@ func TestPictures(t *testing.T) {
 	b.click(`document.querySelector(".node.off")`)
 	b.awaitTrue(idle)
 	b.run(`counter:inc(5)`)
-	b.pauseWhen(squares + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
+	b.pauseWhen(lastRowMarkers + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
 	b.checkTextVisible()
 	b.saveScreenshot("play.png")
 
@@ -92,7 +93,7 @@ func TestPictures(t *testing.T) {
 	// Set up the screenshot of a log entry that only the old leader has.
 	b.resetCluster()
 	b.run(`counter:inc()`)
-	b.pauseWhen(squares + `.replaceAll(".", "") === "w"`)
+	b.pauseWhen(lastRowMarkers + `.replaceAll(".", "") === "w"`)
 	name := b.eval(`leader().name`).(string)
 	b.click(fmt.Sprintf(`document.querySelectorAll('[data-link*=%q]')[0]`, name))
 	b.awaitTrue(`cut.length === 1`)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// These tests run each experiment in docs/PLAY.md, and check what it tells the
-// reader to look for.
+// The tests in this file perform the experiments that docs/PLAY.md suggests. They check that the
+// playground shows the outcome that the document describes.
 
 // otherNodes returns all nodes except the named one.
 func (g *page) otherNodes(name string) (out []string) {
@@ -30,8 +30,8 @@ func (g *page) awaitRow(pattern string) {
 	}
 }
 
-// awaitSettled waits until all nodes are up, have applied the log up to the same index, and show the
-// given text as the state of their first object.
+// awaitSettled waits until all nodes are up and have applied the log up to the same index. Each
+// node must also show the given text, such as "value = 1", as the state of its first object.
 func (g *page) awaitSettled(value string) {
 	g.t.Helper()
 	g.advanceUntil("settled", func() bool {
@@ -86,8 +86,9 @@ func TestMinorityEntry(t *testing.T) {
 		g.ask(Request{Op: "cut", Name: leader, Other: n})
 	}
 	g.advanceUntil("an answer", func() bool { return strings.Contains(g.text.String(), "end") })
-	// The old leader's entry at index 6 is still shown, next to the new leader's entry at that
-	// index.
+	// The log view must now have two rows for index 6: the call, which only the old leader has
+	// written ("w"), and the new leader's first entry, which is committed ("c"). The retried call
+	// follows at index 7.
 	g.awaitRow(`6 counter:inc\(\) \.*w\.*`)
 	g.awaitRow(`6 new leader .*c.*`)
 	g.awaitRow(`7 counter:inc\(\) .*c.*`)

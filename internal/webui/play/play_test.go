@@ -15,20 +15,21 @@ type page struct {
 	t     *testing.T
 	play  *Play
 	world int
-	// last is the latest response. If it omits the log or the objects, they are carried over from
-	// the previous response.
+	// The field "last" holds the playground's latest response. A response may omit the log or the
+	// objects, in which case the values from the previous response are kept.
 	last  Answer
 	text  strings.Builder
 	kinds map[string]int // number of messages of each kind
 }
 
-// seeds is advanced for each new playground, so that every test cluster gets a different seed.
-var seeds uint64
+// lastSeed is the random seed of the most recently created playground. It is increased for each new
+// playground, so that every test cluster gets a different seed.
+var lastSeed uint64
 
 func openPage(t *testing.T, nodes int) *page {
 	t.Helper()
-	seeds += 10
-	p, err := New(Default(), seeds)
+	lastSeed += 10
+	p, err := New(Default(), lastSeed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +68,9 @@ func (g *page) ask(r Request) Answer {
 	return a
 }
 
-// advanceUntil advances the simulated time until a condition holds.
+// advanceUntil advances the simulated time until the given function returns true, and fails the
+// test after one simulated minute. The first argument describes the condition, for the failure
+// message.
 func (g *page) advanceUntil(what string, so func() bool) {
 	g.t.Helper()
 	for began := g.last.Now; !so(); {
@@ -107,8 +110,8 @@ func (g *page) rows() string {
 	return b.String()
 }
 
-// A playground has only one cluster. When a second web page opens it, the first page's requests
-// fail with the error "elsewhere".
+// A playground runs only one cluster at a time. When a second web page connects, it gets a new
+// cluster, and requests from the first page must fail with the error "elsewhere".
 func TestNewPageReplacesOld(t *testing.T) {
 	g := openPage(t, 3)
 	old := g.world
@@ -122,8 +125,8 @@ func TestNewPageReplacesOld(t *testing.T) {
 	}
 }
 
-// TestSteps follows a visitor's steps: make a call, stop the leader, restart
-// it, cut a link, and deploy.
+// TestSteps does what a typical visitor of the playground would do: it makes a call, stops and
+// restarts the leader, cuts the network link between two nodes, and deploys a script.
 func TestSteps(t *testing.T) {
 	g := openPage(t, 3)
 	if got := g.run("counter:inc()"); got != "out 1\n" {

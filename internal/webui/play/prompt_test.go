@@ -36,8 +36,8 @@ func collectFunctions(l *lua.LState, path string, v lua.LValue, seen map[lua.LVa
 			collectFunctions(l, path+"(env)", v.Env, seen, found)
 		}
 	}
-	// Visit the value's metatable too. All strings share one metatable, so visit that one only for
-	// the empty string.
+	// Visit the value's metatable too. All strings share one metatable, so skip strings, except for
+	// the empty string that TestReachable passes in to cover that metatable once.
 	if mt := l.GetMetatable(v); mt != lua.LNil && (v.Type() != lua.LTString || path == `""`) {
 		collectFunctions(l, path+"(meta)", mt, seen, found)
 	}

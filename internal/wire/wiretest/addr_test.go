@@ -2,7 +2,8 @@ package wiretest
 
 import "testing"
 
-// No other test gets a test's addresses until that test ends.
+// Addrs reserves addresses for the test that calls it. It must not give those addresses to another
+// test until the first test has ended.
 func TestAddrs(t *testing.T) {
 	mine := map[string]bool{}
 	for _, addr := range Addrs(t, 2*blockSize) {
@@ -17,7 +18,8 @@ func TestAddrs(t *testing.T) {
 			t.Errorf("%s was given away twice", other)
 		}
 	})
-	// Request enough addresses for the allocator to wrap around.
+	// The subtest has ended, so its address must be available again. Request addresses until the
+	// allocator wraps around and returns that one.
 	for range 2 * blockSize {
 		if addr := Addrs(t, 1)[0]; addr == other {
 			return

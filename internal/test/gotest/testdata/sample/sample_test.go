@@ -1,4 +1,5 @@
-// Package sample has a test for each outcome that gotest distinguishes.
+// Package sample is input for the tests of the gotest command. It has one test for each outcome
+// that the command's report distinguishes.
 package sample
 
 import (
