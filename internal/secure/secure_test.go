@@ -13,15 +13,15 @@ import (
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
-// runHandshake runs the handshake over a pipe. One side calls Dial with the credentials in dial,
-// and its results are d and derr. The other side calls Accept with keys and find, and its results
-// are a and aerr.
+// runHandshake runs both sides of the handshake over a pipe. It calls Dial with the given
+// credentials, and Accept with the given keys and user lookup function. It returns the connection
+// and error from Dial (d, derr) and those from Accept (a, aerr).
 func runHandshake(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
 	t.Helper()
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close(); theirs.Close() })
 	for _, c := range []net.Conn{ours, theirs} {
-		c.SetDeadline(time.Now().Add(time.Minute)) // if this fails, the next read fails too
+		c.SetDeadline(time.Now().Add(time.Minute)) // the error is ignored, because a later read would fail too
 	}
 	done := make(chan struct{})
 	go func() {
@@ -62,8 +62,8 @@ func TestKeys(t *testing.T) {
 			}
 		}
 	}
-	// Holds reports whether a connection authenticated with any of the given keys. Nodes use it to
-	// close the connections that depend on a removed key.
+	// Conn.Holds reports whether the peer proved that it has any of the given keys. When a cluster
+	// key is removed, nodes use Holds to find the connections that they must close.
 	d, a, _, _ := runHandshake(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
 	if !a.Holds(Keys{two}) || a.Holds(Keys{three}) || d.Holds(Keys{two}) || !d.Holds(Keys{one, two}) {
 		t.Error("which keys a connection has proven")

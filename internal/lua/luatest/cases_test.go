@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// cases are regression tests for bugs in gopher-lua's own compiler and calling convention. The Lua
-// code of a case is either a set of method definitions, or just the body of the method named "run".
-// The expected result is the one that real Lua gives.
+// cases are regression tests for bugs in the compiler and calling convention of gopher-lua, the Lua
+// interpreter that syncsh builds on. In each case, the field "lua" holds either a set of method
+// definitions or just the body of a method named "run". The field "want" holds the result that real
+// Lua gives.
 var cases = []struct {
 	name string
 	lua  string
@@ -176,7 +177,7 @@ var cases = []struct {
 		return f(s, k) == second, f(s, k) == second`, "true true"},
 	{"next in a loop", `local n = 0  for k, v in next, {5, 6} do n = n + k * v end  return n`, "17"},
 
-	// These cases use the last parameter of a method as an operand.
+	// These cases assign to the last parameter of a method, with that same parameter as an operand.
 	{"last parameter ..", `
 		function X.kind:m(s) s = s .. "!" return s end
 		function X.kind:run() return self:m("x") end`, "x!"},

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// difference is a deliberate or known deviation from Lua 5.1. The fields "what" and "why" form a
-// row of the table of differences in docs/LIBRARY.md.
+// difference is a deliberate or known deviation from Lua 5.1. Its description ("what") and its
+// reason ("why") form a row of the table of differences in docs/LIBRARY.md.
 type difference struct {
-	what, why string // "what" is empty for an entry that only concerns Lua's test suite
+	what, why string // an entry without a description only skips lines of Lua's test suite
 	where     where
-	gives     map[string]string // our results for expressions in testdata/library.txt
+	gives     map[string]string // syncsh's results for the affected expressions in testdata/library.txt
 	lines     map[string]string // the lines to skip in each file of Lua's test suite
 }
 
@@ -175,7 +175,7 @@ var differences = []difference{
 		},
 		lines: map[string]string{
 			"_lua5.1-tests/pm.lua":      "235",
-			"_lua5.1-tests/nextvar.lua": "174-178 180-183 185-188 252 254", // line 254 depends on line 252
+			"_lua5.1-tests/nextvar.lua": "174-178 180-183 185-188 252 254", // line 254 can't run without line 252
 		},
 	},
 	{
@@ -202,8 +202,8 @@ var differences = []difference{
 		gives: map[string]string{`(function() count = 1 return count end)()`: `error`},
 	},
 	{
-		// In Lua's test suite, this entry also skips the lines that depend on the results of the
-		// missing functions.
+		// The line ranges of this entry cover the lines of Lua's test suite that call a missing
+		// function, and also the lines that use the results of those calls.
 		what: "There is no `os`, `io`, `debug`, `package`, `module`, `load`, `loadstring`, `loadfile`, `dofile`, `coroutine`, " +
 			"`collectgarbage`, `getfenv`, `setfenv`, `newproxy`, `_G`, `_VERSION`, `arg`, `string.dump`, `math.randomseed`, and no bytecode",
 		why:   "they reach outside the state or are unbounded",

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// expression returns an expression of kind k, nested at most depth levels.
+// expression returns a random Lua expression whose value has the type k. The parameter depth limits
+// how deeply the expression is nested.
 func (w *generator) expression(k kind, depth int) string {
 	switch k {
 	case number:
@@ -64,9 +65,10 @@ func (w *generator) number(depth int) string {
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
 
-// negativeOperand returns a negated variable or the constant -2. A negated variable may be -0, so the
-// caller must add something to the result. It never negates a constant 0, because Lua 5.1 could
-// then turn every constant 0 in the function into -0.
+// negativeOperand returns a Lua expression that is either a negated variable or the constant -2. A
+// negated variable may be -0, which programs must avoid, so the caller must use the expression in a
+// subtraction. The expression is never a negated constant 0, because Lua 5.1 could then turn every
+// constant 0 in the enclosing Lua function into -0.
 func (w *generator) negativeOperand() string {
 	if v := w.randomVariable(number); v != "" {
 		return "-" + v
@@ -123,8 +125,8 @@ func (w *generator) text(depth int) string {
 	return "(" + w.call(method, depth) + ")"
 }
 
-// anyValue returns a Lua expression that may evaluate to nil, a boolean, a number or a string. It
-// puts comparisons and logical operators in every possible position.
+// anyValue returns a Lua expression that may evaluate to nil, a boolean, a number or a string.
+// Comparisons and logical operators may appear in any position within the expression.
 func (w *generator) anyValue(depth int) string {
 	if v := w.randomVariable(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
 		return v
@@ -159,7 +161,8 @@ func (w *generator) anyValue(depth int) string {
 	return w.paren(depth-1) + ":sub(1, 4)"
 }
 
-// bareValue returns an expression like those of w.anyValue, but without the enclosing parentheses.
+// bareValue returns a random Lua expression as w.anyValue does, but strips the outermost
+// parentheses.
 func (w *generator) bareValue(depth int) string {
 	e := w.anyValue(depth)
 	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && isParenthesized(e) {
@@ -168,7 +171,8 @@ func (w *generator) bareValue(depth int) string {
 	return e
 }
 
-// isParenthesized reports whether the parenthesis that opens e is closed by its last character.
+// isParenthesized reports whether a single pair of parentheses encloses the whole expression e, as
+// in "(a + b)" but not in "(a) + (b)".
 func isParenthesized(e string) bool {
 	open := 0
 	for i, c := range e[:len(e)-1] {
@@ -212,7 +216,7 @@ func (w *generator) item(depth int) string {
 	return fmt.Sprintf("(%s)[%s]", w.list(depth), w.number(depth))
 }
 
-// index returns a number that is usually a valid index of the list v.
+// index returns a numeric Lua expression that is usually a valid index into the list variable v.
 func (w *generator) index(v string, depth int) string {
 	return pick(w, "1", "2", "#"+v, "1.0", w.number(depth), fmt.Sprintf("(%s and 1 or 2)", w.condition(max(depth-1, 0))))
 }
@@ -237,7 +241,9 @@ func (w *generator) list(depth int) string {
 	return fmt.Sprintf("{%s, %s:byte(1, 3)}", w.number(d), w.paren(d))
 }
 
-// call returns a call to an existing function or a new one.
+// call returns a Lua call expression. The parameter k selects whether it calls a method or a
+// function. If the program has defined nothing suitable to call, the expression calls the standard
+// library.
 func (w *generator) call(k kind, depth int) string {
 	d := max(depth-1, 0)
 	if k == method {
@@ -255,7 +261,8 @@ func (w *generator) call(k kind, depth int) string {
 	return fmt.Sprintf("math.max(%s, (%s))", w.number(d), w.number(d))
 }
 
-// numberFirst returns an argument list that starts with a number.
+// numberFirst returns a Lua argument list whose first argument is a number, as every generated
+// function expects.
 func (w *generator) numberFirst(depth int) string {
 	args := w.number(depth)
 	if w.chance(2) {

@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// luaFiles are the tests for Lua 5.1 and for goto that ship with gopher-lua. Its other tests check
-// its own error messages, use files and processes, or need a special test build of Lua.
+// luaFiles lists the test files, shipped with gopher-lua, that cover Lua 5.1 and goto. The rest of
+// gopher-lua's test files are left out, because they check gopher-lua's own error messages, use
+// files and processes, or need a special test build of Lua.
 var luaFiles = []string{
 	"_lua5.1-tests/calls.lua", "_lua5.1-tests/closure.lua", "_lua5.1-tests/constructs.lua", "_lua5.1-tests/events.lua",
 	"_lua5.1-tests/literals.lua", "_lua5.1-tests/locals.lua", "_lua5.1-tests/math.lua", "_lua5.1-tests/nextvar.lua",
@@ -43,8 +44,8 @@ func TestLuaFiles(t *testing.T) {
 		if strings.Contains(name, "coroutine") {
 			continue
 		}
-		// The test runs the file inside a function, with the file's globals declared as locals,
-		// because methods can't assign globals.
+		// Methods can't assign globals. To run the file in a method, wrap it in a function that
+		// declares the file's globals as locals.
 		source = []byte(blankLines(t, string(source), name, inMethods))
 		for place, method := range map[Place]string{Replicated: "replicated", Query: "query"} {
 			script := fmt.Sprintf("local X = object 'p' function X.%s:run(...) local function all(...) local %s do %s\nend end all(...) return 'passed' end",
@@ -56,9 +57,9 @@ func TestLuaFiles(t *testing.T) {
 	}
 }
 
-// blankLines returns source, the text of the named file from Lua's test suite, with some lines
-// blanked out. Those are the lines that the list of known differences says to skip in the given
-// environment.
+// blankLines takes the source of the named file from Lua's test suite, and returns it with some
+// lines made empty. It empties the lines that depend on a known difference from Lua in the given
+// environment, as listed in differences_test.go.
 func blankLines(t *testing.T, source, name string, place where) string {
 	lines := strings.Split(source, "\n")
 	for _, d := range differences {
@@ -90,7 +91,8 @@ func globalsOf(source string) []string {
 		}
 	}
 	slices.Sort(names)
-	// Remove names that the pattern matches by mistake, for example as table fields.
+	// The regular expression also matches some names that are not the file's own globals, such as
+	// table fields. Remove those that must not be declared as locals.
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
 		return slices.Contains([]string{"math", "string", "table", "end"}, name)
 	})

@@ -2,8 +2,9 @@ package luatest
 
 import "testing"
 
-// Methods and client code read and write the same JSON, so that a string built on one side can be
-// compared, hashed or parsed on the other.
+// Methods, which run in the cluster, and client code, which runs in the shell, must encode and
+// decode JSON identically. A string built by either can then be compared, hashed or parsed by the
+// other.
 func TestJSONAgrees(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()

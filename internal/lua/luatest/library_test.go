@@ -12,8 +12,9 @@ const libraryFile = "testdata/library.txt"
 
 const arrow = " --> "
 
-// expressionProgram returns a program that reports the values of the expression e. If e raises an
-// error, the program omits the message, because the tests don't compare error messages.
+// expressionProgram returns a program that evaluates the Lua expression e and returns its values as
+// a string. If the expression raises an error, the program returns just "error", because the tests
+// don't compare error messages.
 func expressionProgram(e string) Program {
 	return Program{Lines: strings.Split(`local X = object "p"
 function X:init() end

@@ -61,7 +61,8 @@ func TestModules(t *testing.T) {
 	}
 }
 
-// checksum is the prologue of a program that computes a checksum of the results and errors of many calls.
+// checksum is Lua code that defines the function try(f, ...). Each call of try runs f, and mixes
+// f's results, or the fact that f failed, into a checksum in the variable sum.
 const checksum = `local sum = 0
 local function try(f, ...)
   local function add(ok, ...)
@@ -75,9 +76,9 @@ local function try(f, ...)
 end
 `
 
-// The modules utf8 and bit32 must behave as they do in the later Lua versions that introduced them.
-// The expected checksums come from those versions' interpreters. If an interpreter is installed,
-// the test runs it as well.
+// The module bit32 must behave as in Lua 5.2, and the module utf8 as in Lua 5.4. Each case makes
+// many calls and compares a checksum of their results with the checksum from the real interpreter.
+// If that interpreter is installed, the test also runs it to confirm the expected checksum.
 func TestModulesAgainstLua(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()

@@ -26,12 +26,12 @@ const (
 	refused = "refused: "
 )
 
-// Every environment runs a program in the same way. It calls the method named "run" on the script's
-// object, with the arguments below. The outcome is a string: either the return value, or "error: "
-// followed by the message.
+// A test program runs in the same way in the state machine, in the client and in real Lua: the
+// method "run" of the script's object is called with the arguments below. The outcome is a string,
+// which is either the return value or "error: " followed by the error message.
 
-// These are the arguments that every program's run method receives, as Lua source and in encoded
-// form.
+// arguments is the Lua source of the arguments that every program's "run" method receives.
+// encodedArguments returns the same values in the state machine's binary encoding.
 const arguments = `"arg", 3, nil, "b", 2.5`
 
 func encodedArguments() []byte {
@@ -98,7 +98,8 @@ func textOf(r command.Result) string {
 	return s
 }
 
-// clientCode runs scripts in the client, as the REPL and the command "syncsh run" do.
+// clientCode runs Lua scripts in a local shell session, as the REPL and the command "syncsh run"
+// do.
 type clientCode struct {
 	out  bytes.Buffer
 	s    *shell.Session
@@ -107,7 +108,7 @@ type clientCode struct {
 
 func (c *clientCode) run(script string) string { return c.chunk(appendRunCall(script, "print")) }
 
-// chunk runs a chunk and returns what it prints.
+// chunk runs Lua source code in the shell session, and returns what the code prints.
 func (c *clientCode) chunk(source string) string {
 	if c.runs++; c.runs%200 == 1 {
 		c.close()
@@ -129,15 +130,16 @@ func (c *clientCode) close() {
 	}
 }
 
-// appendRunCall extends a script that was generated for the Plain environment. The added code calls
-// the object's "run" method, and passes the results to the Lua function named by the second
-// parameter.
+// appendRunCall takes a script that was generated for a plain Lua interpreter, and appends code
+// that calls the "run" method of the script's object. The second parameter says what happens to the
+// results. It is either the name of a Lua function, such as "print", or the keyword "return".
 func appendRunCall(script, to string) string {
 	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
 }
 
-// noObjects is a cluster without any objects. The shell needs a cluster, because it looks up a
-// chunk's undefined names there.
+// noObjects is a fake cluster that has no objects. A shell session can't run without a cluster,
+// because it checks whether each undefined global in the Lua code is the name of a replicated
+// object.
 type noObjects struct{}
 
 func (noObjects) Do(_ wire.Op, _ wire.Mode, _ time.Duration, _ []byte, done func(command.Result, error)) {

@@ -23,20 +23,22 @@ const (
 	Plain // any other Lua interpreter, where the script returns its object
 )
 
-// Script returns the program's source for an environment. Line numbers are the same in all of them.
+// Script returns the program's source, adapted to run in the given environment. The adaptation
+// never changes line numbers.
 func (p Program) Script(place Place) string {
 	src := strings.Join(p.Lines, "\n") + "\n"
 	switch place {
 	case Replicated:
 		return strings.ReplaceAll(src, "X.kind:", "X.replicated:")
-	// A query can't modify self, so this variant of the program works on a copy of it.
+	// A query can't modify self, so the query variant of the program works on a copy of self.
 	case Query:
 		return strings.ReplaceAll(strings.ReplaceAll(src, "X.kind:", "X.query:"), "local state = self", "local state = copy(self)")
 	}
 	return strings.Replace(strings.ReplaceAll(src, "X.kind:", "X:"), `object "p"`, "{}", 1) + "return X\n"
 }
 
-// kind is the type of a variable. Variables keep their types, so that programs rarely fail early.
+// kind is the type of a variable in a generated Lua program. A variable is only ever assigned
+// values of its own type, so that programs rarely end early with a type error.
 type kind int
 
 const (
@@ -53,25 +55,29 @@ const (
 type variable struct {
 	name string // for a method, the name includes its object, as in "v:m"
 	kind kind
-	cost int // for a function or method, the cost of calling it once
+	cost int // for a function or method, the estimated number of lines that one call executes
 }
 
-// frame is a function that is being generated.
+// frame holds the generator's state for the Lua function that it is currently writing.
 type frame struct {
-	gives   kind // selects the function's result types; one of the kinds function, method and whatever
+	gives   kind // determines what the function returns: one of the constants function, method, whatever
 	varargs bool
 	logs    bool // whether the function may write to the output
 	leaf    bool // whether the function must not call the program's other functions
-	times   int  // how often the next statement can run, at most, in one call
-	cost    int  // the cost of calling the function once
+	times   int  // the maximum number of times that the next statement runs per call of the function
+	cost    int  // the estimated number of lines that one call of the function executes
 	inLoop  bool // whether the next statement is in a loop, and so may be a break
 	labels  []string
 }
 
-// costMax bounds the cost of one call in a program, counting all repetitions.
+// costMax keeps generated programs fast. The generator writes a call to a function only if the
+// function's cost (the lines that it executes), multiplied by the repetitions of the enclosing
+// loops, is at most costMax.
 const costMax = 300
 
-// definition is the prefix of a method definition.
+// definition is the Lua source that begins each method of the program's object. Program.Script
+// replaces the placeholder "kind" to suit the environment, for example with "replicated" or
+// "query".
 const definition = "function X.kind:"
 
 type generator struct {

@@ -21,17 +21,19 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
 
-// These environment variables set how many programs are compared with the installed Lua, and the
-// seed of the first one. The default seed is taken from the clock.
+// These environment variables make TestPrograms compare generated programs with the installed Lua
+// interpreter. The first sets the number of programs. The second sets the random seed of the first
+// program, which by default is taken from the clock.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
 )
 
-// keptPrograms is the number of programs whose results in real Lua are stored in testdata.
-const keptPrograms = 300
+// goldenPrograms is the number of generated programs whose expected results, computed by real Lua,
+// are stored in goldenFile.
+const goldenPrograms = 300
 
-const keptFile = "testdata/programs.txt"
+const goldenFile = "testdata/programs.txt"
 
 // TestPrograms checks that generated programs give the same results as real Lua in every
 // environment. It uses the results in testdata, or the installed Lua if SYNCSH_PROGRAMS is set.
@@ -130,14 +132,16 @@ func (v comparison) String() string {
 
 func (j *comparer) compare(p Program) comparison { return j.runInSyncsh(p, j.runInRealLua(p)) }
 
-// runInSyncsh runs p as a replicated call, as a query and as client code. It returns those results
-// together with the given result of real Lua.
+// runInSyncsh runs the program p as a replicated call, as a query and as client code, and returns
+// the three results as a comparison. The second parameter is the expected result, from real Lua,
+// and is copied into the comparison.
 func (j *comparer) runInSyncsh(p Program, lua string) comparison {
 	return comparison{lua, normalizeResult(j.machine.run(Replicated, p.Script(Replicated))), normalizeResult(j.machine.run(Query, p.Script(Query))), normalizeResult(j.client.run(p.Script(Plain)))}
 }
 
-// Our error messages include a column and the name of the nil value, and Lua's messages don't.
-// These patterns remove both before the messages are compared.
+// Unlike real Lua, syncsh adds a column number to an error message, and a note such as (local 'x')
+// that names the variable that was nil. These patterns match the two additions, so that they can be
+// removed before messages are compared.
 var (
 	column  = regexp.MustCompile(`\b(p\.lua:\d+:)\d+:`)
 	operand = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
@@ -168,7 +172,8 @@ func (j *comparer) runInRealLua(p Program) string {
 	return result
 }
 
-// report describes a mismatch, using the smallest program that still shows one.
+// report returns a failure message for a program whose results differ from real Lua's. It first
+// shrinks the program as far as possible while the results still differ.
 func (j *comparer) report(p Program, seed int) string {
 	p.Lines = shrink(p.Lines, func(lines []string) bool {
 		q := Program{Lines: lines, Goto: p.Goto}
@@ -182,8 +187,9 @@ func (j *comparer) report(p Program, seed int) string {
 	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.compare(p), envPrograms, envSeed, seed)
 }
 
-// shrink removes statements, or the blocks around them, as long as the program still gives a wrong
-// result.
+// shrink minimizes a failing program. It repeatedly removes a statement, or replaces a block with
+// its body, and keeps each change after which the given predicate reports that the program still
+// fails.
 func shrink(lines []string, wrong func([]string) bool) []string {
 	for again := true; again; {
 		again = false
@@ -202,27 +208,26 @@ func shrink(lines []string, wrong func([]string) bool) []string {
 	return lines
 }
 
-// statementEnd returns the line after the statement that starts at line i. It relies on
-// indentation.
+// statementEnd returns the index of the first line after the statement that starts at lines[i]. It
+// finds the end of the statement by indentation.
 func statementEnd(lines []string, i int) int {
 	indent := func(l string) int { return len(l) - len(strings.TrimLeft(l, " ")) }
 	for end := i + 1; end < len(lines); end++ {
 		if indent(lines[end]) > indent(lines[i]) {
 			continue
 		}
-		if indent(lines[end]) < indent(lines[i]) || !goesOn.MatchString(lines[end]) {
+		if indent(lines[end]) < indent(lines[i]) || !continuation.MatchString(lines[end]) {
 			return end
 		}
 	}
 	return len(lines)
 }
 
-// goesOn matches a line that continues the statement above it.
-var goesOn = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
+// continuation matches a line, such as "else" or "end", that belongs to the statement above it.
+var continuation = regexp.MustCompile(`^ *(else|elseif|until|end|\}\))\b`)
 
-// sum returns a short hash of s. The file of expected results stores such hashes in place of each
-// program's source and of the end of a long result.
-
+// shortHash returns a 32-bit hash of s. To stay small, the file of expected results stores a hash
+// instead of each program's source, and abbreviates a long result to a prefix and a hash.
 func shortHash(s string) string {
 	h := fnv.New32a()
 	h.Write([]byte(s))
@@ -248,32 +253,32 @@ func writeGolden(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()
 	var b strings.Builder
-	for seed := range keptPrograms {
+	for seed := range goldenPrograms {
 		p := generateProgram(uint64(seed))
 		fmt.Fprintln(&b, goldenLine(seed, p, j.runInRealLua(p)))
 	}
-	if err := os.WriteFile(keptFile, []byte(b.String()), 0o644); err != nil {
+	if err := os.WriteFile(goldenFile, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func compareGolden(t *testing.T) {
-	kept, err := os.ReadFile(keptFile)
+	kept, err := os.ReadFile(goldenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(kept)), "\n")
-	if len(lines) != keptPrograms {
-		t.Fatalf("%s has %d programs; write it with -update", keptFile, len(lines))
+	if len(lines) != goldenPrograms {
+		t.Fatalf("%s has %d programs; write it with -update", goldenFile, len(lines))
 	}
 	j := newComparer(t)
 	defer j.close()
 	wrong := 0
-	lines = lines[:effort.Pick(40, 150, keptPrograms)]
+	lines = lines[:effort.Pick(40, 150, goldenPrograms)]
 	for seed, want := range lines {
 		p := generateProgram(uint64(seed))
 		if head := fmt.Sprintf("%d %s ", seed, shortHash(p.Script(Plain))); !strings.HasPrefix(want, head) {
-			t.Fatalf("program %d is another one than in %s; write it with -update", seed, keptFile)
+			t.Fatalf("program %d is another one than in %s; write it with -update", seed, goldenFile)
 		}
 		v := j.runInSyncsh(p, "")
 		for _, got := range []struct{ place, result string }{{"replicated", v.replicated}, {"query", v.query}, {"client", v.client}} {

@@ -8,12 +8,12 @@ import (
 const (
 	depthMax  = 4  // the deepest nesting of blocks, including functions
 	timesMax  = 50 // the most times that a statement may run in one call
-	showTimes = 10 // the same limit for a statement that writes output
+	showTimes = 10 // like timesMax, but for a statement that writes output
 )
 
-// block generates up to n statements, followed by code that prints the variables they declared. The
-// output exposes any variable that was changed by mistake. The optional callbacks in last generate
-// the end of the block.
+// block generates up to n Lua statements, followed by code that prints the variables they declared.
+// That output reveals whether the interpreter changed a variable by mistake. Any functions passed
+// as the final arguments are then called to generate the end of the block.
 func (w *generator) block(n int, last ...func()) {
 	outer := len(w.vars)
 	w.scoped(func() {
@@ -37,8 +37,8 @@ func (w *generator) scoped(body func()) {
 	w.vars = w.vars[:outer]
 }
 
-// printVariables generates code that prints the most recently declared variables in scope. It skips
-// those in w.vars[:first].
+// printVariables generates Lua code that prints the most recently declared variables in scope. Only
+// the variables from w.vars[first] onwards are considered.
 func (w *generator) printVariables(first int) {
 	if !w.logs || w.times > showTimes {
 		return
@@ -129,8 +129,8 @@ func (w *generator) local() {
 	}
 }
 
-// limitSize generates code that keeps the variable v small after the expression e has been assigned
-// to it. Without that code, a number or a string could grow without limit in a loop.
+// limitSize generates Lua code that keeps the variable v small after the expression e has been
+// assigned to v. Without that code, a number or a string could grow without limit in a loop.
 func (w *generator) limitSize(k kind, v, e string) {
 	switch {
 	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.times > 1:
@@ -213,8 +213,9 @@ func (w *generator) multipleAssignment() {
 	}
 }
 
-// safeIndex returns an index into a list. The expression calls none of the program's functions, which
-// could shorten the list during the assignment and leave a gap.
+// safeIndex returns a numeric Lua expression for use in an assignment to a list item. The
+// expression calls none of the program's functions, because such a call could shorten the list, and
+// the assignment would then leave a gap.
 func (w *generator) safeIndex(depth int) string {
 	leaf := w.leaf
 	w.leaf = true
@@ -257,7 +258,7 @@ func (w *generator) branch() {
 	w.line("end")
 }
 
-// exitStatement generates an exit from a loop, an iteration or the function.
+// exitStatement generates an "if" statement whose body ends in a break, a goto or a return.
 func (w *generator) exitStatement() {
 	var ways []string
 	if w.inLoop {
@@ -279,8 +280,8 @@ func (w *generator) exitStatement() {
 			w.assign()
 		}
 		way := pick(w, ways...)
-		// Generate the return values only now, so that they can use the variables that are in scope
-		// after the assignment above.
+		// The assignment generated above may have declared a local that shadows another variable.
+		// Generate the return values after it, so that they match what is now in scope.
 		if way == "return" {
 			way += " " + w.results()
 		}
@@ -424,9 +425,9 @@ func (w *generator) gotoLoop(rounds int) {
 	w.cost = cost
 }
 
-// function generates a Lua function's parameter list, its body and the closing "end". The strings
-// before and after are written on either side of that code. It returns the cost of calling the
-// function once.
+// function generates a Lua function: a prefix such as "local function f", the parameter list, the
+// body, the closing "end" and a suffix. The first two parameters are that prefix and suffix. The
+// result is the Lua function's cost, which is the estimated number of lines that one call executes.
 func (w *generator) function(before, after string, gives kind, leaf bool) int {
 	outer := w.frame
 	w.frame = &frame{times: 1, gives: gives, leaf: outer.leaf || leaf, logs: outer.logs && gives != method, varargs: w.chance(2)}
@@ -435,14 +436,14 @@ func (w *generator) function(before, after string, gives kind, leaf bool) int {
 	vars := []variable{{p, number, 0}, {q, whatever, 0}}
 	if gives == method {
 		vars[1].kind = text
-		// Let the generated code use self only in methods of ordinary tables. The methods of the
-		// replicated object also run as queries, in which a write to self would fail.
+		// Generated code may use self in a method of an ordinary table, but not in a method of the
+		// replicated object. The latter also runs as a query, where a write to self would fail.
 		if !strings.HasPrefix(before, definition) {
 			vars = append(vars, variable{"self", record, 0})
 		}
 	}
-	// Never give a method varargs, because the programs must test how a method's last named
-	// parameter is handled.
+	// Generated methods never take varargs. This makes a named parameter the last one, a case that
+	// gopher-lua's own compiler gets wrong (see "last parameter" in cases_test.go).
 	if w.varargs && gives != method {
 		params += ", ..."
 	} else {
@@ -452,8 +453,9 @@ func (w *generator) function(before, after string, gives kind, leaf bool) int {
 	w.scoped(func() {
 		w.vars = append(w.vars, vars...)
 		w.logs = w.logs && w.chance(3)
-		// Give the method its own state table instead of self. When the program runs as a query,
-		// its "run" method writes to a copy of self, so self would differ between the environments.
+		// A method of the replicated object gets a local state table and does not read self. The
+		// contents of self differ between environments, because the query variant of the program
+		// writes to a copy of self.
 		if strings.HasPrefix(before, definition) {
 			w.line("local state = {n = 2, map = {a = 1}}")
 		}

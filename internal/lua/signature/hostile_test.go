@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A script that declares thousands of classes must not make parsing its annotations expensive. The
-// parser prevents that by limiting inheritance between classes.
+// Parsing annotations must stay cheap even if a script declares a chain of 10,000 classes, each
+// inheriting from the next. The number of inherited fields is therefore limited, both per class and
+// in total.
 func TestManyClasses(t *testing.T) {
 	var b strings.Builder
 	for i := range 10_000 {
@@ -25,8 +26,8 @@ func TestManyClasses(t *testing.T) {
 	}
 }
 
-// The work of comparing two scripts' types is bounded, even if each script declares a class
-// thousands of times.
+// Two scripts each declare the same class thousands of times. Checking whether the class means the
+// same in both scripts must take a bounded number of lookups.
 func TestManyDeclarations(t *testing.T) {
 	source := strings.Repeat("---@class C\n---@field next C\n", 5000)
 	r := newResolver(readProject([]command.Script{{Name: "a.lua", Source: source}, {Name: "b.lua", Source: source}}))

@@ -33,7 +33,7 @@ func TestOf(t *testing.T) {
 		{"x", "@param x Page<integer []>", "(x: Page<integer[]>)"},
 		{"x", "@param x {\n  a: fun(): string,\n  ['b c']: integer # remark\n}", "(x: {a: function, b c: integer})"},
 		{"x", "@param x\n| 'a'\n| nil\n@return string side\n| 1", `(x?: "a") -> string|1`},
-		// A malformed type is treated as any.
+		// A malformed type is treated as the type "any", so the signature shows no type.
 		{"x", "@param x table<string", "(x)"},
 		{"x", "@param x", "(x)"},
 		{"x", "@param", "(x)"},
@@ -189,9 +189,9 @@ func TestCyclicClassesAreDeterministic(t *testing.T) {
 	}
 }
 
-// A type name is first looked up in the method's script and in the modules that the script
-// requires. If it is not declared there, a declaration from another script is used. If the other
-// scripts declare it in conflicting ways, the type is "any".
+// A type name in a method's annotation is first looked up in the method's own script and in the
+// modules that this script requires. Failing that, a declaration in any other script is used. If
+// those other scripts have conflicting declarations, the name resolves to the type "any".
 func TestScopes(t *testing.T) {
 	const entry = "---@class Entry\n---@field zip Zip\n\n"
 	d := &command.Description{Scripts: []command.Script{

@@ -15,12 +15,12 @@ type sampleFile struct {
 	file    string
 	hour    int // the hour of the file's modification time
 	index   uint64
-	member  raft.ID // the id of the cluster member in the backup; 0 makes the file empty
+	member  raft.ID // the id of the only member in the backup's configuration; 0 makes the file empty
 	removed []raft.ID
 }
 
-// scheduledSample returns a sample that is named like a scheduled backup. It contains member 1 if
-// cluster is ours, and member 2 if cluster is theirs.
+// scheduledSample returns a sample file that is named like a scheduled backup of the given cluster.
+// The backup's only member has id 1 for our own cluster, and id 2 for the foreign cluster.
 func scheduledSample(cluster string, hour int, index uint64) sampleFile {
 	return sampleFile{file: backupName(cluster, hour, index).String(), index: index, member: map[string]raft.ID{ours: 1, theirs: 2}[cluster]}
 }

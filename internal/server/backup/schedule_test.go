@@ -105,9 +105,10 @@ func (r *scheduleCluster) awaitSettled() *client.Status {
 	return nil
 }
 
-// advanceAndCheck advances the clock by d and runs each node's schedule twice. It then checks that
-// the store holds exactly the backups in want, each given as its time in minutes after noon. The
-// alarm text must start with alarm, or be empty if alarm is empty.
+// advanceAndCheck advances the clock by d and runs each node's schedule twice. It then checks the
+// store and the alarms. The parameter want lists the backups that must exist, by their times in
+// minutes after noon. The parameter alarm is the expected prefix of the nodes' alarm text, or "" if
+// no alarm is expected.
 func (r *scheduleCluster) advanceAndCheck(d time.Duration, alarm string, want ...int) {
 	r.Helper()
 	r.now = r.now.Add(d)
@@ -198,8 +199,8 @@ func TestFailedBackupDeletesNothing(t *testing.T) {
 	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 121, 261)
 }
 
-// If the newest backup disappears, the node raises an alarm and replaces it at once, but only
-// once per interval.
+// If the newest backup disappears, the node raises an alarm and takes a new backup at once. If the
+// replacement disappears too, the node waits for the next backup interval before it takes another.
 func TestMissingBackupIsReplaced(t *testing.T) {
 	r := newScheduleCluster(t, 1)
 	r.advanceAndCheck(0, "", 0)
@@ -228,8 +229,8 @@ func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 	r.advanceAndCheck(time.Minute, "", 0)
 }
 
-// A node that is killed during a backup leaves a file behind. That file must not block later
-// backups, even if the volume only has room for the retained backups and one more.
+// A node that is killed during a backup leaves an extra file in the store. That file must not block
+// later backups, even if the store only has room for the retained backups and one more file.
 func TestBackupsResumeAfterKill(t *testing.T) {
 	for name, suffix := range map[string]string{"while writing": partialSuffix, "before pruning": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -254,8 +255,9 @@ func TestBackupsResumeAfterKill(t *testing.T) {
 	}
 }
 
-// If the newest backup becomes corrupt, the node raises an alarm and replaces it. Retention must
-// not delete an intact backup as a result.
+// If the newest backup becomes corrupt, the node raises an alarm and takes a new backup. To stay
+// within the retention limit, it must then delete the corrupt backup and keep the older, intact
+// one.
 func TestCorruptBackupIsReplaced(t *testing.T) {
 	truncate := func(r *scheduleCluster, file string) { r.check(os.Truncate(file, 100)) }
 	for name, c := range map[string]struct {

@@ -14,9 +14,10 @@ const (
 
 var allocated [][]byte
 
-// pausedFloor sets the memory limit, and pauses garbage collection with Floor.Pause. Unlike a real
-// Floor, this one does not adjust GOGC after each collection. The collector's settings are restored
-// when the test ends.
+// pausedFloor sets Go's memory limit, creates a Floor (which delays garbage collection while the
+// heap is small), and pauses collection with Floor.Pause. Unlike a Floor in production, this one
+// does not adjust GOGC after each collection. The collector's settings are restored when the test
+// ends.
 func pausedFloor(t *testing.T, limit int64) (resume func()) {
 	percent, oldLimit := debug.SetGCPercent(100), debug.SetMemoryLimit(limit)
 	t.Cleanup(func() {
@@ -47,7 +48,9 @@ func TestPauseDefersCollectionUntilTheHeapDoubles(t *testing.T) {
 
 func TestMemoryLimitHoldsDuringAPause(t *testing.T) {
 	const limit = 64 << 20
-	// With several threads, a busy host could run this loop while the collector waits for a CPU.
+	// Use a single thread. With several, the allocation loop below could keep running on a busy
+	// host while the garbage collector's thread waits for a CPU, and the heap would overshoot the
+	// limit.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	pausedFloor(t, limit)
 	for range 4 * limit >> 16 {

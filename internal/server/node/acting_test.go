@@ -12,8 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// When a client acts for a user, the script sees that user's name whichever node receives the call.
-// The name also appears in the audit log.
+// With Client.As, a client makes requests on behalf of another user. The script must see that user
+// as the caller, no matter which node receives the request. The user's name must also appear in the
+// audit log.
 func TestActingAtEveryNode(t *testing.T) {
 	key, ctx := keyFile(t, "", secure.NewKey()), t.Context()
 	var log logLines
@@ -49,7 +50,8 @@ function W.query:query() return (select(2, caller())) end`)
 	if err := admin.As("otto").SetPermissions(ctx, "app", "call:who"); err != nil {
 		t.Fatal(err)
 	}
-	// Repeat the request until the client's node has applied the change and denies it.
+	// The client's node may not have applied the change yet, so repeat the request until it is
+	// denied.
 	for deadline := time.Now().Add(patience); err == nil && time.Now().Before(deadline); {
 		_, err = app.As("shop:ben").NodeStatus(ctx)
 	}

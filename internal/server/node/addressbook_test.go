@@ -8,8 +8,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// In a joint configuration an outgoing member still votes, so it is not treated as
-// removed and its address stays known.
+// During a membership change (a Raft joint configuration), a member that is being removed still
+// votes. Until the change is complete, the address book must keep that member's address and must
+// not report the member as removed.
 func TestOutgoingMemberIsReached(t *testing.T) {
 	n := startNode(t, Config{Name: "solo", Single: true})
 	await(t, n)
@@ -28,7 +29,9 @@ func TestOutgoingMemberIsReached(t *testing.T) {
 	stop(t, n)
 }
 
-// In a joint configuration, a call also needs a majority of the outgoing voters.
+// During a membership change (a Raft joint configuration), committing a call also needs a majority
+// of the old voters. The node must therefore report full disks if too few of the old voters have
+// space, even if all the new voters do.
 func TestFullDisksOfOutgoingVoters(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	voter := raft.Member{ID: n.id, Role: raft.Voter}

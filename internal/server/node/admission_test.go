@@ -18,8 +18,8 @@ function Hog:init() end
 function Hog.replicated:loop() while true do end end
 `
 
-// A client that floods the log with calls that exhaust their budget delays only itself,
-// whichever node it is connected to.
+// One client floods a follower with calls that each run until their instruction budget is
+// exhausted. A cheap call from another client must not have to wait for all of those calls.
 func TestExpensiveCallsDelayTheirClient(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	via := nodes[0]
@@ -87,8 +87,8 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		// A read that took longer than staleWait may return an older value, because the applier was
-		// not scheduled in time.
+		// A stale read waits for the applier for at most staleWait. A read that took longer may
+		// have given up waiting on a busy host, so it is allowed to return an older value.
 		if got := get(); got != i+1 && time.Since(began) < staleWait {
 			t.Fatalf("read %v after %d calls", got, i+1)
 		}

@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// dialAs connects to a node with the id and the key of another member.
+// dialAs opens a peer connection to the node n, and impersonates the member given as the last
+// argument by sending that member's id, name and address in the hello.
 func dialAs(t *testing.T, n, as *Node) net.Conn {
 	t.Helper()
 	conn, err := n.Dial(context.Background())
@@ -21,7 +22,7 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // later reads and writes report any error
+	conn.SetDeadline(time.Now().Add(patience)) // the error is ignored, because later I/O would fail too
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
 		Versions: wire.Spoken(), Cluster: n.Cluster(), From: as.ID(), To: n.ID(), Name: as.Name(), Addr: as.Addr(), Run: as.run,

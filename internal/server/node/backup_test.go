@@ -97,7 +97,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 }
 
-// slowFile runs a function before the first write.
+// slowFile is a file that calls a hook function just before the first write, so that a test can act
+// in the middle of a download.
 type slowFile struct {
 	*os.File
 	once      sync.Once
@@ -109,8 +110,8 @@ func (s *slowFile) WriteAt(p []byte, offset int64) (int, error) {
 	return s.File.WriteAt(p, offset)
 }
 
-// A node keeps only a few backup snapshots open, and releases those that have
-// been read to the end.
+// A node holds a snapshot open for each unfinished backup, and refuses a new backup once backupsMax
+// are open. A backup that has been downloaded completely no longer counts towards that limit.
 func TestBackupsAreBounded(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Single: true})
 	defer n.Kill()
@@ -149,7 +150,8 @@ func TestBackupsInMemoryAreBounded(t *testing.T) {
 	random := make([]byte, n.budget.Snapshots*2/3)
 	rand.Read(random)
 	deployNamed(t, cl, "box.lua", `local B = object "box" function B.replicated:put(v) self.v = v end`)
-	// The abandoned backup of the small value stays open, and that of the large value is dropped.
+	// Abandon a backup of a small state, and then a backup of a large state. After the next
+	// snapshot, the small backup must still be open, but the large one must have been dropped.
 	for _, value := range [][]byte{random[:10], random} {
 		_, err := cl.Call(t.Context(), "box", "put", value)
 		if _, failed := cl.Backup(t.Context(), failingFile{os.ErrClosed}, nil); err != nil || !errors.Is(failed, os.ErrClosed) {

@@ -54,8 +54,9 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
 				for _, h := range l.memory(0) {
-					// The limit reported for retained versions of the state includes memory
-					// borrowed from the state quota. Don't count that memory twice.
+					// The "versions" limit, for old versions of the state that readers still use,
+					// includes memory borrowed from the state's own quota. Use the limit without
+					// the borrowed part, so that this memory is not counted twice.
 					if h.Name == "versions" {
 						h.Limit = l.budget.Versions
 					}
@@ -117,8 +118,9 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}
 }
 
-// Each long-running query has its own copy of the scripts' constants, so fewer such queries can run
-// at once if the constants are large.
+// Each long-running query has its own copy of the scripts' constants, which counts towards the
+// memory budget for queries. Here a constant takes two fifths of that budget, so two queries can
+// run at once and the third must be refused.
 func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
@@ -153,8 +155,9 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	})
 }
 
-// A follower with a large state and no disk has no room for a second state. To install a snapshot,
-// it first discards its old state and the cursors on it, and then serves the new state.
+// A follower without a disk has a state so large that a second copy would not fit in its memory.
+// Before it installs a snapshot, the follower must therefore discard its old state and any cursors
+// that read from that state. Afterwards it must serve the new state.
 func TestInstallDiscardsALargeState(t *testing.T) {
 	var cut atomic.Uint64
 	var discards discardCounter

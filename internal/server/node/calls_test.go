@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// callCounts returns how many calls of a method the report counts, how many of them failed, and how
-// many have a recorded latency.
+// callCounts looks up a method in the call statistics r. It returns the total number of calls, the
+// number that failed, and the number whose latency was recorded.
 func callCounts(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
 	t.Helper()
 	for _, c := range r.Counts {
@@ -100,13 +100,14 @@ func TestCallsAreCounted(t *testing.T) {
 	}
 }
 
-// singleCallRequest returns a single call request that has no client connection.
+// singleCallRequest returns a batch of one request, which calls the given method. The request
+// belongs to no client connection.
 func singleCallRequest(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// recordCall records a complete call in the call statistics c. The call starts at the time began,
-// lasts for the duration took, and ends with the given result.
+// recordCall records one complete call in the call statistics c. The last three parameters are the
+// call's start time, its duration and its encoded result.
 func recordCall(c *calls, object, method string, began, took time.Duration, result []byte) {
 	open := &openCalls{}
 	c.begin(open, c.arrive(nil, singleCallRequest(7, object, method), began))
@@ -137,8 +138,9 @@ func TestCallCountersAreBounded(t *testing.T) {
 	if others, _, _ := callCounts(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
 		t.Fatalf("%d counters, %d others", len(r.Counts), others)
 	}
-	// Let three sweeps run. The first only starts tracking which methods are idle, and the second
-	// frees their counters.
+	// Advance the time through three sweeps, the periodic checks for idle methods. The first sweep
+	// only starts tracking which methods are idle. The second frees the counters of those methods,
+	// which makes room for the method "late".
 	for minute := range time.Duration(3) {
 		now := (minute + 2) * callSweep
 		recordCall(c, "o", "m0", now, time.Millisecond, fine)
@@ -193,7 +195,8 @@ func TestSlowestCalls(t *testing.T) {
 // truncated at a character boundary.
 func TestFailedCalls(t *testing.T) {
 	c := newCalls()
-	// Wrap the error in timings, as for a call made with ".time on" in the REPL.
+	// Attach timings to an error result, as a node does for a call made after ".time on" in the
+	// REPL.
 	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -257,8 +260,9 @@ func TestCountingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// newWarmCallStats returns call statistics in which counter:inc already has a counter and
-// the list of slowest calls is full.
+// newWarmCallStats returns call statistics that need not grow to record another call to the method
+// counter:inc. The method already has a call count, and the list of slowest calls is full. The
+// other results are an empty list of calls in flight, and a request for that method.
 func newWarmCallStats() (*calls, *openCalls, []request) {
 	c := newCalls()
 	for range slowKept + 1 {

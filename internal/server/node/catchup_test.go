@@ -19,7 +19,8 @@ function Store.replicated:set(k, v) self.data[k] = v end
 function Store.query:get(k) return self.data[k] end
 `
 
-// awaitStatus waits until ok accepts the cluster's status.
+// awaitStatus polls the cluster's status until the given predicate returns true. The string
+// parameter describes the awaited condition in the failure message.
 func awaitStatus(t *testing.T, cl *client.Client, what string, ok func(*client.Status) bool) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -49,9 +50,9 @@ func converged(nodes int) func(*client.Status) bool {
 	}
 }
 
-// A node that was down while the log was compacted receives a snapshot. A node with an empty
-// directory joins as a learner, and becomes a voter when it is promoted (scenarios 46, 38 in
-// docs/EVIDENCE.md).
+// A node that was down while the log was compacted catches up from a snapshot. A new node with an
+// empty data directory joins as a learner, and becomes a voter when it is promoted (scenarios 46
+// and 38 in docs/EVIDENCE.md).
 func TestCatchUp(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -52,9 +52,9 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 	}
 }
 
-// When the unread responses of all clients reach the limit, large responses are
-// replaced by errors and small ones are still sent. Memory is freed as the
-// writers send them.
+// A node limits the total memory for responses that clients have not read yet. At that limit, a
+// large response is replaced by an error, but a small response is still sent. Once the queued
+// responses have been written, large responses are accepted again.
 func TestUnreadResponsesOfAllClients(t *testing.T) {
 	n := newBudgetOnlyNode(0)
 	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // simulates other clients' unread responses

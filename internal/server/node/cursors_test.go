@@ -63,9 +63,9 @@ func TestCursors(t *testing.T) {
 		t.Errorf("%d cursors after Close", open())
 	}
 
-	// Simulate nested loops over cursors, in which each inner loop exits early and leaves its
-	// cursor open. At the limit on cursors, the node must evict those abandoned ones and keep the
-	// outer loop's.
+	// Simulate nested loops over cursors, in which each inner loop exits early and abandons its
+	// cursor. When the client has too many cursors open, the node must evict the abandoned cursors
+	// and keep the outer loop's cursor, which is still in use.
 	abandoned, _ := start()
 	outer, page := start()
 	it := outer.Iterate(first, page)

@@ -13,10 +13,11 @@ import (
 )
 
 // A user has just been granted a permission, but a lagging follower has not applied the change yet.
-// That follower must not respond with "denied", because the error would end a live query for good.
+// That follower must not deny the user's requests, because a client treats "denied" as final and
+// would permanently end a live query.
 func TestLaggingNodeDoesNotDeny(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
-	var lagging atomic.Int32 // the number of the node whose applier is held up, from 1
+	var lagging atomic.Int32 // the 1-based number of the node whose applier is blocked; 0 for none
 	resume := make(chan struct{})
 	release := sync.OnceFunc(func() { close(resume) })
 	defer release()

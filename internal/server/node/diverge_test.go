@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// corrupter corrupts the state of one node. Once armed, it replaces each call in the next log entry
-// with one that adds 1000 to the counter. It also blocks the installation of the snapshot that
-// would repair the state, until release is closed.
+// corrupter corrupts the state of one node. Once the test has armed it, it replaces each call in
+// the next log entry with a call that adds 1000 to the counter. It also delays the repair of that
+// state: no snapshot can be installed until the release channel is closed.
 type corrupter struct {
 	armed   atomic.Bool
 	once    sync.Once
@@ -32,7 +32,7 @@ func newCorrupter() *corrupter {
 func (s *corrupter) onWork(w *replica.Work) {
 	switch {
 	case w.Kind == replica.WorkInstall:
-		s.once.Do(func() { close(s.arrived) }) // only once, although more snapshots may arrive
+		s.once.Do(func() { close(s.arrived) }) // a second snapshot must not close the channel again
 		<-s.release
 	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && s.armed.CompareAndSwap(true, false):
 		d := codec.NewDecoder(w.Entry.Data)
@@ -48,18 +48,19 @@ func (s *corrupter) onWork(w *replica.Work) {
 	}
 }
 
-// startWithCorrupters starts three nodes with a corrupter each, deploys the counter, and
-// waits until the nodes have compared their states.
-func startWithCorrupters(t *testing.T, durability string) (nodes []*Node, spoilers []*corrupter, cl *client.Client) {
+// startWithCorrupters starts three nodes, each with its own corrupter, and deploys the counter
+// object. It waits until the nodes have compared their state digests for the first time.
+func startWithCorrupters(t *testing.T, durability string) (nodes []*Node, corrupters []*corrupter, cl *client.Client) {
 	t.Helper()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) {
 		s := newCorrupter()
-		spoilers = append(spoilers, s)
+		corrupters = append(corrupters, s)
 		cfg.Durability, cfg.onWork = durability, s.onWork
 	})
-	// Unblock the spoilers at cleanup. This runs before the nodes are killed.
+	// Release any node that a corrupter still blocks. Cleanups run in reverse order, so this
+	// happens before the nodes are killed.
 	t.Cleanup(func() {
-		for _, s := range spoilers {
+		for _, s := range corrupters {
 			select {
 			case <-s.release:
 			default:
@@ -81,12 +82,12 @@ func startWithCorrupters(t *testing.T, durability string) (nodes []*Node, spoile
 		}
 		return converged(3)(s)
 	})
-	return nodes, spoilers, cl
+	return nodes, corrupters, cl
 }
 
-// The state of one of three nodes, a follower or the leader, is corrupted. The
-// divergence is detected, and the node refuses requests and says why until it
-// is repaired. Calls through the other nodes succeed throughout.
+// The state of one of three nodes is corrupted, first on a follower and then on the leader. That
+// node must detect that it has diverged, and reject requests with the code "diverged" until a
+// snapshot has repaired its state. The other nodes must keep serving calls in the meantime.
 func TestDivergence(t *testing.T) {
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) { testDivergence(t, role) })
@@ -95,13 +96,13 @@ func TestDivergence(t *testing.T) {
 
 func testDivergence(t *testing.T, role string) {
 	ctx := context.Background()
-	nodes, spoilers, cl := startWithCorrupters(t, "")
+	nodes, corrupters, cl := startWithCorrupters(t, "")
 	bad := 0
 	s, err := cl.Status(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, n := range s.Nodes { // the status lists the nodes by name, which is their order in nodes
+	for i, n := range s.Nodes { // the status is sorted by name, so i is also an index into nodes
 		if n.Role == role {
 			bad = i
 		}
@@ -109,9 +110,8 @@ func testDivergence(t *testing.T, role string) {
 	direct := dial(t, nodes[bad])
 	defer direct.Close()
 
-	// From now on, calls go through the other nodes. Their results come from the
-	// leader's state machine, so they are checked only if the leader is not the
-	// corrupted node.
+	// Keep making calls through the two healthy nodes. If the corrupted node is the leader, some of
+	// these calls may time out.
 	var others []string
 	for i, n := range nodes {
 		if i != bad {
@@ -119,9 +119,9 @@ func testDivergence(t *testing.T, role string) {
 		}
 	}
 	stop := keepCalling(t, others, role)
-	spoilers[bad].armed.Store(true)
+	corrupters[bad].armed.Store(true)
 	select {
-	case <-spoilers[bad].arrived:
+	case <-corrupters[bad].arrived:
 	case <-time.After(patience):
 		stop()
 		t.Fatalf("%s has not asked for a snapshot: %+v", nodes[bad].Name(), statusOf(t, direct))
@@ -130,8 +130,8 @@ func testDivergence(t *testing.T, role string) {
 	if d := st.Divergence; !st.Diverged || d == nil || d.OwnDigest == d.MajorityDigest || d.HealedBy != 0 || d.After >= d.At || d.Count != 1 {
 		t.Errorf("status of the diverged node: %+v %+v", st, st.Divergence)
 	}
-	// Use a raw connection, because a client would retry until its timeout and then
-	// report only the error of its last attempt.
+	// Use a raw connection to see the node's response directly. A normal client would retry until
+	// its timeout, and then report only the error of its last attempt.
 	once := rawDial(t, nodes[bad])
 	for _, r := range []wire.Request{
 		{Op: wire.OpQuery, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendQuery(nil, "counter", "get", nil)},
@@ -142,7 +142,7 @@ func testDivergence(t *testing.T, role string) {
 			t.Errorf("operation %d of the diverged node: %v %s", r.Op, res.Code, res.Message)
 		}
 	}
-	close(spoilers[bad].release)
+	close(corrupters[bad].release)
 	awaitStatus(t, cl, "health", func(s *client.Status) bool {
 		n := s.Nodes[bad]
 		return !n.Diverged && n.Divergence != nil && n.Divergence.HealedBy >= n.Divergence.At
@@ -158,8 +158,10 @@ func testDivergence(t *testing.T, role string) {
 	}
 }
 
-// keepCalling increments the counter through the given nodes until stop is called. stop returns the
-// number of calls. If the leader is the node that diverges, some calls may have an unknown outcome.
+// keepCalling increments the counter in the background, through the nodes at the given addresses.
+// Calling the returned function ends the loop, and yields the number of calls made. The last
+// parameter is the role of the node that will diverge. If that role is "leader", calls may time
+// out.
 func keepCalling(t *testing.T, addrs []string, diverges string) (stop func() int) {
 	ctx := context.Background()
 	enough, calls := make(chan struct{}), 0

@@ -32,7 +32,7 @@ func rawDial(t *testing.T, n *Node) *rawClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(patience)) // later reads and writes report any error
+	conn.SetDeadline(time.Now().Add(patience)) // the error is ignored, because later I/O would fail too
 	c := &rawClient{t, conn, wire.NewReader(conn, wire.FrameBytesMax)}
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	if _, err := conn.Write(wire.EndFrame(wire.AppendHello(b, "raw"), mark)); err != nil {
@@ -76,7 +76,8 @@ func onLoop(n *Node, f func(*loop)) {
 	<-done
 }
 
-// awaitCondition waits until another goroutine has made a condition true.
+// awaitCondition polls the given condition until it is true, and fails the test if that takes too
+// long. The string parameter describes the condition in the failure message.
 func awaitCondition(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !is(); runtime.Gosched() {
@@ -90,13 +91,13 @@ type resultRecorder struct{ results [][]byte }
 
 func (k *resultRecorder) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
 
-// Status requests that the main loop receives in one batch share one response. So do requests for
-// call statistics that arrive while a report is being built. Many requests therefore cost no more
-// than one.
+// A burst of status requests must cost little more than a single request. All status requests in
+// one batch of the main loop therefore share one response. Likewise, all requests for call
+// statistics that arrive while a report is being built share the next report.
 func TestStatusIsBuiltOnce(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	var plain, counted, later resultRecorder
-	n.calls.mu.Lock() // holding this lock keeps the report on calls from being built
+	n.calls.mu.Lock() // holding this lock blocks the building of call statistics
 	const asks = 100
 	onLoop(n, func(l *loop) {
 		for range asks {
@@ -129,8 +130,8 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 		t.Error("a later drain is told what an earlier one was")
 	}
 	large, ask := &resultRecorder{}, codec.AppendArrayLen(nil, statusAskBytesMax)
-	// Make the request too large by adding extra fields. A node normally ignores such fields,
-	// because a later version may add some.
+	// Pad the request with extra fields until it exceeds the size limit. The size is the only thing
+	// wrong with it, because a node ignores unknown fields that a later version may add.
 	for range statusAskBytesMax {
 		ask = codec.AppendUint(ask, 0)
 	}
@@ -142,8 +143,8 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 	}
 }
 
-// The inbox never exceeds its byte limit, unless it holds only a single
-// request.
+// The inbox, which queues requests for the main loop, accepts requests only up to its limit in
+// bytes. As an exception, an empty inbox accepts one request of any size.
 func TestInboxBytes(t *testing.T) {
 	budget := replica.NewBudget(512<<20, replica.Fsync)
 	half, all := request{}, request{}
@@ -202,8 +203,8 @@ func TestFloodDoesNotFillTheInbox(t *testing.T) {
 	}
 }
 
-// Queries waiting for a reader are limited by their size in bytes. A refused query
-// gets an error, and a client that disconnects releases its memory.
+// The total size of the queries that wait for a reader goroutine is limited. A query beyond that
+// limit is refused as "overloaded". After the client disconnects, its queries must hold no memory.
 func TestQueryBytesAreBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{Memory: 1 << 30})
 	flood := rawDial(t, n)
@@ -219,7 +220,7 @@ func TestQueryBytesAreBounded(t *testing.T) {
 			}
 		}
 	}()
-	n.readers.mu.Lock() // holding this lock keeps the readers from taking any query
+	n.readers.mu.Lock() // holding this lock keeps the reader goroutines from dequeuing queries
 	for i := range uint64(queries) {
 		waited, answered := n.readers.bytes.Load(), refused.Load()
 		flood.send(wire.Request{ID: i, Op: wire.OpQuery, Mode: wire.Stale, TimeoutMs: replica.TimeoutMaxMs,
@@ -238,8 +239,9 @@ func TestQueryBytesAreBounded(t *testing.T) {
 	awaitCondition(t, "the readers", func() bool { return n.readers.bytes.Load() == 0 })
 }
 
-// A watch retains little memory: it rejects long keys and keys that can never
-// match, and does not keep the buffer that its request arrived in.
+// A watch must retain little memory. The node rejects a watch whose path has an oversized key, or a
+// key that can never match (NaN or a table). An accepted watch copies its path, so that it does not
+// keep the request's buffer alive.
 func TestWatchPathIsBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	c := rawDial(t, n)
@@ -285,8 +287,8 @@ func TestWatchPathIsBounded(t *testing.T) {
 	})
 }
 
-// Only a limited number of requests for backups or their chunks are handled at
-// once. Each response frees a slot.
+// A node handles at most backupAsksMax backup requests at once, including requests for a backup's
+// chunks. It refuses the excess as "overloaded", without starting a goroutine for each of them.
 func TestBackupRequestsAreBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	var first resultRecorder
@@ -331,7 +333,8 @@ func TestBackupRequestsAreBounded(t *testing.T) {
 }
 
 // The total memory for partly received requests is limited. A request that does not fit is refused,
-// but its connection stays open. The requests that did fit release their memory afterwards.
+// but its connection stays open. A partly received request releases its memory when it is complete,
+// or when its connection closes.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{Memory: 512 << 20})
 	awaitQuota(t, n)

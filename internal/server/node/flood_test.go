@@ -16,8 +16,8 @@ function Spin:init() end
 function Spin.query:loop() while true do end end
 `
 
-// A client that keeps sending thousands of queries does not keep other clients from being served.
-// The node forgets its queued queries when it disconnects.
+// One client queues thousands of slow queries. Another client must still be served, both during
+// that flood and after the flooding client has disconnected.
 func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	ctx := context.Background()
 	n := startNode(t, Config{Name: "solo", Single: true})

@@ -19,8 +19,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// An alarm for an event expires after an hour. An alarm for a condition is counted once
-// and lasts until it is cleared.
+// An alarm raised for a one-time event expires after an hour. An alarm raised for an ongoing
+// condition lasts until it is cleared, and setting it again does not increase its count.
 func TestAlarmLifetimes(t *testing.T) {
 	n := &Node{log: slog.New(slog.DiscardHandler)}
 	shown := func() []wire.Alarm {
@@ -43,7 +43,8 @@ func TestAlarmLifetimes(t *testing.T) {
 	}
 }
 
-// awaitAlarm waits until a node has an alarm, or no longer has it.
+// awaitAlarm waits until the client's node reports an alarm of the given kind. If the last argument
+// is false, it waits until that alarm is gone instead.
 func awaitAlarm(t *testing.T, cl *client.Client, kind string, raised bool) (s *client.NodeStatus) {
 	t.Helper()
 	awaitCondition(t, "the alarm "+kind+" to change", func() bool {
@@ -108,7 +109,8 @@ func TestDataDirectoryDeleted(t *testing.T) {
 	}
 }
 
-// A deleted snapshot is written again, and the node restarts from it.
+// If a running node's snapshot file is deleted, the node must write a new snapshot, so that it can
+// still restart later.
 func TestSnapshotDeleted(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "n1", Single: true, Data: t.TempDir()}
@@ -162,9 +164,9 @@ func TestSnapshotFailedAlarm(t *testing.T) {
 	awaitAlarm(t, cl, "snapshot_failed", false)
 }
 
-// A restarted voter follows the leader but is still replaying its log. It must not report that it
-// is ready, and the status must not count it towards fault tolerance. If the replay takes too long,
-// the voter raises an alarm.
+// A restarted voter already follows the leader but is still replaying its log. The voter must not
+// report that it is ready, and the cluster status must not count it towards the cluster's fault
+// tolerance. If the replay takes too long, the voter raises an alarm.
 func TestReplayingVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, _ := startThree(t, nil)

@@ -12,8 +12,9 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// lively is a script that uses random numbers, the clock, the caller's name, the log index, timers
-// and events. Its results therefore depend on more than its state and arguments.
+// lively is a script whose results depend on more than its state and arguments: it uses random
+// numbers, the clock, the caller's name, the log index, timers and events. A replay must reproduce
+// all of those.
 const lively = `local Lively = object "lively"
 function Lively:init() self.sum, self.rung, self.at = 0, 0, {} end
 function Lively.replicated:step(name)
@@ -31,8 +32,8 @@ function Lively.replicated:ring(name)
 end
 `
 
-// Replaying the data directories of three running nodes reproduces the state digests that
-// the nodes reported under load.
+// Three nodes report digests (hashes) of their state while under load. Replaying each node's data
+// directory up to the same log indexes must give the same digests.
 func TestReplayMatchesDigests(t *testing.T) {
 	ctx := context.Background()
 	data := make([]string, 3)
@@ -61,8 +62,8 @@ func TestReplayMatchesDigests(t *testing.T) {
 	for c := range 8 {
 		calls.Go(func() {
 			for i := range 400 {
-				// Collect the digests every few calls instead of at time intervals, so that a slow
-				// host does not collect more digests to verify.
+				// Collect the digests every few calls, not on a timer. With a timer, a slow host
+				// would collect more digests, and take even longer to verify them.
 				if c == 0 && i%8 == 0 {
 					look()
 				}
@@ -97,8 +98,9 @@ func TestReplayMatchesDigests(t *testing.T) {
 	}
 }
 
-// On a full disk, the node deletes history to make room for the log. No call is refused
-// while there is history left to delete.
+// A node keeps old log segments and snapshots as history. When the disk is full, the node must
+// delete the oldest history to make room for the log, and not refuse any call while some history is
+// left.
 func TestFullDiskTakesFromHistory(t *testing.T) {
 	t.Parallel()
 	disk := persist.NewMemFS()
@@ -111,8 +113,8 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	cl := dial(t, n)
 	defer cl.Close()
 	deployNamed(t, cl, "pad.lua", pad)
-	// With this argument, the calls add up to more than the node keeps in its log for slow
-	// followers.
+	// Make each call large, so that the log outgrows what the node retains for slow followers, and
+	// old segments move into the history.
 	text := strings.Repeat("x", 50<<10)
 	const rounds = 600
 	for i := range int64(2 * rounds) {

@@ -24,7 +24,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// keyFile creates or overwrites a key file.
+// keyFile writes the given cluster keys to a file, and returns the file's path. If path is empty,
+// it creates a new temporary file.
 func keyFile(t *testing.T, path string, keys ...secure.Key) string {
 	t.Helper()
 	if path == "" {
@@ -87,8 +88,8 @@ func (c tappedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// A cluster with a key accepts only those who have the key, over both TCP and
-// UDP.
+// A cluster with a key encrypts its client connections. It accepts clients and nodes that have the
+// key, and refuses those with a wrong key or none, with an error that says what is wrong.
 func TestClusterKey(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -211,7 +212,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+		conn.SetDeadline(time.Now().Add(patience)) // error ignored: the next read would fail too
 		// Wait for the node's first byte. By then it has chosen the keys for this connection.
 		conn, _, err = peek(conn)
 		if err != nil {
@@ -230,12 +231,12 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 			t.Fatal(err)
 		}
 		welcome, mark := wire.BeginFrame(nil)
-		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // an error here would make the next read fail
+		c.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, wire.Version), mark)) // error ignored: the next read would fail too
 		if k == next {
 			return
 		}
-		// Wait for the node to announce that it will reconnect with the new key, skipping any
-		// pings.
+		// Read messages, skipping pings, until the node announces that it will reconnect with the
+		// new key.
 		for m := (wire.PeerMessage{}); !m.Again; {
 			frame, err := r.Next()
 			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
@@ -266,7 +267,8 @@ func TestUnreadableKeyFile(t *testing.T) {
 	}
 }
 
-// A cluster without a key can be given one, one node at a time.
+// A cluster without a key can get one through two rolling restarts. The first gives each node the
+// key but still allows insecure connections. The second makes the key mandatory.
 func TestOpenClusterGetsAKey(t *testing.T) {
 	var configs []Config
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
@@ -327,11 +329,11 @@ func TestCopyDoesNotStart(t *testing.T) {
 		}
 		t.Errorf("%v, want %q", err, want)
 	}
-	// If the copied node does not know the original's address, the other nodes detect the duplicate
-	// when it connects to them.
+	// A copy that does not know the original's address can't detect the original at startup. The
+	// other nodes must then refuse the copy's hello when it connects to them.
 	hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: nodes[0].Cluster(), From: nodes[1].id, To: nodes[0].id, Name: "n2", Addr: copied.Addr, Run: 1}
-	// Only the second refusal raises an alarm, because the first hello may come from a process that
-	// has since exited.
+	// The first refusal raises no alarm, because that hello may come from a process that has since
+	// exited. The second refusal must raise one.
 	for again := range 2 {
 		if _, why := nodes[0].checkHello(hello); why.Reason != wire.RefusedDuplicate || !strings.Contains(why.Text, want) {
 			t.Errorf("%+v", why)
@@ -371,8 +373,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 	await(t, n)
 }
 
-// Members refuse a node's connections if they take it for a duplicate of a running node. One such
-// refusal must not stop the node. It stops only if the refusals continue.
+// A member refuses a peer connection from what looks like a duplicate of a running node. The
+// refused node must survive a single such refusal, and shut down only if the refusals continue.
 func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
 	why := wire.Refusal{Reason: wire.RefusedDuplicate}
@@ -385,8 +387,8 @@ func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	}
 }
 
-// renewingConn is the node's side of a connection. It calls renew just before the node writes its
-// response to a login.
+// renewingConn wraps the node's side of a connection. Just before the node writes its response to a
+// login, it calls a hook that the test uses to replace the user's secret.
 type renewingConn struct {
 	net.Conn
 	renew func()
@@ -447,8 +449,8 @@ func TestRemovedMemberIsNotified(t *testing.T) {
 	awaitCondition(t, "the member knows that it was removed", func() bool { return role() == "removed" })
 }
 
-// A member may still be needed until its removal is committed. Other nodes must therefore keep
-// accepting its connections until then.
+// A member's vote may still be needed while its removal is in the log but not committed. The leader
+// must therefore keep accepting that member's connections until the commit.
 func TestRemovalThatIsNotCommitted(t *testing.T) {
 	var lost atomic.Uint64 // the id of a member whose messages are dropped
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
@@ -462,14 +464,15 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 		}
 		n, removed = nodes[leader], nodes[(leader+1)%3]
 		onLoop(n, func(l *loop) {
-			// Check again that the node is the leader, because a follower would forward the
-			// removal.
+			// Check on the main loop that the node is still the leader. A follower would forward
+			// the removal request instead of appending it to its own log.
 			if l.replica.IsLeader() {
 				lost.Store(uint64(nodes[(leader+2)%3].id))
 				l.replica.Submit(&resultRecorder{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
 			}
 		})
-		// This second function runs only after the main loop has processed the removal.
+		// A separate onLoop call ensures that the main loop has processed the removal request
+		// before the configuration is read.
 		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) })
 		if in {
 			lost.Store(0)
@@ -499,7 +502,8 @@ func TestRemovedOverridesRole(t *testing.T) {
 	}
 }
 
-// Connections that send nothing don't lock other clients out.
+// Many connections stall before they have authenticated, either sending nothing or only the start
+// of a handshake. They must not keep a real client from connecting.
 func TestSilentConnections(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -521,8 +525,8 @@ func TestSilentConnections(t *testing.T) {
 	deploy(t, cl)
 }
 
-// A client that opens many connections at once, and only then uses them, loses none
-// of them.
+// A client opens hundreds of connections before it sends anything on them. As long as they are
+// within the limit for unauthenticated connections, the node must not evict any of them.
 func TestManyConnectionsAtOnce(t *testing.T) {
 	for _, keys := range []secure.Keys{nil, {secure.NewKey()}} {
 		cfg := Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1}
@@ -550,7 +554,7 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			first = proven
 		}
 		hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // an error here would make the next read fail
+		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // error ignored: the next read would fail too
 		if _, err := wire.NewReader(first, wire.FrameBytesMax).Next(); err != nil {
 			t.Errorf("with %d keys: %v", len(keys), err)
 		}
@@ -566,7 +570,7 @@ func authenticatedConn(t *testing.T, addr string, c *secure.Credentials) *secure
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { raw.Close() })
-	raw.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	raw.SetDeadline(time.Now().Add(patience)) // error ignored: the next read would fail too
 	conn, err := secure.Dial(raw, c)
 	if err != nil {
 		t.Fatal(err)
@@ -584,7 +588,7 @@ func TestConnectionEndsWithItsKey(t *testing.T) {
 	await(t, n)
 	conn := authenticatedConn(t, addr, &secure.Credentials{Keys: secure.Keys{old}})
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // an error here would make the next read fail
+	conn.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // error ignored: the next read would fail too
 	r := wire.NewReader(conn, wire.FrameBytesMax)
 	if _, err := r.Next(); err != nil {
 		t.Fatal(err)

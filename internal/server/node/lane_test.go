@@ -12,15 +12,15 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// laneFrame is a message that a fake peer has received. Its field bulk says whether the message
-// arrived on the second connection, which is for bulk data.
+// laneFrame is a message that a fake peer has received. A node has up to two connections, or lanes,
+// to each peer. The field "bulk" is true if the message arrived on the lane for bulk data.
 type laneFrame struct {
 	wire.PeerMessage
 	bulk bool
 }
 
-// fakePeer accepts peer connections using the given protocol version, and reports the
-// messages that they carry.
+// fakePeer starts a listener that acts as a peer with the given protocol version. It returns the
+// listener's address, and a channel that delivers every message that the peer receives.
 func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -37,7 +37,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 		frame, _ := r.Next()
 		hello, _ := wire.DecodePeerHello(frame)
 		welcome, mark := wire.BeginFrame(nil)
-		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // an error here would make the next read fail
+		conn.Write(wire.EndFrame(wire.AppendPeerWelcome(welcome, version), mark)) // error ignored: the next read would fail too
 		for frame, err := r.Next(); err == nil; frame, err = r.Next() {
 			m, _ := wire.DecodePeer(frame)
 			select {
@@ -55,8 +55,8 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 }
 
 // A node normally opens two connections, called lanes, to each peer. A peer that speaks protocol
-// version 4 disconnects if it receives a second connection or a ping, so the node must send it
-// neither.
+// version 4 understands neither a second connection nor pings, and would disconnect. With such a
+// peer, the node must use a single connection and send no pings.
 func TestLanesFollowTheProtocolVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1})

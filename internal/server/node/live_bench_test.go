@@ -22,14 +22,14 @@ import (
 
 const (
 	boxUsers = 10_000
-	// If the environment variable named by boxAddrVariable holds a node's address, the benchmark
-	// process acts as that node's client.
+	// boxAddrVariable names an environment variable that the benchmark sets for its child process.
+	// It holds the node's address, and makes the child act as that node's client.
 	boxAddrVariable = "LIVE_BENCHMARK_NODE"
 )
 
-// BenchmarkLiveQueries measures a durable node with 10,000 subscriptions of five rows each. The
-// client runs in a separate process, so the CPU time and memory of this process are those of the
-// node alone. Run it with -benchtime 1x.
+// BenchmarkLiveQueries measures a node with durable storage that serves 10,000 live queries, each
+// of which returns five rows. The client runs in a separate process, so the CPU time and memory of
+// this process are those of the node alone. Run it with -benchtime 1x.
 func BenchmarkLiveQueries(b *testing.B) {
 	if addr := os.Getenv(boxAddrVariable); addr != "" {
 		serveBoxCommands(b, addr)
@@ -106,7 +106,8 @@ func liveMemory() float64 {
 	return float64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
 }
 
-// startBoxClient starts the client process. The returned function runs one of its commands.
+// startBoxClient starts the benchmark's client in a child process. The returned function sends a
+// command to that process, and returns the number that the process reports as the result.
 func startBoxClient(b *testing.B, addr string) (do func(command string) float64) {
 	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkLiveQueries$", "-test.benchtime=1x")
 	results, resultsOut, err := os.Pipe()
@@ -163,8 +164,9 @@ func (c *boxClient) check(err error) {
 	}
 }
 
-// boxUser returns the name of user i. Names with the suffix 0 belong to subscribers. Names with the
-// suffix 1 sort between those, and have no subscription.
+// boxUser returns a user name made from the number i and a final digit, the suffix. Users with the
+// suffix 0 each have a live query. Users with the suffix 1 have none, but their names sort between
+// those of the first group.
 func boxUser(i, suffix int) string { return fmt.Sprintf("user%05d%d", i*7919%boxUsers, suffix) }
 
 func (c *boxClient) call(user, method string, args ...any) {
@@ -216,9 +218,9 @@ func (c *boxClient) do(command string) (result float64) {
 
 const relatedWrites = 5000
 
-// relatedLatency makes 500 writes a second, each for a different subscriber. It returns the 99th
-// percentile of the time from when a write was due until its subscriber was notified, in
-// milliseconds. That time includes the commit.
+// relatedLatency makes 500 writes a second, each of which changes a different user's live query.
+// For each write, it measures the time from the scheduled start of the write until the live query
+// reports the change, which includes the commit. It returns the 99th percentile in milliseconds.
 func (c *boxClient) relatedLatency() float64 {
 	took := make([]time.Duration, relatedWrites)
 	var group sync.WaitGroup
@@ -238,7 +240,7 @@ func (c *boxClient) relatedLatency() float64 {
 	return took[len(took)*99/100].Seconds() * 1000
 }
 
-// inParallel calls work for each number below n, on the given number of goroutines.
+// inParallel calls work(i) for each i from 0 to n-1, using the given number of worker goroutines.
 func inParallel(n, workers int, work func(i int)) {
 	var next atomic.Int64
 	var group sync.WaitGroup

@@ -38,8 +38,8 @@ func liveOf(t *testing.T, cl *client.Client, method string) *client.Live {
 	return l
 }
 
-// checkLiveValue checks that a live query's value prints as want, or that the query fails with an
-// error that contains want.
+// checkLiveValue reads a live query's result and compares it with the expected string. A value must
+// match that string exactly when formatted with fmt.Sprint, and an error must contain it.
 func checkLiveValue(t *testing.T, l *client.Live, want string) {
 	t.Helper()
 	value, err := l.Get(t.Context())
@@ -71,8 +71,8 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	deployNamed(t, cl, "gauge.lua", strings.Replace(fmt.Sprintf(gauge, 1, true), ":get(", ":renamed(", 1))
 	checkLiveValue(t, l, "no method")
 	deployNamed(t, cl, "gauge.lua", fmt.Sprintf(gauge, 2, true))
-	// The migration has two steps, and each adds 100. The query must show the final value, 202, and
-	// not the intermediate 102.
+	// This deploy migrates the value 2 in two steps, each of which adds 100. The query must show
+	// the final value, 202, and not the intermediate 102.
 	checkLiveValue(t, l, "202")
 
 	if err := cl.Drop(t.Context(), "gauge"); err != nil {
@@ -82,9 +82,9 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 	awaitCondition(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
 }
 
-// After a client writes, its live query must return the new result. The node therefore must not
-// report progress until the query has run again, or the client would treat the old result as
-// current.
+// After a client writes, its live query must return the new result, even if the query is slow. The
+// node must therefore rerun the query before it tells the client that the result is up to date with
+// that write. Otherwise the client would treat the old result as current.
 func TestLiveQueryReadsItsClientsWrites(t *testing.T) {
 	_, cl := newGauge(t)
 	l := liveOf(t, cl, "slow")
@@ -102,7 +102,9 @@ func TestLiveQueryFollowsTheClockOfAQuietCluster(t *testing.T) {
 	}
 }
 
-// While a migration is halted, a new live query fails, and an existing one becomes stale.
+// A migration halts when one of its steps fails. Until a corrected script is deployed, opening a
+// new live query on that object must fail, and the result of an existing live query must become
+// stale.
 func TestLiveQueryDuringAHaltedMigration(t *testing.T) {
 	n, cl := newGauge(t)
 	l := liveOf(t, cl, "get")

@@ -36,8 +36,9 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	}
 }
 
-// The output of replicated code and the errors of timers appear in every node's log,
-// rate-limited per method.
+// Every node must log what replicated methods print, and the errors of methods that timers call.
+// Errors are rate-limited per method, so 30 failures of one method give one line and don't hide the
+// failure of another method.
 func TestLogOfReplicatedCode(t *testing.T) {
 	var logs [3]logLines
 	nodes, _ := startThree(t, func(i int, cfg *Config) {

@@ -43,7 +43,8 @@ func TestLongQueries(t *testing.T) {
 	}
 	count(300_000)
 
-	// Even with more endless queries than readers, short queries from the same client still run.
+	// Start more never-ending queries than a node allows at once. The excess query must be refused,
+	// and short queries from the same client must still run.
 	loop := command.AppendQuery(nil, "spin", "loop", nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, longReadsMax+1)

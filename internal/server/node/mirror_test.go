@@ -26,7 +26,7 @@ function B.replicated:nest() self.rows.list = {}; for i = 1, 9000 do self.rows.l
 
 func deployBank(t testing.TB, cl *client.Client) {
 	t.Helper()
-	if _, _, err := cl.Deploy(t.Context(), []client.Script{{Name: "bank.lua", Source: bank}, {Name: "tally.lua", Source: telling}}); err != nil {
+	if _, _, err := cl.Deploy(t.Context(), []client.Script{{Name: "bank.lua", Source: bank}, {Name: "tally.lua", Source: tallyScript}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -50,8 +50,8 @@ func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.M
 	return m
 }
 
-// lateRequestConn is a connection that delays the first write containing "bank", the name of the
-// mirrored object.
+// lateRequestConn is a connection that delays a mirror's watch request. It recognizes that request
+// as the first write that contains "bank", the name of the mirrored object.
 type lateRequestConn struct {
 	net.Conn
 	delay *atomic.Int64
@@ -64,8 +64,8 @@ func (c lateRequestConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// A mirror measures its age from the time when it sent its watch request. If that request is
-// delayed, the mirror must not look stale from then on.
+// A mirror (a client's local copy of an object's state) computes its age from the time when it sent
+// its watch request. A delay of that one request must not make the mirror look stale from then on.
 func TestMirrorAfterSlowRequest(t *testing.T) {
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	var delay atomic.Int64
@@ -79,9 +79,10 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	defer cl.Close()
 	deployBank(t, cl)
 	delay.Store(int64(1500 * time.Millisecond))
-	// The client must repeat the request. If it didn't, the mirror's age would shrink only by the
-	// 1% allowance for clock drift, and the mirror would stay stale for 50 s. This timeout is
-	// shorter than that.
+	// The delay makes the mirror look 1.5 s old, which is 0.5 s above its limit, so the client must
+	// send the request again. Otherwise that age would shrink by only 1% of the elapsed time (the
+	// allowance for clock drift), and reach the limit after 50 s. The timeout here is shorter than
+	// that.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	m, err := cl.Mirror(ctx, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second})
@@ -94,8 +95,9 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	}
 }
 
-// A mirror shows each call atomically, reflects its client's writes, never goes back in time
-// when its node dies, and ends when its object is dropped.
+// A mirror is a client's local copy of an object's state. It must show all changes of a call at
+// once, and reflect the client's own writes. It must never go back to an older state, even if the
+// node that serves it dies. Once the object is dropped, reading the mirror must fail.
 func TestMirrorCluster(t *testing.T) {
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	var dialed atomic.Value
@@ -143,8 +145,9 @@ func TestMirrorCluster(t *testing.T) {
 	}
 }
 
-// A mirror that was disconnected during a drop must not continue with a new object of the
-// same name.
+// While a mirror is disconnected, its object is dropped and a new object with the same name is
+// created. After reconnecting, the mirror must report "not found" instead of following the new
+// object.
 func TestMirrorMissesADrop(t *testing.T) {
 	n := startNode(t, Config{Name: "solo", Single: true})
 	defer n.Kill()
@@ -181,7 +184,8 @@ func TestMirrorMissesADrop(t *testing.T) {
 	}
 }
 
-// A partitioned node still responds to its clients, but can't keep their mirrors current.
+// A node that is partitioned from its peers still responds to clients, but can't keep their mirrors
+// current. Reading such a mirror must fail as stale until the partition heals.
 func TestMirrorGoesStale(t *testing.T) {
 	var cut atomic.Bool
 	nodes, _ := startThree(t, func(i int, cfg *Config) {
@@ -210,8 +214,9 @@ func TestMirrorGoesStale(t *testing.T) {
 	awaitCondition(t, "recovery", is(client.CodeOK))
 }
 
-// A watch sends a large value in pages, all from the same version of the state. A client that needs
-// a long time to read the value is allowed a larger backlog of updates.
+// A watch receives a large initial value in pages, and the assembled value must equal the state.
+// Because such a value takes a long time to read, the watch is allowed a larger backlog than usual.
+// It must therefore lose no changes here, although they add up to three times the usual limit.
 func TestWatchLargeValue(t *testing.T) {
 	_, cl := startTallyNode(t, Config{})
 	deployBank(t, cl)
@@ -236,8 +241,9 @@ func TestWatchLargeValue(t *testing.T) {
 	}
 }
 
-// The node keeps one copy of each update, which all watches share. When the memory for watches runs
-// out, only the slow watches lose updates and start over.
+// The node keeps a single copy of each update, which all watches share. When the memory for updates
+// runs out, the watches that are not being read must lose their updates and restart with a new
+// initial value. A watch that keeps up must lose nothing.
 func TestWatchBudget(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	const limit, size = 1 << 20, 40_000
@@ -265,8 +271,9 @@ func TestWatchBudget(t *testing.T) {
 	}
 }
 
-// A topic subscription knows its position in the event sequence when Watch returns. If its topic is
-// quiet, that position advances with the events of other topics.
+// A watch on a topic must know its position in the sequence of all events as soon as Watch returns.
+// That position must advance even while only other topics have events. Otherwise the watch could
+// not resume later, because the node retains only the most recent events.
 func TestWatchQuietTopic(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
@@ -279,8 +286,8 @@ func TestWatchQuietTopic(t *testing.T) {
 	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: watch.HeartbeatMin, OnProgress: func(p client.Progress) {
 		if p.Seq > noise && !moved {
 			moved = true
-			// Pretend that a snapshot has replaced the state, which forces the watch to resume from
-			// its position.
+			// Pretend that a snapshot has replaced the node's state. This forces the watch to
+			// resume from the last position in the event sequence that it knows.
 			n.watches.Replaced(raft.Index(p.Index))
 			mustCall(t, cl, "tally", "shout", 2)
 		}
@@ -303,8 +310,9 @@ func TestWatchQuietTopic(t *testing.T) {
 	t.Error("an event is missing")
 }
 
-// A mirror that reconnects during a stepwise migration keeps its value, stays current, and gets
-// the migrated value at the end.
+// A mirror reconnects while its object is in the middle of a migration that runs in several steps.
+// The mirror must keep returning the value from before the migration, without blocking, and must
+// switch to the migrated value when the migration ends.
 func TestMirrorReconnectsInMigration(t *testing.T) {
 	n, admin := startTallyNode(t, Config{})
 	const head = `local R = object("rates", {version = 2, stepwise = true}) function R:init() end `
@@ -322,7 +330,8 @@ func TestMirrorReconnectsInMigration(t *testing.T) {
 	m := mirrorOf(t, cl, client.MirrorOptions{Object: "rates", Path: []any{"eur"}, MaxStaleness: -1})
 	expect := func(want int64) {
 		t.Helper()
-		// Make an unrelated call, so that Get has to wait until the mirror has caught up with it.
+		// Get waits until the mirror has caught up with the client's last call. Make an unrelated
+		// call first, so that Get only returns if the mirror is still making progress.
 		mustCall(t, cl, "tally", "inc")
 		if got, err := m.Get(t.Context()); got != want || err != nil {
 			t.Fatalf("read %v, %v; want %d", got, err, want)

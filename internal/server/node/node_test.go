@@ -65,8 +65,8 @@ func startNode(t *testing.T, cfg Config) *Node {
 	return n
 }
 
-// takeAlarms returns and clears a node's Raft alarms. A test that causes such alarms
-// on purpose must call it.
+// takeAlarms returns and clears a node's Raft alarms. A test fails if any such alarm is left when
+// it ends, so a test that causes one on purpose must call takeAlarms.
 func takeAlarms(n *Node) (taken []*raisedAlarm) {
 	n.alarms.mu.Lock()
 	defer n.alarms.mu.Unlock()
@@ -79,18 +79,18 @@ func takeAlarms(n *Node) (taken []*raisedAlarm) {
 	return taken
 }
 
-// startThree starts three nodes with data directories, and waits until they have
-// bootstrapped a cluster and are serving. They are killed when the test ends. If
-// each is not nil, it can modify the configurations. The test is marked parallel,
-// because it mostly waits for timers.
-func startThree(t *testing.T, each func(i int, cfg *Config)) (nodes []*Node, addrs []string) {
+// startThree starts three nodes with data directories, and waits until they have bootstrapped a
+// cluster and are serving. The nodes are killed when the test ends. The optional function configure
+// can modify each node's configuration before the node starts. startThree also marks the test as
+// parallel, because such tests mostly wait for timers.
+func startThree(t *testing.T, configure func(i int, cfg *Config)) (nodes []*Node, addrs []string) {
 	t.Helper()
 	t.Parallel()
 	addrs = wiretest.Addrs(t, 3)
 	for i, addr := range addrs {
 		cfg := Config{Name: fmt.Sprintf("n%d", i+1), Addr: addr, Data: t.TempDir(), Expect: 3, Join: []string{addrs[(i+1)%3]}}
-		if each != nil {
-			each(i, &cfg)
+		if configure != nil {
+			configure(i, &cfg)
 		}
 		n := startNode(t, cfg)
 		t.Cleanup(n.Kill)
@@ -267,9 +267,9 @@ func (r *roleRecorder) last() string {
 func (r *roleRecorder) Enabled(context.Context, slog.Level) bool { return true }
 func (r *roleRecorder) WithAttrs([]slog.Attr) slog.Handler       { return r }
 
-// A leader that is asked to stop transfers leadership before it exits (scenario 45 in
-// docs/EVIDENCE.md), so no client waits for an election timeout. With leases that wait would be
-// even longer. Lease reads keep working during the transfer.
+// A leader that is asked to stop must transfer leadership before it exits (scenario 45 in
+// docs/EVIDENCE.md), so that clients don't have to wait for an election timeout. This cluster has
+// lease reads enabled, which would make that wait even longer.
 func TestStopHandsOver(t *testing.T) {
 	var logs []*roleRecorder
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
@@ -396,9 +396,9 @@ func TestRestartAtNewIPAddress(t *testing.T) {
 	}
 }
 
-// An observer without a data directory can't return as the same member, so it
-// leaves the cluster when it stops. One with a directory can return, and stays a
-// member.
+// An observer without a data directory can't rejoin as the same member after a restart, so it must
+// leave the cluster when it stops. An observer with a data directory can rejoin, so it must remain
+// a member.
 func TestStoppedObserverLeaves(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)

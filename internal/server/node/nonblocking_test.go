@@ -13,7 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// Writing to a peer that does not read neither blocks the loop nor loses data.
+// The main loop writes directly to a peer's connection. If the peer does not read and the kernel's
+// buffer fills up, such a write must return without blocking, and no data may be lost.
 func TestWriteNow(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -42,7 +43,7 @@ func TestWriteNow(t *testing.T) {
 	defer conn.Close()
 	other := <-accepted
 	defer other.Close()
-	conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+	conn.SetDeadline(time.Now().Add(patience)) // error ignored: the next read would fail too
 	other.SetDeadline(time.Now().Add(patience))
 	write := directWrite(conn)
 	part := make([]byte, directBytesMax)
@@ -58,7 +59,7 @@ func TestWriteNow(t *testing.T) {
 		sent = append(sent, part...)
 	}
 	got := make([]byte, len(sent)+len(part))
-	go conn.Write(part) // an error here would make the next read fail
+	go conn.Write(part) // error ignored: the next read would fail too
 	if _, err := io.ReadFull(other, got); err != nil || !bytes.Equal(got, append(sent, part...)) {
 		t.Errorf("%d bytes were sent, what came is another text; %v", len(sent), err)
 	}

@@ -34,9 +34,9 @@ type brokenFile struct{ persist.File }
 
 func (brokenFile) Sync() error { return errBroken }
 
-// A node writes one marker file to record its bootstrap promise, and another to record that it runs
-// with async durability. Each must be durable before the node acts on it, so the node stops if the
-// file can't be synced.
+// A node writes one marker file to record its part in bootstrapping a cluster, and another to
+// record that it runs with async durability. Each file must be durable before the node proceeds. If
+// syncing the file fails, the node must stop instead of serving.
 func TestMarkerFilesAreDurable(t *testing.T) {
 	for _, name := range []string{bootstrapFile, asyncFile} {
 		t.Run(name, func(t *testing.T) {

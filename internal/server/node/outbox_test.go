@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Bytes arrive once and in order, whether the caller sends them directly or the
-// writer goroutine does, even if the kernel accepts only part of a write.
+// An outbox sends bytes either directly from the goroutine that flushes it, or from its writer
+// goroutine. The bytes must arrive exactly once and in order when the two are mixed, even if the
+// kernel accepts only part of a write.
 func TestOutboxOrder(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -34,7 +35,7 @@ func TestOutboxOrder(t *testing.T) {
 	done, ended := make(chan struct{}), make(chan error, 1)
 	o.wake.set()
 	go func() { ended <- o.write(conn, done) }()
-	for { // wait until the writer has the connection
+	for { // wait until the writer goroutine has set up direct writes to the connection
 		o.mu.Lock()
 		f := o.direct
 		if f != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/replica"
 )
 
-// At startup, the garbage collector is paused only while a snapshot loads, and runs again before
-// the log is replayed.
+// At startup, a node pauses the garbage collector only while it loads a snapshot. The collector
+// must be running again before the node replays its log.
 func TestCollectorIsPausedOnlyForTheRestore(t *testing.T) {
 	t.Parallel()
 	var pauses, resumes atomic.Int32

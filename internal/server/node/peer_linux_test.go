@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// All packets on the existing connections between nodes are suddenly dropped, without an
-// error on either side. The nodes open new connections and have a leader again.
+// All packets on the existing connections between nodes are suddenly dropped, without an error on
+// either side. The nodes must notice the silence and open new connections, so that calls succeed
+// again.
 func TestSilentLinksAreReplaced(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])
@@ -30,8 +31,8 @@ func TestSilentLinksAreReplaced(t *testing.T) {
 	}
 }
 
-// awaitLanes waits until a node has the given number of connections from
-// members.
+// awaitLanes waits until a node has the given number of incoming connections ("lanes") from its
+// peers. Each peer opens two.
 func awaitLanes(t *testing.T, n *Node, want int) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(TickInterval) {

@@ -41,7 +41,8 @@ func TestClusterUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// This node may not have applied the new user yet, so the login may take a while.
+		// This node may not have applied the entry that adds the user yet, so the login may take a
+		// while.
 		cl, err := dialWith(client.Config{Addrs: []string{addr}, User: name, Secret: secret})
 		if err != nil {
 			t.Fatal(err)
@@ -76,7 +77,8 @@ func TestClusterUsers(t *testing.T) {
 	if names := d.ObjectNames(); err != nil || fmt.Sprint(names) != "[other]" || len(d.Scripts) != 1 {
 		t.Errorf("shy sees %v and %d scripts, %v", names, len(d.Scripts), err)
 	}
-	// Send the describe query in other valid encodings, which must hide the same objects.
+	// Send the describe request in other valid binary encodings. The node must still hide the
+	// objects that this user may not read.
 	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} {
 		res, err := shy.Exec(ctx, wire.OpQuery, client.Stale, []byte(describe))
 		if err != nil || strings.Contains(string(res.Values), "counter") {
@@ -103,15 +105,17 @@ func TestClusterUsers(t *testing.T) {
 	if err := root.RemoveUser(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
-	// Accept any message, because it depends on when the watch's node learns of the removal.
+	// Check only the error code. The message depends on when the node that serves the watch learns
+	// that the user was removed.
 	denied("the watch of a removed user", <-ended, "")
 	if _, err := anna.Query(ctx, "counter", "get"); err == nil {
 		t.Error("a removed user still reads")
 	}
 }
 
-// When a user is replaced by one with the same name and a new secret, the old user's connection is
-// closed. Until then, that connection must not get the new user's permissions.
+// When a user is replaced by a new user with the same name but a different secret, the node closes
+// the old user's connection. In the moment before it is closed, that connection must not get the
+// new user's permissions.
 func TestReplacedLoginHasNoPermissions(t *testing.T) {
 	user := func(right access.Right) access.User {
 		return access.User{Name: "anna", Public: secure.NewSecret().Verifier().Public, Rights: access.Rights{{Right: right}}}
@@ -145,7 +149,9 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 	stays, goes := nodes[0].id, nodes[1].id
 	var members []raft.Member
-	// Retry until the request succeeds, because the leader may change or may not be ready yet.
+	// Forward three requests to remove a member: one with an outdated login, one from an unknown
+	// user and one with a valid login. Only the last may take effect. Repeat until it has, because
+	// the leader may change or may not be ready yet.
 	awaitCondition(t, "what root asks is done", func() (done bool) {
 		for i, n := range nodes {
 			onLoop(n, func(l *loop) {
@@ -172,8 +178,9 @@ func TestForwardedWithOldLogin(t *testing.T) {
 	}
 }
 
-// A leader that has not applied all committed entries may not know a new user yet. It then
-// returns a retryable error, not "denied".
+// A leader that has not applied all committed entries may not know about a newly added user yet.
+// For an unknown user, it must therefore return a retryable error until it has caught up, and only
+// then "denied".
 func TestUnknownUserWhileApplying(t *testing.T) {
 	applying, goOn := make(chan struct{}), make(chan struct{})
 	n := startNode(t, Config{Name: "solo", Single: true, Print: func(_, _ string) { close(applying); <-goOn }})
@@ -216,7 +223,8 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 		t.Errorf("one more user: %v", err)
 	}
 	oldest, other := net.Pipe()
-	// Fill the slots that are reserved for administrators with unauthenticated connections.
+	// Some connection slots are reserved for administrators. Fill them with unauthenticated
+	// connections, which the node must evict when an administrator connects.
 	for range n.clientsLimit() - n.usersLimit() {
 		n.unproven.enter(oldest, reserved, n.clientsLimit())
 	}
@@ -248,8 +256,8 @@ func (l *logLines) String() string {
 	return l.all.String()
 }
 
-// Administrative actions are logged. Dry runs are not, so a user who makes
-// thousands of them can't use up the log's rate limit.
+// Administrative actions are written to the node's log, which is rate-limited. Dry runs must not be
+// logged, or a user could make enough of them to suppress the lines about real actions.
 func TestAdminActionsAreLogged(t *testing.T) {
 	key, addr, ctx := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0], context.Background()
 	var log logLines
@@ -321,7 +329,7 @@ func TestUserCannotConnectAsPeer(t *testing.T) {
 	}), mark)
 	for _, c := range []secure.Credentials{{Keys: secure.Keys{key}}, {User: "anna", Secret: secret}} {
 		conn := authenticatedConn(t, addr, &c)
-		conn.Write(hello) // an error here would make the next read fail
+		conn.Write(hello) // error ignored: the next read would fail too
 		if _, err := wire.NewReader(conn, wire.FrameBytesMax).Next(); (err == nil) != (c.User == "") {
 			t.Errorf("user %q speaks as a node: %v", c.User, err)
 		}

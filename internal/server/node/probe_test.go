@@ -104,8 +104,8 @@ func TestRefusedStartLeavesNothing(t *testing.T) {
 	}
 }
 
-// If the system chooses a TCP port that another program is using for UDP, the node
-// picks another one.
+// A node listens on the same port number for TCP and UDP. Given port 0, the operating system may
+// choose a TCP port whose UDP counterpart is in use. The node must then try another port.
 func TestChosenPort(t *testing.T) {
 	for range 500 {
 		p, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -114,7 +114,7 @@ func TestChosenPort(t *testing.T) {
 		}
 		defer p.Close()
 	}
-	// About one in fifty attempts gets a port that is taken for UDP.
+	// With that many UDP ports in use, about one in fifty of these listeners hits a conflict.
 	for range 500 {
 		n := &Node{cfg: Config{Addr: "127.0.0.1:0"}}
 		if err := n.listen(); err != nil {
@@ -125,9 +125,9 @@ func TestChosenPort(t *testing.T) {
 	}
 }
 
-// If a node's data belongs to a different cluster than the one it is told to join, the node exits
-// before it changes or serves anything. If one of the join addresses belongs to its own cluster,
-// the node starts.
+// A node is told to join a different cluster than the one that its data directory belongs to. It
+// must refuse to start, without changing the directory. However, it must start if at least one of
+// the join addresses belongs to its own cluster.
 func TestAnotherClusterRefused(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
@@ -158,7 +158,8 @@ func TestAnotherClusterRefused(t *testing.T) {
 	n2 = startNode(t, cfg)
 	defer n2.Kill()
 	await(t, n2)
-	// Now only the other cluster responds, which must not stop n2.
+	// Kill the only other node of n2's cluster, so that only the foreign cluster responds at the
+	// join addresses. A foreign cluster only prevents a start, so the running n2 must not exit.
 	own.Kill()
 	awaitStatus(t, dialAddrs(t, addrs[2]), "the leader gone", func(s *client.Status) bool { return s.Leader == "" })
 	select {
@@ -168,8 +169,9 @@ func TestAnotherClusterRefused(t *testing.T) {
 	}
 }
 
-// One response from the node's own cluster outweighs those from other clusters,
-// in whatever order they arrive.
+// At startup, a node asks each join address which cluster it belongs to. The node must refuse to
+// start only if some response names a foreign cluster and none names the node's own, regardless of
+// the order of the responses.
 func TestForeignClusterResponses(t *testing.T) {
 	own, other := answer{welcome: wire.Welcome{Cluster: "a"}}, answer{welcome: wire.Welcome{Cluster: "b"}}
 	fresh := answer{}
@@ -194,8 +196,8 @@ func TestForeignClusterResponses(t *testing.T) {
 	}
 }
 
-// A name must be unique among the live nodes. A node that lost its data can reuse
-// its name.
+// A new node must be refused if a running node already has its name. However, a node that has lost
+// its data may rejoin under its old name.
 func TestDuplicateMemberName(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 4)
@@ -238,7 +240,7 @@ func TestDuplicateMemberName(t *testing.T) {
 		t.Fatalf("members %+v, %v", m, err)
 	}
 
-	n2.Kill() // n2 then restarts with an empty data directory
+	n2.Kill() // simulate data loss: n2 restarts below with an empty data directory
 	again := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})
 	defer again.Kill()
 	await(t, again)
@@ -247,8 +249,9 @@ func TestDuplicateMemberName(t *testing.T) {
 	})
 }
 
-// With the autopilot off, a voter that restarts without its data joins as a new learner under its
-// old name. Its old member id remains a voter until an operator removes it.
+// The autopilot, which normally replaces lost voters, is turned off. A voter that restarts without
+// its data must then join as a new learner under its old name. Its old member id remains a voter
+// until an operator replaces it.
 func TestNameOfALostVoter(t *testing.T) {
 	ctx := context.Background()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data = "" })

@@ -36,8 +36,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// lateFS makes reads finish out of order. A read at offset 0 blocks until cap(others) reads at
-// other offsets have finished.
+// lateFS is a file system on which reads finish out of order. A read at offset 0 blocks until a
+// number of reads at other offsets have finished. That number is the capacity of the channel.
 type lateFS struct {
 	persist.FS
 	others chan struct{}

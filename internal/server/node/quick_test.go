@@ -21,8 +21,8 @@ function T.query:count(n) for _ = 1, n do end return n end
 function T.query:who() return caller() end
 function T.query:say(n) print("hello") return self:count(n) end`
 
-// nextEntry returns a work item for the applier that holds m's next log entry, with the given
-// commands.
+// nextEntry puts the given commands into a log entry that follows the last entry applied by the
+// state machine m. It returns that entry as a work item for the applier.
 func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	data := command.AppendBatchHead(nil, command.BatchHead{Count: len(cmds)})
 	for _, cmd := range cmds {
@@ -32,9 +32,10 @@ func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	return &replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: data}}
 }
 
-// The applier goroutine runs short queries itself instead of passing them to the reader pool. The
-// time for this comes from a budget, to which each applied call adds. The applier never runs a
-// query while an earlier one from the same client is waiting in the pool.
+// The applier goroutine, which executes calls, also runs short queries itself instead of passing
+// them to the pool of reader goroutines. To leave time for calls, it pays for these queries with
+// credit that it earns by applying calls. To keep each client's queries in order, it never runs a
+// query while the same client has an earlier one waiting in the pool.
 func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	n, m := steppedNode()
 	n.setBudget(replica.NewBudget(0, replica.Fsync))
@@ -87,8 +88,9 @@ func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	}
 }
 
-// The applier or an in-process client may start a query, find that it takes too long, and leave it
-// to the reader pool, which runs it again. The query's output must still be printed only once.
+// A query may first run on the applier goroutine, or on the goroutine of an in-process client. If
+// it takes too long there, it is aborted and run again by the pool of reader goroutines. Whatever
+// the query prints must still appear only once.
 func TestQueryPrintsOnce(t *testing.T) {
 	var printed atomic.Int64
 	n := startNode(t, Config{Name: "solo", Single: true, Print: func(string, string) { printed.Add(1) }})
@@ -104,7 +106,8 @@ func TestQueryPrintsOnce(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			// Read twice, so that the second stale read finds the applier idle.
+			// Read twice. The applier may still be busy with the calls above during the first read,
+			// but is idle during the second, and a stale read takes a different path then.
 			for range 2 {
 				if v, err := cl.Reading(mode).Query(t.Context(), "t", "say", steps); mustSingleValue(t, v, err) != steps || printed.Swap(0) != 1 {
 					t.Errorf("%v read of %d steps: got %v, or it did not print exactly once", mode, steps, v)

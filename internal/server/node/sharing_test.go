@@ -17,9 +17,10 @@ function G.replicated:sign(text) self.by[select(2, caller())] = text end
 function G.query:mine() return self.by[select(2, caller())] end
 `
 
-// One client has a large mirror, and opens a live query for each of 1,000 users. That must not
-// reload the mirror. When their node fails, the queries move to another node using only a few new
-// connections, and then still reflect the client's writes. Closing them frees the node's watches.
+// One client mirrors a large object, and then opens a live query for each of 1,000 users. Opening
+// those queries must not make the mirror reload. When the node that serves the queries fails, they
+// must move to another node using only a few new connections, and still reflect the client's
+// writes. Closing the queries must free their watches on the node.
 func TestManyLiveQueriesFailOver(t *testing.T) {
 	const users = 1000
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })

@@ -55,8 +55,8 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	c := &fillableCluster{clients: clients}
 	slow := -1
 	awaitCondition(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
-	// Give the leader's disk a delay that is far more than paceFactor times a normal fsync, even on
-	// a busy host.
+	// A leader steps down if its disk is paceFactor times slower than the other voters' disks.
+	// Choose a delay that far exceeds that threshold, even on a busy host.
 	disks[slow].Store(int64(400 * time.Millisecond))
 	calls := int64(0)
 	awaitCondition(t, "another leader", func() bool {
@@ -83,12 +83,12 @@ func TestTooSlow(t *testing.T) {
 		want   bool
 	}{
 		{own: 128, others: []int{1, 16}, want: true},
-		{own: 128, others: []int{1, 32}},                      // both others must be fast to form a majority
-		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // three fast nodes of the other four suffice
+		{own: 128, others: []int{1, 32}},                      // only one peer is 8 times faster, and a majority needs two
+		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // three peers are 8 times faster, which is a majority
 		{own: 128, others: []int{1, 1, 32, 1000}},
-		{own: 8, others: []int{0, 0}}, // the node's own latency is below paceFloor
+		{own: 8, others: []int{0, 0}}, // a latency below paceFloor never counts as too slow
 		{own: 16, others: []int{0, 0}, want: true},
-		{own: 1000, others: []int{0}}, // with two members, a transfer would not help
+		{own: 1000, others: []int{0}}, // with two members, every majority includes the slow node
 		{own: 1000},
 	} {
 		others := ms(c.others...)

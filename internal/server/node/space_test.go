@@ -56,9 +56,9 @@ function Pad.replicated:add(text) self.calls = self.calls + 1 return self.calls 
 function Pad.query:get() return self.calls end
 `
 
-// addOnce calls pad:add without retrying. Client.Call would instead retry a refused call until its
-// timeout. Even addOnce can block until the timeout, because a call that is already in the log
-// waits for disk space.
+// addOnce calls the method "add" of the object "pad", and returns the object's new call count.
+// Unlike Client.Call, it does not retry a refused call. It can still block until the timeout,
+// because a call that has already entered the log waits for disk space.
 func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration) (int64, error) {
 	t.Helper()
 	args, err := client.EncodeArgs(text)
@@ -90,8 +90,8 @@ const heldTimeout = 3 * time.Second
 // callTally counts the calls that were acknowledged, and those whose outcome is unknown.
 type callTally struct{ acked, unknown int64 }
 
-// check verifies calls, which is the number of calls that the object has executed. It must be
-// between c.acked and c.acked+c.unknown.
+// check compares the tally with the number of calls that the object reports having executed. That
+// number must include every acknowledged call, and may include the calls with an unknown outcome.
 func (c *callTally) check(t *testing.T, calls any) {
 	t.Helper()
 	if n, _ := calls.(int64); n < c.acked || n > c.acked+c.unknown {
@@ -99,8 +99,9 @@ func (c *callTally) check(t *testing.T, calls any) {
 	}
 }
 
-// add makes a call and updates the tally. A successful call returns the total number of executed
-// calls, so no earlier outcome remains unknown.
+// add makes one call and records its outcome in the tally. A timeout counts as an unknown outcome.
+// A success resolves all earlier unknown outcomes, because the call returns the exact number of
+// executed calls.
 func (c *callTally) add(t *testing.T, cl *client.Client, text string) error {
 	t.Helper()
 	calls, err := addOnce(t, cl, text, heldTimeout)
@@ -139,8 +140,8 @@ func TestFullDiskAlone(t *testing.T) {
 	for _, durability := range []string{"fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
 			disk := newFillableFS()
-			// Delay the out-of-space error, so that some calls enter the log before the node
-			// notices.
+			// With async durability, delay the out-of-space error, so that some calls enter the log
+			// before the node notices that the disk is full.
 			if durability == "async" {
 				disk.late = time.Second
 			}
@@ -240,7 +241,8 @@ func (c *fillableCluster) awaitSameApplied(t *testing.T) {
 	})
 }
 
-// add makes a call that may be refused during a leadership transfer.
+// add calls the "pad" object through the node with the given index, and returns the object's new
+// call count. It retries while the call is refused, as can happen during a leadership transfer.
 func (c *fillableCluster) add(t *testing.T, via int, text string) int64 {
 	t.Helper()
 	var got int64
@@ -276,7 +278,8 @@ func TestFullDiskOfLeader(t *testing.T) {
 	if text := diskFull(t, c.clients[full]); text == "" {
 		t.Fatal("the status of the full node says nothing")
 	}
-	// Write more data than fits in the full node's current log segment.
+	// The node with the full disk can still append to its current log segment. Write more data than
+	// fits there, so that this node falls behind.
 	for range 20 {
 		for via := range c.nodes {
 			calls++
@@ -293,7 +296,8 @@ func TestFullDiskOfLeader(t *testing.T) {
 	c.awaitSameApplied(t)
 }
 
-// A watch moves to another node if its node has no space for new entries.
+// A follower whose disk is full can't store new entries, so it stops seeing changes. A client that
+// watches through that follower must move its watch to another node.
 func TestWatchAtFullFollower(t *testing.T) {
 	c := startFillableCluster(t)
 	leader := c.leader(t)
@@ -318,8 +322,8 @@ func TestWatchAtFullFollower(t *testing.T) {
 	awaitCondition(t, "the node to know that it lags", c.nodes[full].Lags)
 }
 
-// A watch moves to another node if its node's loop is blocked on the disk, as if the node
-// had failed.
+// A node's main loop is blocked, as if by a hanging disk. A client that watches through that node
+// must treat the node as failed, and move its watch to another node.
 func TestWatchAtStoppedNode(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
 	cl := dialAddrs(t, addrs[1], addrs[2])
@@ -330,7 +334,7 @@ func TestWatchAtStoppedNode(t *testing.T) {
 	goOn := make(chan struct{})
 	defer close(goOn)
 	nodes[1].inbox.do(func(l *loop) { <-goOn })
-	other := dial(t, nodes[0]) // avoid the blocked node, where a call would waste a third of its timeout
+	other := dial(t, nodes[0]) // not nodes[1], where the call would hang for a third of its timeout
 	defer other.Close()
 	if _, err := other.Call(t.Context(), "counter", "inc"); err != nil {
 		t.Fatal(err)
@@ -358,8 +362,8 @@ func TestFullDiskOfMajority(t *testing.T) {
 		l := c.leader(t)
 		return l >= 0 && diskFull(t, c.clients[l]) != ""
 	})
-	// Read through the leader, because a follower may be behind and would wait. The
-	// leader may change in the meantime.
+	// Read through the leader, because a follower with a full disk may be unable to catch up and
+	// would block the read. Retry, because the leader may change in the meantime.
 	l := -1
 	awaitCondition(t, "a read", func() bool {
 		if l = c.leader(t); l < 0 {

@@ -15,7 +15,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// steppedNode returns a node without goroutines, and its state machine.
+// steppedNode returns a node that runs no goroutines, so that a test can drive it step by step. It
+// also returns a state machine to use with that node.
 func steppedNode() (*Node, *luafsm.Machine) {
 	n := &Node{}
 	n.readers = newReaders(n)
@@ -29,9 +30,10 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 		name  string
 		cmd   []byte
 		count int
-		// Both fields say whether the applier should publish a version of the state for readers
-		// before it applies the entry. The field "alone" applies to a node that has had no stale
-		// reads. The field "beside" applies to a node that has just served one.
+		// These two fields are the expected results. Each says whether the applier publishes a
+		// read-only version of the state, for stale reads, before it applies the entry. The field
+		// "alone" is for a node that has had no stale reads, and "beside" for a node that has just
+		// received one.
 		alone, beside bool
 	}{
 		{"a call", call, 1, false, true},
@@ -55,9 +57,9 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 	}
 }
 
-// stalledNode returns a node that has never served a stale read. Its applier is blocked just before
-// a call to counter:inc, and continues when resume is called. The parameter instructions is the
-// instruction budget of a call.
+// stalledNode starts a node that has never served a stale read, and blocks its applier just before
+// a call to counter:inc. The returned function unblocks the applier. The last parameter sets the
+// maximum number of Lua instructions per call.
 func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client, resume func()) {
 	var stall atomic.Bool
 	stalled, resumed := make(chan struct{}), make(chan struct{})
@@ -83,7 +85,9 @@ func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client
 	return n, cl, resume
 }
 
-// Even the first stale read does not wait for a long-running call.
+// While a potentially long call is running, a stale read must be served from the previous state
+// without waiting. That holds even for a node's first stale read, which the node had no reason to
+// expect.
 func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	_, cl, _ := stalledNode(t, 1e9)
 	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); mustSingleValue(t, v, err) != int64(0) {
@@ -91,9 +95,9 @@ func TestFirstStaleReadPassesALongCall(t *testing.T) {
 	}
 }
 
-// If the applier has published no version of the state for readers, a stale read must wait for the
-// applier. Once the read is overdue, it is served right after the current call, without waiting for
-// the rest of the applier's work.
+// Before a short call, the applier may skip publishing a read-only version of the state. A stale
+// read then has to wait for the applier. Once the read has waited longer than staleWait, the
+// applier must serve it right after the current call, before finishing its batch of work.
 func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 	n, cl, resume := stalledNode(t, 1e6)
 	got := make(chan []any, 1)
@@ -106,8 +110,9 @@ func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 			t.Fatal("the read did not become overdue")
 		}
 	}
-	// Block the applier at the end of its work, before it would normally serve stale reads. The
-	// read can then only be served right after the call.
+	// The applier normally serves stale reads after it has reported its finished work to the inbox.
+	// Hold the inbox's lock to block that report, so that the read succeeds only if it is served
+	// right after the call.
 	n.inbox.mu.Lock()
 	defer n.inbox.mu.Unlock()
 	resume()

@@ -22,8 +22,9 @@ func timedCall(t *testing.T, cl *client.Client) command.Result {
 	return r
 }
 
-// A call that requests timings gets them, through the leader and through a
-// follower. Other calls don't.
+// A client can ask how long each stage of a call took. The result must then include those timings,
+// whether the client is connected to the leader or to a follower. A call that does not ask for
+// timings must not get any.
 func TestTimes(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])

@@ -59,8 +59,8 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// fired waits until the timers numbered 1 through upTo have fired, as seen from nodes[at], and
-	// checks their order.
+	// fired queries the node with the given index until it reports that the timers numbered 1
+	// through upTo have fired, in that order.
 	fired := func(at, upTo int) {
 		t.Helper()
 		cl := dial(t, nodes[at])
@@ -91,8 +91,8 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 	set(other, 1, 5, 0.4)
 	nodes[leader].Kill()
 	fired(other, 5)
-	// Set one more timer. If an earlier timer fired twice, the duplicate would appear before this
-	// one.
+	// Set one more timer and wait for it. If an earlier timer had fired twice, the duplicate would
+	// show up in the list before the new timer.
 	set(other, 6, 6, 0)
 	fired(other, 6)
 

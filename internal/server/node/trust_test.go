@@ -27,9 +27,9 @@ func readAsyncMarker(data string) string {
 	return string(b)
 }
 
-// With async durability, a node writes a marker file to record that its log may be incomplete. The
-// marker must survive a kill and a failed start, and only a clean stop removes it. A sole voter
-// must become leader despite the marker (scenario 56 in docs/EVIDENCE.md).
+// With async durability, a node writes a marker file to record that its log may be incomplete after
+// a crash. The marker must survive a kill and a failed start, and only a clean stop removes it. A
+// cluster's only voter must become the leader despite the marker (scenario 56 in docs/EVIDENCE.md).
 func TestAsyncMark(t *testing.T) {
 	data := t.TempDir()
 	cfg := Config{Name: "solo", Single: true, Data: data, Durability: "async"}
@@ -57,15 +57,16 @@ func TestAsyncMark(t *testing.T) {
 
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	n = startNode(t, cfg)
-	await(t, n) // if a sole voter distrusted its log, there would never be a leader
+	await(t, n) // the only voter must lead despite the marker, because no other node can
 	stop(t, n)
 	if got := readAsyncMarker(data); got != "" {
 		t.Fatalf("a clean stop left the mark %q", got)
 	}
 }
 
-// A marker file records that a node's log may be incomplete. In a cluster of several voters, the
-// node must keep that file until it has caught up. Even a clean stop must not remove it earlier.
+// With async durability, a marker file records that a node's log may have lost entries in a crash.
+// In a cluster of several voters, the node must keep that marker until it has caught up with the
+// leader. Until then, even a clean stop must not remove the marker.
 func TestDistrustKeepsMark(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Connections that never authenticate can keep others from using HTTP/2 only
-// briefly.
+// Only a limited number of unauthenticated connections may use HTTP/2. If idle connections take all
+// those slots, a new connection is refused HTTP/2 at first. Once the idle connections have had time
+// to log in, a new connection must evict one of them.
 func TestIdleHTTP2ConnectionsAreEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var u unproven

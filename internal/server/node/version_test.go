@@ -18,7 +18,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		what     string
 		role     wire.Role
-		preamble byte // added to this build's protocol version in the preamble
+		preamble byte // how much newer than this build's protocol version the preamble claims to be
 		hello    int
 	}{
 		{"preamble of a client", wire.RoleClient, 1, 0},
@@ -29,7 +29,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(patience)) // an error here would make the next read fail
+		conn.SetDeadline(time.Now().Add(patience)) // error ignored: the next read would fail too
 		head := wire.AppendPreamble(nil, c.role)
 		head[len(head)-1] += c.preamble
 		b, mark := wire.BeginFrame(head)

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// startWithWorker starts a node with a built-in object, and logs in a user with the given
-// permission.
+// startWithWorker starts a node and deploys the named built-in object. It returns the node, an
+// administrator's client, and a client for a user "worker" who has only the given permission.
 func startWithWorker(t *testing.T, object, permission string) (n *Node, admin, worker *client.Client) {
 	key := keyFile(t, "", secure.NewKey())
 	n = startNode(t, Config{Name: "solo", Addr: "127.0.0.1:0", Single: true, KeyFile: key})
@@ -37,14 +37,14 @@ func startWithWorker(t *testing.T, object, permission string) (n *Node, admin, w
 	return n, admin, login(client.Config{User: "worker", Secret: secret})
 }
 
-// A user may call the lock's methods but not read its state. Such a user must still be notified
-// when the lock becomes available. The polling interval in this test is so long that polling would
-// take hours.
+// A user has permission to call the lock's methods, but not to read its state. While waiting for
+// the lock, that user must still be notified when the lock is released. The client's fallback,
+// polling, can't make this test pass, because the polling interval here is hours long.
 func TestHoldWithMethodPermissions(t *testing.T) {
 	for _, permission := range []string{"call:lock.*", "call:lock.acquire,lock.prolong,lock.release"} {
 		n, admin, worker := startWithWorker(t, "lock", permission)
-		// Wait for the lock twice. The second time, the client already knows that it may not watch
-		// the lock's state.
+		// Wait for the lock twice. In the second round, the client has already learned that it
+		// lacks permission to watch the lock's state, and must still be notified.
 		for range 2 {
 			awaitCondition(t, "no watches", func() bool { return n.watches.Len() == 0 })
 			mustCall(t, admin, "lock", "try_acquire", "door", "other", 86400)

@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
-const telling = `local T = object "tally"
+const tallyScript = `local T = object "tally"
 function T:init() self.value, self.data = 0, {colour = "red"} end
 function T.replicated:inc() self.value = self.value + 1; emit("inc", self.value) return self.value end
 function T.replicated:put(k, v) self.data[k] = v end
@@ -95,12 +95,13 @@ func (w *watcher) failure() error {
 
 func deployTally(t *testing.T, cl *client.Client) {
 	t.Helper()
-	if _, _, err := cl.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: telling}}); err != nil {
+	if _, _, err := cl.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: tallyScript}}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// startTallyNode starts a single node with the object tally.
+// startTallyNode starts a single-node cluster and deploys "tally", a test object with a counter, a
+// map and events. It returns the node and a connected client.
 func startTallyNode(t *testing.T, cfg Config) (*Node, *client.Client) {
 	t.Helper()
 	cfg.Name, cfg.Single = "solo", true
@@ -112,8 +113,8 @@ func startTallyNode(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// checkCounts reads the watch's "inc" events or its changes of the counter. It checks that the
-// values are from+1, from+2, and so on up to n.
+// checkCounts reads updates from a watch of the counter or of its "inc" events. It checks that the
+// updates carry the consecutive values from+1, from+2, ..., n.
 func (w *watcher) checkCounts(from, n int64) {
 	index, lagged := uint64(0), 0
 	for v := from; v < n; {
@@ -145,10 +146,15 @@ func hasValue(e client.WatchEvent, want int64) bool {
 	return e.Kind == client.WatchValue && e.Value == want || e.Kind == client.WatchChanged && e.Changes[0].Value == want
 }
 
-// The leader dies while clients increment a counter. A watch on a follower sees
-// every step once and in order. So does an event watch on the leader, which
-// resumes on another node. A path watch on the leader gets a new initial value
-// from the other node, and never goes back in time.
+// The leader dies while clients increment a counter. The test checks three watches.
+//
+// A watch of the counter on a follower must see every increment once and in order.
+//
+// A watch of the counter's events on the leader must resume on another node, and also see every
+// increment once and in order.
+//
+// A watch of the counter on the leader must get a new initial value from another node, and never go
+// back to an older value.
 func TestWatchCluster(t *testing.T) {
 	const clients, each = 4, 60
 	ctx := context.Background()
@@ -172,9 +178,9 @@ func TestWatchCluster(t *testing.T) {
 		}
 	}
 	killed := make(chan struct{})
-	at := func(i int) *client.Client { // connects to node i first; the others are fallbacks
+	at := func(i int) *client.Client { // returns a client that uses node i until the leader is killed
 		dial := func(ctx context.Context, addr string) (net.Conn, error) {
-			if addr != addrs[i] { // on a busy host, another node could connect first
+			if addr != addrs[i] { // make sure that the connection to node i is the first
 				select {
 				case <-killed:
 				case <-ctx.Done():
@@ -254,8 +260,9 @@ func TestWatchCluster(t *testing.T) {
 	again.checkCounts(0, clients*each)
 }
 
-// TestWatchPaths covers watches of a path, missing values, removals, and an
-// object that is created later.
+// TestWatchPaths watches a whole object, a path within it, and a path that does not exist. It
+// checks the updates when a value is set or removed, and when the object is dropped and deployed
+// again. It also checks the errors for invalid watch options.
 func TestWatchPaths(t *testing.T) {
 	_, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
@@ -311,17 +318,17 @@ func TestWatchPaths(t *testing.T) {
 	}
 }
 
-// A watcher that stops reading must not delay any call. When it reads again, it is notified that it
-// lagged. A path watch then resumes with a new initial value, whereas an event watch resumes where
-// it left off.
+// A client that stops reading its watches must not delay any call. When the client reads again,
+// each watch must report that it lagged. A watch of a state path then continues with a new initial
+// value, whereas a watch of events continues where it left off.
 func TestWatchLagged(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	topic := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
 	place.nextValue()
-	// Wait for a first event to be sure that the subscription is active. If it started late, it
-	// would replay the events instead of falling behind.
+	// Wait for a first event, to be sure that the topic watch has started. A watch that started
+	// after the calls below would fetch their events at its own pace, and never lag.
 	if _, err := cl.Call(ctx, "tally", "shout", -1, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -370,7 +377,8 @@ func TestWatchLagged(t *testing.T) {
 	if !lagged {
 		t.Error("the watch of the topic was not told that it lagged")
 	}
-	// A change that is too large to send is reported as lag, never sent in part.
+	// If a change is too large to send, the watch must report that it lagged. It must never receive
+	// only part of the change.
 	if _, err := cl.Call(ctx, "tally", "put", "x", strings.Repeat("x", 2<<20)); err != nil {
 		t.Fatal(err)
 	}
@@ -415,8 +423,8 @@ func TestWatchDistributorLags(t *testing.T) {
 	place.nextValue()
 }
 
-// An event watch can start at the present or after a given index. It is refused if the node no
-// longer retains all events after that index.
+// A watch of events can start with the next event, or replay the events after a given log index.
+// The node must refuse a replay if it no longer retains all events after that index.
 func TestWatchEvents(t *testing.T) {
 	_, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
@@ -450,8 +458,8 @@ func TestWatchEvents(t *testing.T) {
 	now := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
 	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: lost})
 	w.checkCounts(first.Event.Values[0].(int64), (kept+500)/8*8)
-	// An event watch has no initial value that would show when it has started. Make calls until the
-	// watch named "now" delivers an event.
+	// Unlike a watch of the state, a watch of events gets no initial value, so the test can't tell
+	// when the watch has started. Keep making calls until the first new event arrives.
 	var e client.WatchEvent
 	for told := false; !told; {
 		if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -516,18 +524,18 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 	}
 	close(stop)
 	calls.Wait()
-	// Any extra connection means that the client redialed, as it does when a node violates the
-	// protocol.
+	// Expect one connection for the client and one for each watch. Any more would mean that the
+	// client reconnected, which it does when a node violates the protocol.
 	if d := dials.Load(); d != 1+opened {
 		t.Errorf("%d connections for %d watches", d, opened)
 	}
 }
 
-// The watched node's state is corrupted and replaced by a snapshot. Its watchers
-// get a new initial value and see all later changes.
+// A follower's state is corrupted, and then repaired with a snapshot from the leader. A watch on
+// that follower must get a new initial value after the repair, and then see later changes.
 func TestWatchReplaced(t *testing.T) {
 	ctx := context.Background()
-	nodes, spoilers, cl := startWithCorrupters(t, "memory")
+	nodes, corrupters, cl := startWithCorrupters(t, "memory")
 	s, err := cl.Status(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -542,7 +550,7 @@ func TestWatchReplaced(t *testing.T) {
 	defer direct.Close()
 	w := watchAt(t, direct, client.WatchOptions{Object: "counter", Path: []any{"value"}})
 	w.nextValue()
-	spoilers[bad].armed.Store(true)
+	corrupters[bad].armed.Store(true)
 	calls := int64(0)
 	inc := func() {
 		calls++
@@ -554,7 +562,7 @@ func TestWatchReplaced(t *testing.T) {
 	if e := w.next(); !hasValue(e, 1000) {
 		t.Fatalf("%+v, want the wrong value", e)
 	}
-	close(spoilers[bad].release)
+	close(corrupters[bad].release)
 	e := w.nextValue()
 	if e.Value != calls {
 		t.Fatalf("picture %v after %d calls", e.Value, calls)

@@ -38,10 +38,10 @@ function Mixed.replicated:drop(name)
 end
 `
 
-// Each archive in testdata is a data directory with a history, plus the state digests that were
-// computed when it was written. Every build must get the same digests when it replays the archive.
-// A change to the state machine's semantics therefore requires a new machine version, and a new
-// archive next to the old ones.
+// Each archive in testdata is a recorded data directory, together with the state digests that were
+// computed when it was recorded. Every build must get the same digests when it replays the archive.
+// A change to the state machine's semantics therefore requires a new state machine version, and a
+// new archive next to the old ones.
 func TestArchivesReplayIdentically(t *testing.T) {
 	if *update {
 		writeArchive(t, filepath.Join("testdata", fmt.Sprintf("machine-%d", luafsm.MachineVersion)))
@@ -78,8 +78,8 @@ func TestArchivesReplayIdentically(t *testing.T) {
 	}
 }
 
-// writeArchive creates an archive with sessions, users, timers, random numbers, events, deploys and
-// errors.
+// writeArchive records a data directory for TestArchivesReplayIdentically. The recorded commands
+// use sessions, users, timers, random numbers, events and deploys, and some of them fail.
 func writeArchive(t *testing.T, dir string) {
 	w := newMember(t, dir, nil)
 	w.deploy(builtinScript(t, "counter"), builtinScript(t, "lock"), command.Script{Name: "mixed.lua", Source: mixed})

@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// BenchmarkPast runs history queries on a data directory with many calls, and with the default of
-// one snapshot per 100,000 calls; see docs/BENCHMARKS.md. cpu-ms is the CPU time per query, which
-// is more reliable than wall time on a shared host.
+// BenchmarkPast runs history queries on a data directory that holds many calls, with the default of
+// one snapshot per 100,000 calls; see docs/BENCHMARKS.md. It also reports the CPU time per query as
+// the metric cpu-ms, which is more reliable than wall time on a shared host.
 func BenchmarkPast(b *testing.B) {
 	const every, batch = 100_000, 100
 	for _, load := range []struct {

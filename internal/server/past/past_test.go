@@ -20,7 +20,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// member writes a data directory as a node would, and records the true states for comparison.
+// member simulates a node: it applies commands to a state machine and writes them to a data
+// directory. It also records the digest of each state, so that tests can check a replay of the
+// directory.
 type member struct {
 	t       testing.TB
 	dir     *persist.Dir
@@ -28,10 +30,10 @@ type member struct {
 	rng     *rand.Rand
 	clock   int64
 	digests map[uint64]luafsm.Digest   // the digest of the state at each index
-	result  func(i int, result []byte) // if set, the commit method calls it with each command's result
+	result  func(i int, result []byte) // an optional hook that receives the result of each committed command
 }
 
-// began is the timestamp of the first entry.
+// began is the time, in Unix milliseconds, at which a simulated member's clock starts.
 const began = 1_800_000_000_000
 
 func newMember(t testing.TB, path string, fs persist.FS) *member {
@@ -58,8 +60,8 @@ func (w *member) must(err error) {
 	}
 }
 
-// commit applies and stores commands as one entry, a second after the previous entry, and returns
-// the index of the last command.
+// commit stores the given commands as one log entry and applies them. The entry's timestamp is one
+// second after that of the previous entry. commit returns the log index of the last command.
 func (w *member) commit(cmds ...[]byte) uint64 {
 	w.t.Helper()
 	w.clock += 1000
@@ -118,8 +120,8 @@ func open(t testing.TB, path string, fs persist.FS) *Past {
 	return p
 }
 
-// blameIndexes returns the log indexes of the last n commands that changed data[key] in an object,
-// according to Past.Blame.
+// blameIndexes uses Past.Blame to find the last n commands that changed the field data[key] of an
+// object, and returns their log indexes.
 func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
 	t.Helper()
 	last, _ := p.Last()
@@ -133,8 +135,9 @@ func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64
 	return at
 }
 
-// TestBlameFindsRevertedChange covers a value that changes and later changes back. Bisecting between
-// states with the same value would miss those changes.
+// A value changes and later changes back. Blame, which lists the commands that changed a value,
+// must report both changes. A binary search would miss them, because the states before and after
+// have the same value.
 func TestBlameFindsRevertedChange(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -164,7 +167,9 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 	}
 }
 
-// TestMoments looks up points in time by timestamp and by an index within an entry.
+// TestMoments checks both ways to address a point in history. Past.At must return the state at any
+// log index, even in the middle of an entry with several calls. Past.IndexAt must convert a
+// timestamp to the last index at or before that time.
 func TestMoments(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -202,9 +207,9 @@ func TestMoments(t *testing.T) {
 	}
 }
 
-// TestTimeSkippedByLogClock covers forward jumps of the log clock, which happen when a new leader's
-// clock is ahead. Looking up a time that the clock skipped must return the last index before the
-// jump. The result must not depend on where the log's segments begin.
+// The log clock, which timestamps entries, jumps forward when a new leader's wall clock is ahead.
+// Looking up a time that such a jump skipped must return the last index before the jump, no matter
+// where the log's segments begin.
 func TestTimeSkippedByLogClock(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -252,8 +257,8 @@ func TestGapInHistory(t *testing.T) {
 	}
 	// Starts returns, for each log segment in order, the index of the last entry before that segment.
 	starts := open(t, "n1", fs).files.Starts()
-	// The gap is (from, to]. It includes the last entry before the missing segment, because it is
-	// unknown whether that entry was committed.
+	// The gap is the range of indexes (from, to]. It starts with the last entry before the deleted
+	// segment, because only that segment recorded whether the entry was committed.
 	from, to := uint64(starts[2])-1, uint64(starts[3])
 	w.must(fs.Remove("n1/history/000003.wal"))
 	p := open(t, "n1", fs)
@@ -268,8 +273,9 @@ func TestGapInHistory(t *testing.T) {
 		if gone := index > from && index < first; gone && !errors.As(err, &missing) || !gone && (err != nil || m.Digest() != w.digests[index]) {
 			t.Fatalf("at %d, missing are %d to %d: %v", index, from+1, first-1, err)
 		}
-		// The last states before the gap can't be verified, because the gap separates them from the
-		// next snapshot.
+		// Past.Check verifies a state by replaying the log up to the next snapshot, and comparing
+		// the result with that snapshot. It can't do that for the last states before the gap, and
+		// must report a doubt instead.
 		p.Doubts = nil
 		verified, err := p.Check(ctx, index)
 		if unverifiable := index >= from-1 && index < first; err != nil || p.Inexact || verified == unverifiable || verified == (len(p.Doubts) > 0) {
@@ -312,9 +318,9 @@ function Ledger.replicated:transfer(from, to, amount)
 end
 `
 
-// TestRehearsalFindsMutant replays 100,000 recorded calls with Past.Rehearse, against a ledger
-// script that has a deliberate bug in one method. The rehearsal must report that bug and nothing
-// else.
+// Past.Rehearse replays recorded calls against a new script, and reports where the results differ.
+// This test rehearses up to 100,000 calls against a ledger script with a deliberate bug in one
+// method. The rehearsal must report that bug and nothing else.
 func TestRehearsalFindsMutant(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -336,7 +342,8 @@ func TestRehearsalFindsMutant(t *testing.T) {
 		batch = append(batch, call("ledger", "deposit", fmt.Sprint("a", i), 1000))
 	}
 	for i := len(batch); i < calls; i++ {
-		// Only the accounts a0 to a49 exist, so b sometimes names a missing account.
+		// Only the accounts a0 to a49 exist. The second account is sometimes a50, so that some
+		// calls fail.
 		a, b, amount := fmt.Sprint("a", w.rng.IntN(50)), fmt.Sprint("a", w.rng.IntN(51)), w.rng.IntN(200)+1
 		switch w.rng.IntN(4) {
 		case 0:
@@ -394,9 +401,9 @@ func TestRehearsalFindsMutant(t *testing.T) {
 	}
 }
 
-// TestRehearsalMigrates rehearses a script with a higher version than the recorded one. The
-// replayed calls must run on the state that its migrate method produces, even if the history
-// contains a later deploy of the old version.
+// TestRehearsalMigrates replays recorded calls against a newer version of the script. The rehearsal
+// must first run the new script's migrate method, and then replay the calls on the migrated state.
+// A later deploy of the old version in the history must not undo that.
 func TestRehearsalMigrates(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -415,8 +422,9 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The rehearsal starts after the entry with the first two calls, and migrates the value 2 to
-	// 20. The last two calls therefore return 1 and 2 instead of the recorded 3 and 4.
+	// The rehearsal starts after the first two calls, and migrates the counter from 2 to 20. The
+	// method returns the counter modulo 10, so the last two calls return 1 and 2 instead of the
+	// recorded 3 and 4.
 	if !r.Migrates || len(r.Methods) != 1 || r.Methods[0].Calls != 2 || r.Methods[0].Differences[0].Calls != 2 {
 		t.Errorf("%+v %+v", r, r.Methods)
 	}
@@ -425,8 +433,9 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 	}
 }
 
-// TestDoubts checks the warnings in Past.Doubts. They report that replaying the history does not
-// reproduce its snapshots, as happens if it was written by a build that computes different results.
+// If a history was written by a build that computes different results, replaying its log does not
+// reproduce its snapshots. Check, Blame and Rehearse must each warn of that mismatch in
+// Past.Doubts.
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)
@@ -434,7 +443,7 @@ func TestDoubts(t *testing.T) {
 	w.commit(call("counter", "inc"))
 	w.snapshot()
 	first := w.commit(call("counter", "inc"))
-	// Simulate a build that counted one extra call.
+	// Simulate a faulty build: apply one extra call to the state without writing it to the log.
 	w.m.Apply(raft.Entry{Index: w.m.Index(), Span: 1, Kind: raft.EntryBatch,
 		Data: codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: w.clock, Count: 1}), call("counter", "inc"))}, &luafsm.Results{Each: nothing})
 	w.snapshot()
@@ -492,8 +501,9 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	}
 }
 
-// If a node's history begins in the middle of a migration, Blame can't know the values from before
-// that migration.
+// A node's history begins with a snapshot that was taken in the middle of a migration. Blame can't
+// know the values from before that migration, so it must return the one change that it can see,
+// together with a MissingError.
 func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
 	old, w := newMember(t, "n0", fs), newMember(t, "n1", fs)
@@ -517,8 +527,9 @@ func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	}
 }
 
-// Rehearse works even if the recorded history contains a stepwise migration, during which a call
-// was postponed.
+// The recorded history contains a migration that ran in several steps, and a call that was
+// postponed because it arrived during that migration. Rehearse must be able to replay such a
+// history.
 func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newMember(t, "n1", fs)

@@ -8,9 +8,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Acting for a user requires machine version 4, but one member runs an older binary that keeps the
-// cluster from upgrading. The leader must reject the commands that need the new version, with an
-// error that names it.
+// Making a request on behalf of another user requires state machine version 4, but one member runs
+// an older binary, which keeps the cluster from upgrading. The leader must reject every command
+// that needs version 4, with an error that names the required version.
 func TestActingBeforeTheUpgrade(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = command.ActingSince

@@ -13,11 +13,11 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// loadedLeader is a leader that runs in virtual time. The test simulates its applier, and treats
-// each call's argument as the number of microseconds that the call takes.
+// loadedLeader is a leader under simulated load, in virtual time. It does not execute calls. Each
+// call's argument instead says how many microseconds the call takes to apply.
 type loadedLeader struct {
 	*testReplica
-	machine  *luafsm.Machine // only needed as an argument; no call runs on it
+	machine  *luafsm.Machine // only passed to runTimer.start; it never executes a call
 	elapsed  time.Duration
 	commitIn time.Duration // how long the follower takes to acknowledge
 	inFlight []delayedMessage
@@ -31,7 +31,8 @@ type delayedMessage struct {
 	arrives time.Duration
 }
 
-// caller is a client with a session.
+// caller is a simulated client of a loadedLeader. It has its own session, and records the outcomes
+// of its calls.
 type caller struct {
 	l        *loadedLeader
 	session  uint64
@@ -89,7 +90,8 @@ func (c *caller) send(serial uint64, method string, takes, timeout time.Duration
 	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
 }
 
-// advanceTime advances time for the leader and its follower.
+// advanceTime advances the virtual time by d. It ticks the leader, and simulates a follower that
+// acknowledges each of the leader's messages after the delay commitIn.
 func (l *loadedLeader) advanceTime(d time.Duration) {
 	const tick = TickMs * time.Millisecond
 	l.processOutput()
@@ -115,7 +117,8 @@ func (l *loadedLeader) advanceTime(d time.Duration) {
 	}
 }
 
-// step applies the next entry, or idles.
+// step simulates applying the next committed entry. If there is none, it advances the virtual time
+// by a millisecond.
 func (l *loadedLeader) step() {
 	if len(l.works) == 0 {
 		l.advanceTime(time.Millisecond)
@@ -224,7 +227,9 @@ func TestClientsShareTimeNotCalls(t *testing.T) {
 	}
 }
 
-// After a few commits, a client that pipelines calls to a cheap method is not delayed at all.
+// A leader limits how much work it admits to the log at once. After it has learned that a method is
+// cheap, it must admit a client's 1,000 pipelined calls to that method immediately, as a single
+// entry.
 func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	l := newLoadedLeader(t)
 	c := l.newCaller(1)
@@ -236,8 +241,8 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	}
 }
 
-// Over a slow link, the leader admits more work at once, to cover the commit latency. Otherwise the
-// applier would mostly be idle.
+// When commits are slow, the leader must admit more calls to the log at once. Otherwise the applier
+// would spend most of its time waiting for the next commit.
 func TestBudgetCoversCommitLatency(t *testing.T) {
 	l := newLoadedLeader(t)
 	l.commitIn = 300 * time.Millisecond
@@ -278,9 +283,9 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l.wantIdle()
 }
 
-// A client pipelines so many calls that the later ones time out. If it retries them, they must
-// execute in their original order, although the retries arrive in reverse. If it does not retry
-// them, they are dropped.
+// A client pipelines so many calls that the later ones time out while queued at the leader. If the
+// client retries those calls, they must execute in their original order, even though the retries
+// arrive in reverse order. If the client does not retry, the leader must drop those calls.
 func TestPipelineKeepsItsOrder(t *testing.T) {
 	for _, retries := range []bool{true, false} {
 		l := newLoadedLeader(t)
@@ -313,8 +318,8 @@ func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 		t.Errorf("%d calls were queued, %d refused", queued, c.refused)
 	}
 	l.becomeLeader()
-	// Finish the calls that were admitted in the earlier term. They must not upset the accounting
-	// of the new term.
+	// Finish the calls that were admitted to the log in the earlier term. They must not corrupt the
+	// leader's count of outstanding work in the new term.
 	for _, w := range admitted {
 		l.r.Done(Done{Applied: Applied{Index: w.Entry.Index}, Runs: w.Runs})
 	}
@@ -342,8 +347,8 @@ func TestEstimatesAreBounded(t *testing.T) {
 }
 
 // BenchmarkAdmission measures the leader's time per pipelined call, from Submit until the applier
-// reports the call as done. It runs with and without the leader's estimates of how long each call
-// takes.
+// reports the call as done. It runs twice: with the leader estimating how long each call takes to
+// execute, and with those estimates turned off.
 func BenchmarkAdmission(b *testing.B) {
 	for _, estimates := range []bool{false, true} {
 		b.Run(fmt.Sprint("estimates=", estimates), func(b *testing.B) {

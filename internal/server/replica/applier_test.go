@@ -24,8 +24,8 @@ func (h *countingReplier) Reply(_ uint64, result []byte) {
 	h.held = max(h.held, len(h.a.results.Buf), cap(h.a.results.Buf))
 }
 
-// The results of one entry may not all fit in memory, so the applier holds one at a time, whether
-// or not a client is waiting for it.
+// The results of all the calls in one entry may not fit in memory together. The applier must
+// therefore hold only one result at a time, whether or not clients are waiting for the results.
 func TestResultsAreDeliveredOneByOne(t *testing.T) {
 	const calls, size = 200, 2 << 20
 	m := luafsm.New(luafsm.Options{})
@@ -62,8 +62,8 @@ function Big.replicated:run() return self.s end`}}))
 	}
 }
 
-// TestLogIsNotLinted checks that lint errors keep a deploy from being proposed, but not from being
-// applied once it is in the log. Otherwise members with different linters would diverge.
+// A deploy with lint errors is rejected before it is proposed. Once such a deploy is in the log,
+// however, it must be applied, or members with different versions of the linter would diverge.
 func TestLogIsNotLinted(t *testing.T) {
 	scripts := []command.Script{{Name: "x.lua", Source: `local X = object "x"
 function X.replicated:m() return os.time() end`}}
@@ -81,9 +81,9 @@ function X.replicated:m() return os.time() end`}}
 	}
 }
 
-// TestRetryOfExecutedDeployIsNotLinted loses the response to a deploy and sends the retry to a leader
-// with a stricter linter. The retry must get the original result, because the deploy was already
-// executed.
+// A deploy was executed, but its response was lost, and the client's retry reaches a leader with a
+// stricter linter. That leader must not reject the retry for lint errors, because the deploy has
+// already succeeded.
 func TestRetryOfExecutedDeployIsNotLinted(t *testing.T) {
 	m := luafsm.New(luafsm.Options{})
 	a := newApplier(m, nil)

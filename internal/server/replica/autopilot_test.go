@@ -64,8 +64,9 @@ func TestNextChange(t *testing.T) {
 	}
 }
 
-// From any set of members, the autopilot's changes eventually stop. No change lowers fault
-// tolerance or affects an observer, except to remove a dead one.
+// The autopilot promotes, demotes and removes members automatically. Starting from any random set
+// of members, it must stop making changes after a few steps. No change may lower the cluster's
+// fault tolerance, and the only change allowed to an observer is to remove it once it is dead.
 func TestNextChangeNeverHarms(t *testing.T) {
 	tolerance := func(r roster) int {
 		voters, up := 0, 0
@@ -125,7 +126,8 @@ func TestNextChangeNeverHarms(t *testing.T) {
 	}
 }
 
-// join starts a new member and adds it as a learner.
+// join starts a new member and adds it to the cluster as a learner. The last parameter is the
+// member's Config.Expect: the number of voters that it expects the cluster to have.
 func (c *trio) join(name string, expect int) *member {
 	c.t.Helper()
 	m := &member{c: c, id: raft.ID(len(c.members) + 1), fs: persist.NewMemFS()}
@@ -145,8 +147,9 @@ func (c *trio) changeSetting(name string, value float64) {
 	c.mustRequest(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
 }
 
-// wantMembers advances time by the given number of seconds. It then checks that the committed
-// configuration prints as want, and that the cluster setting "voters" equals voters.
+// wantMembers advances time by the given number of seconds, and then checks the membership. The
+// string parameter is the expected committed configuration. The last parameter is the expected
+// value of the cluster setting "voters", which is the target number of voters.
 func (c *trio) wantMembers(seconds int, want string, voters float64) {
 	c.t.Helper()
 	c.tickN(seconds * secondTicks)
@@ -178,8 +181,8 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 	c.join("d", 3)
 	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
 	c.changeMembers(nil, []raft.ID{3})
-	// The removal lowers the target to two voters. Member d joined expecting three voters, but that
-	// must not raise the target again.
+	// Removing a voter lowers the target number of voters to two. The learner "d" was configured to
+	// expect three voters, but that must not raise the target again.
 	c.wantMembers(5, "voters=1,2 learners=4 removed=3", 2)
 	c.changeMembers([]raft.ID{4}, nil)
 	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
@@ -204,7 +207,8 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 	}
 }
 
-// A dead observer expires, and can rejoin with its data.
+// An observer that has been down for longer than the setting dead_after is removed from the
+// cluster. It must be able to rejoin later with its old data.
 func TestObserverExpires(t *testing.T) {
 	c := newTrio(t, 1, 2)
 	c.changeSetting("dead_after", 10)
@@ -255,8 +259,9 @@ func TestFullCluster(t *testing.T) {
 	}
 }
 
-// The leader notifies a follower that serves watches of each commit immediately. That follower
-// therefore applies a call without waiting for the next heartbeat.
+// Followers normally learn of a commit from the next heartbeat. If a follower's clients have open
+// watches, the leader must instead notify that follower immediately, so that it applies the call
+// without delay.
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.member(2).r.SetWatched(true)
@@ -281,7 +286,8 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.wantMembers(9, "voters=1,2,3 learners=4", 3)
 	c.wantMembers(3, "voters=1,2,4 learners=3", 3)
 
-	// The demoted member returns with its data, and stays a learner that can serve as a spare.
+	// The demoted member comes back with its data. It must remain a learner, available to replace a
+	// voter later.
 	c.member(3).start(raft.Configuration{})
 	if c.wantMembers(3, "voters=1,2,4 learners=3", 3); c.leader().r.Applied().Autopilot.Demoted != "" {
 		t.Error("the demotion is still recorded")

@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A log that has used up its memory budget accepts no more entries until a snapshot has been
-// written. That holds both for calls at a leader and for entries sent to a follower.
+// Once the log has used up its memory budget, it must accept no more entries until a snapshot has
+// been written, which lets the log be compacted. That applies to new calls on a leader, and to
+// replicated entries on a follower.
 func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()

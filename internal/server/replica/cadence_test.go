@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// callsUntilDump applies calls of equal cost until a snapshot starts.
-func (d *dumper) callsUntilDump(each time.Duration) int {
+// callsUntilDump applies calls, each of which takes the given time, until the replica starts a
+// snapshot. It returns the number of calls.
+func (d *dumper) callsUntilDump(perCall time.Duration) int {
 	d.t.Helper()
 	for n := 1; n < 1000; n++ {
-		d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(each)})
+		d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(perCall)})
 		if d.call(); slices.ContainsFunc(d.works, func(w Work) bool { return w.Kind == WorkDump }) {
 			return n
 		}
@@ -48,9 +49,9 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 	}
 }
 
-// A snapshot of 10 million records takes about 15 s to write. Under constant load, a restart has
-// the most log to replay if it happens just before a snapshot is complete. Even then, the replay
-// must take at most three times as long as writing a snapshot.
+// This test simulates constant load on a state so large (about 10 million records) that a snapshot
+// takes 15 s to write. The worst time for a restart is just before a snapshot is complete. Even
+// then, replaying the log must take at most three times as long as writing a snapshot.
 func TestReplayOfAHugeStateIsBounded(t *testing.T) {
 	const dump, call = 15 * time.Second, 500 * time.Millisecond
 	d := newDumper(t, Config{SnapshotEntries: 100_000})

@@ -21,7 +21,8 @@ func (o *testReplica) deliverClockReport(from raft.ID, clock int64) {
 	o.processOutput()
 }
 
-// clockAhead makes a call and returns how far its timestamp is ahead of the true time.
+// clockAhead makes a call, and returns how many milliseconds the call's timestamp in the log is
+// ahead of the simulation's true time.
 func (c *trio) clockAhead() int64 {
 	c.t.Helper()
 	c.tickN(3 * secondTicks)
@@ -29,9 +30,9 @@ func (c *trio) clockAhead() int64 {
 	return c.leader().r.Applied().Clock - c.now
 }
 
-// One member's wall clock is wrong. The log clock must still be right, whether that member is the
-// leader or a follower. The test checks this after an election, a minute later, and after all nodes
-// were down overnight.
+// One member's wall clock is wrong. The log clock, which timestamps entries, must still be right,
+// whether that member is the leader or a follower. The test checks this after an election, a minute
+// later, and after all nodes were down overnight.
 func TestOneWrongClock(t *testing.T) {
 	for skew, alarm := range map[int64]string{yearMs: " is 365 days ahead", -yearMs: " is 365 days behind", 30_000: " is 30 s ahead"} {
 		for _, wrong := range []raft.ID{2, 3} {
@@ -64,8 +65,9 @@ func TestOneWrongClock(t *testing.T) {
 	}
 }
 
-// If one voter is down and the other two have clocks that disagree, the leader can't tell which
-// clock is right. The log clock then keeps following elapsed time, and the leader raises an alarm.
+// One voter is down, and the wall clocks of the other two disagree, so the leader can't tell which
+// is right. The leader must raise an alarm, and advance the log clock (the timestamp of entries)
+// only by the elapsed time, without jumping to either wall clock.
 func TestTwoClocksThatDisagree(t *testing.T) {
 	for _, skew := range []int64{yearMs, -yearMs} {
 		c := newTrio(t, 3, 0)
@@ -77,9 +79,9 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 	}
 }
 
-// After a night of downtime, a new leader moves the log clock forward once another member has
-// confirmed the time. Calls must wait for that jump. A call with a timestamp from before the jump
-// would have its TTL cut short.
+// After the cluster was down overnight, the log clock (the timestamp of entries) is hours behind. A
+// new leader makes it jump forward once another member has confirmed the time. Calls must wait for
+// that jump, because the jump would cut short any TTL that was set before it.
 func TestCallsWaitForTheJump(t *testing.T) {
 	for name, hears := range map[string]func(*testReplica){
 		"a report": func(o *testReplica) { o.deliverClockReport(2, o.now) },

@@ -12,9 +12,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// TestFollowerDiverges checks that a follower with a wrong state stops serving within a second, is
-// repaired by a snapshot from the leader, and is still correct after a restart. The others keep
-// serving.
+// A follower whose state has diverged must stop serving within a second, be repaired by a snapshot
+// from the leader, and still be correct after a restart. The other members must keep serving.
 func TestFollowerDiverges(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
@@ -90,17 +89,17 @@ func TestLeaderDiverges(t *testing.T) {
 	c.wantGet(m.id, wire.Linearizable, 4)
 }
 
-// TestDivergedLeaderRefuses covers a leader with a wrong state while no other voter can take over.
-// It rejects forwarded requests, reports an unknown outcome for calls in flight, and neither takes
-// nor sends a snapshot.
+// A leader's state has diverged, but no other voter is available to take over. The leader must not
+// take a snapshot of its wrong state. It must reject new and forwarded requests, and report an
+// unknown outcome for a call that is already in the log.
 func TestDivergedLeaderRefuses(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.leader()
 	c.tickN(2 * digestTicks)
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
-	// The leader receives the others' digests and learns that its state is wrong. They are down by
-	// then, so it can't transfer leadership.
+	// The leader will learn from the followers' state digests that its own state is wrong. The
+	// followers are down by then, so the leader can't transfer leadership to either of them.
 	x := m.r.Applied()
 	right := c.member(2).r.Applied().Digest
 	m.r.Submit(m, wire.Request{ID: 1000, Op: wire.OpPropose, Payload: inc()})
@@ -134,7 +133,8 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 	c.wantGet(1, wire.Linearizable, 2)
 }
 
-// TestObserverDiverges checks that an observer compares its digest with the voters'.
+// An observer must detect that its state has diverged, by comparing its state digest with the
+// voters' digests. The observer's own digest must not count in the voters' comparisons.
 func TestObserverDiverges(t *testing.T) {
 	c := newTrio(t, 1, 1)
 	m := c.member(2)
@@ -154,8 +154,8 @@ func TestObserverDiverges(t *testing.T) {
 	}
 }
 
-// TestUndecided covers two voters whose states differ, so that neither is in the minority. Both
-// report it and keep serving.
+// Only two voters are running and their states differ, so no majority decides which state is
+// correct. Both voters must report the disagreement and keep serving.
 func TestUndecided(t *testing.T) {
 	for _, voters := range []int{2, 3} {
 		c := newTrio(t, voters, 0)
@@ -206,9 +206,9 @@ func TestMajorityIsRight(t *testing.T) {
 	c.wantGet(1, wire.Linearizable, 1000)
 }
 
-// TestRestartDiverged covers a member that has taken a snapshot of its diverged state. That
-// snapshot must not keep the member from being repaired. In the first part, the snapshot is already
-// on disk when the divergence is detected. In the second, it is still being written.
+// A member has taken a snapshot of its diverged state. That snapshot must not keep the member from
+// being repaired. In the first part of the test, the snapshot is already on disk when the
+// divergence is detected. In the second part, the snapshot is still being written.
 func TestRestartDiverged(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
@@ -227,8 +227,9 @@ func TestRestartDiverged(t *testing.T) {
 	c.tickUntil("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 })
 	c.wantEqual()
 
-	// Repeat the test with a snapshot that is finished only after the digests are compared. No
-	// entry follows, so the wrong snapshot and the correct one have the same index.
+	// Diverge again, but finish writing the snapshot only after the divergence is detected. No
+	// further entry is appended, so the member's wrong snapshot has the same index as the correct
+	// snapshot from the leader.
 	m.spoil = m.r.Applied().Index + 1
 	c.inc(1)
 	c.request(3, wire.Request{Op: wire.OpSnapshot})
@@ -269,7 +270,8 @@ func TestDigestMarks(t *testing.T) {
 	}
 }
 
-// TestDigestsKept checks that lookups find the most recent digests, and no others.
+// A replica keeps a bounded list of its state digests by log index. A lookup must find every recent
+// digest, and must never return a digest that belongs to another index.
 func TestDigestsKept(t *testing.T) {
 	var d digests
 	const last = 7 * digestsKept
@@ -287,8 +289,10 @@ func TestDigestsKept(t *testing.T) {
 	}
 }
 
-// TestOldDigests checks that digests too old to compare are dropped, so the number of pending
-// comparisons is bounded.
+// A peer floods a member with state digests to compare. The number of pending comparisons must stay
+// bounded. When the digests are for indexes that the member has applied, it stops comparing the
+// oldest indexes. Digests for future indexes must not have that effect, or one faulty peer could
+// stop all comparisons.
 func TestOldDigests(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(2)
@@ -314,8 +318,8 @@ func TestOldDigests(t *testing.T) {
 	}
 }
 
-// TestDivergenceRejectsPendingReads checks that queries waiting for an index are rejected when the state is found
-// to be wrong.
+// When a member finds that its state has diverged, it must reject its pending queries, both those
+// that wait for a read index and those that wait for that index to be applied.
 func TestDivergenceRejectsPendingReads(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)
@@ -347,7 +351,9 @@ func TestDivergenceRejectsPendingReads(t *testing.T) {
 	}
 }
 
-// TestLaggingReplicaComparesDigestLater checks that a lagging replica compares a digest once it reaches that index.
+// A member receives a peer's state digest for a log index that the member has not applied yet. Once
+// it reaches that index, it must compute its own digest for the comparison and send that digest to
+// its peers.
 func TestLaggingReplicaComparesDigestLater(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	m := c.member(3)

@@ -12,8 +12,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// voter is one member of a three-member cluster. The test sends it vote requests, and can fill its
-// disk. It writes nothing until the test tells it to.
+// voter is one member of a three-member cluster, tested in isolation. The test sends it vote
+// requests, and can fill its disk. The test also performs the member's disk writes, and so controls
+// when they complete.
 type voter struct {
 	t     *testing.T
 	disk  *persist.MemFS
@@ -56,7 +57,8 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	return true
 }
 
-// nextSave reads the driver's outputs until one has data to save, and returns that save.
+// nextSave processes the driver's outputs until one of them has data to write to disk, and returns
+// that data. If no output has any, it returns an empty Save.
 func (v *voter) nextSave() raft.Save {
 	v.t.Helper()
 	for {
@@ -71,7 +73,8 @@ func (v *voter) nextSave() raft.Save {
 	}
 }
 
-// requestVote sends a vote request from member 2 and returns the resulting save.
+// requestVote delivers a vote request from member 2. It checks that the member grants the vote, and
+// returns the pending disk write that records the vote.
 func (v *voter) requestVote(term raft.Term) raft.Save {
 	v.t.Helper()
 	v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
@@ -140,8 +143,9 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	}
 }
 
-// While a full disk keeps a new term from being saved, outgoing messages that depend on that term
-// are dropped. They are not queued, because no later save would release them.
+// A member can't save a new term, because its disk is full. It must drop the outgoing messages that
+// depend on that term, here heartbeat responses. If it queued them, they would wait forever,
+// because no later write to disk would release them.
 func TestFullDiskDropsDependentMessages(t *testing.T) {
 	v := newVoter(t)
 	v.disk.SetSpace(0)

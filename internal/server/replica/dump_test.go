@@ -7,7 +7,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// dumper is a leader that has just taken a snapshot and has no newer entries.
+// dumper is a leader for tests of when snapshots ("dumps") are taken. It starts out having just
+// taken a snapshot, with no newer entries in its log.
 type dumper struct {
 	*testReplica
 	calls uint64
@@ -45,7 +46,8 @@ func (d *dumper) finishSnapshot(err error) {
 	d.processOutput()
 }
 
-// wantDumps checks how many snapshots were requested since the last one finished.
+// wantDumps checks how many snapshots the replica has started since the last call to
+// finishSnapshot. The first parameter describes the situation in the failure message.
 func (d *dumper) wantDumps(when string, want int) {
 	d.t.Helper()
 	n := 0
@@ -111,8 +113,8 @@ func TestDumpFails(t *testing.T) {
 	d.wantDumps("after the pause", 1)
 }
 
-// TestCatchUpWhileDumping checks that a follower catches up with one snapshot, even if the leader
-// takes several more while it is being installed.
+// A lagging follower is installing a snapshot while the leader takes several newer ones. The
+// follower must then catch up from the leader's log, without needing a second snapshot.
 func TestCatchUpWhileDumping(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	c.every, c.keeps = 5, 1<<20

@@ -19,9 +19,10 @@ var (
 	hostileSeeds = flag.Int("seeds", 100, "how many seeds TestHostileMember plays")
 )
 
-// Two correct members receive arbitrary well-formed frames from a faulty one, built from real
-// messages and extreme values. Neither may panic, stop, lose applied entries or fail to restart.
-// TestHostileMember in raft does the same for the core alone, with more seeds.
+// A faulty member sends arbitrary well-formed messages, built from real messages and extreme
+// values, to two correct members. Neither correct member may panic, stop, lose applied entries or
+// fail to restart. TestHostileMember in package raft does the same for the Raft core alone, with
+// more seeds.
 func TestHostileMember(t *testing.T) {
 	seeds := []uint64{
 		3379, // regression: a snapshot that ended inside an entry prevented a restart
@@ -109,8 +110,8 @@ func runForgedMessages(t *testing.T, seed uint64) (alarms int) {
 	return alarms
 }
 
-// forgeSnapshot returns a complete snapshot of a state that the cluster never had. The parameter
-// ahead says how far the snapshot's index is beyond the index that m has applied.
+// forgeSnapshot returns a complete snapshot of a state that the cluster never had. It creates that
+// state by applying the given number of extra no-op entries to the state machine of the member m.
 func forgeSnapshot(m *member, ahead raft.Index) raft.SnapshotChunk {
 	for range ahead {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})
@@ -128,8 +129,8 @@ func forgeSnapshot(m *member, ahead raft.Index) raft.SnapshotChunk {
 	return chunk
 }
 
-// forgeMessage returns a forged message for the member named by the parameter to. It is based on a
-// real message from seen, or on that member's own state.
+// forgeMessage returns a random forged message for the given recipient. The message is based either
+// on one of the real messages seen so far, or on the recipient's own state.
 func forgeMessage(rng *rand.Rand, to *member, seen []wire.PeerMessage, forged *raft.SnapshotChunk) wire.PeerMessage {
 	const liar = 3
 	number := func(near uint64) uint64 {

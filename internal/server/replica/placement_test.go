@@ -8,7 +8,8 @@ import (
 
 const secondTicks = 1000 / TickMs
 
-// ticksUntilLeads advances time until a member is the leader, for at most a minute.
+// ticksUntilLeads advances time until the given member is the leader, and returns the number of
+// ticks that this took. It fails the test after a simulated minute.
 func (c *trio) ticksUntilLeads(id raft.ID) int {
 	c.t.Helper()
 	for n := range 60 * secondTicks {
@@ -53,7 +54,8 @@ func TestLeadershipStays(t *testing.T) {
 	}
 }
 
-// A preferred voter that fails whenever it becomes the leader waits twice as long before each new attempt.
+// Leadership moves automatically to the voter with the highest priority. Here that voter crashes
+// whenever it becomes the leader. The delay before the next transfer must double after each crash.
 func TestPlacementBacksOff(t *testing.T) {
 	c := newTrio(t, 3, 0)
 	preferred := c.member(3)

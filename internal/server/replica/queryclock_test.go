@@ -29,8 +29,9 @@ func newClockTrio(t *testing.T, voters, observers int) *trio {
 	return c
 }
 
-// Even without writes, queries on every member see time advance, whatever that member's wall clock
-// shows. The log does not grow, and the next call does not get an earlier timestamp.
+// Even without writes, now() in a query must advance on every member, including a member whose wall
+// clock is wrong. This must not add entries to the log. The next call must not get a timestamp
+// earlier than a time that a query has seen.
 func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 	for _, c := range []*trio{newClockTrio(t, 1, 0), newClockTrio(t, 3, 1)} {
 		if len(c.members) > 1 {
@@ -57,8 +58,9 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 	}
 }
 
-// A lease renewal that has a timestamp but is not yet committed may still take effect. Until it is
-// applied, no query may see a time later than that timestamp.
+// While a call is in the log but not yet applied, no query may see a time later than that call's
+// timestamp. The call could be the renewal of a lease, which the query would wrongly see as
+// expired.
 func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
 	c.tickN(secondTicks)
@@ -72,8 +74,8 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 	}
 }
 
-// A restarted member has missed the leader's announcements of the time. Its first linearizable read
-// must still see the current time.
+// Queries get the current time from the leader's periodic announcements. A member that has just
+// restarted has missed those, but its first linearizable query must still see the current time.
 func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	c := newClockTrio(t, 3, 0)
 	c.tickN(10 * secondTicks)
@@ -91,8 +93,9 @@ func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 	}
 }
 
-// After all members have restarted, the new leader's log clock stays at the time of the last entry
-// until the others have reported their clocks. No read is served with that outdated time.
+// After all members have restarted, the new leader's log clock stays at the timestamp of the last
+// entry until the other members have reported their wall clocks. A linearizable query must wait for
+// those reports instead of seeing the outdated time.
 func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 	for _, through := range []raft.ID{1, 2} {
 		c := newClockTrio(t, 3, 0)
@@ -114,8 +117,9 @@ func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
 	}
 }
 
-// The leader sends a time along with each read index. That time is no later than the timestamp of
-// the first entry after the index.
+// Along with each read index, the leader sends the time that the query should see. If the log has
+// uncommitted entries after that index, the time must not be later than the timestamp of the first
+// of those entries.
 func TestReadClockStopsAtUncommittedEntries(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()

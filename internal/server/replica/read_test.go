@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// reader wraps a testReplica with helpers for reads. Its monotonic clock advances
-// only when the test sets it.
+// reader wraps a testReplica with helpers for testing reads. The replica's monotonic clock advances
+// only when the test calls setTime.
 type reader struct {
 	*testReplica
 	id uint64
@@ -70,7 +70,8 @@ func (o *reader) answerReadIndex(index raft.Index) {
 	}
 }
 
-// advanceHeartbeat advances by one heartbeat interval and responds to the heartbeat.
+// advanceHeartbeat advances time until the leader sends its next heartbeat, and makes member 2
+// acknowledge that heartbeat.
 func (o *reader) advanceHeartbeat() {
 	o.t.Helper()
 	o.messages = nil
@@ -78,9 +79,10 @@ func (o *reader) advanceHeartbeat() {
 	o.ackHeartbeats()
 }
 
-// While the leader's lease is valid, a read needs no heartbeat round. The lease expires by the
-// clock, not by ticks. A leader that was paused past the expiry must therefore start a round,
-// although it has seen no tick (scenarios 32 and 72 in docs/EVIDENCE.md).
+// While the leader's lease is valid, a lease read needs no round of heartbeats to confirm
+// leadership. The lease must expire by the monotonic clock, not by counting ticks, because a paused
+// process gets no ticks. A leader that was paused past the expiry must therefore confirm its
+// leadership again (scenarios 32 and 72 in docs/EVIDENCE.md).
 func TestLeaseReads(t *testing.T) {
 	o := newReader(t)
 	o.becomeLeader()
@@ -139,8 +141,9 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 	}
 }
 
-// A follower requests a lease-based read index from the leader, and waits until it has applied that
-// index (scenario 31 in docs/EVIDENCE.md).
+// To serve a lease read, a follower asks the leader for a read index, which the leader may answer
+// from its lease. The follower must not serve the read until it has applied that index (scenario 31
+// in docs/EVIDENCE.md).
 func TestLeaseAtAFollower(t *testing.T) {
 	o := newReader(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
@@ -167,9 +170,10 @@ func TestLeaseAtAFollower(t *testing.T) {
 	}
 }
 
-// TestBoundedReads covers reads that accept a limited staleness. Such a read reuses an earlier read
-// index if that was requested recently enough, by the member's own monotonic clock. Otherwise it
-// needs a new one from the leader, and fails if there is no leader.
+// A bounded read accepts a result that is out of date by at most a given time. It may reuse an
+// earlier read index if the member requested that index within this time, by the member's own
+// monotonic clock. Otherwise the read needs a new read index from the leader, and fails if there is
+// no leader.
 func TestBoundedReads(t *testing.T) {
 	const bound = 500
 	bounded := wire.Bounded(bound * time.Millisecond)
@@ -179,8 +183,8 @@ func TestBoundedReads(t *testing.T) {
 	if o.submitQuery(bounded) {
 		t.Fatal("answered without any word of a leader")
 	}
-	// The response arrives 300 ms late. The staleness bound counts from the request at 1000, not
-	// from the response.
+	// The read index was requested at 1000 ms and arrives at 1300 ms. Its age must be counted from
+	// the request, not from the response.
 	o.setTime(1300)
 	o.answerReadIndex(1)
 	if !o.served() {
@@ -248,8 +252,8 @@ func TestBoundedReadsIgnoreLeases(t *testing.T) {
 	}
 }
 
-// If the Raft core has too many reads in flight, it drops the next one immediately. The replica
-// retries that read, but only later, because an immediate retry would loop forever.
+// If the Raft core has too many reads in flight, it drops the next read immediately. The replica
+// must retry that read, but not before the next tick, because immediate retries would loop forever.
 func TestReadLostAtOnce(t *testing.T) {
 	for name, c := range map[string]struct{ begin, answer func(*reader) }{
 		"leader":   {func(o *reader) { o.becomeLeader() }, (*reader).ackHeartbeats},
@@ -317,8 +321,8 @@ func TestLaggingApplier(t *testing.T) {
 	o.wantResponses("2 overloaded")
 }
 
-// The total size of queries waiting for a read index is bounded, and released queries free their
-// share.
+// The total size of the queries that wait for a read index is limited. A query must stop counting
+// towards that limit when it is served or times out.
 func TestReadBytesAreBounded(t *testing.T) {
 	o := newReader(t)
 	o.becomeLeader()

@@ -17,7 +17,9 @@ import (
 
 const listing = `<ListBucketResult><Contents><Key>a.snap</Key></Contents></ListBucketResult>`
 
-// setAWSConfig replaces all AWS settings by the given variables and files.
+// setAWSConfig isolates the test from the host's AWS settings. It clears all AWS environment
+// variables, writes a config file and a credentials file with the given contents, and sets the
+// given variables, each of the form NAME=VALUE.
 func setAWSConfig(t *testing.T, config, credentials string, variables ...string) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
@@ -37,7 +39,8 @@ func setAWSConfig(t *testing.T, config, credentials string, variables ...string)
 	}
 }
 
-// openMock opens a store, and stops the test before any request if the endpoint is not the mock.
+// openMock opens an S3 store with the current AWS settings. If those settings don't point to the
+// mock server, it fails the test before any request can be sent.
 func openMock(t *testing.T, mock *httptest.Server) *Store {
 	s, err := Open("s3://bucket")
 	if err != nil {
@@ -142,7 +145,8 @@ func TestBucketRegion(t *testing.T) {
 	}
 }
 
-// stallingWriter stops in the middle of a response until the channel is closed.
+// stallingWriter simulates a stalled download. Its Write method sends half of the data, blocks
+// until the channel is closed, and then fails.
 type stallingWriter struct {
 	http.ResponseWriter
 	until chan struct{}

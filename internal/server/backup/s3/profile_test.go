@@ -17,8 +17,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// TestMain routes all requests for other hosts to a proxy on loopback that refuses them, so
-// that even faulty code can't reach Amazon or an instance metadata service.
+// TestMain routes every HTTP request for a non-loopback host to a local proxy, which refuses the
+// request and fails the test run. Even faulty code therefore can't reach Amazon or an instance
+// metadata service.
 func TestMain(m *testing.M) {
 	var escaped atomic.Bool
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -144,7 +145,8 @@ echo "{\"Version\": ${VERSION:-1}, \"AccessKeyId\": \"process\", \"SecretAccessK
 		`env VERSION=2 "HELPER"`:  "expected JSON with Version 1",
 		`"HELPER" 'hunter2", "x'`: "expected JSON",
 	} {
-		// The profile also has static keys, over which credential_process must take precedence.
+		// The profile has both static keys and a credential_process. The process must take
+		// precedence.
 		setAWSConfig(t, "[profile shop.prod]\naws_access_key_id = id\naws_secret_access_key = s\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper),
 			"[shop]\naws_access_key_id = other\naws_secret_access_key = s\n", "AWS_PROFILE=shop.prod", "AWS_ENDPOINT_URL=http://127.0.0.1:1")
 		if got := resolveConfig(); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
@@ -168,7 +170,8 @@ func TestSplitWords(t *testing.T) {
 	}
 }
 
-// A running node picks up new AWS keys, unless the configured endpoint has changed as well.
+// When the keys in the AWS config file change, an open store signs its next request with the new
+// keys. If the endpoint changes too, the request fails with an error that asks for a restart.
 func TestKeysAreReadAgain(t *testing.T) {
 	var key atomic.Value
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
