@@ -75,3 +75,12 @@ func PermissionWarnings(ctx context.Context, c *client.Client, name string, righ
 	users, err := c.Users(ctx)
 	return append(idle, sharedNames(users, name, rights)...), err
 }
+
+// KeyWarnings returns a warning if a new user can't log in to the node. That is no error,
+// because the user can once the nodes have a key.
+func KeyWarnings(status *client.NodeStatus, name string) []string {
+	if len(status.Keys) > 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", status.Name, name)}
+}

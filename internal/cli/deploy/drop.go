@@ -18,8 +18,5 @@ func DropWarnings(ctx context.Context, c Describer, object string) (warnings []s
 	if _, exists := d.Object(object); err != nil || !exists {
 		return nil, err
 	}
-	for _, use := range lint.Users(d.Scripts, object) {
-		warnings = append(warnings, fmt.Sprintf("this drop leaves a broken call: %s:%d:%d: %s", use.File, use.Line, use.Col, use.Text))
-	}
-	return warnings, nil
+	return lint.DropWarnings(d.Scripts, object), nil
 }

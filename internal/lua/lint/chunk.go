@@ -1,8 +1,10 @@
 package lint
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
@@ -19,16 +21,36 @@ func ChunkArguments(source string, deployed []command.Script) []luafsm.Finding {
 	return slices.DeleteFunc(Arguments(all), func(f luafsm.Finding) bool { return f.File != command.ChunkName })
 }
 
+// ChunkWarnings returns all warnings about a valid chunk: those of ChunkArguments, and whether
+// it ignores its own arguments or does nothing.
+func ChunkWarnings(source string, hasArgs bool, deployed []command.Script) (warnings []string) {
+	src, f := luafsm.Parse(chunkScript(source))
+	if f != nil {
+		return nil
+	}
+	if len(src.Chunk) == 0 {
+		warnings = append(warnings, "the source has no statements; a comment runs to the end of its line, so were line breaks lost?")
+	}
+	if hasArgs && parses(strings.ReplaceAll(source, "...", "@")) { // as in CommentedFlag
+		warnings = append(warnings, `the source doesn't use "...", so it ignores args`)
+	}
+	for _, f := range ChunkArguments(source, deployed) {
+		warnings = append(warnings, fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Text))
+	}
+	return warnings
+}
+
+func parses(chunk string) bool {
+	_, f := luafsm.Parse(chunkScript(chunk))
+	return f == nil
+}
+
 // execFlag matches the flags of "syncsh exec" that prevent a change. To Lua, they start a comment.
 var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b`)
 
 // CommentedFlag returns --dry-run or --read-only if it starts a comment in a valid chunk, and
 // otherwise "".
 func CommentedFlag(source string) string {
-	parses := func(source string) bool {
-		_, f := luafsm.Parse(chunkScript(source))
-		return f == nil
-	}
 	// An @ is legal in a string or a comment, and nowhere else. So if putting one in a flag's
 	// place breaks the syntax, that flag was what started the comment.
 	if flag := execFlag.FindString(source); flag != "" && parses(source) && !parses(execFlag.ReplaceAllString(source, "@")) {

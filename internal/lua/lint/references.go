@@ -2,6 +2,7 @@ package lint
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -54,4 +55,13 @@ func Users(scripts []command.Script, object string) (out []luafsm.Finding) {
 		}
 	}
 	return out
+}
+
+// DropWarnings returns a warning for each script that would still use an object after it is
+// dropped.
+func DropWarnings(scripts []command.Script, object string) (warnings []string) {
+	for _, use := range Users(scripts, object) {
+		warnings = append(warnings, fmt.Sprintf("this drop leaves a broken call: %s:%d:%d: %s", use.File, use.Line, use.Col, use.Text))
+	}
+	return warnings
 }

@@ -141,6 +141,12 @@ func (b *bodies) parse(text []byte, o *options) (v any, release func(), err erro
 	return v, release, err
 }
 
+// parseFields is like parse, for an object whose fields say what the request does. It rejects
+// a repeated key.
+func (b *bodies) parseFields(text []byte) (v any, release func(), err error) {
+	return b.parse(text, &options{exact: true})
+}
+
 func tooLarge(most int64) error {
 	p := badArgument("request body exceeds the limit of %d bytes", most)
 	p.Status = http.StatusRequestEntityTooLarge

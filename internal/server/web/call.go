@@ -87,8 +87,8 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &job{returns: returned{declared.Returns, types, o.exact}, d: d, object: c.object, method: c.method}
-	j.warn(c.surplusWarning(m))
+	j := &job{returns: returned{declared.Returns, types, o.exact}, d: d, object: c.object, method: c.method, warnings: o.warnings}
+	c.warnOfSurplus(j, m)
 	switch m.Kind {
 	case command.QueryOnly:
 		j.op, j.mode, j.payload = wire.OpQuery, o.mode, command.AppendQuery(nil, c.object, c.method, args)
@@ -97,7 +97,6 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		if o.read != "" { // a client that sets a read mode expects a query, which is safe to retry
 			return nil, badArgument("%s:%s changes the state: read=%s applies only to queries", c.object, c.method, o.read)
 		}
-		j.warn(o.keyWarning)
 		j.op, j.payload = wire.OpPropose, command.AppendCall(nil, 0, 0, c.object, c.method, args)
 		return j, nil
 	}
@@ -116,7 +115,8 @@ type job struct {
 	backoff client.Backoff
 	via     *client.Client // nil means the account's shared client
 
-	warnings []string // about ignored input; see ignored.go
+	warnings []string // see warnings.go
+	drops    string   // the object that the job drops, if any
 
 	// For calls only: the description used to prepare the job, and the method called.
 	d              *description
@@ -204,7 +204,7 @@ func (s *Server) postCall(w http.ResponseWriter, r *http.Request, a *account, o 
 func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	c := call{object: r.PathValue("object"), method: r.PathValue("method")}
 	var err error
-	if c.segments, err = pathSegments(r, 5); err != nil {
+	if c.segments, err = o.pathSegments(r, 5); err != nil {
 		return err
 	}
 	o.queries = true
@@ -264,8 +264,9 @@ func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account, o 
 		return err
 	}
 	j := &job{returns: returned{exact: o.exact}, op: wire.OpQuery, mode: o.mode, payload: command.AppendGet(nil, r.PathValue("object"), keys), by: time.Now().Add(o.timeout)}
-	if strings.HasSuffix(r.URL.EscapedPath(), "/") {
-		j.warn(`the trailing slash selects the key ""; if that is meant, write %22%22`)
+	j.warnings = o.warnings
+	if i := slices.IndexFunc(path, func(key any) bool { return !isKey(key) }); i >= 0 {
+		j.warn(fmt.Sprintf("path segment %d is null, an array or an object, which can't be a key; write a string in quotes (%%22)", i+1))
 	}
 	res, err := a.wait(r.Context(), j)
 	if err != nil {

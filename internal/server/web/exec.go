@@ -67,7 +67,7 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	if err != nil {
 		return err
 	}
-	parsed, release, err := s.bodies.parse(body, o)
+	parsed, release, err := s.bodies.parseFields(body)
 	defer release()
 	if err != nil {
 		return err
@@ -85,10 +85,7 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	if err != nil {
 		return err
 	}
-	j := &job{op: wire.OpQuery, mode: o.mode, returns: returned{exact: o.exact}, by: time.Now().Add(o.timeout)}
-	if len(e.args) > 0 && !strings.Contains(e.source, "...") {
-		j.warn(`the source doesn't use "...", so it ignores args`)
-	}
+	j := &job{op: wire.OpQuery, mode: o.mode, returns: returned{exact: o.exact}, by: time.Now().Add(o.timeout), warnings: o.warnings}
 	switch {
 	case e.dryRun:
 		j.payload = command.AppendExecQuery(nil, command.ExecDryRun, e.source, args)
@@ -99,13 +96,12 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 	default:
 		j.op, j.payload = wire.OpPropose, command.AppendExec(nil, e.source, args)
 		o.key.stamp(j, 0)
-		j.warn(o.keyWarning)
 	}
 	res, err := a.wait(r.Context(), j)
 	if err != nil {
 		return o.problemOf(command.ExecError(err))
 	}
-	a.lintChunk(r.Context(), j, e.source)
+	a.lintChunk(r.Context(), j, e)
 	if e.dryRun {
 		return s.writePreview(w, res, o, j.warnings)
 	}
@@ -115,28 +111,31 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 // lintedMax limits the bytes of Lua that the linter parses for one request.
 const lintedMax = 64 << 10
 
-// lintChunk warns of the arguments and options that the cluster ignored in a chunk. If the
-// scripts of the objects that it names are unavailable or too large, it checks only the calls of
-// built-in functions.
-func (a *account) lintChunk(ctx context.Context, j *job, source string) {
-	room := lintedMax - len(source)
+// lintChunk warns of what the cluster ignored in a chunk, and of what it could not check.
+func (a *account) lintChunk(ctx context.Context, j *job, e execRequest) {
+	room := lintedMax - len(e.source)
 	if room < 0 {
+		j.warn(fmt.Sprintf("the source is longer than %d bytes, so it was not checked for ignored arguments", lintedMax))
 		return
 	}
 	var called []command.Script
-	if strings.Contains(source, ":") {
-		if d, err := a.describeBy(ctx, j.by, &options{mode: client.Stale}, "", true); err == nil {
-			for _, s := range d.Scripts {
-				named := func(o command.Object) bool { return o.Script == s.Name && strings.Contains(source, o.Name) }
-				if len(s.Source) <= room && slices.ContainsFunc(d.Objects, named) {
-					called, room = append(called, s), room-len(s.Source)
-				}
+	if strings.Contains(e.source, ":") {
+		d, err := a.deployedScripts(ctx, j.by)
+		if err != nil {
+			j.warn(fmt.Sprintf("the calls of methods were not checked for ignored arguments: %v", err))
+			d = &description{Description: new(command.Description)}
+		}
+		for _, s := range d.Scripts {
+			switch named := func(o command.Object) bool { return o.Script == s.Name && strings.Contains(e.source, o.Name) }; {
+			case !slices.ContainsFunc(d.Objects, named):
+			case len(s.Source) > room:
+				j.warn(fmt.Sprintf("the calls of methods in %s were not checked for ignored arguments: the scripts are too large", s.Name))
+			default:
+				called, room = append(called, s), room-len(s.Source)
 			}
 		}
 	}
-	for _, f := range lint.ChunkArguments(source, called) {
-		j.warn(fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Text))
-	}
+	j.warn(lint.ChunkWarnings(e.source, len(e.args) > 0, called)...)
 }
 
 // preview is the response to a dry run.

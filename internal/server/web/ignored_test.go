@@ -43,5 +43,5 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		s.expect(c.status, c.want, c.request, c.body)
 	}
 	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
-	s.expect(200, `/"warnings":\["Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
+	s.expect(200, `/"warnings":.*"Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
 }

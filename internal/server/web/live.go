@@ -32,7 +32,8 @@ type liveQuery struct {
 
 	d          *description
 	returns    returned
-	usesParams bool // the arguments depend on d
+	warnings   []string // about the request and its arguments
+	usesParams bool     // the arguments depend on d
 	// invalid says why the request does not fit d. The watch then runs only for its progress,
 	// and the client is sent this error in place of its results.
 	invalid error
@@ -43,7 +44,7 @@ func (s *Server) getLiveQuery(w http.ResponseWriter, r *http.Request, a *account
 	if r.ContentLength != 0 {
 		return badArgument("arguments belong in the path or in the body, not both")
 	}
-	segments, err := pathSegments(r, 5)
+	segments, err := o.pathSegments(r, 5)
 	if err != nil {
 		return err
 	}
@@ -77,6 +78,9 @@ func (s *Server) serveLiveQuery(w http.ResponseWriter, r *http.Request, a *accou
 	}
 	if err := st.bindFirst(r.Context()); err != nil {
 		return err
+	}
+	if q.invalid == nil {
+		o.warnings = q.warnings
 	}
 	return s.serveStream(w, r, st)
 }
@@ -137,7 +141,7 @@ func (st *stream) bind(c *call, d *description) {
 	case j.op != wire.OpQuery:
 		q.invalid = badArgument("%s:%s changes the state: only a query can be live", c.object, c.method)
 	default:
-		q.invalid, q.returns, st.spec.Args = nil, j.returns, encoded(c.args...)
+		q.invalid, q.returns, q.warnings, st.spec.Args = nil, j.returns, j.warnings, encoded(c.args...)
 	}
 }
 
@@ -202,8 +206,8 @@ func (st *stream) result(u *watch.Update) ([]byte, error) {
 		return st.failed(u.Index, st.live.invalid), nil
 	}
 	res, err := command.ParseResult(u.Result)
-	if err == nil {
-		st.reshape(res)
+	if err == nil && !st.reshape(res) { // a guess would be cached in u for all subscribers
+		return nil, &client.Error{Code: client.CodeNoLeader, Message: "the query's annotations could not be read"}
 	}
 	return u.Text(st.encoding(), func(*watch.Update) ([]byte, error) {
 		if err != nil {
@@ -226,8 +230,9 @@ func (st *stream) failed(index uint64, err error) []byte {
 	return fmt.Appendf(nil, `{"kind":"failed","index":%d,"problem":%s}`, index, st.o.problemOf(err).json())
 }
 
-// reshape refreshes the result annotations if they could affect the JSON encoding of res.
-func (st *stream) reshape(res client.Result) {
+// reshape refreshes the result annotations if they could affect the JSON encoding of res. It
+// returns false if they are needed but can't be read.
+func (st *stream) reshape(res client.Result) bool {
 	q, r := st.live, codec.NewReader(res.Values)
 	for range r.Len() {
 		if !jsonvalue.DependsOnShape(&r, st.o.exact) {
@@ -240,6 +245,7 @@ func (st *stream) reshape(res client.Result) {
 		if !q.usesParams && d.object.Name != "" { // otherwise q.d stays the description that the arguments came from
 			q.d = d
 		}
-		return
+		return d.confirmed.Load() >= res.Index
 	}
+	return true
 }

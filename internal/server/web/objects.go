@@ -38,6 +38,10 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account,
 	if err := list.End(); err != nil {
 		return err
 	}
+	if o.key != nil {
+		o.warn("Idempotency-Key has no effect here: each request opens a new session")
+		setWarningHeader(w, o.warnings)
+	}
 	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
 }
 
@@ -50,7 +54,7 @@ func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account, o
 // postScripts handles POST /v1/scripts, which deploys several scripts atomically.
 func (s *Server) postScripts(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	return s.deploy(w, r, a, o, func(body []byte) ([]client.Script, error) {
-		v, release, err := s.bodies.parse(body, &options{})
+		v, release, err := s.bodies.parseFields(body)
 		defer release()
 		if err != nil {
 			return nil, err
@@ -98,7 +102,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request, a *account, o *o
 		Report   []string `json:"report"`
 		Index    uint64   `json:"index"`
 		Warnings []string `json:"warnings,omitempty"`
-	}{report, res.Index, command.WarningsIn(report)})
+	}{report, res.Index, slices.Concat(o.warnings, command.WarningsIn(report))})
 }
 
 func (s *Server) getObjects(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
@@ -136,26 +140,33 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account, o
 	if err != nil {
 		return err
 	}
-	v, release, err := s.bodies.parse(body, &options{})
+	v, release, err := s.bodies.parseFields(body)
 	defer release()
 	fields, _ := v.(map[string]any)
 	prototype, ok := fields["prototype"].(string)
 	if err != nil || !ok || len(fields) != 1 {
 		return cmp.Or[error](err, badArgument(`request body must name the prototype, such as {"prototype":"counter"}`))
 	}
-	return a.manage(w, r, o, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype))
+	return a.manage(w, r, o, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype), nil)
 }
 
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	return a.manage(w, r, o, command.AppendDrop(nil, 0, 0, r.PathValue("object")))
+	object := r.PathValue("object")
+	return a.manage(w, r, o, command.AppendDrop(nil, 0, 0, object), func() []string {
+		return new(dropCheck).warnings(r.Context(), a, time.Now().Add(o.timeout), object, 0)
+	})
 }
 
-// manage executes a command that has no results.
-func (a *account) manage(w http.ResponseWriter, r *http.Request, o *options, payload []byte) error {
+// manage executes a command that has no results. If check is not nil, it is called afterwards
+// and returns further warnings.
+func (a *account) manage(w http.ResponseWriter, r *http.Request, o *options, payload []byte, check func() []string) error {
 	j := &job{op: wire.OpPropose, payload: payload, by: time.Now().Add(o.timeout)}
 	o.key.stamp(j, 0)
 	if _, err := a.wait(r.Context(), j); err != nil {
 		return err
+	}
+	if check != nil {
+		setWarningHeader(w, slices.Concat(o.warnings, check()))
 	}
 	w.WriteHeader(http.StatusNoContent)
 	send(w, nil) // only sets the write deadline

@@ -25,7 +25,7 @@ type options struct {
 	queries bool   // only queries are allowed
 	acting  string // the name to act for, if any
 
-	keyWarning string // set if the Idempotency-Key header is present but empty
+	warnings []string // about the whole request; see warnings.go
 
 	exact     bool          // values are exchanged in the exact form
 	rounds    bool          // the client's integers are 64-bit floats
@@ -55,6 +55,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	for name, given := range q {
 		if len(given) > 1 {
 			return nil, badArgument("option %s is given %d times; it may appear only once", name, len(given))
+		}
+		if given[0] == "" { // an option that can't be empty fails below or in its handler
+			o.warn("the option %.64s is empty, so it has no effect", name)
 		}
 		var err error
 		switch name {
@@ -92,14 +95,17 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	if o.acting, err = actingOf(r.Header, q); err != nil {
 		return nil, err
 	}
-	text := r.Header.Get("Idempotency-Key")
-	if text == "" {
-		if r.Header["Idempotency-Key"] != nil {
-			o.keyWarning = "the Idempotency-Key header is empty, so a retry would run again"
-		}
+	keys := r.Header["Idempotency-Key"]
+	switch {
+	case len(keys) == 0:
 		return o, nil
+	case keys[0] == "":
+		o.warn("the Idempotency-Key header is empty, so a retry would run again")
+		return o, nil
+	case len(keys) > 1:
+		o.warn("the Idempotency-Key header is given %d times; only the first counts", len(keys))
 	}
-	o.key, err = parseKey(text)
+	o.key, err = parseKey(keys[0])
 	return o, err
 }
 
@@ -107,27 +113,59 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 // clients use it because older nodes ignore headers but reject unknown query parameters.
 func (o *options) prefer(headers []string) {
 	for preference := range strings.SplitSeq(strings.Join(headers, ","), ",") {
-		switch name, value, _ := strings.Cut(strings.TrimSpace(preference), "="); name {
-		case "values":
-			o.exact = value == "exact"
-		case "order":
-			o.anyOrder = value == "any"
-		case "signals":
-			o.signals = true
-		case "heartbeat":
-			if seconds, err := strconv.ParseUint(value, 10, 8); err == nil && seconds > 0 {
-				o.heartbeat = min(time.Duration(seconds)*time.Second, pulse)
-			}
+		if preference = strings.TrimSpace(preference); preference != "" && !o.apply(preference) && !o.apply(canonical(preference)) {
+			o.warn("the preference %.64s is ignored: expected values=exact, order=any, signals or heartbeat=SECONDS", preference)
 		}
 	}
 }
 
-// parse parses JSON, interpreting numbers as this client writes them.
-func (o *options) parse(text []byte) (any, error) {
-	if o.rounds {
-		return jsonvalue.ParseJavaScript(text)
+// apply applies a preference in canonical form, and reports whether it is valid.
+func (o *options) apply(preference string) bool {
+	switch name, value, _ := strings.Cut(preference, "="); {
+	case name == "values" && (value == "exact" || value == "plain"):
+		o.exact = value == "exact"
+	case name == "order" && value == "any":
+		o.anyOrder = true
+	case name == "signals" && (value == "" || value == "true"):
+		o.signals = true
+	case name == "heartbeat":
+		seconds, err := strconv.ParseUint(value, 10, 16)
+		if err != nil || seconds == 0 {
+			return false
+		}
+		o.heartbeat = min(time.Duration(seconds)*time.Second, pulse)
+	default:
+		return false
 	}
-	return jsonvalue.Parse(text)
+	return true
+}
+
+// canonical removes the variations that RFC 7240 allows in a preference: parameters, spaces
+// around the equals sign, quotes, and capitals in the name.
+func canonical(preference string) string {
+	preference, _, _ = strings.Cut(preference, ";")
+	name, value, _ := strings.Cut(preference, "=")
+	return strings.ToLower(strings.TrimSpace(name)) + "=" + strings.Trim(value, " \t\"")
+}
+
+// parse parses JSON, interpreting numbers as this client writes them. A repeated key loses a
+// value, which is an error in the exact form and otherwise a warning.
+func (o *options) parse(text []byte) (v any, err error) {
+	if o.rounds {
+		v, err = jsonvalue.ParseJavaScript(text)
+	} else {
+		v, err = jsonvalue.Parse(text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch key, found := jsonvalue.RepeatedKey(text, v); {
+	case found && o.exact:
+		return nil, badArgument("a JSON object has the key %.64q twice", key)
+	case found:
+		o.warn("a JSON object has the key %.64q twice; only its last value counts", key)
+	}
+	return v, nil
 }
 
 func (o *options) within(ctx context.Context) (context.Context, context.CancelFunc) {

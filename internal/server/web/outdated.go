@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -19,6 +20,22 @@ import (
 //     arguments reads the description first.
 //   - Result annotations are looked up at the call's index if they could affect the
 //     response.
+//   - The parameters also decide which arguments get a warning. For that it is enough to
+//     compare the cache with the local replica once per recheckEvery.
+
+const recheckEvery = time.Second
+
+// recheck refreshes the cache from the local replica. The caller has seen that this is due.
+func (a *account) recheck(ctx context.Context, object string) {
+	if a.recheckDue.Swap(false) {
+		_, _ = a.describe(ctx, &options{mode: client.Stale}, object, true) // on failure, the cache serves as before
+		a.scheduleRecheck()
+	}
+}
+
+func (l *loginState) scheduleRecheck() {
+	time.AfterFunc(recheckEvery, func() { l.recheckDue.Store(true) })
+}
 
 // maybeOutdated reports whether an outdated description could have caused an error.
 func maybeOutdated(err error) bool {
@@ -67,6 +84,9 @@ func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
 		d := a.describeJobAt(ctx, j, res.Index)
 		if m, ok := d.object.Method(j.method); ok {
 			j.returns.fields, j.returns.types = d.signature(m).Returns, d.signatures.Types
+		}
+		if d.confirmed.Load() < res.Index {
+			j.warn("the method's annotations could not be read; if a deploy has just changed them, an empty table may have the wrong form")
 		}
 		return
 	}

@@ -218,9 +218,10 @@ func (s *Server) asUser(serve handler, others ...string) http.Handler {
 			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
 				var o *options
 				if o, err = optionsOf(r, others...); err == nil {
-					err = s.refuseBody(w, r)
+					err = s.checkIgnored(w, r, a, o)
 				}
 				if err == nil {
+					setWarningHeader(w, o.warnings)
 					err = serve(w, r, a.as(o.acting), o)
 				}
 			}

@@ -2,7 +2,9 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"net/http"
+	"slices"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
@@ -36,11 +38,9 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 	if err != nil {
 		return err
 	}
-	// The user exists now, so a failed check must not withhold the secret.
-	parsed, _ := access.ParseRights(rights) // readRights has parsed them
-	warnings, err := api.PermissionWarnings(ctx, a.client, name, parsed)
-	if err != nil {
-		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
+	warnings := slices.Concat(o.warnings, a.permissionWarnings(ctx, name, rights))
+	if status, err := a.client.NodeStatus(ctx); err == nil {
+		warnings = append(warnings, api.KeyWarnings(status, name)...)
 	}
 	if o.key != nil {
 		warnings = append(warnings, "Idempotency-Key has no effect here: each request issues a new secret, and revokes the previous one")
@@ -59,7 +59,23 @@ func (s *Server) putRights(w http.ResponseWriter, r *http.Request, a *account, o
 	if err != nil {
 		return err
 	}
-	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, rights))
+	name := r.PathValue("name")
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, name, nil, nil, rights), func() []string {
+		ctx, cancel := o.within(r.Context())
+		defer cancel()
+		return a.permissionWarnings(ctx, name, rights)
+	})
+}
+
+// permissionWarnings checks the permissions that a user has been given. The change has
+// happened, so a failed check is a warning too.
+func (a *account) permissionWarnings(ctx context.Context, name string, rights []string) []string {
+	parsed, _ := access.ParseRights(rights) // readRights has parsed them
+	warnings, err := api.PermissionWarnings(ctx, a.client, name, parsed)
+	if err != nil {
+		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
+	}
+	return warnings
 }
 
 // readRights returns the permissions in a request's body. There is at least one.
@@ -69,7 +85,7 @@ func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, e
 	if err != nil {
 		return nil, err
 	}
-	v, release, err := s.bodies.parse(body, &options{})
+	v, release, err := s.bodies.parseFields(body)
 	defer release()
 	fields, _ := v.(map[string]any)
 	list, _ := fields["rights"].([]any)
@@ -85,5 +101,5 @@ func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, e
 }
 
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil))
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil), nil)
 }

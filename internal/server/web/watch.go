@@ -121,6 +121,9 @@ func (st *stream) setPath(r *http.Request) error {
 func (st *stream) setTopic(topic, from, last string) (err error) {
 	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
 	st.spec.Signals = st.o.signals
+	if topic != client.TopicAll && strings.ContainsAny(topic, "*,") {
+		st.o.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", topic)
+	}
 	if from != "" {
 		st.spec.Start = wire.WatchAfterIndex
 		if st.spec.After, err = strconv.ParseUint(from, 10, 53); err != nil {
@@ -142,6 +145,7 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, st *stream)
 	if max(len(st.spec.Topic), len(st.spec.Object)) > wire.NameBytesMax {
 		return badArgument("object or topic name exceeds the limit of %d bytes", wire.NameBytesMax)
 	}
+	setWarningHeader(w, st.o.warnings)
 	if q := r.URL.Query(); q.Has("stream") || q.Has("item") {
 		return s.serveItem(w, r, st)
 	}
