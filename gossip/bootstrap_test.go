@@ -70,12 +70,12 @@ func TestBootstrapOfThree(t *testing.T) {
 	}
 	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
 	// sees n3. It must still keep its promise, because n1 reports having bootstrapped that cluster.
-	again := NewBootstrap(bs[1].state)
+	restarted := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
-	if d := bootstrapStep(again, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
+	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
 		t.Fatalf("restarted: %+v", d)
 	}
-	if d := bootstrapStep(again, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
+	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
 		t.Errorf("restarted: %+v", d)
 	}
 }
@@ -128,36 +128,36 @@ type world struct {
 	rng    *rand.Rand
 	expect int
 	nodes  []*simNode
-	// forgetful enables a deliberate bug: nodes forget their promises when they restart.
-	forgetful bool
-	broken    string // the first violation of an invariant, if any
-	revoked   int    // how often a node abandoned a bootstrap attempt (a generation)
+	// forgetPromises enables a deliberate bug: nodes forget their promises when they restart.
+	forgetPromises    bool
+	violation         string // the first violation of an invariant, if any
+	abandonedAttempts int    // number of bootstrap attempts that nodes have abandoned
 }
 
 type simNode struct {
 	Member
-	boot    *Bootstrap
-	disk    BootstrapState
-	history []Meta       // every version of this node's metadata that it has published
-	heard   map[int]int  // per node, how many of its updates have arrived; 0 if never seen
-	lost    map[int]bool // the other nodes that this node believes are gone
-	founded *Decision
-	joined  string
-	started bool
+	boot            *Bootstrap
+	disk            BootstrapState
+	history         []Meta       // every version of this node's metadata that it has published
+	updatesReceived map[int]int  // number of metadata updates received from each other node
+	believedDead    map[int]bool // the other nodes that this node believes are dead
+	founded         *Decision
+	joined          string
+	started         bool
 }
 
 func newWorld(t *testing.T, seed uint64, nodes, expect int) *world {
 	w := &world{t: t, rng: rand.New(rand.NewPCG(seed, 1)), expect: expect}
 	ids := w.rng.Perm(nodes)
 	for i := range nodes {
-		w.nodes = append(w.nodes, &simNode{Member: newMember(raft.ID(ids[i]+1), expect), heard: map[int]int{}, lost: map[int]bool{}})
+		w.nodes = append(w.nodes, &simNode{Member: newMember(raft.ID(ids[i]+1), expect), updatesReceived: map[int]int{}, believedDead: map[int]bool{}})
 	}
 	return w
 }
 
 // boot starts node n from its stored state.
 func (w *world) boot(n *simNode) {
-	if w.forgetful {
+	if w.forgetPromises {
 		n.disk = BootstrapState{}
 	}
 	n.started = true
@@ -166,16 +166,16 @@ func (w *world) boot(n *simNode) {
 	n.history = append(n.history, n.Meta)
 }
 
-// viewOf returns what node i knows about the others.
+// viewOf returns the other members as node i sees them, based on the updates that it has received.
 func (w *world) viewOf(i int) []Member {
 	var list []Member
 	for j, n := range w.nodes {
-		heard := w.nodes[i].heard[j]
-		if j == i || heard == 0 {
+		received := w.nodes[i].updatesReceived[j]
+		if j == i || received == 0 {
 			continue
 		}
-		m := Member{Name: n.Name, Meta: n.history[heard-1], Alive: true}
-		if w.nodes[i].lost[j] {
+		m := Member{Name: n.Name, Meta: n.history[received-1], Alive: true}
+		if w.nodes[i].believedDead[j] {
 			m.Alive = false
 		}
 		list = append(list, m)
@@ -195,7 +195,7 @@ func (w *world) decide(i int, crash bool) {
 	case Publish:
 		if d.Store {
 			if n.disk.Promise != "" && d.State.Promise == "" {
-				w.revoked++
+				w.abandonedAttempts++
 			}
 			n.disk = d.State
 		}
@@ -242,37 +242,37 @@ func (w *world) checkCluster(n *simNode) {
 }
 
 func (w *world) fail(format string, args ...any) {
-	if w.broken == "" {
-		w.broken = fmt.Sprintf(format, args...)
+	if w.violation == "" {
+		w.violation = fmt.Sprintf(format, args...)
 	}
 }
 
 // runRandomEvents simulates the given number of random events, such as updates, lost contacts and
 // restarts.
 func (w *world) runRandomEvents(steps int) {
-	// Each seed has its own mix of events. These three variables are cumulative thresholds for a
-	// random number that selects an update, a lost contact or a restart.
-	news := 3 + w.rng.IntN(10)
-	lose := news + w.rng.IntN(4)
-	restart := lose + w.rng.IntN(4)
+	// Each seed has its own mix of events. To choose an event, the loop compares a random number
+	// with these three increasing thresholds.
+	updateThreshold := 3 + w.rng.IntN(10)
+	lostContactThreshold := updateThreshold + w.rng.IntN(4)
+	restartThreshold := lostContactThreshold + w.rng.IntN(4)
 	for range steps {
 		i, j := w.rng.IntN(len(w.nodes)), w.rng.IntN(len(w.nodes))
 		n := w.nodes[i]
-		switch k := w.rng.IntN(restart + 5); {
+		switch k := w.rng.IntN(restartThreshold + 5); {
 		case !n.started:
 			if k < 5 {
 				w.boot(n)
 			}
-		case k < news: // node n receives an update from node j, not always the newest one
-			if have := len(w.nodes[j].history); n.heard[j] < have {
-				n.heard[j] += 1 + w.rng.IntN(have-n.heard[j])
+		case k < updateThreshold: // node n receives an update from node j, not always the newest one
+			if have := len(w.nodes[j].history); n.updatesReceived[j] < have {
+				n.updatesReceived[j] += 1 + w.rng.IntN(have-n.updatesReceived[j])
 			}
-		case k < lose:
-			n.lost[j] = !n.lost[j]
-		case k < restart:
+		case k < lostContactThreshold:
+			n.believedDead[j] = !n.believedDead[j]
+		case k < restartThreshold:
 			if n.founded == nil && n.joined == "" {
 				w.boot(n)
-				n.lost = map[int]bool{}
+				n.believedDead = map[int]bool{}
 			}
 		default:
 			w.decide(i, w.rng.IntN(6) == 0)
@@ -286,12 +286,12 @@ func (w *world) converge() {
 		if !n.started {
 			w.boot(n)
 		}
-		n.lost = map[int]bool{}
+		n.believedDead = map[int]bool{}
 	}
 	for range 20 * len(w.nodes) {
 		for i, n := range w.nodes {
 			for j, o := range w.nodes {
-				n.heard[j] = len(o.history)
+				n.updatesReceived[j] = len(o.history)
 			}
 			w.decide(i, false)
 		}
@@ -300,9 +300,9 @@ func (w *world) converge() {
 
 // runSeed runs the simulation with one seed. It returns the first violation of an invariant, if
 // any, and the number of bootstrap attempts that nodes abandoned.
-func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (broken string, revoked int) {
+func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetPromises bool) (violation string, abandonedAttempts int) {
 	w := newWorld(t, seed, nodes, expect)
-	w.forgetful = forgetful
+	w.forgetPromises = forgetPromises
 	w.runRandomEvents(200 + w.rng.IntN(600))
 	w.converge()
 	clusters := map[string]bool{}
@@ -323,36 +323,36 @@ func runSeed(t *testing.T, seed uint64, nodes, expect int, forgetful bool) (brok
 	if nodes < 2*expect && len(clusters) != 1 {
 		w.fail("%d clusters", len(clusters))
 	}
-	return w.broken, w.revoked
+	return w.violation, w.abandonedAttempts
 }
 
 // simSeeds is the number of seeds to simulate for most cluster sizes. Conflicts are most common
-// when there are three nodes and two suffice to bootstrap, so that case runs simSeedsMost seeds.
-// About one in 1,250 of those seeds detects the deliberate bug in
+// when there are three nodes and two suffice to bootstrap, so that case runs simSeedsForConflicts
+// seeds. About one in 1,250 of those seeds detects the deliberate bug in
 // TestBootstrapSimulationDetectsMutant.
 const (
-	simSeeds     = 200
-	simSeedsMost = 5000
+	simSeeds             = 200
+	simSeedsForConflicts = 5000
 )
 
 func TestBootstrapSimulation(t *testing.T) {
-	revoked := 0
+	abandonedAttempts := 0
 	for expect := 1; expect <= 5; expect++ {
 		for extra := range 3 {
 			seeds := uint64(simSeeds)
 			if expect == 2 && extra == 1 && !testing.Short() {
-				seeds = simSeedsMost
+				seeds = simSeedsForConflicts
 			}
 			for seed := range seeds {
-				broken, r := runSeed(t, seed, expect+extra, expect, false)
-				if broken != "" {
-					t.Fatalf("seed %d, %d nodes, expect %d: %s", seed, expect+extra, expect, broken)
+				violation, r := runSeed(t, seed, expect+extra, expect, false)
+				if violation != "" {
+					t.Fatalf("seed %d, %d nodes, expect %d: %s", seed, expect+extra, expect, violation)
 				}
-				revoked += r
+				abandonedAttempts += r
 			}
 		}
 	}
-	if revoked == 0 {
+	if abandonedAttempts == 0 {
 		t.Error("no promise was ever revoked: the simulation is too tame")
 	}
 }
@@ -360,9 +360,9 @@ func TestBootstrapSimulation(t *testing.T) {
 // The simulation must detect a deliberate bug, in which nodes forget their promises when they
 // restart.
 func TestBootstrapSimulationDetectsMutant(t *testing.T) {
-	for seed := range uint64(4 * simSeedsMost) {
-		if broken, _ := runSeed(t, seed, 3, 2, true); strings.Contains(broken, " founded ") {
-			t.Logf("seed %d: %s", seed, broken)
+	for seed := range uint64(4 * simSeedsForConflicts) {
+		if violation, _ := runSeed(t, seed, 3, 2, true); strings.Contains(violation, " founded ") {
+			t.Logf("seed %d: %s", seed, violation)
 			return
 		}
 	}

@@ -69,8 +69,9 @@ func (b peerConfig) start() (*Gossip, error) {
 	return g, err
 }
 
-// startPeer starts a node on loopback.
-func startPeer(t *testing.T, name string, change func(*peerConfig)) *peer {
+// startPeer starts a gossip node on a loopback address. If configure is not nil, it can change the
+// default configuration first.
+func startPeer(t *testing.T, name string, configure func(*peerConfig)) *peer {
 	t.Helper()
 	p := &peer{log: &logBuffer{}, changes: make(chan struct{}, 1)}
 	cfg := peerConfig{Bind: wiretest.Addrs(t, 1)[0], Config: Config{
@@ -84,10 +85,10 @@ func startPeer(t *testing.T, name string, change func(*peerConfig)) *peer {
 			}
 		},
 	}}
-	if change != nil {
-		change(&cfg)
+	if configure != nil {
+		configure(&cfg)
 	}
-	if p.keys = cfg.Keys; p.keys != nil { // authenticate streams, as a node does
+	if p.keys = cfg.Keys; p.keys != nil { // authenticate connections, as a real node does
 		cfg.Packets = secure.NewPackets(p.keys)
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -127,7 +128,7 @@ func startPeer(t *testing.T, name string, change func(*peerConfig)) *peer {
 	return p
 }
 
-// accept passes incoming streams to Gossip, as a node does.
+// accept passes incoming TCP connections to Gossip, as a real syncsh node does.
 func (p *peer) accept(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
@@ -155,19 +156,19 @@ func withJoin(addrs ...string) func(*peerConfig) {
 }
 
 // awaitPeer waits until the given condition is true. It checks the condition whenever the peer p
-// reports a change, and every 20 ms. The parameter "what" describes the condition for the failure
-// message.
-func awaitPeer(t *testing.T, p *peer, what string, holds func() bool) {
+// reports a change, and every 20 ms. The description appears in the failure message if the wait
+// times out.
+func awaitPeer(t *testing.T, p *peer, description string, condition func() bool) {
 	t.Helper()
 	deadline := time.After(wiretest.Patience)
-	for !holds() {
+	for !condition() {
 		select {
 		case <-p.changes:
 		case <-time.After(20 * time.Millisecond):
 		case <-deadline:
 			p.log.mu.Lock()
 			defer p.log.mu.Unlock()
-			t.Fatalf("%s: not within %v; members %+v; log:\n%s", what, wiretest.Patience, p.Members(), p.log.b.String())
+			t.Fatalf("%s: not within %v; members %+v; log:\n%s", description, wiretest.Patience, p.Members(), p.log.b.String())
 		}
 	}
 }
@@ -228,7 +229,7 @@ func TestThreeFindEachOther(t *testing.T) {
 		t.Errorf("bad metadata: got %v", err)
 	}
 
-	if err := n3.Close(); err != nil { // as if killed: no peer is notified
+	if err := n3.Close(); err != nil { // Close notifies no peers, so to them it looks like a crash
 		t.Fatal(err)
 	}
 	awaitPeer(t, n1, "n3 is gone", func() bool { return n1.aliveNames() == "n1 n2" })
@@ -247,17 +248,17 @@ func TestThreeFindEachOther(t *testing.T) {
 	}
 }
 
-// A join address is retried until its node is up. A node's own address in the join list is
-// harmless.
+// A node keeps retrying an address in its join list until another node starts there. The list may
+// also contain the node's own address.
 func TestJoinIsRetried(t *testing.T) {
 	checkGoroutineLeaks(t)
-	late := wiretest.Addrs(t, 1)[0]
-	n1 := startPeer(t, "n1", func(c *peerConfig) { c.Join = []string{c.Bind, late} })
+	lateAddr := wiretest.Addrs(t, 1)[0]
+	n1 := startPeer(t, "n1", func(c *peerConfig) { c.Join = []string{c.Bind, lateAddr} })
 	awaitPeer(t, n1, "a failed try is logged", func() bool { return n1.log.has("retrying") })
 	if !n1.log.has(`err="failed to join `) {
 		t.Error("the log does not say in one line why nobody was reached")
 	}
-	startPeer(t, "n2", func(c *peerConfig) { c.Bind = late })
+	startPeer(t, "n2", func(c *peerConfig) { c.Bind = lateAddr })
 	awaitPeer(t, n1, "n2 is found", func() bool { return n1.aliveNames() == "n1 n2" })
 }
 
@@ -265,12 +266,12 @@ func testClusterID(c byte) string { return strings.Repeat(string(c), 32) }
 
 func TestAnotherClusterIsRefused(t *testing.T) {
 	checkGoroutineLeaks(t)
-	in := func(cluster string, join ...string) func(*peerConfig) {
+	inCluster := func(cluster string, join ...string) func(*peerConfig) {
 		return func(c *peerConfig) { c.Meta.Cluster, c.Join = cluster, join }
 	}
-	n1 := startPeer(t, "n1", in(testClusterID('a')))
-	n2 := startPeer(t, "n2", in(testClusterID('b'), n1.addr))
-	n3 := startPeer(t, "n3", in("", n1.addr, n2.addr)) // n3 has no cluster, and contacts both n1 and n2
+	n1 := startPeer(t, "n1", inCluster(testClusterID('a')))
+	n2 := startPeer(t, "n2", inCluster(testClusterID('b'), n1.addr))
+	n3 := startPeer(t, "n3", inCluster("", n1.addr, n2.addr)) // n3 has no cluster, and contacts both n1 and n2
 	for _, p := range []*peer{n1, n2} {
 		awaitPeer(t, p, "the refusal is logged", func() bool { return p.log.has("refused a node from another cluster") })
 		if !p.log.has(testClusterID('a')) || !p.log.has(testClusterID('b')) {
@@ -448,15 +449,15 @@ func TestStreamsAreBounded(t *testing.T) {
 // another cluster. Member n1 must still detect that its own n2 is dead. When that n2 later returns
 // at the same address, n1 must see it as alive again.
 func TestNamesakeOfAnotherCluster(t *testing.T) {
-	of := func(cluster string, join ...string) func(*peerConfig) {
+	inCluster := func(cluster string, join ...string) func(*peerConfig) {
 		return func(c *peerConfig) { c.Meta.Cluster, c.Join = strings.Repeat(cluster, 32), join }
 	}
-	n1 := startPeer(t, "n1", of("a"))
+	n1 := startPeer(t, "n1", inCluster("a"))
 	addr := wiretest.Addrs(t, 1)[0]
 	for _, step := range []struct {
 		config func(*peerConfig)
 		alive  string
-	}{{of("a", n1.addr), "n1 n2"}, {of("b"), "n1"}, {of("a", n1.addr), "n1 n2"}} {
+	}{{inCluster("a", n1.addr), "n1 n2"}, {inCluster("b"), "n1"}, {inCluster("a", n1.addr), "n1 n2"}} {
 		t.Run(step.alive, func(t *testing.T) {
 			startPeer(t, "n2", func(c *peerConfig) { step.config(c); c.Bind = addr })
 			awaitPeer(t, n1, step.alive, func() bool { return n1.aliveNames() == step.alive })

@@ -13,32 +13,32 @@ import (
 func TestPing(t *testing.T) {
 	checkGoroutineLeaks(t)
 	key := secure.Keys{secure.NewKey()}
-	open := startPeer(t, "n1", nil)
-	locked := startPeer(t, "n2", func(c *peerConfig) { c.Keys = key })
+	keyless := startPeer(t, "n1", nil)
+	keyed := startPeer(t, "n2", func(c *peerConfig) { c.Keys = key })
 	ping := func(p *peer, name string, key secure.Keys, timeout time.Duration) error {
 		_, err := Ping(t.Context(), name, p.addr, key, timeout)
 		return err
 	}
-	if err := ping(open, "n1", nil, 30*time.Second); err != nil {
+	if err := ping(keyless, "n1", nil, 30*time.Second); err != nil {
 		t.Error(err)
 	}
-	if err := ping(locked, "n2", key, 30*time.Second); err != nil {
+	if err := ping(keyed, "n2", key, 30*time.Second); err != nil {
 		t.Error(err)
 	}
-	const soon = 50 * time.Millisecond
+	const shortTimeout = 50 * time.Millisecond
 	for _, err := range []error{
-		ping(open, "n3", nil, soon),
-		ping(locked, "n2", nil, soon),
-		ping(locked, "n2", secure.Keys{secure.NewKey()}, soon),
+		ping(keyless, "n3", nil, shortTimeout),
+		ping(keyed, "n2", nil, shortTimeout),
+		ping(keyed, "n2", secure.Keys{secure.NewKey()}, shortTimeout),
 	} {
 		if !errors.Is(err, ErrNoAnswer) {
 			t.Errorf("%v, want %v", err, ErrNoAnswer)
 		}
 	}
-	if names := open.aliveNames() + " " + locked.aliveNames(); names != "n1 n2" {
+	if names := keyless.aliveNames() + " " + keyed.aliveNames(); names != "n1 n2" {
 		t.Errorf("members: %s", names)
 	}
-	if open.log.has("ping-") || locked.log.has("ping-") {
+	if keyless.log.has("ping-") || keyed.log.has("ping-") {
 		t.Error("a ping was logged as a node that tried to join")
 	}
 }

@@ -59,17 +59,18 @@ func (w *benchCluster) settle() {
 	}
 }
 
-// BenchmarkReplicate commits entries of 64 calls each on three members, with 16 entries per Output
-// and occasional compaction.
+// BenchmarkReplicate measures the commit throughput of three members. Each log entry holds 64
+// calls, and the leader proposes 16 entries before it processes its Output. The logs are compacted
+// occasionally.
 func BenchmarkReplicate(b *testing.B) {
-	const span, batch = 64, 16
+	const callsPerEntry, entriesPerOutput = 64, 16
 	w := newBenchCluster(b, 3)
-	data := make([]byte, span*32)
+	data := make([]byte, callsPerEntry*32)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for n := 0; n < b.N; n++ {
-		for range batch {
-			if _, _, _, err := w.members[0].Propose(data, span); err != nil {
+		for range entriesPerOutput {
+			if _, _, _, err := w.members[0].Propose(data, callsPerEntry); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -81,11 +82,12 @@ func BenchmarkReplicate(b *testing.B) {
 			}
 		}
 	}
-	b.ReportMetric(float64(b.N*batch*span)/b.Elapsed().Seconds(), "calls/s")
-	b.ReportMetric(float64(b.N*batch)/b.Elapsed().Seconds(), "entries/s")
+	b.ReportMetric(float64(b.N*entriesPerOutput*callsPerEntry)/b.Elapsed().Seconds(), "calls/s")
+	b.ReportMetric(float64(b.N*entriesPerOutput)/b.Elapsed().Seconds(), "entries/s")
 }
 
-// BenchmarkOneByOne commits one entry of one call at a time.
+// BenchmarkOneByOne measures commits without batching: each log entry holds one call, and is
+// committed before the next is proposed.
 func BenchmarkOneByOne(b *testing.B) {
 	w := newBenchCluster(b, 3)
 	data := make([]byte, 32)

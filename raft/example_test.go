@@ -17,7 +17,7 @@ type host struct {
 
 // processOutputs performs the work that Raft has requested: it saves the log, applies committed
 // entries and records completed reads. It returns the messages to send.
-func (h *host) processOutputs() (leave []raft.Message) {
+func (h *host) processOutputs() (outgoing []raft.Message) {
 	for h.HasOutput() {
 		out := h.Output()
 		if !out.Save.Empty() {
@@ -27,7 +27,7 @@ func (h *host) processOutputs() (leave []raft.Message) {
 		// The messages can be sent at once, because the Save above is already durable. A program
 		// that writes to disk asynchronously must hold back each message until the Save whose LSN
 		// is in the message's After field is durable.
-		leave = append(leave, out.Messages...)
+		outgoing = append(outgoing, out.Messages...)
 		for _, e := range out.Committed {
 			if e.Kind == raft.EntryBatch {
 				h.applied = append(h.applied, string(e.Data))
@@ -38,7 +38,7 @@ func (h *host) processOutputs() (leave []raft.Message) {
 			h.read = r
 		}
 	}
-	return leave
+	return outgoing
 }
 
 func Example() {
@@ -83,10 +83,10 @@ func Example() {
 	}
 	run()
 	tick() // followers hear of the commit with the next heartbeat
-	asked := leader.Read()
+	readID := leader.Read()
 	run()
 	fmt.Println(hosts[1].applied, hosts[2].applied, hosts[3].applied)
-	fmt.Println(leader.read.ID == asked, leader.read.Index == leader.Commit())
+	fmt.Println(leader.read.ID == readID, leader.read.Index == leader.Commit())
 	// Output:
 	// [set colour blue] [set colour blue] [set colour blue]
 	// true true

@@ -47,11 +47,12 @@ func TestTranscripts(t *testing.T) {
 	}
 }
 
-// runTranscript runs the commands in a file and returns the file's text with their actual output.
-func runTranscript(file string) string {
+// runTranscript runs the commands in a transcript. It returns the transcript with the expected
+// output replaced by the actual output.
+func runTranscript(transcript string) string {
 	var b strings.Builder
 	p := &transcriptCluster{}
-	for _, block := range strings.Split(strings.TrimRight(file, "\n"), "\n\n") {
+	for _, block := range strings.Split(strings.TrimRight(transcript, "\n"), "\n\n") {
 		commands, _, _ := strings.Cut(block, "\n----")
 		b.WriteString(commands + "\n")
 		played := false
@@ -82,17 +83,17 @@ type transcriptCluster struct {
 }
 
 type transcriptMember struct {
-	id      ID
-	r       *Raft
-	disk    diskImage
-	saves   []Save
-	slow    bool // if set, saves become durable only on the command "stored"
-	written LSN
-	waiting []Message
-	file    *SnapshotMeta // a snapshot that is fully received but not yet installed
-	base    ReadID
-	state   State
-	term    Term
+	id               ID
+	r                *Raft
+	disk             diskImage
+	saves            []Save
+	slowDisk         bool // if set, saves become durable only on the transcript command "stored"
+	written          LSN
+	waiting          []Message
+	receivedSnapshot *SnapshotMeta // a snapshot that is fully received but not yet installed
+	readIDBase       ReadID
+	state            State
+	term             Term
 }
 
 func (p *transcriptCluster) printf(format string, args ...any) {
@@ -203,10 +204,10 @@ func (p *transcriptCluster) runCommand(line string) {
 		_, _, err = a.r.ProposeConfig(c)
 	case "read":
 		for n := len(rest); n >= 0; n-- { // the command "read 1 again" requests two reads at once
-			p.printf("%d asks for read %d", a.id, a.r.Read()-a.base)
+			p.printf("%d asks for read %d", a.id, a.r.Read()-a.readIDBase)
 		}
 	case "lease":
-		p.printf("%d asks for read %d, a lease will do", a.id, a.r.ReadByLease()-a.base)
+		p.printf("%d asks for read %d, a lease will do", a.id, a.r.ReadByLease()-a.readIDBase)
 	case "transfer":
 		err = a.r.Transfer(ID(parseNumber(rest[0])))
 	case "lost":
@@ -224,9 +225,9 @@ func (p *transcriptCluster) runCommand(line string) {
 		if len(rest) > 0 {
 			err = errors.New("damaged")
 		} else {
-			a.disk.snapshot = *a.file
+			a.disk.snapshot = *a.receivedSnapshot
 		}
-		a.r.SnapshotInstalled(*a.file, err)
+		a.r.SnapshotInstalled(*a.receivedSnapshot, err)
 		err = nil
 	default:
 		panic("unknown command " + line)
@@ -252,14 +253,14 @@ func (p *transcriptCluster) runCommand(line string) {
 //	refetch N           Tell N that its state is corrupt, so that it requests a snapshot.
 //	status N            Print N's status.
 //	log N               Print N's log entries.
-func (p *transcriptCluster) runControl(word string, a *transcriptMember, rest []string) bool {
-	count := func(most int) int {
-		if len(rest) > 0 {
-			return int(parseNumber(rest[0]))
+func (p *transcriptCluster) runControl(command string, a *transcriptMember, args []string) bool {
+	count := func(fallback int) int {
+		if len(args) > 0 {
+			return int(parseNumber(args[0]))
 		}
-		return most
+		return fallback
 	}
-	switch word {
+	switch command {
 	case "campaign":
 		a.r.elapsed = a.r.timeout
 		a.r.Tick()
@@ -274,13 +275,13 @@ func (p *transcriptCluster) runControl(word string, a *transcriptMember, rest []
 				break
 			}
 			m := p.net[i]
-			if word != "repeat" {
+			if command != "repeat" {
 				p.net = slices.Delete(p.net, i, i+1)
 			}
-			if word != "drop" {
+			if command != "drop" {
 				p.step(m)
 			}
-			if word == "repeat" {
+			if command == "repeat" {
 				break
 			}
 		}
@@ -293,7 +294,7 @@ func (p *transcriptCluster) runControl(word string, a *transcriptMember, rest []
 			}
 		}
 	case "time":
-		for _, ms := range rest {
+		for _, ms := range args {
 			a.r.SetTime(parseNumber(ms))
 		}
 	case "round-trip":
@@ -302,9 +303,9 @@ func (p *transcriptCluster) runControl(word string, a *transcriptMember, rest []
 		a.r.Refetch()
 		p.printf("%d wants a snapshot from %d on", a.id, a.r.refetch)
 	case "slow":
-		a.slow = true
+		a.slowDisk = true
 	case "stored":
-		a.slow = false
+		a.slowDisk = false
 		p.store(a)
 	case "status":
 		s := a.r.Status()
@@ -386,7 +387,7 @@ func (p *transcriptCluster) boot(a *transcriptMember, untrusted bool) {
 		p.printf("%d does not start: %v", a.id, err)
 		return
 	}
-	a.r, a.saves, a.written, a.waiting, a.file, a.slow, a.base = r, nil, 0, nil, nil, false, r.lastRead
+	a.r, a.saves, a.written, a.waiting, a.receivedSnapshot, a.slowDisk, a.readIDBase = r, nil, 0, nil, nil, false, r.lastRead
 	a.state, a.term = Follower, r.Term()
 }
 
@@ -418,7 +419,7 @@ func (p *transcriptCluster) store(a *transcriptMember) {
 // settle implements the transcript command "settle". It delivers messages until none are left, and
 // prints only the final state of each member.
 func (p *transcriptCluster) settle() {
-	said := p.out.Len()
+	outputLen := p.out.Len()
 	for range 1000 {
 		for _, id := range p.ids {
 			p.drain(p.members[id])
@@ -432,14 +433,14 @@ func (p *transcriptCluster) settle() {
 	}
 	all := p.out.String()
 	p.out.Reset()
-	p.out.WriteString(all[:said])
+	p.out.WriteString(all[:outputLen])
 	for _, id := range p.ids {
 		r := p.members[id].r
 		p.printf("%d %v term=%d leader=%d commit=%d last=%d", id, r.State(), r.Term(), r.Leader(), r.Commit(), r.log.last())
 	}
 }
 
-// drain executes a member's Outputs and prints them.
+// drain processes all of a member's pending Outputs, and prints them to the transcript.
 func (p *transcriptCluster) drain(a *transcriptMember) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
@@ -462,9 +463,9 @@ func (p *transcriptCluster) drain(a *transcriptMember) {
 			// transcript shows small, stable IDs.
 			switch m.Kind {
 			case MsgRead:
-				m.Round -= uint64(a.base)
+				m.Round -= uint64(a.readIDBase)
 			case MsgReadReply:
-				m.Round -= uint64(p.members[m.To].base)
+				m.Round -= uint64(p.members[m.To].readIDBase)
 			}
 			p.printf("%v", m)
 		}
@@ -473,10 +474,10 @@ func (p *transcriptCluster) drain(a *transcriptMember) {
 			a.r.Applied(e.Index)
 		}
 		for _, rs := range out.Reads {
-			p.printf("%d answers read %d at %d", a.id, rs.ID-a.base, rs.Index)
+			p.printf("%d answers read %d at %d", a.id, rs.ID-a.readIDBase, rs.Index)
 		}
 		for _, id := range out.LostReads {
-			p.printf("%d lost read %d", a.id, id-a.base)
+			p.printf("%d lost read %d", a.id, id-a.readIDBase)
 		}
 		if out.DropSnapshot {
 			p.printf("%d drops the snapshot under way", a.id)
@@ -485,7 +486,7 @@ func (p *transcriptCluster) drain(a *transcriptMember) {
 			p.printf("%d stores snapshot %d bytes %d..%d", a.id, c.Meta.Index, c.Offset, c.Offset+uint64(c.Length))
 			if c.Offset+uint64(c.Length) == c.Meta.Bytes {
 				meta := c.Meta
-				a.file = &meta
+				a.receivedSnapshot = &meta
 			}
 		}
 		if out.Compacted != 0 {
@@ -498,17 +499,17 @@ func (p *transcriptCluster) drain(a *transcriptMember) {
 		for _, alarm := range out.Alarms {
 			p.printf("%d alarm: %v", a.id, alarm)
 		}
-		if !a.slow {
+		if !a.slowDisk {
 			p.store(a)
 		} else {
-			p.release(a)
+			p.sendReadyMessages(a)
 		}
 	}
 }
 
-// release sends the member's waiting messages, except those that depend on a save that is not yet
-// durable.
-func (p *transcriptCluster) release(a *transcriptMember) {
+// sendReadyMessages sends the member's waiting messages, except those that depend on a save that is
+// not yet durable.
+func (p *transcriptCluster) sendReadyMessages(a *transcriptMember) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
 		if m.After > a.written {
 			return false

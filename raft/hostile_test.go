@@ -37,19 +37,19 @@ func TestHostileMember(t *testing.T) {
 }
 
 const (
-	liar         = ID(4)
+	faultyID     = ID(4)
 	hostileSteps = 600
-	// hostileBytes is the most uncommitted data that a correct member's log may hold. It is a
-	// generous margin above the UncommittedBytesMax that the members are configured with.
-	hostileBytes = 40_000
+	// uncommittedBytesBound is the most uncommitted data that a correct member's log may hold. It
+	// is a generous margin above the UncommittedBytesMax that the members are configured with.
+	uncommittedBytesBound = 40_000
 )
 
 type hostileCluster struct {
-	rng     *rand.Rand
-	victims []*hostileMember
-	net     []Message
-	seen    []Message // real messages, from which forged ones are derived
-	alarms  map[AlarmKind]int
+	rng          *rand.Rand
+	victims      []*hostileMember
+	net          []Message
+	realMessages []Message // real messages, from which forged ones are derived
+	alarms       map[AlarmKind]int
 }
 
 type hostileMember struct {
@@ -68,10 +68,10 @@ func (h *hostileCluster) run() (err error) {
 		}
 	}()
 	c := Configuration{}
-	for id := ID(1); id <= liar; id++ {
+	for id := ID(1); id <= faultyID; id++ {
 		c.Members = append(c.Members, Member{ID: id, Role: Voter})
 	}
-	for id := ID(1); id < liar; id++ {
+	for id := ID(1); id < faultyID; id++ {
 		v := &hostileMember{id: id, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(c)}}}
 		h.victims = append(h.victims, v)
 		if err := h.boot(v); err != nil {
@@ -84,7 +84,7 @@ func (h *hostileCluster) run() (err error) {
 		case x < 40 && len(h.net) > 0:
 			m := h.net[0]
 			h.net = h.net[1:]
-			if m.To >= liar {
+			if m.To >= faultyID {
 				continue
 			}
 			v = h.victims[m.To-1]
@@ -165,9 +165,9 @@ func (h *hostileCluster) drain(v *hostileMember) error {
 				m.Snapshot = &c
 			}
 			h.net = append(h.net, m)
-			h.seen = append(h.seen, m)
+			h.realMessages = append(h.realMessages, m)
 		}
-		h.net, h.seen = h.net[max(len(h.net)-200, 0):], h.seen[max(len(h.seen)-100, 0):]
+		h.net, h.realMessages = h.net[max(len(h.net)-200, 0):], h.realMessages[max(len(h.realMessages)-100, 0):]
 		for _, e := range out.Committed {
 			if e.First() != v.applied+1 {
 				return fmt.Errorf("%d applies %v after %d", v.id, e, v.applied)
@@ -191,7 +191,7 @@ func (h *hostileCluster) drain(v *hostileMember) error {
 		for _, a := range out.Alarms {
 			h.alarms[a.Kind]++
 		}
-		if v.r.log.bytes > hostileBytes && v.r.log.bytesAfter(v.r.commit, hostileBytes) > hostileBytes {
+		if v.r.log.bytes > uncommittedBytesBound && v.r.log.bytesAfter(v.r.commit, uncommittedBytesBound) > uncommittedBytesBound {
 			return fmt.Errorf("%d holds %d bytes, and has committed up to %d", v.id, v.r.log.bytes, v.r.commit)
 		}
 	}
@@ -213,15 +213,16 @@ func (h *hostileCluster) nearOrExtreme(near uint64) uint64 {
 
 func pick(rng *rand.Rand, values ...uint64) uint64 { return values[rng.IntN(len(values))] }
 
-// forgeMessage forges a message to a member, by mutating a real message or from scratch.
+// forgeMessage returns a forged message for member v. The message is either a mutated copy of a
+// real one or built from scratch.
 func (h *hostileCluster) forgeMessage(v *hostileMember) Message {
 	r := v.r
 	m := Message{Kind: MessageKind(1 + h.rng.IntN(int(MsgTimeoutNow))), Term: r.term, LogIndex: r.log.last(), LogTerm: r.log.lastTerm(), Commit: r.commit}
-	if len(h.seen) > 0 && h.rng.IntN(3) > 0 {
-		m = h.seen[h.rng.IntN(len(h.seen))]
+	if len(h.realMessages) > 0 && h.rng.IntN(3) > 0 {
+		m = h.realMessages[h.rng.IntN(len(h.realMessages))]
 		m.Term = r.term
 	}
-	m.From, m.To = liar, v.id
+	m.From, m.To = faultyID, v.id
 	if h.rng.IntN(10) == 0 {
 		m.From = ID(h.rng.IntN(7))
 	}
@@ -233,7 +234,7 @@ func (h *hostileCluster) forgeMessage(v *hostileMember) Message {
 			*to = h.nearOrExtreme(pick(h.rng, *to, uint64(r.log.last()), uint64(r.commit), uint64(r.log.base), uint64(r.term)))
 		}
 	}
-	if p := r.progressOf(liar); p != nil && h.rng.IntN(2) == 0 {
+	if p := r.progressOf(faultyID); p != nil && h.rng.IntN(2) == 0 {
 		m.Stream = p.stream
 	}
 	m.Reject, m.Transfer, m.Lease = h.rng.IntN(3) == 0, h.rng.IntN(3) == 0, h.rng.IntN(3) == 0
@@ -309,7 +310,7 @@ func (h *hostileCluster) chunk(v *hostileMember, m *Message) *SnapshotChunk {
 // builds such sequences by hand, because the runs of TestHostileMember are too short to produce
 // them.
 func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
-	c := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: liar, Role: Voter}}}
+	c := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: faultyID, Role: Voter}}}
 	start := func(term Term) *Raft {
 		r, err := New(Config{ID: 1, UncommittedBytesMax: 8000, EntryBytesMax: 4000}, Initial{HardState: HardState{Term: term, Commit: 1}, Entries: []Entry{Bootstrap(c)}})
 		if err != nil {
@@ -318,7 +319,7 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		return r
 	}
 	r := start(termMax - 1)
-	if err := r.Step(Message{Kind: MsgVote, From: liar, To: 1, Term: termMax + 1}); err == nil {
+	if err := r.Step(Message{Kind: MsgVote, From: faultyID, To: 1, Term: termMax + 1}); err == nil {
 		t.Errorf("the term rose to %d: elections will use up the rest", r.Term())
 	}
 
@@ -329,7 +330,7 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	for _, commit := range []Index{1, math.MaxUint64} {
 		r = start(1)
 		for i := Index(1); i < 1000; i++ {
-			m := Message{Kind: MsgAppend, From: liar, To: 1, Term: 2, LogIndex: i, LogTerm: 2, Commit: commit,
+			m := Message{Kind: MsgAppend, From: faultyID, To: 1, Term: 2, LogIndex: i, LogTerm: 2, Commit: commit,
 				Entries: []Entry{{Index: i + 1, Term: 2, Span: 1, Kind: EntryBatch, Data: make([]byte, 100)}}}
 			if i == 1 {
 				m.LogTerm = 1
@@ -347,7 +348,7 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 	// leader of a newer term falsely claims index 99. The member must not conclude that it has lost
 	// entries, because it would then never take part in an election again.
 	r = start(1)
-	if err := r.Step(Message{Kind: MsgHeartbeat, From: liar, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
+	if err := r.Step(Message{Kind: MsgHeartbeat, From: faultyID, To: 1, Term: 2, LogIndex: 99, Commit: 99}); err != nil {
 		t.Fatal(err)
 	}
 	if r.Untrusted() || len(r.Output().Alarms) == 0 {
@@ -363,7 +364,7 @@ func TestForgedMessagesHaveBoundedEffect(t *testing.T) {
 		{Kind: MsgAppend, Term: 2, LogIndex: 1, LogTerm: 1, Commit: math.MaxUint64, Stream: 2},
 		{Kind: MsgAppend, Term: 3, LogIndex: 1, LogTerm: 1, Commit: 2, Stream: 1, Entries: []Entry{{Index: 2, Term: 3, Span: 1, Kind: EntryNoop}}},
 	} {
-		m.From, m.To = liar, 1
+		m.From, m.To = faultyID, 1
 		if err := r.Step(m); err != nil {
 			t.Fatal(err)
 		}

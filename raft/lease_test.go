@@ -16,10 +16,10 @@ import (
 // leader is gone, although it is still running or only paused. It requests lease reads from every
 // member that considers itself the leader.
 const (
-	leaseTickMs   = 20
-	leaseSeconds  = 6
-	leasePromise  = 200
-	leaseBelieved = 160
+	leaseTickMs     = 20
+	leaseSeconds    = 6
+	leasePromiseMs  = 200
+	leaseDurationMs = 160
 )
 
 func TestLeases(t *testing.T) {
@@ -31,9 +31,9 @@ func TestLeases(t *testing.T) {
 	for seed := first; seed < first+uint64(n); seed++ {
 		w := newWorld(seed)
 		if err := w.runLeases(); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestLeases -seed %d\n%s", seed, err, seed, strings.Join(w.story, "\n"))
+			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestLeases -seed %d\n%s", seed, err, seed, strings.Join(w.eventLog, "\n"))
 		}
-		for k, v := range w.sometimes {
+		for k, v := range w.eventCounts {
 			total[k] += v
 		}
 	}
@@ -48,7 +48,9 @@ func TestLeases(t *testing.T) {
 	}
 }
 
-func (a *simMember) clock(w *world) uint64 { return uint64(float64(w.ms-a.started) * a.speed) }
+func (a *simMember) clock(w *world) uint64 {
+	return uint64(float64(w.nowMs-a.startedAt) * a.clockSpeed)
+}
 
 func (w *world) runLeases() (err error) {
 	defer func() {
@@ -57,8 +59,8 @@ func (w *world) runLeases() (err error) {
 		}
 	}()
 	w.rng, w.leases = rand.New(rand.NewPCG(w.seed, 11)), true
-	for _, a := range w.actors {
-		a.lossy = false
+	for _, a := range w.members {
+		a.asyncWrites = false
 		w.boot(a, false)
 	}
 	for range leaseSeconds * 1000 {
@@ -69,33 +71,33 @@ func (w *world) runLeases() (err error) {
 }
 
 func (w *world) advanceMillisecond() {
-	w.ms++
+	w.nowMs++
 	net := w.net
 	w.net = nil
 	for _, m := range net {
-		switch a := w.actors[m.To-1]; {
-		case a.asleep > w.ms, w.rng.IntN(2) == 0:
+		switch a := w.members[m.To-1]; {
+		case a.pausedUntil > w.nowMs, w.rng.IntN(2) == 0:
 			w.net = append(w.net, m)
 		case w.rng.IntN(100) > 0:
 			a.r.SetTime(a.clock(w))
 			w.deliver(m)
 		}
 	}
-	for _, a := range w.actors {
-		if a.asleep <= w.ms {
+	for _, a := range w.members {
+		if a.pausedUntil <= w.nowMs {
 			w.advanceMember(a)
 		}
 	}
 	l := w.leader()
-	if l == nil || l.asleep > w.ms {
+	if l == nil || l.pausedUntil > w.nowMs {
 		return
 	}
 	switch w.rng.IntN(1600) {
 	case 0, 1, 2, 3:
 		w.depose(l)
 	case 4, 5:
-		w.sometimes["asleep"]++
-		l.asleep = w.ms + uint64(w.rng.IntN(2*leasePromise))
+		w.eventCounts["asleep"]++
+		l.pausedUntil = w.nowMs + uint64(w.rng.IntN(2*leasePromiseMs))
 		w.log("%d stands still", l.id)
 	case 6, 7, 8, 9:
 		clear(w.cut)
@@ -104,7 +106,7 @@ func (w *world) advanceMillisecond() {
 	}
 }
 
-// advanceMember advances a member by one millisecond.
+// advanceMember simulates one millisecond of activity on a member.
 func (w *world) advanceMember(a *simMember) {
 	before := a.r.time / leaseTickMs
 	a.r.SetTime(a.clock(w))
@@ -114,23 +116,23 @@ func (w *world) advanceMember(a *simMember) {
 	if a.install != nil {
 		w.finishInstall(a)
 	}
-	w.writeSome(a)
+	w.completeSomeSaves(a)
 	if a.r.State() == Leader {
 		if w.rng.IntN(4) == 0 {
 			w.propose(a)
 		}
 		if a.r.leased() {
-			w.sometimes["lease"]++
+			w.eventCounts["lease"]++
 			if l := w.leader(); l != a {
 				w.fail("%d has a lease in term %d, %d leads term %d", a.id, a.r.Term(), l.id, l.r.Term())
 			}
 		} else {
-			w.sometimes["no lease"]++
+			w.eventCounts["no lease"]++
 		}
 	}
 	if a.r.State() == Leader || w.rng.IntN(20) == 0 {
 		id := a.r.ReadByLease()
-		a.reads[id] = w.top
+		a.reads[id] = w.highestCommit
 	}
 	w.drain(a)
 }
@@ -140,19 +142,19 @@ func (w *world) advanceMember(a *simMember) {
 // promise is all that prevents a new leader from being elected while the old one still serves
 // reads.
 func (w *world) depose(l *simMember) {
-	w.sometimes["depose"]++
-	handsOver := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil
-	if handsOver {
-		w.sometimes["handed over"]++
+	w.eventCounts["depose"]++
+	transferred := w.rng.IntN(3) == 0 && l.r.Transfer(0) == nil
+	if transferred {
+		w.eventCounts["handed over"]++
 	}
-	w.log("depose against %d, hands over: %v", l.id, handsOver)
+	w.log("depose against %d, hands over: %v", l.id, transferred)
 	w.drain(l)
 	w.net = slices.DeleteFunc(w.net, func(m Message) bool { return m.From == l.id && m.Kind != MsgTimeoutNow })
-	for _, a := range w.actors {
+	for _, a := range w.members {
 		if a == l {
 			continue
 		}
-		w.cut[[2]ID{a.id, l.id}], w.cut[[2]ID{l.id, a.id}] = true, !handsOver
+		w.cut[[2]ID{a.id, l.id}], w.cut[[2]ID{l.id, a.id}] = true, !transferred
 		switch w.rng.IntN(3) {
 		case 0:
 			w.crash(a)

@@ -31,9 +31,9 @@ func TestRandomWorlds(t *testing.T) {
 	for seed := first; seed < first+uint64(n); seed++ {
 		w := newWorld(seed)
 		if err := w.run(1500); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestRandomWorlds -seed %d\n%s", seed, err, seed, strings.Join(w.story, "\n"))
+			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestRandomWorlds -seed %d\n%s", seed, err, seed, strings.Join(w.eventLog, "\n"))
 		}
-		for k, v := range w.sometimes {
+		for k, v := range w.eventCounts {
 			total[k] += v
 		}
 	}
@@ -82,30 +82,30 @@ func (d *diskImage) dropTo(i Index) {
 }
 
 type simMember struct {
-	id      ID
-	r       *Raft
-	disk    diskImage
-	saves   []Save // saves that were handed to the disk and are not yet durable
-	written LSN    // the last durable save, which Raft may not have been told of yet
-	waiting []Message
-	sum     uint64 // the simulated state: a hash of all applied entries
-	applied Index
-	files   []SnapshotMeta // snapshots available for sending
-	bytes   map[Index][]byte
-	tmp     []byte
-	install *SnapshotMeta
-	commit  Index
-	reads   map[ReadID]Index
-	lossy   bool    // whether writes are reported before they are durable, as in async mode
-	started uint64  // the value of world.ms when the process started
-	speed   float64 // the relative speed of the member's clock; 0 in simulations without leases
-	asleep  uint64  // the process is paused until this time
+	id          ID
+	r           *Raft
+	disk        diskImage
+	saves       []Save // saves that were handed to the disk and are not yet durable
+	durableLSN  LSN    // the last durable save; Raft may not have been notified of it yet
+	waiting     []Message
+	stateHash   uint64 // the simulated state: a hash of all applied entries
+	applied     Index
+	snapshots   []SnapshotMeta // snapshots available for sending
+	bytes       map[Index][]byte
+	tmp         []byte
+	install     *SnapshotMeta
+	commit      Index
+	reads       map[ReadID]Index
+	asyncWrites bool    // whether saves are reported as stored before they are durable
+	startedAt   uint64  // the simulated time in ms at which the process started
+	clockSpeed  float64 // the relative speed of the member's clock; 0 in simulations without leases
+	pausedUntil uint64  // the simulated time in ms at which a paused process resumes
 }
 
 type committedEntry struct {
-	entry Entry
-	sum   uint64 // hash of the state after this entry
-	term  Term   // the current term of the first member that reported the entry as committed
+	entry     Entry
+	stateHash uint64 // hash of the state after this entry
+	term      Term   // the current term of the first member that reported the entry as committed
 }
 
 type entryKey struct {
@@ -114,53 +114,53 @@ type entryKey struct {
 }
 
 type world struct {
-	rng       *rand.Rand
-	actors    []*simMember
-	net       []Message
-	cut       map[[2]ID]bool
-	leaders   map[Term]ID
-	entries   map[entryKey]Entry
-	prevTerm  map[entryKey]Term
-	committed map[Index]committedEntry // committed entries, by their last index
-	top       Index                    // the highest index that any member has committed
-	next      int                      // a counter that makes each proposal unique
-	sometimes map[string]int
-	story     []string
-	step      int
-	faults    bool
-	seed      uint64
-	leases    bool
-	ms        uint64 // simulated time, used by lease_test.go
+	rng           *rand.Rand
+	members       []*simMember
+	net           []Message
+	cut           map[[2]ID]bool
+	leaders       map[Term]ID
+	entries       map[entryKey]Entry
+	prevTerm      map[entryKey]Term
+	committed     map[Index]committedEntry // committed entries, by their last index
+	highestCommit Index                    // the highest index that any member has committed
+	proposalCount int                      // a counter that makes each proposal unique
+	eventCounts   map[string]int
+	eventLog      []string
+	step          int
+	faults        bool
+	seed          uint64
+	leases        bool
+	nowMs         uint64 // the simulated time, which matters only for leases
 }
 
 func newWorld(seed uint64) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 7)), cut: map[[2]ID]bool{}, leaders: map[Term]ID{}, entries: map[entryKey]Entry{},
-		prevTerm: map[entryKey]Term{}, committed: map[Index]committedEntry{}, sometimes: map[string]int{}, faults: true, seed: seed}
+		prevTerm: map[entryKey]Term{}, committed: map[Index]committedEntry{}, eventCounts: map[string]int{}, faults: true, seed: seed}
 	voters := []int{1, 2, 3, 3, 3, 4, 5}[w.rng.IntN(7)]
 	// For every fourth seed, a crash may lose entries that the member had already acknowledged.
 	// This happens to only one member at a time.
-	lossy := seed%4 == 0
+	asyncWrites := seed%4 == 0
 	var c Configuration
 	for i := 1; i <= voters; i++ {
 		c.Members = append(c.Members, Member{ID: ID(i), Role: Voter})
 	}
 	for i := 1; i <= voters+3; i++ {
-		a := &simMember{id: ID(i), bytes: map[Index][]byte{}, lossy: lossy}
+		a := &simMember{id: ID(i), bytes: map[Index][]byte{}, asyncWrites: asyncWrites}
 		if i <= voters {
 			a.disk.hs = HardState{Term: 1, Commit: 1}
 			a.disk.entries = []Entry{Bootstrap(c)}
 			w.entries[entryKey{1, 1}] = a.disk.entries[0]
 		}
-		w.actors = append(w.actors, a)
+		w.members = append(w.members, a)
 		w.boot(a, false)
 	}
 	return w
 }
 
 func (w *world) log(format string, args ...any) {
-	w.story = append(w.story, fmt.Sprintf("%5d ", w.step)+fmt.Sprintf(format, args...))
-	if n := len(w.story); n > 400 {
-		w.story = slices.Clone(w.story[n-200:])
+	w.eventLog = append(w.eventLog, fmt.Sprintf("%5d ", w.step)+fmt.Sprintf(format, args...))
+	if n := len(w.eventLog); n > 400 {
+		w.eventLog = slices.Clone(w.eventLog[n-200:])
 	}
 }
 
@@ -171,12 +171,12 @@ func (w *world) fail(format string, args ...any) { panic(failure{fmt.Errorf(form
 func (w *world) boot(a *simMember, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
 		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
-	a.started = w.ms
+	a.startedAt = w.nowMs
 	// Each member's clock runs at 0.9 to 1.1 times the real speed. Leases are safe as long as no
 	// clock runs more than 1.25 times as fast as another.
 	if w.leases {
 		cfg.PromiseMs, cfg.LeaseMs = 200, 160
-		a.speed = 0.9 + 0.2*w.rng.Float64()
+		a.clockSpeed = 0.9 + 0.2*w.rng.Float64()
 	}
 	r, err := New(cfg, Initial{HardState: a.disk.hs, Snapshot: a.disk.snapshot, Entries: a.disk.entries,
 		Applied: a.disk.snapshot.Index, Untrusted: untrusted})
@@ -184,21 +184,21 @@ func (w *world) boot(a *simMember, untrusted bool) {
 		w.fail("%d does not start: %v", a.id, err)
 	}
 	if r.reset != nil {
-		w.sometimes["snapshot without log"]++
+		w.eventCounts["snapshot without log"]++
 	}
-	a.r, a.saves, a.written, a.waiting = r, nil, 0, nil
+	a.r, a.saves, a.durableLSN, a.waiting = r, nil, 0, nil
 	a.tmp, a.install, a.commit, a.reads = nil, nil, 0, map[ReadID]Index{}
-	a.files, a.bytes = nil, map[Index][]byte{}
-	a.applied, a.sum = a.disk.snapshot.Index, 0
+	a.snapshots, a.bytes = nil, map[Index][]byte{}
+	a.applied, a.stateHash = a.disk.snapshot.Index, 0
 	if a.applied > 0 {
-		a.files, a.bytes = []SnapshotMeta{a.disk.snapshot}, map[Index][]byte{a.applied: a.disk.file}
-		a.sum = binary.BigEndian.Uint64(a.disk.file)
+		a.snapshots, a.bytes = []SnapshotMeta{a.disk.snapshot}, map[Index][]byte{a.applied: a.disk.file}
+		a.stateHash = binary.BigEndian.Uint64(a.disk.file)
 	}
 	w.log("boot %d term=%d log=%d..%d commit=%d untrusted=%v", a.id, r.term, r.log.base, r.log.last(), r.commit, untrusted)
 	w.drain(a)
 }
 
-// run simulates n events with faults, then heals the cluster.
+// run simulates n events with faults. It then ends all faults and checks that the members converge.
 func (w *world) run(n int) (err error) {
 	defer func() {
 		switch x := recover().(type) {
@@ -217,7 +217,7 @@ func (w *world) run(n int) (err error) {
 	return nil
 }
 
-func (w *world) randomMember() *simMember { return w.actors[w.rng.IntN(len(w.actors))] }
+func (w *world) randomMember() *simMember { return w.members[w.rng.IntN(len(w.members))] }
 
 func (w *world) randomEvent() {
 	a := w.randomMember()
@@ -231,20 +231,20 @@ func (w *world) randomEvent() {
 	case x < 620:
 		a.r.Tick()
 	case x < 800:
-		w.writeSome(a)
+		w.completeSomeSaves(a)
 	case x < 900:
 		w.propose(a)
 	case x < 940:
 		// Prefer a member that believes it is the leader, even if it has been deposed.
-		for _, b := range w.actors {
+		for _, b := range w.members {
 			if b.r.State() == Leader && w.rng.IntN(2) == 0 {
 				a = b
 			}
 		}
 		id := a.r.Read()
-		a.reads[id] = w.top
+		a.reads[id] = w.highestCommit
 	case x < 950:
-		if b := w.unsavedMember(); b != nil && w.rng.IntN(2) == 0 {
+		if b := w.memberWithUnsavedTerm(); b != nil && w.rng.IntN(2) == 0 {
 			a = b
 		}
 		w.crash(a)
@@ -252,15 +252,15 @@ func (w *world) randomEvent() {
 		w.snapshot(a)
 	case x < 970:
 		if a.r.Transfer(w.randomMember().id) == nil {
-			w.sometimes["transfer"]++
+			w.eventCounts["transfer"]++
 		}
 	case x < 974:
 		a.r.LostPeer(w.randomMember().id)
 	case x < 978:
 		w.campaignTogether()
 	case x < 979:
-		if a.install == nil && a.applied > 0 && !slices.ContainsFunc(w.actors, isDamaged) {
-			w.sometimes["refetch"]++
+		if a.install == nil && a.applied > 0 && !slices.ContainsFunc(w.members, isDamaged) {
+			w.eventCounts["refetch"]++
 			w.log("%d refetches from %d on", a.id, a.applied)
 			a.r.Refetch()
 		}
@@ -308,10 +308,11 @@ func (w *world) campaignTogether() {
 	}
 }
 
-// unsavedMember returns a member whose term or vote is not durable.
-func (w *world) unsavedMember() *simMember {
-	for _, a := range w.actors {
-		if a.r.termLSN > a.written {
+// memberWithUnsavedTerm returns a member whose current term or vote is not durable yet, or nil if
+// there is none.
+func (w *world) memberWithUnsavedTerm() *simMember {
+	for _, a := range w.members {
+		if a.r.termLSN > a.durableLSN {
 			return a
 		}
 	}
@@ -341,31 +342,32 @@ func (w *world) deliver(m Message) {
 	if w.cut[[2]ID{m.From, m.To}] {
 		return
 	}
-	a := w.actors[m.To-1]
+	a := w.members[m.To-1]
 	if err := a.r.Step(m); err != nil {
 		w.fail("%v: %v", m, err)
 	}
 	w.drain(a)
 }
 
-// writeSome makes a few of the member's pending saves durable, and sometimes reports that to Raft.
-func (w *world) writeSome(a *simMember) {
+// completeSomeSaves makes a few of the member's pending saves durable, and sometimes reports that
+// to Raft.
+func (w *world) completeSomeSaves(a *simMember) {
 	for n := w.rng.IntN(3); n >= 0 && len(a.saves) > 0; n-- {
 		a.disk.write(a.saves[0])
-		a.written = a.saves[0].LSN
+		a.durableLSN = a.saves[0].LSN
 		a.saves = a.saves[1:]
 	}
-	w.release(a)
+	w.sendReadyMessages(a)
 	if w.rng.IntN(3) > 0 {
-		a.r.Stored(a.written)
+		a.r.Stored(a.durableLSN)
 	}
 }
 
-// release sends the member's waiting messages, except those that depend on a Save that is not yet
-// durable.
-func (w *world) release(a *simMember) {
+// sendReadyMessages sends the member's waiting messages, except those that depend on a Save that is
+// not yet durable.
+func (w *world) sendReadyMessages(a *simMember) {
 	a.waiting = slices.DeleteFunc(a.waiting, func(m Message) bool {
-		if m.After > a.written {
+		if m.After > a.durableLSN {
 			return false
 		}
 		w.net = append(w.net, m)
@@ -383,8 +385,8 @@ func (w *world) propose(a *simMember) {
 			a = l
 		}
 	}
-	w.next++
-	data := binary.BigEndian.AppendUint64(make([]byte, 0, 64), uint64(w.next))
+	w.proposalCount++
+	data := binary.BigEndian.AppendUint64(make([]byte, 0, 64), uint64(w.proposalCount))
 	data = append(data, make([]byte, w.rng.IntN(50))...)
 	if w.rng.IntN(50) == 0 {
 		data = append(data, make([]byte, 600)...)
@@ -398,7 +400,7 @@ func (w *world) propose(a *simMember) {
 
 // leader returns the leader of the highest term.
 func (w *world) leader() (l *simMember) {
-	for _, a := range w.actors {
+	for _, a := range w.members {
 		if a.r.State() == Leader && (l == nil || a.r.Term() > l.r.Term()) {
 			l = a
 		}
@@ -408,7 +410,7 @@ func (w *world) leader() (l *simMember) {
 
 func (w *world) crash(a *simMember) {
 	untrusted := a.r.distrust.active
-	if a.lossy && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.actors, isDamaged) &&
+	if a.asyncWrites && w.rng.IntN(2) == 0 && !slices.ContainsFunc(w.members, isDamaged) &&
 		!a.r.config().config.OnlyVoter(a.id) && len(a.disk.entries) > 0 {
 		// The member loses some entries that it had reported as durable. It keeps its vote, which
 		// is synced in every durability mode.
@@ -421,9 +423,9 @@ func (w *world) crash(a *simMember) {
 		keep = max(keep, len(a.disk.entries)-4)
 		a.disk.entries = a.disk.entries[:keep]
 		untrusted = true
-		w.sometimes["untrusted"]++
+		w.eventCounts["untrusted"]++
 	}
-	w.sometimes["restarted"]++
+	w.eventCounts["restarted"]++
 	w.boot(a, untrusted)
 }
 
@@ -435,22 +437,22 @@ func (w *world) snapshot(a *simMember) {
 	if !ok {
 		w.fail("%d has no configuration at %d", a.id, a.applied)
 	}
-	file := binary.BigEndian.AppendUint64(nil, a.sum)
+	file := binary.BigEndian.AppendUint64(nil, a.stateHash)
 	file = append(file, make([]byte, w.rng.IntN(60))...)
 	meta := SnapshotMeta{Index: a.applied, Term: term, Config: c, Bytes: uint64(len(file))}
 	binary.BigEndian.PutUint64(meta.Sum[:], uint64(a.id)<<32|uint64(w.step))
 	w.keepFile(a, meta, file)
 	a.r.Compact(meta)
-	w.sometimes["compacted"]++
+	w.eventCounts["compacted"]++
 }
 
 func (w *world) keepFile(a *simMember, meta SnapshotMeta, file []byte) {
 	a.disk.snapshot, a.disk.file = meta, file
-	a.files = append(a.files, meta)
+	a.snapshots = append(a.snapshots, meta)
 	a.bytes[meta.Index] = file
-	if len(a.files) > 2 {
-		delete(a.bytes, a.files[0].Index)
-		a.files = a.files[1:]
+	if len(a.snapshots) > 2 {
+		delete(a.bytes, a.snapshots[0].Index)
+		a.snapshots = a.snapshots[1:]
 	}
 }
 
@@ -458,7 +460,7 @@ func (w *world) finishInstall(a *simMember) {
 	meta := *a.install
 	a.install = nil
 	if w.faults && w.rng.IntN(5) == 0 {
-		w.sometimes["install failed"]++
+		w.eventCounts["install failed"]++
 		a.r.SnapshotInstalled(meta, errors.New("no"))
 		return
 	}
@@ -471,16 +473,16 @@ func (w *world) finishInstall(a *simMember) {
 		if !a.r.Refetching() {
 			w.fail("%d installs a snapshot of %d, it is at %d", a.id, meta.Index, a.applied)
 		}
-		w.sometimes["refetched"]++
+		w.eventCounts["refetched"]++
 		if meta.Index < a.applied {
-			w.sometimes["replayed"]++
+			w.eventCounts["replayed"]++
 		}
 	}
-	a.applied, a.sum = meta.Index, binary.BigEndian.Uint64(a.tmp)
-	if g, ok := w.committed[meta.Index]; !ok || g.sum != a.sum {
+	a.applied, a.stateHash = meta.Index, binary.BigEndian.Uint64(a.tmp)
+	if g, ok := w.committed[meta.Index]; !ok || g.stateHash != a.stateHash {
 		w.fail("%d installed a snapshot of %d that is not the state there", a.id, meta.Index)
 	}
-	w.sometimes["installed"]++
+	w.eventCounts["installed"]++
 	w.log("%d installed %d", a.id, meta.Index)
 	a.r.SnapshotInstalled(meta, nil)
 }
@@ -506,8 +508,8 @@ func (w *world) reconfigure() {
 	}
 	now := len(l.r.configs) - 1
 	removed := l.r.configs[now].config.Removed
-	again := w.seed%2 == 0 && len(removed) > 0
-	if again {
+	addRemovedMember := w.seed%2 == 0 && len(removed) > 0
+	if addRemovedMember {
 		// A configuration remembers only a limited number of removed IDs. Clear that list, as if
 		// many later removals had pushed these IDs out. The removed members may then request votes,
 		// and can be added again.
@@ -517,26 +519,26 @@ func (w *world) reconfigure() {
 	i, _, err := l.r.ProposeConfig(c)
 	l.r.configs[now].config.Removed = removed
 	if err == nil {
-		if again {
-			w.sometimes["let in again"]++
+		if addRemovedMember {
+			w.eventCounts["let in again"]++
 		}
 		w.log("%d proposes config %v at %d", l.id, l.r.Configuration(), i)
-		w.sometimes["config"]++
+		w.eventCounts["config"]++
 		if l.r.Configuration().Joint() {
-			w.sometimes["joint"]++
+			w.eventCounts["joint"]++
 		}
 		w.drain(l)
 	}
 }
 
-// drain executes a member's Outputs and checks their invariants.
+// drain processes all of a member's pending Outputs, and checks their invariants.
 func (w *world) drain(a *simMember) {
 	for a.r.HasOutput() {
 		out := a.r.Output()
 		for _, n := range out.Notes {
 			w.log("%d: %s", a.id, n)
 			if strings.Contains(n, "caught up to") {
-				w.sometimes["trusted again"]++
+				w.eventCounts["trusted again"]++
 			}
 		}
 		for _, alarm := range out.Alarms {
@@ -549,24 +551,24 @@ func (w *world) drain(a *simMember) {
 			}
 			a.waiting = append(a.waiting, m)
 		}
-		// A member in async mode reports its saves as stored immediately.
-		if a.lossy {
+		// A member with asynchronous writes reports its saves as stored immediately.
+		if a.asyncWrites {
 			for _, s := range a.saves {
 				a.disk.write(s)
-				a.written = s.LSN
+				a.durableLSN = s.LSN
 			}
 			a.saves = nil
-			a.r.Stored(a.written)
+			a.r.Stored(a.durableLSN)
 		}
-		w.release(a)
+		w.sendReadyMessages(a)
 		w.apply(a, out.Committed)
 		for _, rs := range out.Reads {
 			if rs.Index < a.reads[rs.ID] {
 				w.fail("%d's read %d got index %d, but %d was committed when it was asked", a.id, rs.ID, rs.Index, a.reads[rs.ID])
 			}
-			w.sometimes["read"]++
+			w.eventCounts["read"]++
 		}
-		w.sometimes["lost read"] += len(out.LostReads)
+		w.eventCounts["lost read"] += len(out.LostReads)
 		if out.DropSnapshot {
 			a.tmp = nil
 		}
@@ -600,10 +602,10 @@ func (w *world) save(a *simMember, s Save) {
 		return
 	}
 	if s.Truncate {
-		w.sometimes["truncated"]++
+		w.eventCounts["truncated"]++
 	}
 	if s.Reset != nil {
-		w.sometimes["reset"]++
+		w.eventCounts["reset"]++
 	}
 	// Check Raft's Log Matching property: entries with the same index and term are identical, and
 	// so are their predecessors.
@@ -630,7 +632,7 @@ func (w *world) fillChunk(a *simMember, m *Message) bool {
 		return true
 	}
 	file, ok := a.bytes[c.Meta.Index]
-	if !ok || !slices.ContainsFunc(a.files, func(f SnapshotMeta) bool { return f.SameFile(&c.Meta) }) {
+	if !ok || !slices.ContainsFunc(a.snapshots, func(f SnapshotMeta) bool { return f.SameFile(&c.Meta) }) {
 		return false
 	}
 	c.Data = file[c.Offset : c.Offset+uint64(c.Length)]
@@ -644,20 +646,20 @@ func (w *world) apply(a *simMember, entries []Entry) {
 			w.fail("%d applies %v after %d", a.id, e, a.applied)
 		}
 		h := fnv.New64a()
-		_ = binary.Write(h, binary.BigEndian, []uint64{a.sum, uint64(e.Index), uint64(e.Term), uint64(e.Span)})
+		_ = binary.Write(h, binary.BigEndian, []uint64{a.stateHash, uint64(e.Index), uint64(e.Term), uint64(e.Span)})
 		h.Write(e.Data)
-		a.applied, a.sum = e.Index, h.Sum64()
+		a.applied, a.stateHash = e.Index, h.Sum64()
 		g, ok := w.committed[e.Index]
 		if !ok {
-			g = committedEntry{e, a.sum, a.r.Term()}
+			g = committedEntry{e, a.stateHash, a.r.Term()}
 			w.committed[e.Index] = g
-			w.sometimes["committed"]++
-			if e.First() != w.top+1 {
-				w.fail("%d commits %v, the others are at %d", a.id, e, w.top)
+			w.eventCounts["committed"]++
+			if e.First() != w.highestCommit+1 {
+				w.fail("%d commits %v, the others are at %d", a.id, e, w.highestCommit)
 			}
-			w.top = e.Index
+			w.highestCommit = e.Index
 		}
-		if g.entry.Term != e.Term || g.sum != a.sum {
+		if g.entry.Term != e.Term || g.stateHash != a.stateHash {
 			w.fail("%d applied %v where another applied %v", a.id, e, g.entry)
 		}
 		a.r.Applied(e.Index)
@@ -678,10 +680,10 @@ func (w *world) check(a *simMember) {
 		w.fail("two leaders in term %d: %d and %d", r.Term(), old, a.id)
 	} else if !ok {
 		w.leaders[r.Term()] = a.id
-		w.sometimes["elected"]++
+		w.eventCounts["elected"]++
 		w.log("%d leads term %d", a.id, r.Term())
 		// Leader completeness: the leader has every entry committed before its term.
-		for i := w.top; i > 0; i-- {
+		for i := w.highestCommit; i > 0; i-- {
 			g, ok := w.committed[i]
 			if !ok || g.term >= r.Term() {
 				continue
@@ -694,22 +696,23 @@ func (w *world) check(a *simMember) {
 	}
 }
 
-// heal ends all faults; the members must then agree (scenario 61 in docs/EVIDENCE.md).
+// heal ends all faults, and checks that the members then converge on the same state (scenario 61 in
+// docs/EVIDENCE.md).
 func (w *world) heal() {
 	w.faults = false
 	clear(w.cut)
 	w.log("heal")
 	for round := range 400 {
 		w.step++
-		for _, a := range w.actors {
+		for _, a := range w.members {
 			for len(a.saves) > 0 {
-				w.writeSome(a)
+				w.completeSomeSaves(a)
 			}
-			a.r.Stored(a.written)
+			a.r.Stored(a.durableLSN)
 			if a.install != nil {
 				w.finishInstall(a)
 			}
-			w.ms += 3
+			w.nowMs += 3
 			a.r.SetTime(a.clock(w))
 			a.r.Tick()
 			w.snapshotIfRequested(a)
@@ -723,11 +726,11 @@ func (w *world) heal() {
 			m := w.net[0]
 			w.net = w.net[1:]
 			w.deliver(m)
-			for _, a := range w.actors {
+			for _, a := range w.members {
 				for len(a.saves) > 0 {
-					w.writeSome(a)
+					w.completeSomeSaves(a)
 				}
-				a.r.Stored(a.written)
+				a.r.Stored(a.durableLSN)
 				w.drain(a)
 			}
 		}
@@ -735,12 +738,12 @@ func (w *world) heal() {
 			return
 		}
 	}
-	for _, a := range w.actors {
+	for _, a := range w.members {
 		s := a.r.Status()
 		w.log("%d %v term=%d leader=%d commit=%d last=%d untrusted=%v {%v} %+v", a.id, s.State, s.Term, s.Leader, s.Commit, s.LastIndex, s.Untrusted, s.Config, s.Followers)
 	}
 	if w.stalled() {
-		w.sometimes["stalled"]++
+		w.eventCounts["stalled"]++
 		return
 	}
 	w.fail("no agreement after the faults ended")
@@ -761,12 +764,12 @@ func (w *world) stalled() bool {
 			return true
 		}
 	}
-	for _, a := range w.actors {
+	for _, a := range w.members {
 		c := a.r.config()
 		for _, half := range [][]ID{c.voters, c.config.Outgoing} {
 			n := 0
 			for _, id := range half {
-				if w.actors[id-1].r.distrust.active {
+				if w.members[id-1].r.distrust.active {
 					n++
 				}
 			}
@@ -780,11 +783,11 @@ func (w *world) stalled() bool {
 
 func (w *world) agree() bool {
 	l := w.leader()
-	if l == nil || l.r.Configuration().Joint() || l.r.commit != l.r.log.last() || l.r.commit != w.top {
+	if l == nil || l.r.Configuration().Joint() || l.r.commit != l.r.log.last() || l.r.commit != w.highestCommit {
 		return false
 	}
 	for _, m := range l.r.Configuration().Members {
-		if a := w.actors[m.ID-1]; a.applied != l.applied || a.sum != l.sum || a.r.Refetching() {
+		if a := w.members[m.ID-1]; a.applied != l.applied || a.stateHash != l.stateHash || a.r.Refetching() {
 			return false
 		}
 	}

@@ -9,20 +9,20 @@ import (
 // directions. In each case some member can still exchange messages with a majority, so the cluster
 // must end up with a stable leader.
 func TestTopologies(t *testing.T) {
-	all := func(ID, ID) bool { return true }
+	allLinksWork := func(ID, ID) bool { return true }
 	star := func(hub ID, leaves ...ID) func(a, b ID) bool {
 		return func(a, b ID) bool {
 			return a == hub && slices.Contains(leaves, b) || b == hub && slices.Contains(leaves, a)
 		}
 	}
 	for _, c := range []struct {
-		name   string
-		voters int
-		first  ID                     // the leader before any link is cut
-		link   func(from, to ID) bool // reports whether a link still works after the cut
-		leads  []ID                   // one of these members must become the leader
+		name           string
+		voters         int
+		initialLeader  ID                     // the leader before any link is cut
+		linkWorks      func(from, to ID) bool // reports whether a link still works after the cut
+		allowedLeaders []ID                   // one of these members must become the leader
 	}{
-		{"scenario 61: nothing is cut", 5, 2, all, []ID{2}},
+		{"scenario 61: nothing is cut", 5, 2, allLinksWork, []ID{2}},
 		{"scenario 62: a member hears all and is heard by nobody", 3, 3, func(from, _ ID) bool { return from != 1 }, []ID{2, 3}},
 		{"scenario 62: a leader hears all and is heard by nobody", 3, 1, func(from, _ ID) bool { return from != 1 }, []ID{2, 3}},
 		{"scenario 62: a leader is heard by all and hears nobody", 3, 1, func(_, to ID) bool { return to != 1 }, []ID{2, 3}},
@@ -34,17 +34,16 @@ func TestTopologies(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(20) {
-				simulateTopology(t, seed, c.voters, c.first, c.link, c.leads)
+				simulateTopology(t, seed, c.voters, c.initialLeader, c.linkWorks, c.allowedLeaders)
 			}
 		})
 	}
 }
 
-// simulateTopology simulates a cluster with the given number of voters, and elects the member whose
-// ID is given as "first". It then permanently cuts every connection for which the function link
-// returns false. One of the members listed in "leads" must end up as the leader, and stay the
-// leader.
-func simulateTopology(t *testing.T, seed uint64, voters int, first ID, link func(from, to ID) bool, leads []ID) {
+// simulateTopology simulates a cluster with the given number of voters, and elects initialLeader.
+// It then permanently cuts every link for which linkWorks returns false. One of allowedLeaders must
+// end up as the leader, and stay the leader.
+func simulateTopology(t *testing.T, seed uint64, voters int, initialLeader ID, linkWorks func(from, to ID) bool, allowedLeaders []ID) {
 	t.Helper()
 	w := newWorld(seed)
 	w.faults = false
@@ -52,33 +51,33 @@ func simulateTopology(t *testing.T, seed uint64, voters int, first ID, link func
 	for i := range voters {
 		config.Members = append(config.Members, Member{ID: ID(i + 1), Role: Voter})
 	}
-	w.actors = nil
+	w.members = nil
 	for i := range voters {
-		w.actors = append(w.actors, &simMember{id: ID(i + 1)})
+		w.members = append(w.members, &simMember{id: ID(i + 1)})
 	}
 	clear(w.committed)
 	clear(w.leaders)
 	clear(w.entries)
 	clear(w.prevTerm)
-	w.top, w.net = 0, nil
-	for _, a := range w.actors {
+	w.highestCommit, w.net = 0, nil
+	for _, a := range w.members {
 		*a = simMember{id: a.id, bytes: map[Index][]byte{}, disk: diskImage{hs: HardState{Term: 1, Commit: 1}, entries: []Entry{Bootstrap(config)}}}
 		w.boot(a, false)
 	}
-	w.actors[first-1].r.campaign()
+	w.members[initialLeader-1].r.campaign()
 	w.runTicks(1)
-	if l := w.leader(); l == nil || l.id != first {
-		t.Fatalf("seed %d: %d does not lead at the start", seed, first)
+	if l := w.leader(); l == nil || l.id != initialLeader {
+		t.Fatalf("seed %d: %d does not lead at the start", seed, initialLeader)
 	}
-	for _, a := range w.actors {
-		for _, b := range w.actors {
-			w.cut[[2]ID{a.id, b.id}] = !link(a.id, b.id)
+	for _, a := range w.members {
+		for _, b := range w.members {
+			w.cut[[2]ID{a.id, b.id}] = !linkWorks(a.id, b.id)
 		}
 	}
 	w.runTicks(300)
 	l := w.leader()
-	if l == nil || !slices.Contains(leads, l.id) {
-		t.Fatalf("seed %d: after 300 ticks the leader is not one of %v: %+v", seed, leads, l)
+	if l == nil || !slices.Contains(allowedLeaders, l.id) {
+		t.Fatalf("seed %d: after 300 ticks the leader is not one of %v: %+v", seed, allowedLeaders, l)
 	}
 	term, commit := l.r.Term(), l.r.Commit()
 	for range 10 {
@@ -96,16 +95,16 @@ func simulateTopology(t *testing.T, seed uint64, voters int, first ID, link func
 // runTicks advances the simulation by n ticks, and delivers all messages after each tick.
 func (w *world) runTicks(n int) {
 	for range n {
-		for _, i := range w.rng.Perm(len(w.actors)) {
-			a := w.actors[i]
+		for _, i := range w.rng.Perm(len(w.members)) {
+			a := w.members[i]
 			a.r.Tick()
 			w.drain(a)
-			for len(w.net) > 0 || slices.ContainsFunc(w.actors, func(a *simMember) bool { return len(a.saves) > 0 }) {
-				for _, a := range w.actors {
+			for len(w.net) > 0 || slices.ContainsFunc(w.members, func(a *simMember) bool { return len(a.saves) > 0 }) {
+				for _, a := range w.members {
 					for len(a.saves) > 0 {
-						w.writeSome(a)
+						w.completeSomeSaves(a)
 					}
-					a.r.Stored(a.written)
+					a.r.Stored(a.durableLSN)
 					w.drain(a)
 				}
 				if len(w.net) > 0 {

@@ -13,10 +13,10 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/spec"
 )
 
-// recording is Lua code that is prepended to an object's test file from spec/. It replaces the
-// object under test with a proxy, which writes the arguments and results of every method call to a
-// file as JSON. A nil value, or a value that JSON can't represent, is written as null.
-const recording = `do
+// recordingPrelude is Lua code that is prepended to an object's test file from spec/. It replaces
+// the object under test with a proxy, which writes the arguments and results of every method call
+// to a file as JSON. A nil value, or a value that JSON can't represent, is written as null.
+const recordingPrelude = `do
   local real, out = NAME, assert(io.open("FILE", "a"))
   local function encoded(...)
     local list = {}
@@ -77,7 +77,7 @@ func TestAnnotationsAreTrue(t *testing.T) {
 			t.Fatal(err)
 		}
 		log, file := filepath.Join(dir, o.Name+".log"), filepath.Join(dir, o.Name+"_spec.lua")
-		head := strings.ReplaceAll(strings.NewReplacer("NAME", o.Name, "FILE", filepath.ToSlash(log)).Replace(recording), "\n", " ")
+		head := strings.ReplaceAll(strings.NewReplacer("NAME", o.Name, "FILE", filepath.ToSlash(log)).Replace(recordingPrelude), "\n", " ")
 		if err := os.WriteFile(file, []byte(head+string(source)+"\ntest('more', function() "+extraCalls[o.Name]+" end)"), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -14,22 +14,23 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// library is a state machine with all built-in objects.
-type library struct {
+// builtinsMachine is a state machine with all built-in objects deployed.
+type builtinsMachine struct {
 	t *testing.T
 	m *luafsm.Machine
 }
 
-func newLibrary(t *testing.T) library {
-	l := library{t, luafsm.NewCurrent(luafsm.Options{})}
+func newLibrary(t *testing.T) builtinsMachine {
+	l := builtinsMachine{t, luafsm.NewCurrent(luafsm.Options{})}
 	if problem := l.apply(command.AppendDeploy(nil, 0, 0, scripts.All())); problem != "" {
 		t.Fatal(problem)
 	}
 	return l
 }
 
-// apply returns the command's error message, or "" if it succeeds.
-func (l library) apply(cmd []byte) string {
+// apply applies a command to the state machine. It returns the error message, or "" if the command
+// succeeds.
+func (l builtinsMachine) apply(cmd []byte) string {
 	var results luafsm.Results
 	data := command.AppendBatch(nil, command.BatchHead{Clock: 1000}, cmd)
 	l.m.Apply(raft.Entry{Index: l.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &results)
@@ -41,7 +42,7 @@ func (l library) apply(cmd []byte) string {
 	return res.Message
 }
 
-func (l library) call(object, method string, args ...any) string {
+func (l builtinsMachine) call(object, method string, args ...any) string {
 	encoded, err := client.EncodeArgs(args...)
 	if err != nil {
 		l.t.Fatal(err)

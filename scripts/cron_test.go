@@ -42,7 +42,8 @@ function T.query:offset(...) return (cron.offset(...)) end`}}))
 	return &cronMachine{t, m.Publish(), luafsm.NewQuerier()}
 }
 
-// query returns a query's only value, or its error message.
+// query calls a query method. It returns the method's single result, or the error message if the
+// query fails.
 func (c *cronMachine) query(method string, args ...any) any {
 	query, err := client.EncodeQuery("t", method, args...)
 	if err != nil {
@@ -64,7 +65,7 @@ func TestCronNext(t *testing.T) {
 	c := newCronMachine(t)
 	for _, step := range []struct {
 		name, spec, zone, from string
-		want                   []string // the next times that match the spec, in order
+		want                   []string // the next times that match the cron expression, in order
 	}{
 		{"strictly after", "0 9 * * *", "UTC", "2027-01-15T09:00:00Z", []string{"2027-01-16T09:00:00Z"}},
 		{"follows summer time", "0 9 * * *", "Europe/Berlin", "2027-03-27T00:00:00Z", []string{"2027-03-27T09:00:00+01:00", "2027-03-28T09:00:00+02:00"}},
@@ -161,9 +162,9 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 // nextOffsetChange returns the next time at which the UTC offset changes in the given time's zone.
 // It returns the zero time if the offset never changes again. The search covers only a year or two;
 // if that period has no change, the result is the time at which the search stopped.
-func nextOffsetChange(at time.Time) time.Time {
-	_, offset := at.Zone()
-	for next := at; ; {
+func nextOffsetChange(from time.Time) time.Time {
+	_, offset := from.Zone()
+	for next := from; ; {
 		_, end := next.ZoneBounds()
 		if end.IsZero() {
 			return end
@@ -172,7 +173,7 @@ func nextOffsetChange(at time.Time) time.Time {
 		if !end.After(next) {
 			end = next.Add(24 * time.Hour)
 		}
-		if _, changed := end.Zone(); changed != offset || end.Year() > at.Year()+1 {
+		if _, changed := end.Zone(); changed != offset || end.Year() > from.Year()+1 {
 			return end
 		}
 		next = end

@@ -28,21 +28,21 @@ func describeBuiltins(t *testing.T) command.Description {
 	return f.Description()
 }
 
-// pageHead is the part of docs/OBJECTS.md that is written by hand.
-func pageHead(t *testing.T) string {
+// readPageIntro returns the handwritten introduction of docs/OBJECTS.md.
+func readPageIntro(t *testing.T) string {
 	t.Helper()
-	head, err := os.ReadFile("objects.md")
+	intro, err := os.ReadFile("objects.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(head)
+	return string(intro)
 }
 
 // docs/OBJECTS.md must consist of its handwritten introduction plus the scripts' "---" doc
 // comments. "make docs" regenerates it.
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
-	b.WriteString(pageHead(t))
+	b.WriteString(readPageIntro(t))
 	for _, o := range describeBuiltins(t).Objects {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| method | kind | what it does |\n|---|---|---|\n", o.Name, paragraphs(signature.Text(o.Doc)))
 		for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {

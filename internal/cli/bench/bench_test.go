@@ -24,22 +24,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// counter is a fake node with one atomic counter. If the field "answer" is set, that function can
-// override the response to the n-th call of inc.
-type counter struct {
-	value  atomic.Int64
-	calls  atomic.Int64
-	answer func(n int64, r wire.Request, b []byte) ([]byte, bool)
-	// If the function "enough" is set, the node runs it on the 1000th call of inc. runLoad uses
-	// this to end the run.
-	enough func()
+// counterNode is a fake node that serves one counter. If overrideResponse is set, it is called for
+// each call of inc with the number of that call, and can replace the response.
+type counterNode struct {
+	value            atomic.Int64
+	calls            atomic.Int64
+	overrideResponse func(n int64, r wire.Request, b []byte) ([]byte, bool)
+	// If onThousandthCall is set, the node runs it on the 1000th call of inc. runLoad uses it to
+	// end the benchmark.
+	onThousandthCall func()
 }
 
-var described = command.AppendCatalogResult(nil, command.CatalogResult{Description: command.Description{Objects: []command.Object{{
+var catalogResult = command.AppendCatalogResult(nil, command.CatalogResult{Description: command.Description{Objects: []command.Object{{
 	Name: "counter", Methods: []command.Method{{Name: "get", Kind: command.QueryOnly}, {Name: "hold", Kind: command.Local}, {Name: "inc", Kind: command.Replicated}, {Name: "reset", Kind: command.Replicated}},
 }}}})
 
-func (k *counter) start(t testing.TB) string {
+func (k *counterNode) start(t testing.TB) string {
 	n := &wiretest.Node{Handle: k.handle}
 	addr, err := n.Start()
 	if err != nil {
@@ -49,23 +49,23 @@ func (k *counter) start(t testing.TB) string {
 	return addr
 }
 
-func (k *counter) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+func (k *counterNode) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 	switch {
 	case r.Op == wire.OpPropose && bytes.Equal(r.Payload, command.AppendOpen(nil)):
 		return appendNumber(b, r.ID, 1)
 	case r.Op == wire.OpPropose:
 		n := k.calls.Add(1)
-		if n == 1000 && k.enough != nil {
-			k.enough()
+		if n == 1000 && k.onThousandthCall != nil {
+			k.onThousandthCall()
 		}
-		if k.answer != nil {
-			if b, ok := k.answer(n, r, b); ok {
+		if k.overrideResponse != nil {
+			if b, ok := k.overrideResponse(n, r, b); ok {
 				return b
 			}
 		}
 		return appendNumber(b, r.ID, k.value.Add(1))
 	case r.Op == wire.OpQuery && command.QueryKind(r.Payload[1]) == command.Catalog:
-		return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, described))
+		return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, catalogResult))
 	case r.Op == wire.OpQuery:
 		return appendNumber(b, r.ID, k.value.Load())
 	}
@@ -79,17 +79,17 @@ func appendNumber(b []byte, id uint64, n int64) []byte {
 	return codec.AppendInt(codec.AppendArrayLen(b, 1), n)
 }
 
-// runLoad runs the benchmark until the counter has received a thousand calls, however long that
+// runLoad runs the benchmark until the fake node has received a thousand calls, however long that
 // takes.
-func (k *counter) runLoad(t *testing.T, clients, pipeline int) (*Report, error) {
+func (k *counterNode) runLoad(t *testing.T, clients, pipeline int) (*Report, error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	k.enough = cancel
+	k.onThousandthCall = cancel
 	return Run(ctx, Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: clients, Pipeline: pipeline, Duration: wiretest.Patience})
 }
 
 func TestRun(t *testing.T) {
-	k := &counter{}
+	k := &counterNode{}
 	k.value.Store(7)
 	r, err := k.runLoad(t, 3, 4)
 	if err != nil {
@@ -114,17 +114,17 @@ func TestRun(t *testing.T) {
 // The benchmark's final check of the counter fails if the node lost an acknowledged call or applied
 // one twice.
 func TestCheckFails(t *testing.T) {
-	for name, by := range map[string]int64{"lost": -1, "doubled": +1} {
+	for name, delta := range map[string]int64{"lost": -1, "doubled": +1} {
 		t.Run(name, func(t *testing.T) {
-			k := &counter{}
-			k.answer = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
+			k := &counterNode{}
+			k.overrideResponse = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
 				if n == 50 {
-					k.value.Add(by)
+					k.value.Add(delta)
 				}
 				return nil, false
 			}
 			r, err := k.runLoad(t, 2, 2)
-			if !errors.Is(err, ErrCheck) || r.Check != CheckFailed || r.Grew != float64(r.Acknowledged)+float64(by) {
+			if !errors.Is(err, ErrCheck) || r.Check != CheckFailed || r.Grew != float64(r.Acknowledged)+float64(delta) {
 				t.Errorf("%+v, %v", r, err)
 			}
 		})
@@ -135,8 +135,8 @@ func TestCheckFails(t *testing.T) {
 // more, so that the user can compare it with the number of calls.
 func TestReportOfMillions(t *testing.T) {
 	r := Report{Acknowledged: 1521949, Unknown: 1}
-	for grew, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949, 1 unknown"} {
-		r.compare(7, 7+2*grew, 2)
+	for increase, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949, 1 unknown"} {
+		r.compare(7, 7+2*increase, 2)
 		var text bytes.Buffer
 		if err := r.WriteText(&text); err != nil || !strings.Contains(text.String(), want) {
 			t.Errorf("%v, want %q in\n%s", err, want, text.String())
@@ -150,14 +150,14 @@ func TestReportOfMillions(t *testing.T) {
 // A call without a response may or may not have been applied. The benchmark's final check of the
 // counter must pass in both cases.
 func TestUnknownIsAllowed(t *testing.T) {
-	for name, happens := range map[string]bool{"happened": true, "did not": false} {
+	for name, applied := range map[string]bool{"happened": true, "did not": false} {
 		t.Run(name, func(t *testing.T) {
-			k := &counter{}
-			k.answer = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
+			k := &counterNode{}
+			k.overrideResponse = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
 				if n%1000 != 10 {
 					return nil, false
 				}
-				if happens {
+				if applied {
 					k.value.Add(1)
 				}
 				return b, true
@@ -180,8 +180,8 @@ func TestUnknownIsAllowed(t *testing.T) {
 }
 
 func TestErrorsAreCounted(t *testing.T) {
-	k := &counter{}
-	k.answer = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
+	k := &counterNode{}
+	k.overrideResponse = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
 		if n%3 != 0 {
 			return nil, false
 		}
@@ -198,7 +198,7 @@ func TestErrorsAreCounted(t *testing.T) {
 
 // A run in which no call succeeded must not be reported as a valid measurement.
 func TestNothingSucceeded(t *testing.T) {
-	k := &counter{answer: func(_ int64, r wire.Request, b []byte) ([]byte, bool) {
+	k := &counterNode{overrideResponse: func(_ int64, r wire.Request, b []byte) ([]byte, bool) {
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeScript, "boom", "", nil)), true
 	}}
 	report, err := Run(t.Context(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2, Duration: 20 * time.Millisecond})
@@ -215,7 +215,7 @@ func TestNothingSucceeded(t *testing.T) {
 }
 
 func TestCheckSkipped(t *testing.T) {
-	k := &counter{}
+	k := &counterNode{}
 	addr := k.start(t)
 	for _, o := range []Options{{Method: "get"}, {Method: "reset"}, {Method: "inc", Args: []any{"x"}}, {Method: "inc", Args: []any{1, 2}}, {Method: "inc", Args: []any{-1}}, {Method: "inc", Args: []any{0.1}}} {
 		o.Addrs, o.Object, o.Duration = []string{addr}, "counter", 20*time.Millisecond
@@ -230,7 +230,7 @@ func TestCheckSkipped(t *testing.T) {
 // Above 2^53, a float64 counter can't be incremented exactly. The counter's increase then can't be
 // compared with the number of calls, so the benchmark skips that check.
 func TestCheckSkippedWhereRounded(t *testing.T) {
-	k := &counter{}
+	k := &counterNode{}
 	k.value.Store(1<<53 + 2)
 	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: 20 * time.Millisecond})
 	if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "which can't be incremented exactly") {
@@ -244,7 +244,7 @@ func TestCheckSkippedWhereRounded(t *testing.T) {
 }
 
 func TestBadOptions(t *testing.T) {
-	addr, nobody := (&counter{}).start(t), wiretest.Addrs(t, 1)[0]
+	addr, nobody := (&counterNode{}).start(t), wiretest.Addrs(t, 1)[0]
 	for _, c := range []struct {
 		o    Options
 		code client.Code
@@ -288,9 +288,9 @@ func TestOptions(t *testing.T) {
 
 // An interrupt ends the run early, but the counter is still checked against the acknowledged calls.
 func TestInterrupt(t *testing.T) {
-	k := &counter{}
+	k := &counterNode{}
 	ctx, cancel := context.WithCancel(context.Background())
-	k.answer = func(n int64, _ wire.Request, _ []byte) ([]byte, bool) {
+	k.overrideResponse = func(n int64, _ wire.Request, _ []byte) ([]byte, bool) {
 		if n == 100 {
 			cancel()
 		}
@@ -306,7 +306,7 @@ func TestProgress(t *testing.T) {
 	var told []Progress
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	r, err := Run(ctx, Options{Config: client.Config{Addrs: []string{(&counter{}).start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: wiretest.Patience, Progress: func(p Progress) { told = append(told, p); cancel() }})
+	r, err := Run(ctx, Options{Config: client.Config{Addrs: []string{(&counterNode{}).start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: wiretest.Patience, Progress: func(p Progress) { told = append(told, p); cancel() }})
 	if err != nil || len(told) == 0 {
 		t.Fatalf("%v, %+v", err, told)
 	}
@@ -320,7 +320,7 @@ func TestProgress(t *testing.T) {
 // BenchmarkRun measures the throughput and latency of the benchmark's own client. The fake node
 // runs in the same process and only increments a counter.
 func BenchmarkRun(b *testing.B) {
-	k := &counter{}
+	k := &counterNode{}
 	addr := k.start(b)
 	for b.Loop() {
 		r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "inc", Clients: ClientsDefault, Pipeline: PipelineDefault, Duration: 2 * time.Second})

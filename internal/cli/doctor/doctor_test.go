@@ -46,10 +46,10 @@ func TestDiskCheck(t *testing.T) {
 	}
 }
 
-// fullFS is a fake file system that has no free space.
-type fullFS struct{ persist.FS }
+// unwritableFS is a fake file system on which creating a file fails with a permission error.
+type unwritableFS struct{ persist.FS }
 
-func (fullFS) Create(string) (persist.File, error) { return nil, fs.ErrPermission }
+func (unwritableFS) Create(string) (persist.File, error) { return nil, fs.ErrPermission }
 
 func TestMeasureLeavesNothing(t *testing.T) {
 	mem := persist.NewMemFS()
@@ -63,7 +63,7 @@ func TestMeasureLeavesNothing(t *testing.T) {
 	if names, err := mem.List("d"); err != nil || len(names) != 0 {
 		t.Errorf("left behind: %v, %v", names, err)
 	}
-	if c := fsync(fullFS{mem}, "d", "d"); c.Status != Fail || c.Advice == "" {
+	if c := fsync(unwritableFS{mem}, "d", "d"); c.Status != Fail || c.Advice == "" {
 		t.Errorf("not writable: %+v", c)
 	}
 }
@@ -76,9 +76,9 @@ func nodeWithOffset(name string, offset, trip float64) client.StatusNode {
 // round-trip time of the measurement.
 func TestClocks(t *testing.T) {
 	for name, k := range map[string]struct {
-		nodes []client.StatusNode
-		want  Status
-		says  string
+		nodes    []client.StatusNode
+		want     Status
+		wantText string
 	}{
 		"together":          {[]client.StatusNode{nodeWithOffset("n1", 3, 2), nodeWithOffset("n2", -4, 2)}, OK, "n1 +3 ms (±1), n2 -4 ms"},
 		"rounds to none":    {[]client.StatusNode{nodeWithOffset("n1", -0.3, 2)}, OK, "n1 +0 ms (±1)"},
@@ -89,8 +89,8 @@ func TestClocks(t *testing.T) {
 		"an old node":       {[]client.StatusNode{{Name: "n1", Alive: true}}, Warn, "no node reported its clock"},
 	} {
 		c := clocks(k.nodes)
-		if c.Status != k.want || !strings.Contains(c.Seen+c.Advice, k.says) {
-			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.says)
+		if c.Status != k.want || !strings.Contains(c.Seen+c.Advice, k.wantText) {
+			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.wantText)
 		}
 	}
 	near := nearest(&client.Status{Nodes: []client.StatusNode{nodeWithOffset("n1", 5, 1)}}, &client.Status{Nodes: []client.StatusNode{nodeWithOffset("n1", 90, 400)}})
@@ -120,10 +120,10 @@ func TestMixedMembers(t *testing.T) {
 
 func TestDurability(t *testing.T) {
 	for name, k := range map[string]struct {
-		modes [3]string
-		third string // the role of n3
-		want  Status
-		seen  string
+		modes    [3]string
+		n3Role   string // the role of n3
+		want     Status
+		wantSeen string
 	}{
 		"all on disk":           {[3]string{"fsync", "fsync", "fsync"}, "follower", OK, "fsync"},
 		"a majority in memory":  {[3]string{"fsync", "memory", "memory"}, "follower", Warn, "fsync on n1, memory on n2 n3"},
@@ -135,9 +135,9 @@ func TestDurability(t *testing.T) {
 		for i, mode := range k.modes {
 			nodes[i].Durability = mode
 		}
-		nodes[2].Role = k.third
-		if c := durability(nodes); c.Status != k.want || c.Seen != k.seen {
-			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.seen)
+		nodes[2].Role = k.n3Role
+		if c := durability(nodes); c.Status != k.want || c.Seen != k.wantSeen {
+			t.Errorf("%s: %+v, want %s, %q", name, c, k.want, k.wantSeen)
 		}
 	}
 }

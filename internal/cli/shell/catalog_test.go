@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// listedMax is the number of object instances that a node lists by default in its catalog of
-// objects (api.Catalog).
-const listedMax = 1000
+// catalogInstancesMax is the maximum number of object instances that a node lists by default in its
+// catalog of objects (api.Catalog).
+const catalogInstancesMax = 1000
 
 func TestManyInstances(t *testing.T) {
 	s, c, input := inventorySession(t, false, nil)
@@ -19,20 +19,20 @@ func TestManyInstances(t *testing.T) {
 		if got := input(fmt.Sprintf(`for i = %d, %d do object("p" .. i, "lock") end`, from, to)); got != "" {
 			t.Fatal(got)
 		}
-		return c.bytes.Load()
+		return c.responseBytes.Load()
 	}
-	create(1, 2*listedMax)
-	if n := create(2*listedMax+1, 2*listedMax+100); n > 1000 {
+	create(1, 2*catalogInstancesMax)
+	if n := create(2*catalogInstancesMax+1, 2*catalogInstancesMax+100); n > 1000 {
 		t.Errorf("100 more instances: read %d bytes", n)
 	}
-	if err := s.Refresh(context.Background()); err != nil || len(s.Description().Objects) > listedMax+10 {
+	if err := s.Refresh(context.Background()); err != nil || len(s.Description().Objects) > catalogInstancesMax+10 {
 		t.Fatalf("%d objects are listed, %v", len(s.Description().Objects), err)
 	}
-	// The node's catalog of objects holds only the first listedMax instances in alphabetical order,
-	// so p990 to p994 are not in it. The shell must be able to use them without fetching the full
-	// list.
-	if got := input(`held, method = p990, p991.acquire return p992:acquire(), (p993:where()), await(p994.async:acquire())`); got != "true\n\"here\"\ntrue" || c.bytes.Load() > 2000 {
-		t.Errorf("unlisted instances: read %d bytes for %s", c.bytes.Load(), got)
+	// The node's catalog of objects holds only the first catalogInstancesMax instances in
+	// alphabetical order, so p990 to p994 are not in it. The shell must be able to use them without
+	// fetching the full list.
+	if got := input(`held, method = p990, p991.acquire return p992:acquire(), (p993:where()), await(p994.async:acquire())`); got != "true\n\"here\"\ntrue" || c.responseBytes.Load() > 2000 {
+		t.Errorf("unlisted instances: read %d bytes for %s", c.responseBytes.Load(), got)
 	}
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "x.lua", Source: `object "x"`}}); err != nil {
 		t.Fatal(err)

@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// inventory is a Lua script whose object holds 3,000 rows of 1 kB each. Large tables are fetched in
-// pages, and reading all these rows takes twelve pages.
-const inventory = `local Inv = object "inv"
+// inventoryScript is a Lua script whose object holds 3,000 rows of 1 kB each. Large tables are
+// fetched in pages, and reading all these rows takes twelve pages.
+const inventoryScript = `local Inv = object "inv"
 function Inv:init()
   self.rows, self.mixed, self.small = {}, {"a", "b", [false] = 1, [-1] = 2, [7] = 3}, {list = {3, 1, 2}, name = "x"}
   for i = 1, 3000 do self.rows[i] = {who = "w" .. i, note = string.rep("x", 1000)} end
@@ -31,24 +31,24 @@ function Inv.query:last() return #self.rows end`
 // current state, so it can't serve the next page of a table from an earlier version of the state.
 type meteredCluster struct {
 	*shelltest.Cluster
-	bytes atomic.Int64
-	old   bool // act as an old node, which rejects Page and api.Catalog queries
+	responseBytes atomic.Int64
+	oldNode       bool // act as an old node, which rejects Page and api.Catalog queries
 }
 
 func (c *meteredCluster) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
-	if c.old && op == wire.OpQuery && command.QueryKind(payload[1]) >= command.Page {
+	if c.oldNode && op == wire.OpQuery && command.QueryKind(payload[1]) >= command.Page {
 		payload = append([]byte{payload[0], 99}, payload[2:]...)
 	}
 	c.Cluster.Do(op, mode, timeout, payload, func(r command.Result, err error) {
-		c.bytes.Add(int64(len(r.Values)))
+		c.responseBytes.Add(int64(len(r.Values)))
 		done(r, err)
 	})
 }
 
-func inventorySession(t *testing.T, old bool, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
+func inventorySession(t *testing.T, oldNode bool, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
 	t.Helper()
-	c, out := &meteredCluster{Cluster: shelltest.New(), old: old}, shelltest.NewBuffer()
-	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "inv.lua", Source: inventory}}); err != nil {
+	c, out := &meteredCluster{Cluster: shelltest.New(), oldNode: oldNode}, shelltest.NewBuffer()
+	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "inv.lua", Source: inventoryScript}}); err != nil {
 		t.Fatal(err)
 	}
 	s := New(Config{Cluster: c, Out: out, Err: out, Pretty: pretty})
@@ -57,7 +57,7 @@ func inventorySession(t *testing.T, old bool, pretty *Pretty) (*Session, *metere
 		t.Fatal(err)
 	}
 	return s, c, func(src string) string {
-		c.bytes.Store(0)
+		c.responseBytes.Store(0)
 		if err := s.Input(context.Background(), "input", 1, src); err != nil {
 			return "! " + err.Error()
 		}
@@ -101,7 +101,7 @@ func TestReadsCostWhatTheyUse(t *testing.T) {
 		for _, k := range cases {
 			if got := input(k.src); got != k.want {
 				t.Errorf("old node %v: %s\n got %.200q\nwant %q", old, k.src, got, k.want)
-			} else if n := c.bytes.Load(); !old && n > k.bytesMax {
+			} else if n := c.responseBytes.Load(); !old && n > k.bytesMax {
 				t.Errorf("%s: read %d bytes, want at most %d", k.src, n, k.bytesMax)
 			}
 		}
@@ -123,8 +123,8 @@ func TestLargeTablesPrintLikeCopies(t *testing.T) {
 func TestTerminalShowsFirstPage(t *testing.T) {
 	s, c, input := inventorySession(t, false, &Pretty{Width: func() int { return 80 }})
 	for _, src := range []string{"inv", "inv.rows"} {
-		if got := input(src); !strings.Contains(got, cutText) || c.bytes.Load() > 2*scan.PageBytes {
-			t.Errorf("%s: read %d bytes for %.200q", src, c.bytes.Load(), got)
+		if got := input(src); !strings.Contains(got, cutText) || c.responseBytes.Load() > 2*scan.PageBytes {
+			t.Errorf("%s: read %d bytes for %.200q", src, c.responseBytes.Load(), got)
 		}
 	}
 	if all, err := s.Results(context.Background()); err != nil || !strings.Contains(all, `"w3000"`) {

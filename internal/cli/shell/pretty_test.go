@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
-// evaluate returns the values of an expression.
+// evaluate runs a Lua expression and returns its values.
 func evaluate(t *testing.T, expr string) []lua.LValue {
 	t.Helper()
 	s, _ := newTestSession(t, shelltest.New())
@@ -30,8 +30,8 @@ func evaluate(t *testing.T, expr string) []lua.LValue {
 	return out
 }
 
-// sgr matches the escape sequences that set colours.
-var sgr = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+// colourEscape matches the terminal escape sequences that set colours.
+var colourEscape = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 func TestPretty(t *testing.T) {
 	for _, c := range []struct{ name, in, want string }{
@@ -63,7 +63,7 @@ func TestPretty(t *testing.T) {
 				if colours != strings.Contains(got, "\x1b[") {
 					t.Errorf("colours %v: %q", colours, got)
 				}
-				if got = sgr.ReplaceAllString(got, ""); got != c.want {
+				if got = colourEscape.ReplaceAllString(got, ""); got != c.want {
 					t.Errorf("colours %v: got\n%s\nwant\n%s", colours, got, c.want)
 				}
 			}
@@ -74,8 +74,8 @@ func TestPretty(t *testing.T) {
 func TestPrettyCut(t *testing.T) {
 	p := Pretty{Width: func() int { return 40 }}
 	for _, c := range []struct {
-		name, in string
-		all      int // number of lines without truncation
+		name, in     string
+		wantAllLines int // number of lines without truncation
 	}{
 		{"list", "(function() local t = {} for i = 1, 1000 do t[i] = i end return t end)()", 169},
 		{"records", "(function() local t = {} for i = 1, 1000 do t[i] = {id = i, double = 2 * i} end return t end)()", 1001},
@@ -86,8 +86,8 @@ func TestPrettyCut(t *testing.T) {
 		if len(got) != prettyLinesMax+1 || got[prettyLinesMax] != cutText {
 			t.Errorf("%s: %d lines, the last %q", c.name, len(got), got[len(got)-1])
 		}
-		if got := p.Lines(values, true); len(got) != c.all {
-			t.Errorf("%s: all are %d lines, want %d", c.name, len(got), c.all)
+		if got := p.Lines(values, true); len(got) != c.wantAllLines {
+			t.Errorf("%s: all are %d lines, want %d", c.name, len(got), c.wantAllLines)
 		}
 	}
 	short := p.Lines(evaluate(t, "{data = (function() local t = {} for i = 1, 23 do t['k' .. i] = '語' end return t end)()}"), false)
@@ -114,7 +114,7 @@ func TestHighlight(t *testing.T) {
 		``:                      ``,
 	} {
 		got := Highlight(in, counter)
-		if plain := sgr.ReplaceAllString(got, ""); plain != in {
+		if plain := colourEscape.ReplaceAllString(got, ""); plain != in {
 			t.Errorf("%q became %q", in, plain)
 		}
 		got = regexp.MustCompile(`\x1b\[([0-9;]*)m`).ReplaceAllString(got, "<$1>")

@@ -30,16 +30,16 @@ func TestOthersRunWhileOneWaits(t *testing.T) {
 			after(0, function() print("timer"); counter:inc(10); print("second") end)
 			print("first", counter:inc())`, nil)
 	}()
-	answerFirst := <-f.Held  // the call made by the main script
-	answerSecond := <-f.Held // the call made by the timer while the main script waits
-	answerSecond()
+	respondToMain := <-f.Held  // responds to the call made by the main script
+	respondToTimer := <-f.Held // responds to the call made by the timer
+	respondToTimer()
 	// The timer's function resumes and finishes while the main script, which started earlier, is
 	// still waiting for its response.
 	for seen := ""; !strings.Contains(seen, "second\n"); {
 		<-out.Written
 		seen += out.Take()
 	}
-	answerFirst()
+	respondToMain()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -86,14 +86,14 @@ func TestReadAfterAsync(t *testing.T) {
 			print("read", counter.value)`, nil)
 	}()
 	first, get, second := <-f.Held, <-f.Held, <-f.Held
-	for _, answer := range []func(){second, first} {
-		parked := make(chan struct{})
-		s.sched.post(func() { close(parked) })
-		<-parked // the posted function can run only after the script has blocked on its read
+	for _, respond := range []func(){second, first} {
+		scriptBlocked := make(chan struct{})
+		s.sched.post(func() { close(scriptBlocked) })
+		<-scriptBlocked // the posted function can run only after the script has blocked on its read
 		if n := len(f.Held); n != 0 {
 			t.Fatal("the read was sent while a call had no answer")
 		}
-		answer()
+		respond()
 	}
 	// Respond to the read of counter.value. A read waits only for earlier writes, so the script
 	// must have sent it even though the query counter.async:get() has no response yet.
@@ -133,12 +133,12 @@ func TestMissingWithoutLeader(t *testing.T) {
 // timeoutSpy is a fake cluster that records the timeout of each call.
 type timeoutSpy struct {
 	*shelltest.Cluster
-	calls []time.Duration
+	timeouts []time.Duration
 }
 
 func (c *timeoutSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
 	if op == wire.OpPropose {
-		c.calls = append(c.calls, timeout)
+		c.timeouts = append(c.timeouts, timeout)
 	}
 	c.Cluster.Do(op, mode, timeout, payload, done)
 }
@@ -157,15 +157,15 @@ func TestTimeoutIncludesObjectLookup(t *testing.T) {
 	if err := s.Run(context.Background(), "main.lua", "counter:inc()", nil); err != nil {
 		t.Fatal(err)
 	}
-	if len(c.calls) != 3 || c.calls[0] >= time.Hour || c.calls[1] >= time.Hour || c.calls[2] != time.Hour {
-		t.Errorf("the calls have %v", c.calls)
+	if len(c.timeouts) != 3 || c.timeouts[0] >= time.Hour || c.timeouts[1] >= time.Hour || c.timeouts[2] != time.Hour {
+		t.Errorf("the calls have %v", c.timeouts)
 	}
 	c.Alone = true
 	s = New(Config{Cluster: c, Timeout: time.Nanosecond, Out: io.Discard, Err: io.Discard})
 	t.Cleanup(s.Close)
 	err := s.CallParsed(context.Background(), nil, "counter", "inc", nil, nil)
-	if client.CodeOf(err) != command.CodeNoLeader || len(c.calls) != 3 {
-		t.Errorf("%v, %d calls were sent", err, len(c.calls))
+	if client.CodeOf(err) != command.CodeNoLeader || len(c.timeouts) != 3 {
+		t.Errorf("%v, %d calls were sent", err, len(c.timeouts))
 	}
 }
 

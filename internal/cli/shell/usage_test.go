@@ -57,9 +57,9 @@ func TestIgnoredInput(t *testing.T) {
 	}
 }
 
-// standard lists the functions that client code gets from standard Lua and gopher-lua. Unlike
-// syncsh's own functions, they do not warn about extra arguments.
-var standard = strings.Fields(`assert collectgarbage dofile error getfenv getmetatable ipairs load loadfile loadstring module newproxy
+// standardFunctions lists the functions that client code gets from standard Lua and gopher-lua.
+// Unlike syncsh's own functions, they do not warn about extra arguments.
+var standardFunctions = strings.Fields(`assert collectgarbage dofile error getfenv getmetatable ipairs load loadfile loadstring module newproxy
 	next pairs pcall print rawequal rawget rawset require select setfenv setmetatable tonumber tostring type unpack xpcall
 	bit32 channel coroutine debug io math os package string utf8
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)
@@ -84,7 +84,7 @@ error(table.concat(names, " "), 0)`)) {
 		}
 	}
 	for name, callee := range callees {
-		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
+		if library, _, _ := strings.Cut(name, "."); slices.Contains(standardFunctions, name) || slices.Contains(standardFunctions, library) {
 			continue
 		}
 		// The Lua function acting_as forwards its extra arguments to the function that it calls, so

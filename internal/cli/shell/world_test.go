@@ -53,7 +53,7 @@ func (h *fakeWorld) Rand(n int) int { return n - 1 }
 
 func (h *fakeWorld) Float() float64 { return 0.25 }
 
-func deliverInWorld(t *testing.T, conf Config) (*Session, *fakeWorld, *shelltest.Buffer) {
+func newSessionInFakeWorld(t *testing.T, conf Config) (*Session, *fakeWorld, *shelltest.Buffer) {
 	t.Helper()
 	h, out := &fakeWorld{}, shelltest.NewBuffer()
 	conf.World, conf.Cluster, conf.Out, conf.Err = h, shelltest.New(), out, out
@@ -65,7 +65,7 @@ func deliverInWorld(t *testing.T, conf Config) (*Session, *fakeWorld, *shelltest
 // With a simulated clock, an hour of sleeps and timers must pass without any real waiting, and
 // tasks must run in the order of their simulated due times.
 func TestWorldTime(t *testing.T) {
-	s, h, out := deliverInWorld(t, Config{})
+	s, h, out := newSessionInFakeWorld(t, Config{})
 	const src = `
 local began, seconds = now(), os.time()
 local ticks = 0
@@ -109,7 +109,7 @@ func TestProcessDies(t *testing.T) {
 			return 0
 		}))
 	}}
-	s, _, out := deliverInWorld(t, conf)
+	s, _, out := newSessionInFakeWorld(t, conf)
 	const src = `
 spawn(function()
   every(1, function() print("beat") end)
@@ -136,7 +136,7 @@ sleep(2)
 // The instruction limit stops an infinite loop, even if the code catches
 // errors.
 func TestInstructions(t *testing.T) {
-	s, _, _ := deliverInWorld(t, Config{Instructions: 10_000})
+	s, _, _ := newSessionInFakeWorld(t, Config{Instructions: 10_000})
 	err := s.Run(context.Background(), "t.lua", `while true do pcall(function() while true do end end) end`, nil)
 	if !errors.Is(err, ErrInstructions) {
 		t.Errorf("got %v", err)

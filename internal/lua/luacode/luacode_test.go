@@ -161,8 +161,9 @@ func TestLongConstructor(t *testing.T) {
 	}
 }
 
-// TestTooMuch checks that a function that exceeds the compiler's limits is rejected with a line number.
-func TestTooMuch(t *testing.T) {
+// TestCompilerLimits checks that a Lua function that exceeds one of the compiler's limits is
+// rejected, and that the error includes a line number.
+func TestCompilerLimits(t *testing.T) {
 	vars := "local x\n" + strings.Repeat("local a = x\n", 250)
 	nested := "local v = " + strings.Repeat("{1, ", 250) + strings.Repeat("}", 250)
 	var uses strings.Builder

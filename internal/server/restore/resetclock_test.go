@@ -69,10 +69,10 @@ func (m *clockedMachine) state(object string) string {
 
 func TestResetClock(t *testing.T) {
 	// Set the clock far into the future, to a Unix time that starts with the digits 7777. The
-	// regular expression wrongTime can then tell these timestamps from all other numbers in an
-	// object's state.
-	wrong, wrongTime := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
-	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, wrong}
+	// regular expression futureTimePattern can then tell these timestamps from all other numbers in
+	// an object's state.
+	futureTime, futureTimePattern := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
+	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, futureTime}
 	m.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
 	m.apply(command.AppendCreate(nil, 0, 0, "doors", "lock"))
 	for _, c := range [][]any{
@@ -89,7 +89,7 @@ func TestResetClock(t *testing.T) {
 		{"registry", "register", "web", "a", "data", 60},
 		{"rwlock", "try_acquire", "book", "a", "write", 60}, {"rwlock", "acquire", "book", "b", "write", 60, 90},
 		{"semaphore", "configure", "seat", 1}, {"semaphore", "try_acquire", "seat", "a", 60}, {"semaphore", "acquire", "seat", "b", 60, 90},
-		{"kv", "set", "expires", wrong.Unix()},
+		{"kv", "set", "expires", futureTime.Unix()},
 	} {
 		m.call(c[0].(string), c[1].(string), c[2:]...)
 	}
@@ -97,7 +97,7 @@ func TestResetClock(t *testing.T) {
 	m.call("scheduler", "claim", "tick")
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua")
-		if builtinTimes[s.Name] == nil && strings.Contains(s.Source, "after(") || builtinTimes[s.Name] != nil && !wrongTime.MatchString(m.state(name)) {
+		if builtinTimes[s.Name] == nil && strings.Contains(s.Source, "after(") || builtinTimes[s.Name] != nil && !futureTimePattern.MatchString(m.state(name)) {
 			t.Errorf("%s sets timers and has no entry in builtinTimes, or this test stores no time in it", s.Name)
 		}
 	}
@@ -124,23 +124,24 @@ func TestResetClock(t *testing.T) {
 		name := strings.TrimSuffix(s.Name, ".lua")
 		// The restore must have corrected the timestamps that the built-in objects maintain. The
 		// timestamp in kv is a value that a user stored, so it must be unchanged.
-		if state := m.state(name); wrongTime.MatchString(state) != (name == "kv") {
+		if state := m.state(name); futureTimePattern.MatchString(state) != (name == "kv") {
 			t.Errorf("%s is %s", name, state)
 		}
 	}
 
 	// The lock and the scheduler's timer were both 20 seconds from their deadlines at the time of
-	// the backup. After the restore, they must be due after 21 seconds, but not after 19.
+	// the backup. After the restore, advance the clock by 19 seconds, when neither may be due yet.
+	// Then advance it by 2 more seconds, after which both must be due.
 	for _, step := range []struct {
-		seconds time.Duration
-		due     bool
+		advanceSeconds time.Duration
+		wantDue        bool
 	}{{19, false}, {2, true}} {
-		m.advanceClock(step.seconds * time.Second)
-		if passedOn := !strings.Contains(m.state("lock"), "owner:a"); passedOn != step.due {
-			t.Errorf("due: %v, the lock is %s", step.due, m.state("lock"))
+		m.advanceClock(step.advanceSeconds * time.Second)
+		if expired := !strings.Contains(m.state("lock"), "owner:a"); expired != step.wantDue {
+			t.Errorf("due: %v, the lock is %s", step.wantDue, m.state("lock"))
 		}
-		if claimed := m.call("scheduler", "claim", "tick"); strings.HasPrefix(claimed, "[2 ") != step.due {
-			t.Errorf("due: %v, the claim returns %s", step.due, claimed)
+		if claimed := m.call("scheduler", "claim", "tick"); strings.HasPrefix(claimed, "[2 ") != step.wantDue {
+			t.Errorf("due: %v, the claim returns %s", step.wantDue, claimed)
 		}
 	}
 }

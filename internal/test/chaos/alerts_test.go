@@ -27,13 +27,13 @@ var testAlerts = flag.Bool("alerts", false, "check that each fault raises one of
 const (
 	rulesFile = "../../../contrib/monitoring/alerts.yml"
 
-	// scrapeEvery is the real time between two scrapes of the nodes' metrics. To speed things up,
-	// the test tells Prometheus that the scrapes are a minute apart. An alert with "for: 10m" thus
-	// fires once its condition has held for ten scrapes.
-	scrapeEvery   = time.Second
-	scrapeTimeout = 2 * time.Second
-	// evaluateEvery is the number of scrapes between two runs of promtool.
-	evaluateEvery = 5
+	// scrapeInterval is the real time between two scrapes of the nodes' metrics. To speed things
+	// up, the test tells Prometheus that the scrapes are a minute apart. An alert with "for: 10m"
+	// thus fires once its condition has held for ten scrapes.
+	scrapeInterval = time.Second
+	scrapeTimeout  = 2 * time.Second
+	// scrapesPerEvaluation is the number of scrapes between two evaluations of the alert rules.
+	scrapesPerEvaluation = 5
 	// scrapesMax is the number of scrapes after which the test gives up waiting for an alert.
 	scrapesMax = 120
 	// quietScrapes is the number of scrapes for which a cluster without faults is observed. It is
@@ -69,9 +69,9 @@ var alertOf = map[string]string{
 	"clock behind": `alertname="SyncshAlarm",alarm="clock_skew"`,
 }
 
-// momentary lists the faults that are single events without a duration. One such event is harmless,
-// so the test has to repeat it to trigger an alert.
-var momentary = []string{"transfer", "reset clients"}
+// momentaryFaults lists the faults that are single events without a duration. One such event is
+// harmless, so the test has to repeat it to trigger an alert.
+var momentaryFaults = []string{"transfer", "reset clients"}
 
 func faultClasses() (classes []string) {
 	for _, lane := range lanes {
@@ -97,7 +97,7 @@ func TestAlerts(t *testing.T) {
 	}
 	t.Run("no fault", func(t *testing.T) {
 		t.Parallel()
-		p := newPrometheus(t, "")
+		p := startMonitoredCluster(t, "")
 		for p.scrapes < quietScrapes {
 			p.scrape(nil)
 		}
@@ -114,7 +114,7 @@ func TestAlerts(t *testing.T) {
 }
 
 func checkAlertFires(t *testing.T, class string) {
-	p := newPrometheus(t, class)
+	p := startMonitoredCluster(t, class)
 	alert := fmt.Sprintf(`ALERTS{alertstate="firing",%s}`, alertOf[class])
 	p.await(`sum(syncsh_ready) == 3 unless on () `+alert, nil)
 
@@ -122,16 +122,16 @@ func checkAlertFires(t *testing.T, class string) {
 	// the hardest to detect, because the cluster keeps serving requests.
 	m, leader := newNemesis(p.c), -1
 	p.c.await("a leader", func() bool { leader = p.c.leader(); return leader >= 0 })
-	at := (leader + 1) % 3
-	s := step{class: class, other: (leader + 2) % 3, hold: time.Hour, amount: amountMax[class]}
-	if slices.Contains(momentary, class) {
+	target := (leader + 1) % 3
+	s := step{class: class, secondNode: (leader + 2) % 3, hold: time.Hour, amount: amountMax[class]}
+	if slices.Contains(momentaryFaults, class) {
 		p.await(alert, func() {
-			m.inject(s, at)
-			at = (at + 1) % 3
+			m.inject(s, target)
+			target = (target + 1) % 3
 		})
 		return
 	}
-	if _, ok := m.inject(s, at); !ok {
+	if _, ok := m.inject(s, target); !ok {
 		t.Fatal("the fault could not be injected")
 	}
 	p.await(alert, nil)
@@ -147,24 +147,24 @@ type prometheus struct {
 	series  map[string]map[int]string // for each time series, its values indexed by scrape number
 }
 
-// newPrometheus starts a cluster of three nodes and clients that keep calling it, and returns a
-// collector for the cluster's metrics. The parameter "class" names the fault that the test will
-// inject.
-func newPrometheus(t *testing.T, class string) *prometheus {
-	ofNetwork := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, class) })
-	c := newClusterAt(t, clusterConfig{anonymous: !ofNetwork}, 3, 1, "--snapshot-entries", "20")
+// startMonitoredCluster starts a three-node cluster, and keeps it busy with client calls. It
+// returns a collector for the cluster's metrics. The setup depends on the class of fault that the
+// test will inject later.
+func startMonitoredCluster(t *testing.T, faultClass string) *prometheus {
+	isNetworkFault := slices.ContainsFunc(lanes, func(l lane) bool { return l.name == "net" && slices.Contains(l.classes, faultClass) })
+	c := newClusterWithConfig(t, clusterConfig{skipOwnerLookup: !isNetworkFault}, 3, 1, "--snapshot-entries", "20")
 	c.deploy()
 	clients, pause := 1, 250*time.Millisecond
 	// Resetting a client's connection shows in the metrics only if it interrupts a call. Use more
 	// clients and no pause between calls, so that most connections have a call in flight.
-	if class == "reset clients" {
+	if faultClass == "reset clients" {
 		clients, pause = 3, 0
 	}
-	var calling sync.WaitGroup
-	t.Cleanup(calling.Wait)
+	var callers sync.WaitGroup
+	t.Cleanup(callers.Wait)
 	for i := range clients {
 		cl := c.dial(i, client.Config{Timeout: callTimeout})
-		calling.Go(func() {
+		callers.Go(func() {
 			defer cl.Close()
 			for ctx := t.Context(); ctx.Err() == nil; time.Sleep(pause) {
 				cl.Call(ctx, "kv", "set", "k", i) // a fault may make the call fail
@@ -175,13 +175,13 @@ func newPrometheus(t *testing.T, class string) *prometheus {
 	return &prometheus{t: t, c: c, http: direct, series: map[string]map[int]string{}}
 }
 
-// await keeps scraping the nodes until the PromQL expression expr has a non-empty result. If the
-// function "repeat" is not nil, await calls it once during each scrape.
-func (p *prometheus) await(expr string, repeat func()) {
+// await keeps scraping the nodes until the PromQL expression expr has a non-empty result. If
+// duringScrape is not nil, it is called once during each scrape.
+func (p *prometheus) await(expr string, duringScrape func()) {
 	p.t.Helper()
 	for began := p.scrapes; ; {
-		for range evaluateEvery {
-			p.scrape(repeat)
+		for range scrapesPerEvaluation {
+			p.scrape(duringScrape)
 		}
 		output, err := p.evaluate(expr)
 		if err == nil {
@@ -194,17 +194,17 @@ func (p *prometheus) await(expr string, repeat func()) {
 	}
 }
 
-// scrape records one sample of each metric from every node. If the function "alongside" is not nil,
-// it runs concurrently with the scrape.
-func (p *prometheus) scrape(alongside func()) {
+// scrape records one sample of each metric from every node. If duringScrape is not nil, it runs
+// concurrently with the scrape.
+func (p *prometheus) scrape(duringScrape func()) {
 	texts := make([]string, len(p.c.nodes))
 	var all sync.WaitGroup
-	all.Go(func() { time.Sleep(scrapeEvery) })
-	if alongside != nil {
-		all.Go(alongside)
+	all.Go(func() { time.Sleep(scrapeInterval) })
+	if duringScrape != nil {
+		all.Go(duringScrape)
 	}
-	for i, f := range p.c.links.fronts {
-		all.Go(func() { texts[i] = p.fetch(p.t.Context(), f.real.String()) })
+	for i, f := range p.c.links.proxies {
+		all.Go(func() { texts[i] = p.fetch(p.t.Context(), f.nodeAddr.String()) })
 	}
 	all.Wait()
 	for i, text := range texts {
@@ -224,7 +224,8 @@ func (p *prometheus) scrape(alongside func()) {
 	p.scrapes++
 }
 
-// fetch returns a node's metrics, with the metric "up" that Prometheus adds.
+// fetch returns a node's metrics. Like Prometheus, it adds a metric named "up", which is 1 if the
+// node responded and 0 otherwise.
 func (p *prometheus) fetch(ctx context.Context, addr string) string {
 	const down = "up 0\n"
 	request, err := http.NewRequestWithContext(ctx, "GET", "http://"+addr+"/metrics", nil)

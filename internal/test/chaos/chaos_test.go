@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// shortLength is how long faults are injected by default, as in `go test ./...`.
-	shortLength = 12 * time.Second
+	// defaultDuration is how long the test injects faults if $CHAOS_DURATION is not set.
+	defaultDuration = 12 * time.Second
 	// checkTimeout limits the time spent checking a history of calls for linearizability. An
 	// unfinished check proves nothing, so a timeout fails the test.
 	checkTimeout = 3 * time.Minute
@@ -30,19 +30,19 @@ const (
 
 // runConfig holds the settings of a run, which come from environment variables.
 type runConfig struct {
-	seed   uint64
-	length time.Duration
-	nodes  []int
-	leases bool
-	wan    bool // simulate the round-trip times in threeRegions
-	broken breakage
+	seed         uint64
+	duration     time.Duration
+	nodes        []int
+	leases       bool
+	wan          bool // simulate the round-trip times in threeRegionRoundTrips
+	recordingBug recordingBug
 }
 
 // configFromEnv reads CHAOS_SEED, CHAOS_DURATION, CHAOS_NODES, CHAOS_LEASES,
 // CHAOS_WAN and CHAOS_BREAK.
 func configFromEnv(t *testing.T) runConfig {
 	t.Helper()
-	s := runConfig{seed: rand.Uint64N(1_000_000), length: shortLength, nodes: []int{3}, broken: breakage(os.Getenv("CHAOS_BREAK"))}
+	s := runConfig{seed: rand.Uint64N(1_000_000), duration: defaultDuration, nodes: []int{3}, recordingBug: recordingBug(os.Getenv("CHAOS_BREAK"))}
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {
 		if s.seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -50,7 +50,7 @@ func configFromEnv(t *testing.T) runConfig {
 		}
 	}
 	if text := os.Getenv("CHAOS_DURATION"); text != "" {
-		if s.length, err = time.ParseDuration(text); err != nil || s.length <= 0 {
+		if s.duration, err = time.ParseDuration(text); err != nil || s.duration <= 0 {
 			t.Fatalf("CHAOS_DURATION=%s: want a time as 90s or 2m", text)
 		}
 	}
@@ -78,8 +78,8 @@ func configFromEnv(t *testing.T) runConfig {
 	default:
 		t.Fatalf("CHAOS_WAN=%s: want 0 or 1", text)
 	}
-	if !slices.Contains([]breakage{unbroken, staleReads, looseReads, forgetWrites}, s.broken) {
-		t.Fatalf("CHAOS_BREAK=%s: want %s, %s or %s", s.broken, staleReads, looseReads, forgetWrites)
+	if !slices.Contains([]recordingBug{noBug, staleAsLinearizable, staleAsBounded, unknownAsRefused}, s.recordingBug) {
+		t.Fatalf("CHAOS_BREAK=%s: want %s, %s or %s", s.recordingBug, staleAsLinearizable, staleAsBounded, unknownAsRefused)
 	}
 	return s
 }
@@ -101,50 +101,50 @@ func runChaos(t *testing.T, s runConfig, nodes int) {
 		args, leases = append(args, "--lease-reads"), 1
 	}
 	rerun := fmt.Sprintf("CHAOS_SEED=%d CHAOS_NODES=%d CHAOS_LEASES=%d CHAOS_DURATION=%v go test -count=1 -v -timeout 60m -run '^TestChaos$' ./internal/test/chaos",
-		s.seed, nodes, leases, s.length)
-	var where clusterConfig
+		s.seed, nodes, leases, s.duration)
+	var config clusterConfig
 	if s.wan {
-		where.geography = geography{roundTrips: threeRegions, mbit: 20}
+		config.geography = geography{roundTrips: threeRegionRoundTrips, mbit: 20}
 		rerun = "CHAOS_WAN=1 " + rerun
 	}
 	t.Logf("the same decisions again, not the same timing: %s", rerun)
-	c := newClusterAt(t, where, nodes, s.seed, args...)
+	c := newClusterWithConfig(t, config, nodes, s.seed, args...)
 	c.awaitEqual()
 	c.deploy()
 	m := newNemesis(c)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("what happened:\n%s", strings.Join(m.story, "\n"))
+			t.Logf("what happened:\n%s", strings.Join(m.eventLog, "\n"))
 		}
 	})
-	l := c.startLoad(s.seed, s.broken)
-	m.run(plan(s.seed, nodes, s.length))
+	l := c.startLoad(s.seed, s.recordingBug)
+	m.run(plan(s.seed, nodes, s.duration))
 	// None of the injected faults should leave a node with an alarm.
-	alarmed := func(n client.StatusNode) bool { return len(n.Alarms) > 0 }
+	hasAlarm := func(n client.StatusNode) bool { return len(n.Alarms) > 0 }
 	c.await("the cluster to work again", func() bool {
 		s := c.status()
-		return s != nil && s.Health != client.Unhealthy && !slices.ContainsFunc(s.Nodes, alarmed)
+		return s != nil && s.Health != client.Unhealthy && !slices.ContainsFunc(s.Nodes, hasAlarm)
 	})
 	l.stop()
 	end := c.awaitEqual()
 	verdict := l.check()
-	m.check(s.length >= time.Minute)
+	m.checkFaultsInjected(s.duration >= time.Minute)
 	t.Logf("\n%s", formatReport(s, m, l, verdict, end))
 }
 
-// check verifies that the run really injected faults. It requires at least one fault from each lane
-// (a group of related faults, such as disk faults). If the parameter "long" is true, it requires
-// every class of fault in every lane.
-func (m *nemesis) check(long bool) {
+// checkFaultsInjected verifies that the run really injected faults. It requires at least one fault
+// from each lane (a group of related faults, such as disk faults). If requireEveryClass is true, it
+// requires every class of fault in every lane.
+func (m *nemesis) checkFaultsInjected(requireEveryClass bool) {
 	for _, lane := range lanes {
-		struck := 0
+		injected := 0
 		for _, class := range lane.classes {
-			struck += m.counts[class]
-			if long && m.counts[class] == 0 {
+			injected += m.counts[class]
+			if requireEveryClass && m.counts[class] == 0 {
 				m.c.t.Errorf("no fault of class %q", class)
 			}
 		}
-		if struck == 0 {
+		if injected == 0 {
 			m.c.t.Errorf("no fault of %s at all", lane.name)
 		}
 	}
@@ -154,19 +154,19 @@ func (m *nemesis) check(long bool) {
 // guarantees.
 func (l *load) check() porcupine.CheckResult {
 	t := l.c.t
-	total, times := l.c.readLedger()
-	for _, wrong := range slices.Concat(checkLedger(l.adds, total, times), checkGrants(l.grants), checkStale(l.stales, l.ops)) {
-		t.Error(wrong)
+	total, countByID := l.c.readLedger()
+	for _, violation := range slices.Concat(checkLedger(l.adds, total, countByID), checkGrants(l.grants), checkStale(l.staleOps, l.ops)) {
+		t.Error(violation)
 	}
 	for _, mode := range readModes {
 		if l.reads[mode] == 0 {
 			t.Errorf("no %v read was answered", mode)
 		}
 	}
-	if l.fates[happened] == 0 || len(l.grants) == 0 {
+	if l.outcomeCounts[succeeded] == 0 || len(l.grants) == 0 {
 		t.Error("nothing was done: no fault was seen")
 	}
-	verdict, info := porcupine.CheckOperationsVerbose(registers, l.ops, checkTimeout)
+	verdict, info := porcupine.CheckOperationsVerbose(registerModel, l.ops, checkTimeout)
 	if verdict != porcupine.Ok {
 		t.Errorf("the registers' history is not linearizable: porcupine says %s", verdict)
 		l.saveHistory(info)
@@ -186,22 +186,22 @@ func (l *load) saveHistory(info porcupine.LinearizationInfo) {
 	var text bytes.Buffer
 	for _, op := range l.ops {
 		end := "open"
-		if op.Return != open {
+		if op.Return != neverReturned {
 			end = fmt.Sprintf("%.6f", time.Duration(op.Return).Seconds())
 		}
-		fmt.Fprintf(&text, "%.6f %s client %d: %s\n", time.Duration(op.Call).Seconds(), end, op.ClientId, registers.DescribeOperation(op.Input, op.Output))
+		fmt.Fprintf(&text, "%.6f %s client %d: %s\n", time.Duration(op.Call).Seconds(), end, op.ClientId, registerModel.DescribeOperation(op.Input, op.Output))
 	}
 	if err := os.WriteFile(filepath.Join(dir, "history.txt"), text.Bytes(), 0o644); err != nil {
 		t.Error(err)
 	}
-	if err := porcupine.VisualizePath(registers, info, filepath.Join(dir, "history.html")); err != nil {
+	if err := porcupine.VisualizePath(registerModel, info, filepath.Join(dir, "history.html")); err != nil {
 		t.Error(err)
 	}
 	t.Logf("the history: %s, history.txt and history.html", dir)
 }
 
 // readLedger reads the state of the ledger object: its total, and how many times each id was added.
-func (c *cluster) readLedger() (total int64, times map[string]int64) {
+func (c *cluster) readLedger() (total int64, countByID map[string]int64) {
 	c.t.Helper()
 	cl := c.dial(0, client.Config{Timeout: patience})
 	defer cl.Close()
@@ -212,11 +212,11 @@ func (c *cluster) readLedger() (total int64, times map[string]int64) {
 		c.t.Fatal(err)
 	}
 	state := v.(map[string]any)
-	times = map[string]int64{}
+	countByID = map[string]int64{}
 	for id, n := range state["times"].(map[string]any) {
-		times[id] = n.(int64)
+		countByID[id] = n.(int64)
 	}
-	return state["total"].(int64), times
+	return state["total"].(int64), countByID
 }
 
 // formatReport formats the results of a run as a table.
@@ -236,7 +236,7 @@ func formatReport(s runConfig, m *nemesis, l *load, verdict porcupine.CheckResul
 	row := func(what, format string, args ...any) {
 		fmt.Fprintf(&b, "| %s | %s |\n", what, fmt.Sprintf(format, args...))
 	}
-	row(fmt.Sprintf("%d nodes, seed %d, %v of faults", len(l.c.nodes), s.seed, s.length), "")
+	row(fmt.Sprintf("%d nodes, seed %d, %v of faults", len(l.c.nodes), s.seed, s.duration), "")
 	row("---", "---")
 	for _, lane := range lanes {
 		var counts []string
@@ -249,14 +249,14 @@ func formatReport(s runConfig, m *nemesis, l *load, verdict porcupine.CheckResul
 	}
 	row("starts of a node", "%d", lives)
 	row("calls", "%d acknowledged, %d refused, %d of unknown outcome, %d that happened and whose result was lost",
-		l.fates[happened], l.fates[refused], l.fates[outcomeUnknown], l.fates[resultLost])
+		l.outcomeCounts[succeeded], l.outcomeCounts[refused], l.outcomeCounts[outcomeUnknown], l.outcomeCounts[resultLost])
 	row("registers", "%d calls on %d keys, %d open to the end: porcupine says %s", len(l.ops), len(keys), unanswered, verdict)
 	leases := "on"
 	if !s.leases {
 		leases = "off, so that a round stands for them"
 	}
 	row("reads of registers", "%d linearizable, %d by lease (leases %s), %d bounded by %v, %d stale", l.reads[client.Linearizable], l.reads[client.Lease], leases,
-		l.reads[client.Bounded(bound)], bound, l.reads[client.Stale])
+		l.reads[client.Bounded(stalenessBound)], stalenessBound, l.reads[client.Stale])
 	row("notes in the ledger", "%d calls", len(l.adds))
 	row("locks", "%d grants", len(l.grants))
 	row("at the end", "leader %s in term %d, index %d, one digest", end.Leader, end.Term, end.Index.Applied)
@@ -270,14 +270,14 @@ func TestStaleReadsAreSeen(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	s := c.awaitEqual()
 	c.deploy()
-	away := slices.IndexFunc(c.nodes, func(n *node) bool { return n.Name != s.Leader })
-	near := c.dial((away+1)%3, client.Config{Timeout: patience})
-	defer near.Close()
+	isolated := slices.IndexFunc(c.nodes, func(n *node) bool { return n.Name != s.Leader })
+	majorityClient := c.dial((isolated+1)%3, client.Config{Timeout: patience})
+	defer majorityClient.Close()
 	l := &load{c: c, began: time.Now()}
 	var ops []porcupine.Operation
-	// The function do performs an operation and adds it to the history for the linearizability
+	// runAndRecord performs an operation and adds it to the history for the linearizability
 	// checker. It deliberately records a stale read as if it were a linearizable one.
-	do := func(cl *client.Client, in input) error {
+	runAndRecord := func(cl *client.Client, in input) error {
 		w := &worker{load: l, cl: cl}
 		call := l.now()
 		out, err := w.sendRegisterOp(in)
@@ -286,21 +286,21 @@ func TestStaleReadsAreSeen(t *testing.T) {
 		}
 		return err
 	}
-	if err := do(near, input{kind: set, key: "k", value: "a"}); err != nil {
+	if err := runAndRecord(majorityClient, input{kind: set, key: "k", value: "a"}); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitEqual()
 	m := newNemesis(c)
-	undo := m.injectNetworkFault(step{class: "isolate"}, away)
-	if err := do(near, input{kind: set, key: "k", value: "b"}); err != nil {
+	undo := m.injectNetworkFault(step{class: "isolate"}, isolated)
+	if err := runAndRecord(majorityClient, input{kind: set, key: "k", value: "b"}); err != nil {
 		t.Fatal(err)
 	}
-	alone := c.dialAt(client.Config{Addrs: []string{c.links.fronts[away].addr.String()}, Timeout: patience})
-	defer alone.Close()
-	if err := do(alone, input{kind: get, key: "k", mode: client.Stale}); err != nil {
+	isolatedClient := c.dialWithConfig(client.Config{Addrs: []string{c.links.proxies[isolated].addr.String()}, Timeout: patience})
+	defer isolatedClient.Close()
+	if err := runAndRecord(isolatedClient, input{kind: get, key: "k", mode: client.Stale}); err != nil {
 		t.Fatal(err)
 	}
-	if porcupine.CheckOperations(registers, ops) {
+	if porcupine.CheckOperations(registerModel, ops) {
 		t.Errorf("a stale read was taken for linearizable: %v", ops)
 	}
 	undo()

@@ -50,14 +50,14 @@ type output struct {
 	unknown bool // no response arrived, so any result is possible
 }
 
-// open is the end time recorded for a call with an unknown outcome. It is later than any real time,
-// so the checker may place the call at any point after its start. If the call never took effect,
-// the checker can place it last.
-const open = math.MaxInt64
+// neverReturned is the end time recorded for a call with an unknown outcome. It is later than any
+// real time, so the checker may place the call at any point after its start. If the call never took
+// effect, the checker can place it last.
+const neverReturned = math.MaxInt64
 
-// registers is the model that the linearizability checker uses: it describes how the kv object's
-// keys behave when calls run one at a time.
-var registers = porcupine.Model{
+// registerModel is the model that the linearizability checker uses: it describes how the kv
+// object's keys behave when calls run one at a time.
+var registerModel = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}
 		for _, op := range history {
@@ -99,110 +99,111 @@ var registers = porcupine.Model{
 
 // checkStale checks the results of stale reads, and returns the violations. A stale read may return
 // an old value, but only one that a client had begun to write by the time the read returned.
-func checkStale(stales, ops []porcupine.Operation) []string {
-	// began maps a key and a value to the time at which the write of that value started. Each value
-	// is written only once.
-	began := map[[2]string]int64{}
+func checkStale(staleOps, ops []porcupine.Operation) []string {
+	// writeStarts maps a key and a value to the time at which the write of that value started. Each
+	// value is written only once.
+	writeStarts := map[[2]string]int64{}
 	for _, op := range ops {
 		in, out := op.Input.(input), op.Output.(output)
 		if in.kind == set || in.kind == swap && (out.unknown || out.swapped) {
-			began[[2]string{in.key, in.value}] = op.Call
+			writeStarts[[2]string{in.key, in.value}] = op.Call
 		}
 	}
-	var wrong []string
-	for _, op := range stales {
+	var violations []string
+	for _, op := range staleOps {
 		in, out := op.Input.(input), op.Output.(output)
-		if at, written := began[[2]string{in.key, out.value}]; out.value != "" && (!written || at > op.Return) {
-			wrong = append(wrong, fmt.Sprintf("%v = %q, which nobody had written", in, out.value))
+		if at, written := writeStarts[[2]string{in.key, out.value}]; out.value != "" && (!written || at > op.Return) {
+			violations = append(violations, fmt.Sprintf("%v = %q, which nobody had written", in, out.value))
 		}
 	}
-	return wrong
+	return violations
 }
 
 // checkLedger compares the final state of the ledger object with the outcomes that the clients saw,
 // and returns the violations. Each element of adds is a call that added a unique id to the ledger,
-// and the map "times" says how often the ledger contains each id. The id of an acknowledged call
-// must appear once, that of a refused call never, and that of a call with an unknown outcome at
-// most once. No other id may appear.
-func checkLedger(adds []ledgerAdd, total int64, times map[string]int64) []string {
-	var wrong []string
-	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
+// and countByID says how often the ledger contains each id. The id of an acknowledged call must
+// appear once, that of a refused call never, and that of a call with an unknown outcome at most
+// once. No other id may appear.
+func checkLedger(adds []ledgerAdd, total int64, countByID map[string]int64) []string {
+	var violations []string
+	report := func(format string, args ...any) { violations = append(violations, fmt.Sprintf(format, args...)) }
 	var acked, unknown, sum int64
 	totals, known := map[int64]string{}, map[string]bool{}
 	for _, a := range adds {
 		known[a.id] = true
-		got := times[a.id]
+		got := countByID[a.id]
 		sum += got
-		switch a.fate {
-		case happened:
+		switch a.outcome {
+		case succeeded:
 			acked++
 			if before := totals[a.total]; before != "" {
-				say("%s and %s were both told the total %d", before, a.id, a.total)
+				report("%s and %s were both told the total %d", before, a.id, a.total)
 			}
 			totals[a.total] = a.id
 			if got != 1 {
-				say("%s was acknowledged and happened %d times", a.id, got)
+				report("%s was acknowledged and happened %d times", a.id, got)
 			}
 		case resultLost:
 			acked++
 			if got != 1 {
-				say("%s happened, it was said, and it happened %d times", a.id, got)
+				report("%s happened, it was said, and it happened %d times", a.id, got)
 			}
 		case refused:
 			if got != 0 {
-				say("nothing happened, it was said of %s, and it happened %d times", a.id, got)
+				report("nothing happened, it was said of %s, and it happened %d times", a.id, got)
 			}
 		case outcomeUnknown:
 			unknown++
 			if got > 1 {
-				say("%s happened %d times", a.id, got)
+				report("%s happened %d times", a.id, got)
 			}
 		}
 	}
-	for id := range times {
+	for id := range countByID {
 		if !known[id] {
-			say("%s happened and nobody asked for it", id)
+			report("%s happened and nobody asked for it", id)
 		}
 	}
 	if total < acked || total > acked+unknown || total != sum {
-		say("the total is %d after %d acknowledged notes and %d of unknown outcome; the notes are %d", total, acked, unknown, sum)
+		report("the total is %d after %d acknowledged notes and %d of unknown outcome; the notes are %d", total, acked, unknown, sum)
 	}
-	return wrong
+	return violations
 }
 
 // checkGrants checks the fencing tokens of all lock acquisitions, and returns the violations. Two
 // owners must never get the same token. Tokens must also never decrease: once a token has been
 // acknowledged, a later request for that lock must not get a lower one.
 func checkGrants(grants []grant) []string {
-	var wrong []string
+	var violations []string
 	byName, owners := map[string][]grant{}, map[int64]grant{}
 	for _, g := range grants {
 		byName[g.name] = append(byName[g.name], g)
 		if o, ok := owners[g.token]; ok && (o.owner != g.owner || o.name != g.name) {
-			wrong = append(wrong, fmt.Sprintf("token %d is that of %s of %s and of %s of %s", g.token, o.name, o.owner, g.name, g.owner))
+			violations = append(violations, fmt.Sprintf("token %d is that of %s of %s and of %s of %s", g.token, o.name, o.owner, g.name, g.owner))
 		}
 		owners[g.token] = g
 	}
 	for _, list := range byName {
-		byRet := slices.Clone(list)
+		byReturnTime := slices.Clone(list)
 		slices.SortFunc(list, func(a, b grant) int { return cmp.Compare(a.call, b.call) })
-		slices.SortFunc(byRet, func(a, b grant) int { return cmp.Compare(a.ret, b.ret) })
-		// The loop visits the grants in the order in which they were requested. Of the grants that
-		// were acknowledged before the current one was requested, highest has the largest token.
-		var highest grant
+		slices.SortFunc(byReturnTime, func(a, b grant) int { return cmp.Compare(a.ret, b.ret) })
+		// Visit the grants in the order in which they were requested. highestAcked tracks the grant
+		// with the largest token among those that were acknowledged before the current one was
+		// requested.
+		var highestAcked grant
 		for _, g := range list {
-			for len(byRet) > 0 && byRet[0].ret < g.call {
-				if byRet[0].token > highest.token {
-					highest = byRet[0]
+			for len(byReturnTime) > 0 && byReturnTime[0].ret < g.call {
+				if byReturnTime[0].token > highestAcked.token {
+					highestAcked = byReturnTime[0]
 				}
-				byRet = byRet[1:]
+				byReturnTime = byReturnTime[1:]
 			}
-			if g.token < highest.token {
-				wrong = append(wrong, fmt.Sprintf("%s of %s got token %d after %s had %d", g.name, g.owner, g.token, highest.owner, highest.token))
+			if g.token < highestAcked.token {
+				violations = append(violations, fmt.Sprintf("%s of %s got token %d after %s had %d", g.name, g.owner, g.token, highestAcked.owner, highestAcked.token))
 			}
 		}
 	}
-	return wrong
+	return violations
 }
 
 func op(client int, call, ret int64, in input, out output) porcupine.Operation {
@@ -214,7 +215,7 @@ func op(client int, call, ret int64, in input, out output) porcupine.Operation {
 func TestRegisterChecker(t *testing.T) {
 	write := func(v string) input { return input{kind: set, key: "k", value: v} }
 	read := input{kind: get, key: "k"}
-	try := func(expected, v string) input { return input{kind: swap, key: "k", expected: expected, value: v} }
+	swapOp := func(expected, v string) input { return input{kind: swap, key: "k", expected: expected, value: v} }
 	for _, c := range []struct {
 		name string
 		good bool
@@ -231,18 +232,18 @@ func TestRegisterChecker(t *testing.T) {
 		{"a lost write", false, []porcupine.Operation{
 			op(0, 0, 1, write("a"), output{}), op(0, 2, 3, write("b"), output{})}},
 		{"a write of unknown outcome took effect late", true, []porcupine.Operation{
-			op(0, 0, open, write("a"), output{unknown: true}), op(1, 1, 2, read, output{}), op(1, 3, 4, read, output{value: "a"})}},
+			op(0, 0, neverReturned, write("a"), output{unknown: true}), op(1, 1, 2, read, output{}), op(1, 3, 4, read, output{value: "a"})}},
 		{"a write of unknown outcome never took effect", true, []porcupine.Operation{
-			op(0, 0, open, write("a"), output{unknown: true}), op(1, 1, 2, read, output{}), op(1, 3, 4, write("b"), output{})}},
+			op(0, 0, neverReturned, write("a"), output{unknown: true}), op(1, 1, 2, read, output{}), op(1, 3, 4, write("b"), output{})}},
 		{"a write of unknown outcome took effect twice", false, []porcupine.Operation{
-			op(0, 0, open, write("a"), output{unknown: true}), op(1, 1, 2, read, output{value: "a"}), op(1, 3, 4, write("b"), output{value: "a"}), op(1, 5, 6, read, output{value: "a"})}},
+			op(0, 0, neverReturned, write("a"), output{unknown: true}), op(1, 1, 2, read, output{value: "a"}), op(1, 3, 4, write("b"), output{value: "a"}), op(1, 5, 6, read, output{value: "a"})}},
 		{"a write that was said not to have happened", false, []porcupine.Operation{op(1, 1, 2, read, output{value: "a"})}},
 		{"swaps", true, []porcupine.Operation{
-			op(0, 0, 1, try("", "a"), output{swapped: true, value: "a"}), op(1, 2, 3, try("", "b"), output{value: "a"}), op(1, 4, 5, try("a", "b"), output{swapped: true, value: "b"})}},
+			op(0, 0, 1, swapOp("", "a"), output{swapped: true, value: "a"}), op(1, 2, 3, swapOp("", "b"), output{value: "a"}), op(1, 4, 5, swapOp("a", "b"), output{swapped: true, value: "b"})}},
 		{"two swaps of one value", false, []porcupine.Operation{
-			op(0, 0, 5, try("", "a"), output{swapped: true, value: "a"}), op(1, 0, 5, try("", "b"), output{swapped: true, value: "b"})}},
+			op(0, 0, 5, swapOp("", "a"), output{swapped: true, value: "a"}), op(1, 0, 5, swapOp("", "b"), output{swapped: true, value: "b"})}},
 	} {
-		if got := porcupine.CheckOperations(registers, c.ops); got != c.good {
+		if got := porcupine.CheckOperations(registerModel, c.ops); got != c.good {
 			t.Errorf("%s: linearizable %v, want %v", c.name, got, c.good)
 		}
 	}
@@ -250,12 +251,12 @@ func TestRegisterChecker(t *testing.T) {
 
 // TestLedgerChecker checks that every kind of error in a ledger is detected.
 func TestLedgerChecker(t *testing.T) {
-	adds := []ledgerAdd{{"a", happened, 1}, {"b", happened, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", resultLost, 0}}
+	adds := []ledgerAdd{{"a", succeeded, 1}, {"b", succeeded, 2}, {"c", outcomeUnknown, 0}, {"d", refused, 0}, {"e", resultLost, 0}}
 	for _, c := range []struct {
-		name  string
-		wrong int
-		total int64
-		times map[string]int64
+		name       string
+		violations int
+		total      int64
+		countByID  map[string]int64
 	}{
 		{"without the unknown one", 0, 3, map[string]int64{"a": 1, "b": 1, "e": 1}},
 		{"with it", 0, 4, map[string]int64{"a": 1, "b": 1, "c": 1, "e": 1}},
@@ -266,28 +267,28 @@ func TestLedgerChecker(t *testing.T) {
 		{"a stranger", 2, 4, map[string]int64{"a": 1, "b": 1, "e": 1, "x": 1}},
 		{"a total that does not fit", 1, 4, map[string]int64{"a": 1, "b": 1, "e": 1}},
 	} {
-		if got := checkLedger(adds, c.total, c.times); len(got) != c.wrong {
-			t.Errorf("%s: %q, want %d findings", c.name, got, c.wrong)
+		if got := checkLedger(adds, c.total, c.countByID); len(got) != c.violations {
+			t.Errorf("%s: %q, want %d findings", c.name, got, c.violations)
 		}
 	}
-	if got := checkLedger([]ledgerAdd{{"a", happened, 1}, {"b", happened, 1}}, 2, map[string]int64{"a": 1, "b": 1}); len(got) != 1 {
+	if got := checkLedger([]ledgerAdd{{"a", succeeded, 1}, {"b", succeeded, 1}}, 2, map[string]int64{"a": 1, "b": 1}); len(got) != 1 {
 		t.Errorf("one total for two: %q", got)
 	}
 }
 
 func TestGrantChecker(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		wrong  int
-		grants []grant
+		name       string
+		violations int
+		grants     []grant
 	}{
 		{"growing", 0, []grant{{"l", "a", 5, 0, 1}, {"l", "a", 5, 2, 3}, {"l", "b", 9, 4, 5}, {"m", "b", 7, 6, 7}}},
 		{"at the same time", 0, []grant{{"l", "a", 9, 0, 5}, {"l", "b", 5, 1, 4}}},
 		{"falling", 1, []grant{{"l", "a", 9, 0, 1}, {"l", "b", 5, 2, 3}}},
 		{"two owners", 1, []grant{{"l", "a", 5, 0, 1}, {"l", "b", 5, 0, 1}}},
 	} {
-		if got := checkGrants(c.grants); len(got) != c.wrong {
-			t.Errorf("%s: %q, want %d findings", c.name, got, c.wrong)
+		if got := checkGrants(c.grants); len(got) != c.violations {
+			t.Errorf("%s: %q, want %d findings", c.name, got, c.violations)
 		}
 	}
 }
@@ -305,9 +306,9 @@ func TestReadChecker(t *testing.T) {
 		value string
 		good  bool
 	}{
-		{"within the bound", client.Bounded(bound), 205 + bound.Milliseconds() - 10, "a", true},
-		{"beyond the bound", client.Bounded(bound), 205 + bound.Milliseconds() + 10, "a", false},
-		{"not stale at all", client.Bounded(bound), 2000, "b", true},
+		{"within the bound", client.Bounded(stalenessBound), 205 + stalenessBound.Milliseconds() - 10, "a", true},
+		{"beyond the bound", client.Bounded(stalenessBound), 205 + stalenessBound.Milliseconds() + 10, "a", false},
+		{"not stale at all", client.Bounded(stalenessBound), 2000, "b", true},
 		{"by lease and old", client.Lease, 210, "a", false},
 		{"very old", client.Stale, 9000, "a", true},
 		{"from before", client.Stale, 9000, "", true},
@@ -319,7 +320,7 @@ func TestReadChecker(t *testing.T) {
 			l.recordOperation(op(0, 100*ms, 105*ms, write("a"), output{}))
 			l.recordOperation(op(0, 200*ms, 205*ms, write("b"), output{value: "a"}))
 			l.recordOperation(op(1, c.at*ms, (c.at+1)*ms, input{kind: get, key: "k", mode: c.mode}, output{value: c.value}))
-			good := porcupine.CheckOperations(registers, l.ops) && len(checkStale(l.stales, l.ops)) == 0
+			good := porcupine.CheckOperations(registerModel, l.ops) && len(checkStale(l.staleOps, l.ops)) == 0
 			if good != c.good || l.reads[c.mode] != 1 {
 				t.Errorf("taken for good: %v", good)
 			}

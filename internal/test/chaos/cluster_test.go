@@ -39,14 +39,15 @@ func TestMain(m *testing.M) {
 // directory whenever a fault stops it.
 type node struct {
 	nodetest.Process
-	cluster *cluster
-	seed    uint64
-	down    atomic.Bool // set while a fault keeps the node down, to prevent restarts
+	cluster  *cluster
+	seed     uint64
+	keptDown atomic.Bool // set while a fault keeps the node down, to prevent restarts
 }
 
-// start starts the node unless it is running, is kept down or has crashed.
+// start starts the node. It does nothing if the node is already running, has crashed, or is being
+// kept down by a fault.
 func (n *node) start() {
-	if n.down.Load() || n.Crash() != nil {
+	if n.keptDown.Load() || n.Crash() != nil {
 		return
 	}
 	if err := n.Start(fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+uint64(n.Starts()))); err != nil {
@@ -61,11 +62,11 @@ func (n *node) wait() {
 	}
 }
 
-// command tells the node to inject a fault, by sending it a line such as "disk full". It reports
-// whether the node was running. If the parameter "fatal" is true, the fault may make the node exit,
-// and the exit is not treated as a crash.
-func (n *node) command(line string, fatal bool) bool {
-	if fatal {
+// sendFaultCommand tells the node to inject a fault, by sending it a line such as "disk full". It
+// reports whether the node was running. Set mayExit if the fault can make the node exit, so that
+// the exit is not treated as a crash.
+func (n *node) sendFaultCommand(line string, mayExit bool) bool {
+	if mayExit {
 		n.AllowExit()
 	}
 	return n.Send(line)
@@ -74,24 +75,24 @@ func (n *node) command(line string, fatal bool) bool {
 // clusterConfig describes the network and the options that a cluster runs with.
 type clusterConfig struct {
 	geography
-	key      bool
+	useKey   bool
 	binaries map[int]string // paths of other syncsh binaries to run, by node index
 	// The proxy in front of each node normally finds out which node opened a connection, which is
-	// slow. If anonymous is true, the proxies skip that step and treat every connection as a
+	// slow. If skipOwnerLookup is true, the proxies skip that step and treat every connection as a
 	// client's. The test then can't cut links between nodes.
-	anonymous bool
+	skipOwnerLookup bool
 }
 
-// cluster is a set of nodes that communicate through a simulated network (see links).
+// cluster is a set of nodes that communicate through a simulated network (see the type links).
 type cluster struct {
 	t       testing.TB
-	site    clusterConfig
+	config  clusterConfig
 	keyFile string
 	nodes   []*node
 	links   *links
 
-	mu       sync.Mutex
-	problems []string
+	mu         sync.Mutex
+	violations []string
 }
 
 // servicePort is the port that all nodes and their proxies listen on. A fixed port is safe, because
@@ -112,25 +113,25 @@ func network() [3]byte {
 	return [3]byte{127, 64 + byte(os.Getpid()%128), subnets.used}
 }
 
-// newCluster prepares and starts n nodes that form a cluster. The arguments in extra are added to
-// each node's command line.
-func newCluster(t *testing.T, n int, seed uint64, extra ...string) *cluster {
+// newCluster prepares and starts n nodes that form a cluster. It adds nodeFlags to each node's
+// command line.
+func newCluster(t *testing.T, n int, seed uint64, nodeFlags ...string) *cluster {
 	t.Helper()
-	return newClusterAt(t, clusterConfig{}, n, seed, extra...)
+	return newClusterWithConfig(t, clusterConfig{}, n, seed, nodeFlags...)
 }
 
-func newClusterAt(t testing.TB, s clusterConfig, n int, seed uint64, extra ...string) *cluster {
+func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64, nodeFlags ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, site: s, links: newLinks(s.geography)}
-	if s.key {
+	c := &cluster{t: t, config: config, links: newLinks(config.geography)}
+	if config.useKey {
 		c.keyFile = filepath.Join(t.TempDir(), "key")
 		if out, err := exec.Command(binary, "keygen", c.keyFile).CombinedOutput(); err != nil {
 			t.Fatalf("keygen: %v: %s", err, out)
 		}
 	}
-	c.links.owner = func(from, to netip.AddrPort) int {
-		if s.anonymous {
-			return outside
+	c.links.findOwner = func(from, to netip.AddrPort) int {
+		if config.skipOwnerLookup {
+			return clientEndpoint
 		}
 		pids := make([]int, len(c.nodes))
 		for i, n := range c.nodes {
@@ -139,20 +140,20 @@ func newClusterAt(t testing.TB, s clusterConfig, n int, seed uint64, extra ...st
 		return socketOwner(from, to, pids)
 	}
 	net, dir := network(), t.TempDir()
-	at := func(last int) netip.AddrPort {
+	addrInSubnet := func(last int) netip.AddrPort {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{net[0], net[1], net[2], byte(last)}), servicePort)
 	}
 	for i := range n {
-		if err := c.links.add(at(101+i), at(1+i)); err != nil {
+		if err := c.links.add(addrInSubnet(101+i), addrInSubnet(1+i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i, f := range c.links.fronts {
+	for i, f := range c.links.proxies {
 		name := fmt.Sprintf("n%d", i+1)
-		args := []string{"node", "--name", name, "--addr", f.real.String(), "--advertise", f.addr.String(), "--expect", fmt.Sprint(n),
-			"--join", c.links.fronts[(i+1)%n].addr.String(), "--data", filepath.Join(dir, name)}
+		args := []string{"node", "--name", name, "--addr", f.nodeAddr.String(), "--advertise", f.addr.String(), "--expect", fmt.Sprint(n),
+			"--join", c.links.proxies[(i+1)%n].addr.String(), "--data", filepath.Join(dir, name)}
 		c.nodes = append(c.nodes, &node{
-			Process: nodetest.Process{Name: name, Binary: cmp.Or(s.binaries[i], binary), Args: c.withKey(append(args, extra...)...)},
+			Process: nodetest.Process{Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: c.withKey(append(args, nodeFlags...)...)},
 			cluster: c, seed: seed + uint64(i)<<32,
 		})
 	}
@@ -181,7 +182,7 @@ func (c *cluster) stopAll() {
 		}
 	}
 	c.links.close()
-	for _, p := range c.problems {
+	for _, p := range c.violations {
 		c.t.Error(p)
 	}
 	for _, n := range c.nodes {
@@ -200,27 +201,28 @@ func (c *cluster) stopAll() {
 func (c *cluster) recordViolation(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.problems = append(c.problems, fmt.Sprintf(format, args...))
+	c.violations = append(c.violations, fmt.Sprintf(format, args...))
 }
 
-// addrs returns the addresses of all nodes, rotated so that the list begins with c.nodes[first].
-func (c *cluster) addrs(first int) []string {
+// addrs returns the addresses of all nodes, rotated so that the list begins with
+// c.nodes[firstNode].
+func (c *cluster) addrs(firstNode int) []string {
 	var list []string
-	for i := range c.links.fronts {
-		list = append(list, c.links.fronts[(first+i)%len(c.links.fronts)].addr.String())
+	for i := range c.links.proxies {
+		list = append(list, c.links.proxies[(firstNode+i)%len(c.links.proxies)].addr.String())
 	}
 	return list
 }
 
-// dial returns a client that knows the addresses of all nodes. The parameter "first" is the index
-// of the node that it initially connects to, modulo the number of nodes.
-func (c *cluster) dial(first int, conf client.Config) *client.Client {
+// dial returns a client that knows the addresses of all nodes. The client initially connects to the
+// node whose index is firstNode modulo the number of nodes.
+func (c *cluster) dial(firstNode int, conf client.Config) *client.Client {
 	c.t.Helper()
-	conf.Addrs = c.addrs(first % len(c.nodes))
-	return c.dialAt(conf)
+	conf.Addrs = c.addrs(firstNode % len(c.nodes))
+	return c.dialWithConfig(conf)
 }
 
-func (c *cluster) dialAt(conf client.Config) *client.Client {
+func (c *cluster) dialWithConfig(conf client.Config) *client.Client {
 	c.t.Helper()
 	conf.KeyFile = c.keyFile
 	return nodetest.Dial(context.Background(), c.t, conf)
@@ -232,12 +234,12 @@ func (c *cluster) status() *client.Status {
 	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
-// await waits until the function ok returns true. Meanwhile it restarts any nodes that exited after
-// a disk failure. The parameter "what" describes the condition for the failure message.
-func (c *cluster) await(what string, ok func() bool) {
+// await waits until the condition is true. Meanwhile it restarts any nodes that exited after a disk
+// failure. The description appears in the failure message if the wait times out.
+func (c *cluster) await(description string, condition func() bool) {
 	c.t.Helper()
-	nodetest.Await(c.t, c.nodes, c.status, what, func() bool {
-		if ok() {
+	nodetest.Await(c.t, c.nodes, c.status, description, func() bool {
+		if condition() {
 			return true
 		}
 		for _, n := range c.nodes {
@@ -287,11 +289,11 @@ func (c *cluster) leader() int {
 	const wait = 500 * time.Millisecond
 	terms := make([]uint64, len(c.nodes))
 	var asked sync.WaitGroup
-	for i, f := range c.links.fronts {
+	for i, f := range c.links.proxies {
 		asked.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), wait)
 			defer cancel()
-			cl, err := client.Dial(ctx, client.Config{Addrs: []string{f.real.String()}, Timeout: wait, KeyFile: c.keyFile})
+			cl, err := client.Dial(ctx, client.Config{Addrs: []string{f.nodeAddr.String()}, Timeout: wait, KeyFile: c.keyFile})
 			if err != nil {
 				return
 			}

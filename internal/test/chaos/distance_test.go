@@ -12,9 +12,9 @@ const (
 	// segmentBytes is how many bytes one TCP connection may send over a simulated link before
 	// another connection gets a turn.
 	segmentBytes = 16 << 10
-	// queueTime limits the data queued on a simulated link. Senders block once the queue would take
-	// longer than this to transmit.
-	queueTime = 50 * time.Millisecond
+	// queueTimeMax limits the data queued on a simulated link. Senders block once the queue would
+	// take longer than this to transmit.
+	queueTimeMax = 50 * time.Millisecond
 	// segmentsMax limits how many chunks of data (segments) one connection may have in transit.
 	segmentsMax = 4096
 )
@@ -25,19 +25,19 @@ type geography struct {
 	// roundTrips holds three round-trip times: between nodes 1 and 2, 1 and 3, and 2 and 3. Node 4
 	// is in the same region as node 1, and node 5 in the same region as node 2. If the slice has
 	// only one element, that time applies to every pair of nodes.
-	roundTrips []time.Duration
-	clients    time.Duration // round-trip time between a client and any node's proxy
-	mbit       float64       // Mbit/s per link and direction; 0 means no limit
+	roundTrips      []time.Duration
+	clientRoundTrip time.Duration // round-trip time between a client and any node's proxy
+	mbit            float64       // Mbit/s per link and direction; 0 means no limit
 }
 
-// threeRegions holds the round-trip times for three regions, two of which are close to each other
-// while the third is far from both.
-var threeRegions = []time.Duration{10 * time.Millisecond, 140 * time.Millisecond, 250 * time.Millisecond}
+// threeRegionRoundTrips holds the round-trip times for three regions, two of which are close to
+// each other while the third is far from both.
+var threeRegionRoundTrips = []time.Duration{10 * time.Millisecond, 140 * time.Millisecond, 250 * time.Millisecond}
 
 func (g geography) roundTrip(k link) time.Duration {
 	switch {
-	case k.from == outside || k.to == outside:
-		return g.clients
+	case k.from == clientEndpoint || k.to == clientEndpoint:
+		return g.clientRoundTrip
 	case len(g.roundTrips) == 0 || k.from == k.to:
 		return 0
 	case len(g.roundTrips) == 1:
@@ -54,9 +54,9 @@ type path struct {
 	delay time.Duration
 	mbit  float64
 
-	mu    sync.Mutex
-	free  time.Time // the time at which all queued bytes will have been sent
-	bytes int
+	mu     sync.Mutex
+	idleAt time.Time // the time at which all queued bytes will have been sent
+	bytes  int
 }
 
 // path returns the path that simulates the delay and bandwidth of link k, creating it on first use.
@@ -74,7 +74,7 @@ func (l *links) bytesSent() (bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, p := range l.paths {
-		if k.from != outside && k.to != outside {
+		if k.from != clientEndpoint && k.to != clientEndpoint {
 			p.mu.Lock()
 			bytes += p.bytes
 			p.mu.Unlock()
@@ -88,21 +88,21 @@ func (l *links) bytesSent() (bytes int) {
 func (p *path) enqueue(n int) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now := time.Now(); p.free.Before(now) {
-		p.free = now
+	if now := time.Now(); p.idleAt.Before(now) {
+		p.idleAt = now
 	}
 	if p.bytes += n; p.mbit > 0 {
-		p.free = p.free.Add(time.Duration(float64(n) * 8e3 / p.mbit))
+		p.idleAt = p.idleAt.Add(time.Duration(float64(n) * 8e3 / p.mbit))
 	}
-	return p.free
+	return p.idleAt
 }
 
 // segment is a chunk of a connection's data in transit. A segment with err set marks the end of the
 // connection.
 type segment struct {
-	data    []byte
-	err     error
-	arrives time.Time
+	data        []byte
+	err         error
+	arrivalTime time.Time
 }
 
 // carry reads from the connection src until a read fails, no faster than the path's bandwidth
@@ -116,11 +116,11 @@ func (p *path) carry(src net.Conn, segments chan<- segment) {
 	}
 	for {
 		n, err := src.Read(buf)
-		left := p.enqueue(n)
-		segments <- segment{append([]byte(nil), buf[:n]...), err, left.Add(p.delay)}
+		sentAt := p.enqueue(n)
+		segments <- segment{append([]byte(nil), buf[:n]...), err, sentAt.Add(p.delay)}
 		if err != nil {
 			return
 		}
-		time.Sleep(time.Until(left) - queueTime)
+		time.Sleep(time.Until(sentAt) - queueTimeMax)
 	}
 }

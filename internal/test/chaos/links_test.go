@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// outside is used instead of a node index for the end of a connection that belongs to a client. The
-// test can reset client connections, but it can't partition clients from nodes.
-const outside = -1
+// clientEndpoint takes the place of a node index when one end of a connection is a client. The test
+// can reset client connections, but it can't partition clients from nodes.
+const clientEndpoint = -1
 
 // A link is the route from one node to another. The reverse direction is a
 // separate link.
@@ -27,9 +27,9 @@ type link struct{ from, to int }
 // delay.
 type linkState struct {
 	cut     bool
-	reject  bool          // on a cut link, close connections instead of holding their bytes
+	reject  bool          // if the link is cut, close connections instead of stalling them
 	tcpOnly bool          // cut only TCP: UDP packets still pass, so gossip keeps working
-	lag     time.Duration // maximum delay of each stream segment and each packet
+	lag     time.Duration // maximum random delay for each chunk of TCP data and each UDP packet
 }
 
 // links is the simulated network between the nodes. Each node advertises the address of a proxy
@@ -40,7 +40,7 @@ type linkState struct {
 // restored, as if the sender's kernel kept retransmitting. If one side closes a connection, the
 // other side also learns of it only then.
 type links struct {
-	owner     func(from, to netip.AddrPort) int // finds the node that opened a TCP connection
+	findOwner func(from, to netip.AddrPort) int // finds the node that opened a TCP connection
 	geography geography
 
 	mu      sync.Mutex
@@ -48,25 +48,25 @@ type links struct {
 	states  map[link]linkState
 	paths   map[link]*path
 	relays  map[*relay]bool
-	fronts  []*nodeProxy
+	proxies []*nodeProxy
 	closed  bool
 	running sync.WaitGroup
 }
 
 // nodeProxy is the proxy in front of a node.
 type nodeProxy struct {
-	node       int
-	addr, real netip.AddrPort
-	tcp        net.Listener
-	udp        *net.UDPConn
+	node           int
+	addr, nodeAddr netip.AddrPort
+	tcp            net.Listener
+	udp            *net.UDPConn
 }
 
-// relay is one TCP connection that a node's proxy forwards. The field near is the connection that
-// the proxy accepted, and far is the proxy's own connection to the node.
+// relay is one TCP connection that a node's proxy forwards. It consists of the connection that the
+// proxy accepted and the upstream connection from the proxy to the node.
 type relay struct {
-	from, to  int
-	near, far net.Conn
-	closed    bool // guarded by links.mu
+	from, to           int
+	accepted, upstream net.Conn
+	closed             bool // guarded by links.mu
 }
 
 func newLinks(g geography) *links {
@@ -75,27 +75,27 @@ func newLinks(g geography) *links {
 	return l
 }
 
-// add creates the proxy for the next node. The proxy listens on addr and forwards to real.
-func (l *links) add(addr, real netip.AddrPort) error {
-	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+// add creates the proxy for the next node. The proxy listens on proxyAddr and forwards to nodeAddr.
+func (l *links) add(proxyAddr, nodeAddr netip.AddrPort) error {
+	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(proxyAddr))
 	if err != nil {
 		return err
 	}
-	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(proxyAddr))
 	if err != nil {
 		tcp.Close()
 		return err
 	}
-	f := &nodeProxy{node: len(l.fronts), addr: addr, real: real, tcp: tcp, udp: udp}
-	l.fronts = append(l.fronts, f)
+	proxy := &nodeProxy{node: len(l.proxies), addr: proxyAddr, nodeAddr: nodeAddr, tcp: tcp, udp: udp}
+	l.proxies = append(l.proxies, proxy)
 	return nil
 }
 
 // run starts forwarding traffic. Call it only after add has been called for every node.
 func (l *links) run() {
-	for _, f := range l.fronts {
-		l.running.Go(func() { l.accept(f) })
-		l.running.Go(func() { l.forwardPackets(f) })
+	for _, proxy := range l.proxies {
+		l.running.Go(func() { l.accept(proxy) })
+		l.running.Go(func() { l.forwardPackets(proxy) })
 	}
 }
 
@@ -107,19 +107,19 @@ func (l *links) close() {
 		l.closeRelay(r)
 	}
 	l.mu.Unlock()
-	for _, f := range l.fronts {
-		f.tcp.Close()
-		f.udp.Close()
+	for _, proxy := range l.proxies {
+		proxy.tcp.Close()
+		proxy.udp.Close()
 	}
 	l.running.Wait()
 }
 
 // set changes the state of the given links. If the new state rejects connections, it also resets
 // the existing connections over those links.
-func (l *links) set(s linkState, of ...link) {
+func (l *links) set(s linkState, targets ...link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, k := range of {
+	for _, k := range targets {
 		l.states[k] = s
 		for r := range l.relays {
 			if s.cut && s.reject && (link{r.from, r.to} == k || link{r.to, r.from} == k) {
@@ -131,16 +131,16 @@ func (l *links) set(s linkState, of ...link) {
 }
 
 // resetClients breaks about half of the clients' connections to a node.
-func (l *links) resetClients(node int) (broken int) {
+func (l *links) resetClients(node int) (closed int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for r := range l.relays {
-		if r.from == outside && r.to == node && rand.IntN(2) == 0 {
+		if r.from == clientEndpoint && r.to == node && rand.IntN(2) == 0 {
 			l.closeRelay(r)
-			broken++
+			closed++
 		}
 	}
-	return broken
+	return closed
 }
 
 // closeRelay closes a forwarded connection. The caller must hold l.mu.
@@ -149,59 +149,59 @@ func (l *links) closeRelay(r *relay) {
 		return
 	}
 	r.closed = true
-	r.near.Close()
-	r.far.Close()
+	r.accepted.Close()
+	r.upstream.Close()
 	delete(l.relays, r)
 	l.changed.Broadcast()
 }
 
-func (l *links) accept(f *nodeProxy) {
+func (l *links) accept(proxy *nodeProxy) {
 	for {
-		near, err := f.tcp.Accept()
+		accepted, err := proxy.tcp.Accept()
 		if err != nil {
 			return
 		}
-		l.running.Go(func() { l.relay(f, near) })
+		l.running.Go(func() { l.relay(proxy, accepted) })
 	}
 }
 
-// relay forwards a TCP connection in both directions until one side closes it. The parameter "near"
-// is the connection that the proxy f has accepted.
-func (l *links) relay(f *nodeProxy, near net.Conn) {
+// relay forwards a TCP connection that the proxy has accepted to the proxy's node. It copies data
+// in both directions until one side closes the connection.
+func (l *links) relay(proxy *nodeProxy, accepted net.Conn) {
 	began := time.Now()
-	from := l.owner(near.RemoteAddr().(*net.TCPAddr).AddrPort(), f.addr)
+	from := l.findOwner(accepted.RemoteAddr().(*net.TCPAddr).AddrPort(), proxy.addr)
 	// Simulate the round trip that the TCP handshake would take.
-	time.Sleep(l.geography.roundTrip(link{from, f.node}) - time.Since(began))
-	far, err := net.Dial("tcp", f.real.String())
+	time.Sleep(l.geography.roundTrip(link{from, proxy.node}) - time.Since(began))
+	upstream, err := net.Dial("tcp", proxy.nodeAddr.String())
 	if err != nil {
-		near.Close()
+		accepted.Close()
 		return
 	}
-	r := &relay{from: from, to: f.node, near: near, far: far}
+	r := &relay{from: from, to: proxy.node, accepted: accepted, upstream: upstream}
 	l.mu.Lock()
-	there, back := l.states[link{from, f.node}], l.states[link{f.node, from}]
+	there, back := l.states[link{from, proxy.node}], l.states[link{proxy.node, from}]
 	l.relays[r] = true
 	if l.closed || there.cut && there.reject || back.cut && back.reject {
 		l.closeRelay(r)
 	}
 	l.mu.Unlock()
-	l.running.Go(func() { l.pump(r, link{r.to, r.from}, far, near) })
-	l.pump(r, link{r.from, r.to}, near, far)
+	l.running.Go(func() { l.pump(r, link{r.to, r.from}, upstream, accepted) })
+	l.pump(r, link{r.from, r.to}, accepted, upstream)
 }
 
 // pump forwards one direction of a TCP connection, from src to dst.
 func (l *links) pump(r *relay, k link, src, dst net.Conn) {
-	p, room := l.path(k), 0
+	p, capacity := l.path(k), 0
 	if p.delay > 0 {
-		room = segmentsMax
+		capacity = segmentsMax
 	}
-	segments := make(chan segment, room)
+	segments := make(chan segment, capacity)
 	l.running.Go(func() { p.carry(src, segments) })
 	for s := range segments {
-		time.Sleep(time.Until(s.arrives))
+		time.Sleep(time.Until(s.arrivalTime))
 		if !l.awaitOpen(r, k) {
-			// The connection is closed. Keep discarding its data, so that the goroutine running
-			// carry can finish.
+			// The connection is closed. Keep discarding its data, so that the goroutine that sends
+			// on the segments channel can finish.
 			continue
 		}
 		if _, err := dst.Write(s.data); err != nil || s.err != nil {
@@ -231,10 +231,10 @@ func (l *links) awaitOpen(r *relay, k link) bool {
 
 // forwardPackets forwards a node's incoming gossip packets. The forwarded packets have the proxy's
 // source address, which is harmless because a node replies to the address given inside the packet.
-func (l *links) forwardPackets(f *nodeProxy) {
+func (l *links) forwardPackets(proxy *nodeProxy) {
 	buf := make([]byte, 64<<10)
 	for {
-		n, from, err := f.udp.ReadFromUDPAddrPort(buf)
+		n, from, err := proxy.udp.ReadFromUDPAddrPort(buf)
 		if err != nil {
 			l.mu.Lock()
 			closed := l.closed
@@ -244,9 +244,9 @@ func (l *links) forwardPackets(f *nodeProxy) {
 			}
 			continue // the error is an ICMP report about an earlier packet, so keep reading
 		}
-		k := link{outside, f.node}
-		for _, other := range l.fronts {
-			if other.real == from {
+		k := link{clientEndpoint, proxy.node}
+		for _, other := range l.proxies {
+			if other.nodeAddr == from {
 				k.from = other.node
 			}
 		}
@@ -258,7 +258,7 @@ func (l *links) forwardPackets(f *nodeProxy) {
 		}
 		packet := append([]byte(nil), buf[:n]...)
 		// The write error is ignored, because gossip tolerates lost packets.
-		send := func() { f.udp.WriteToUDPAddrPort(packet, f.real) }
+		send := func() { proxy.udp.WriteToUDPAddrPort(packet, proxy.nodeAddr) }
 		if delay := l.geography.roundTrip(k) / 2; s.lag > 0 || delay > 0 {
 			time.AfterFunc(delay+rand.N(s.lag+1), send)
 		} else {
@@ -267,12 +267,13 @@ func (l *links) forwardPackets(f *nodeProxy) {
 	}
 }
 
-// socketOwner uses the kernel's socket tables to find which of the given processes owns the
-// connection between two addresses. It returns the constant outside if none of them does.
+// socketOwner returns the index in pids of the process that owns the TCP connection between two
+// addresses, according to the kernel's socket tables. If none of those processes owns it, the
+// connection comes from a client, and the result is clientEndpoint.
 func socketOwner(from, to netip.AddrPort, pids []int) int {
 	inode := socketInode(from, to)
 	if inode == "" {
-		return outside
+		return clientEndpoint
 	}
 	for i, pid := range pids {
 		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
@@ -282,7 +283,7 @@ func socketOwner(from, to netip.AddrPort, pids []int) int {
 			}
 		}
 	}
-	return outside
+	return clientEndpoint
 }
 
 // socketInode looks up the inode of a connection's socket in /proc/net/tcp.

@@ -23,7 +23,7 @@ var ledgerSource string
 type callOutcome int
 
 const (
-	happened       callOutcome = iota
+	succeeded      callOutcome = iota
 	refused                    // the call had no effect
 	outcomeUnknown             // no response before the timeout
 	resultLost                 // the call took effect, but its result was lost
@@ -31,10 +31,10 @@ const (
 
 // classifyError determines a call's outcome from its error. The second result is true if the error
 // indicates a bug, because none of the injected faults could have caused it.
-func classifyError(err error) (f callOutcome, wrong bool) {
+func classifyError(err error) (outcome callOutcome, isBug bool) {
 	switch client.CodeOf(err) {
 	case client.CodeOK:
-		return happened, false
+		return succeeded, false
 	case client.CodeTimeout:
 		return outcomeUnknown, false
 	case client.CodeHappened:
@@ -53,39 +53,38 @@ const (
 	callsMax = 20_000
 	// pauseMax is the longest pause between two calls of a worker.
 	pauseMax = 12 * time.Millisecond
-	// The workers share a small set of keys (keysAtOnce). After a fixed number of calls (keyCalls)
-	// they move on to new keys, so that each key's history stays short enough to check for
-	// linearizability.
-	keysAtOnce = 4
-	keyCalls   = 600
-	// The constant bound is how far out of date the result of a bounded read may be. clockStep is
-	// the resolution of the clock with which a node measures that.
-	bound     = 400 * time.Millisecond
-	clockStep = time.Millisecond
+	// The workers share a small set of keys. They move on to a new set after a fixed number of
+	// calls, so that each key's history stays short enough to check for linearizability.
+	keySetSize     = 4
+	callsPerKeySet = 600
+	// stalenessBound is how far out of date the result of a bounded read may be. clockResolution is
+	// the resolution of the clock that a node uses to measure staleness.
+	stalenessBound  = 400 * time.Millisecond
+	clockResolution = time.Millisecond
 	// lockTTL is short so that some locks expire and go to other workers.
 	lockTTL = 0.3
 )
 
 // readModes lists the modes in which workers read registers. A worker picks an entry at random, so
 // a mode that is listed twice is used twice as often.
-var readModes = []client.Mode{client.Linearizable, client.Lease, client.Lease, client.Bounded(bound), client.Stale}
+var readModes = []client.Mode{client.Linearizable, client.Lease, client.Lease, client.Bounded(stalenessBound), client.Stale}
 
-// breakage is a deliberate mistake in how the workers record their calls. It is used to prove that
-// the checks can fail.
-type breakage string
+// A recordingBug is a deliberate mistake in how the workers record their calls. It is used to prove
+// that the checks can fail.
+type recordingBug string
 
 const (
-	unbroken     breakage = ""
-	staleReads   breakage = "stale"   // record stale reads as linearizable
-	looseReads   breakage = "bounded" // record stale reads as bounded
-	forgetWrites breakage = "unknown" // record writes with an unknown outcome as refused
+	noBug               recordingBug = ""
+	staleAsLinearizable recordingBug = "stale"   // record stale reads as linearizable
+	staleAsBounded      recordingBug = "bounded" // record stale reads as bounded
+	unknownAsRefused    recordingBug = "unknown" // record writes with an unknown outcome as refused
 )
 
 // ledgerAdd records one call of ledger:add and its outcome.
 type ledgerAdd struct {
-	id    string
-	fate  callOutcome
-	total int64
+	id      string
+	outcome callOutcome
+	total   int64
 }
 
 // grant records one successful acquisition of a lock.
@@ -99,7 +98,7 @@ type grant struct {
 // load runs the clients while faults are injected, and records the responses.
 type load struct {
 	c       *cluster
-	broken  breakage
+	bug     recordingBug
 	began   time.Time
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -107,14 +106,14 @@ type load struct {
 
 	mu sync.Mutex
 	// ops holds the operations on registers (keys of the kv object). If an operation's outcome is
-	// unknown, its end time is math.MaxInt64 (the constant "open").
-	ops    []porcupine.Operation
-	stales []porcupine.Operation // stale reads of registers
-	reads  map[client.Mode]int   // number of successful reads
-	adds   []ledgerAdd
-	grants []grant
-	fates  [4]int
-	drawn  int // number of register calls started
+	// unknown, its end time is neverReturned.
+	ops           []porcupine.Operation
+	staleOps      []porcupine.Operation // stale reads of registers
+	reads         map[client.Mode]int   // number of successful reads in each mode
+	adds          []ledgerAdd
+	grants        []grant
+	outcomeCounts [4]int
+	registerCalls int // number of calls on registers started so far
 }
 
 // deploy deploys the objects that the load uses.
@@ -138,9 +137,9 @@ func (c *cluster) deploy() {
 // startLoad starts two clients per node. One has a single worker and initially
 // connects to that node. The other is shared by three workers and connects to
 // the next node.
-func (c *cluster) startLoad(seed uint64, broken breakage) *load {
+func (c *cluster) startLoad(seed uint64, bug recordingBug) *load {
 	c.t.Helper()
-	l := &load{c: c, broken: broken, began: time.Now(), reads: map[client.Mode]int{}}
+	l := &load{c: c, bug: bug, began: time.Now(), reads: map[client.Mode]int{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	c.t.Cleanup(l.stop)
 	for i := range len(c.nodes) {
@@ -150,7 +149,7 @@ func (c *cluster) startLoad(seed uint64, broken breakage) *load {
 		for j, w := range []*worker{{cl: own, do: (*worker).randomRegisterOp}, {cl: shared, do: (*worker).randomRegisterOp}, {cl: shared, do: (*worker).addToLedger}, {cl: shared, do: (*worker).acquireOrRelease}} {
 			id := 4*i + j
 			w.load, w.name, w.rng = l, fmt.Sprintf("w%d", id), rand.New(rand.NewPCG(seed, uint64(1000+id)))
-			w.client, w.seen = id, map[string]string{}
+			w.historyID, w.lastSeen = id, map[string]string{}
 			l.workers.Go(w.run)
 		}
 	}
@@ -171,12 +170,12 @@ type worker struct {
 	cl   *client.Client
 	do   func(*worker, int)
 	name string
-	// The field client identifies the worker in the history for the linearizability checker. The
-	// worker takes a new id after a call with an unknown outcome, because the checker treats that
-	// call as still running under the old id.
-	client int
-	rng    *rand.Rand
-	seen   map[string]string // the last value that this worker saw for each key
+	// historyID identifies the worker in the history for the linearizability checker. The worker
+	// takes a new id after a call with an unknown outcome, because the checker treats that call as
+	// still running under the old id.
+	historyID int
+	rng       *rand.Rand
+	lastSeen  map[string]string // the last value that this worker saw for each key
 }
 
 func (w *worker) run() {
@@ -188,23 +187,23 @@ func (w *worker) run() {
 
 // recordOutcome classifies the outcome of a call from the error that the client received, and
 // counts it.
-func (w *worker) recordOutcome(what string, err error) callOutcome {
-	f, wrong := classifyError(err)
-	if wrong {
-		w.load.c.recordViolation("%s: %s: %v", w.name, what, err)
+func (w *worker) recordOutcome(description string, err error) callOutcome {
+	outcome, isBug := classifyError(err)
+	if isBug {
+		w.load.c.recordViolation("%s: %s: %v", w.name, description, err)
 	}
 	w.load.mu.Lock()
-	w.load.fates[f]++
+	w.load.outcomeCounts[outcome]++
 	w.load.mu.Unlock()
-	return f
+	return outcome
 }
 
 // randomKey picks one of the keys in use at random.
 func (w *worker) randomKey() string {
 	w.load.mu.Lock()
 	defer w.load.mu.Unlock()
-	w.load.drawn++
-	return fmt.Sprintf("k%d", w.load.drawn/keyCalls*keysAtOnce+w.rng.IntN(keysAtOnce))
+	w.load.registerCalls++
+	return fmt.Sprintf("k%d", w.load.registerCalls/callsPerKeySet*keySetSize+w.rng.IntN(keySetSize))
 }
 
 // randomRegisterOp performs a random get, set or swap on a key. It never writes the same value twice.
@@ -213,24 +212,24 @@ func (w *worker) randomRegisterOp(i int) {
 	if draw := w.rng.IntN(10); draw < 3 {
 		in.kind, in.mode, in.value = set, 0, fmt.Sprintf("%s-%d", w.name, i)
 	} else if draw < 6 {
-		in.kind, in.mode, in.expected, in.value = swap, 0, w.seen[in.key], fmt.Sprintf("%s-%d", w.name, i)
+		in.kind, in.mode, in.expected, in.value = swap, 0, w.lastSeen[in.key], fmt.Sprintf("%s-%d", w.name, i)
 	}
-	op := porcupine.Operation{ClientId: w.client, Input: in, Call: w.load.now()}
+	op := porcupine.Operation{ClientId: w.historyID, Input: in, Call: w.load.now()}
 	out, err := w.sendRegisterOp(in)
 	op.Return = w.load.now()
-	f := w.recordOutcome(in.String(), err)
+	outcome := w.recordOutcome(in.String(), err)
 	switch {
-	case f == refused, f == outcomeUnknown && in.kind == get, f == outcomeUnknown && w.load.broken == forgetWrites:
+	case outcome == refused, outcome == outcomeUnknown && in.kind == get, outcome == outcomeUnknown && w.load.bug == unknownAsRefused:
 		return
-	case f == outcomeUnknown:
-		op.Return, out.unknown = open, true
-		w.client += 1000
-	case f == resultLost:
+	case outcome == outcomeUnknown:
+		op.Return, out.unknown = neverReturned, true
+		w.historyID += 1000
+	case outcome == resultLost:
 		out.unknown = true
 	case in.kind == set:
-		w.seen[in.key] = in.value
+		w.lastSeen[in.key] = in.value
 	default:
-		w.seen[in.key] = out.value
+		w.lastSeen[in.key] = out.value
 	}
 	op.Output = out
 	w.load.recordOperation(op)
@@ -247,11 +246,11 @@ func (l *load) recordOperation(op porcupine.Operation) {
 		l.reads[mode]++
 	}
 	if mode == client.Stale {
-		l.stales = append(l.stales, op)
+		l.staleOps = append(l.staleOps, op)
 		return
 	}
 	if within, ok := mode.Within(); ok {
-		op.Call = max(op.Call-int64(time.Duration(within)*time.Millisecond+clockStep), 0)
+		op.Call = max(op.Call-int64(time.Duration(within)*time.Millisecond+clockResolution), 0)
 	}
 	l.ops = append(l.ops, op)
 }
@@ -263,7 +262,7 @@ func (w *worker) sendRegisterOp(in input) (output, error) {
 	switch in.kind {
 	case get:
 		mode := in.mode
-		if _, ok := mode.Within(); w.load.broken == staleReads || ok && w.load.broken == looseReads {
+		if _, ok := mode.Within(); w.load.bug == staleAsLinearizable || ok && w.load.bug == staleAsBounded {
 			mode = client.Stale
 		}
 		v, err := w.cl.Reading(mode).Query(ctx, "kv", "get", in.key)
@@ -298,7 +297,7 @@ func stringAt(v []any, i int) string {
 func (w *worker) addToLedger(i int) {
 	a := ledgerAdd{id: fmt.Sprintf("%s-%d", w.name, i)}
 	v, err := w.cl.Call(context.Background(), "ledger", "add", a.id)
-	if a.fate = w.recordOutcome("ledger:add", err); a.fate == happened {
+	if a.outcome = w.recordOutcome("ledger:add", err); a.outcome == succeeded {
 		a.total, _ = v[0].(int64)
 		if v[1] != int64(1) {
 			w.load.c.recordViolation("%s: ledger:add(%q) happened %v times", w.name, a.id, v[1])
@@ -321,7 +320,7 @@ func (w *worker) acquireOrRelease(i int) {
 	g := grant{name: name, owner: w.name, call: w.load.now()}
 	v, err := w.cl.Call(context.Background(), "lock", "try_acquire", name, w.name, lockTTL)
 	g.ret = w.load.now()
-	if w.recordOutcome("lock:try_acquire", err) != happened || v[0] == nil {
+	if w.recordOutcome("lock:try_acquire", err) != succeeded || v[0] == nil {
 		return
 	}
 	g.token, _ = v[0].(int64)

@@ -13,15 +13,15 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// nemesis injects the faults of a plan.
+// A nemesis (the term comes from Jepsen) injects a planned sequence of faults into a cluster.
 type nemesis struct {
 	c     *cluster
 	began time.Time
 
-	mu     sync.Mutex
-	counts map[string]int
-	ahead  time.Duration // the largest clock offset so far
-	story  []string
+	mu        sync.Mutex
+	counts    map[string]int
+	maxOffset time.Duration // the largest clock offset so far
+	eventLog  []string
 }
 
 func newNemesis(c *cluster) *nemesis {
@@ -49,15 +49,15 @@ func (m *nemesis) run(plan [][]step) {
 // the other nodes in turn.
 func (m *nemesis) runStep(s step) {
 	first := s.target
-	if first == leading {
+	if first == currentLeader {
 		if first = m.c.leader(); first < 0 {
-			first = s.other
+			first = s.secondNode
 		}
 	}
 	for i := range m.c.nodes {
-		at := (first + i) % len(m.c.nodes)
-		if undo, ok := m.inject(s, at); ok {
-			m.recordFault(s, at)
+		target := (first + i) % len(m.c.nodes)
+		if undo, ok := m.inject(s, target); ok {
+			m.recordFault(s, target)
 			time.Sleep(s.hold)
 			undo()
 			return
@@ -66,23 +66,23 @@ func (m *nemesis) runStep(s step) {
 	m.logf("nobody to strike with %v", s)
 }
 
-func (m *nemesis) recordFault(s step, at int) {
+func (m *nemesis) recordFault(s step, target int) {
 	m.mu.Lock()
 	m.counts[s.class]++
 	m.mu.Unlock()
-	m.logf("%s strikes %s: %v", s.class, m.c.nodes[at].Name, s)
+	m.logf("%s strikes %s: %v", s.class, m.c.nodes[target].Name, s)
 }
 
 func (m *nemesis) logf(format string, args ...any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.story = append(m.story, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
+	m.eventLog = append(m.eventLog, fmt.Sprintf("%8.3fs  ", time.Since(m.began).Seconds())+fmt.Sprintf(format, args...))
 }
 
 // inject starts the fault that step s describes, on the node with the given index. It returns a
 // function that ends the fault, and reports whether the fault could be injected.
-func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
-	n := m.c.nodes[at]
+func (m *nemesis) inject(s step, target int) (undo func(), ok bool) {
+	n := m.c.nodes[target]
 	switch s.class {
 	case "kill":
 		return m.takeDown(n.Kill, n)
@@ -95,7 +95,7 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 	case "pause":
 		return func() { n.Signal(syscall.SIGCONT) }, n.Signal(syscall.SIGSTOP)
 	case "transfer":
-		return func() {}, m.transfer(at)
+		return func() {}, m.transfer(target)
 	case "disk slow":
 		return m.injectDiskFault(n, fmt.Sprintf("disk slow 0 %d", s.amount.Milliseconds()), false)
 	case "disk stall":
@@ -108,31 +108,31 @@ func (m *nemesis) inject(s step, at int) (undo func(), ok bool) {
 		if undo, ok = m.shiftClock(n, m.nextClockOffset(s.amount)); ok {
 			// Make this node the leader. A wrong clock could do the most harm there, because the
 			// leader assigns the timestamps in the log.
-			m.transfer(at)
+			m.transfer(target)
 		}
 		return undo, ok
 	case "clock behind":
 		return m.shiftClock(n, -s.amount)
 	case "reset clients":
-		return func() {}, m.c.links.resetClients(at) > 0
+		return func() {}, m.c.links.resetClients(target) > 0
 	}
-	return m.injectNetworkFault(s, at), true
+	return m.injectNetworkFault(s, target), true
 }
 
-// takeDown calls the function "end", which must stop the given nodes and report whether it
+// takeDown calls the stop function, which must stop the given nodes and report whether it
 // succeeded. The nodes stay down until the caller restarts them with the returned undo function.
-func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok bool) {
+func (m *nemesis) takeDown(stop func() bool, nodes ...*node) (undo func(), ok bool) {
 	for _, n := range nodes {
-		n.down.Store(true)
+		n.keptDown.Store(true)
 	}
 	undo = func() {
 		for _, n := range nodes {
 			n.wait() // a node that was stopped gracefully may still be exiting
-			n.down.Store(false)
+			n.keptDown.Store(false)
 			n.start()
 		}
 	}
-	if ok = end(); !ok {
+	if ok = stop(); !ok {
 		undo()
 	}
 	return undo, ok
@@ -141,7 +141,7 @@ func (m *nemesis) takeDown(end func() bool, nodes ...*node) (undo func(), ok boo
 // cutPower simulates a power failure: the node exits and loses the data that it
 // has not synced.
 func cutPower(n *node) bool {
-	ok := n.command("power", true)
+	ok := n.sendFaultCommand("power", true)
 	if ok {
 		n.wait()
 	}
@@ -158,40 +158,40 @@ func (m *nemesis) blackout() bool {
 	return true
 }
 
-// injectDiskFault sends a node a command that makes its disk slow, full or broken. The parameter
-// "ending" must be true if the fault may make the node exit. The returned undo function repairs the
-// disk, and restarts the node if necessary.
-func (m *nemesis) injectDiskFault(n *node, command string, ending bool) (undo func(), ok bool) {
-	ok = n.command(command, ending)
+// injectDiskFault sends a node a command that makes its disk slow, full or broken. Set mayExit if
+// the fault can make the node exit. The returned undo function repairs the disk, and restarts the
+// node if necessary.
+func (m *nemesis) injectDiskFault(n *node, command string, mayExit bool) (undo func(), ok bool) {
+	ok = n.sendFaultCommand(command, mayExit)
 	return func() {
-		n.command("disk ok", false)
+		n.sendFaultCommand("disk ok", false)
 		n.start()
 	}, ok
 }
 
 // shiftClock shifts the wall clock of a running node. Calling undo corrects it.
-func (m *nemesis) shiftClock(n *node, ahead time.Duration) (undo func(), ok bool) {
-	ok = n.command(fmt.Sprintf("clock %d", ahead.Milliseconds()), false)
-	return func() { n.command("clock 0", false) }, ok
+func (m *nemesis) shiftClock(n *node, offset time.Duration) (undo func(), ok bool) {
+	ok = n.sendFaultCommand(fmt.Sprintf("clock %d", offset.Milliseconds()), false)
+	return func() { n.sendFaultCommand("clock 0", false) }, ok
 }
 
 // nextClockOffset returns a clock offset that exceeds all previous ones by the given duration. The
 // time in the Raft log never goes backwards, so if an earlier clock fault had advanced it, reusing
 // the same offset would test nothing.
-func (m *nemesis) nextClockOffset(by time.Duration) time.Duration {
+func (m *nemesis) nextClockOffset(increase time.Duration) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ahead += by
-	return m.ahead
+	m.maxOffset += increase
+	return m.maxOffset
 }
 
 // transfer asks the cluster to transfer leadership to the node with the given index, and reports
 // whether the request succeeded.
-func (m *nemesis) transfer(at int) bool {
-	wait := 2*time.Second + 6*m.c.site.clients
+func (m *nemesis) transfer(target int) bool {
+	wait := 2*time.Second + 6*m.c.config.clientRoundTrip
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
-	cl, err := client.Dial(ctx, client.Config{Addrs: m.c.addrs(at), Timeout: wait, KeyFile: m.c.keyFile})
+	cl, err := client.Dial(ctx, client.Config{Addrs: m.c.addrs(target), Timeout: wait, KeyFile: m.c.keyFile})
 	if err != nil {
 		return false
 	}
@@ -200,43 +200,43 @@ func (m *nemesis) transfer(at int) bool {
 	if err != nil {
 		return false
 	}
-	to := slices.IndexFunc(members, func(member client.Member) bool { return member.Name == m.c.nodes[at].Name })
+	to := slices.IndexFunc(members, func(member client.Member) bool { return member.Name == m.c.nodes[target].Name })
 	return to >= 0 && cl.TransferLeadership(ctx, members[to].ID) == nil
 }
 
 // injectNetworkFault injects a network fault into the links of the node at the given index, and
 // returns a function that ends the fault.
-func (m *nemesis) injectNetworkFault(s step, at int) (undo func()) {
-	other := s.other
-	if other == at {
-		other = (at + 1) % len(m.c.nodes)
+func (m *nemesis) injectNetworkFault(s step, target int) (undo func()) {
+	other := s.secondNode
+	if other == target {
+		other = (target + 1) % len(m.c.nodes)
 	}
-	half := map[int]bool{at: true}
+	targetSide := map[int]bool{target: true}
 	// The fault "halves" splits the cluster in two. Add nodes to the target node's side until that
 	// side is the largest possible minority, for example two nodes out of five.
 	if s.class == "halves" {
-		for i := 1; len(half) < len(m.c.nodes)/2; i++ {
-			half[(at+i)%len(m.c.nodes)] = true
+		for i := 1; len(targetSide) < len(m.c.nodes)/2; i++ {
+			targetSide[(target+i)%len(m.c.nodes)] = true
 		}
 	}
-	var of []link
+	var affectedLinks []link
 	for from := range m.c.nodes {
 		for to := range m.c.nodes {
-			k, struck := link{from, to}, false
+			k, affected := link{from, to}, false
 			switch s.class {
 			case "cut one way":
-				struck = k == link{at, other}
+				affected = k == link{target, other}
 			case "cut both ways":
-				struck = k == link{at, other} || k == link{other, at}
+				affected = k == link{target, other} || k == link{other, target}
 			case "isolate", "halves":
-				struck = half[from] != half[to]
+				affected = targetSide[from] != targetSide[to]
 			case "deaf", "block tcp":
-				struck = from != at && to == at
+				affected = from != target && to == target
 			case "lag":
-				struck = from != to && (from == at || to == at)
+				affected = from != to && (from == target || to == target)
 			}
-			if struck {
-				of = append(of, k)
+			if affected {
+				affectedLinks = append(affectedLinks, k)
 			}
 		}
 	}
@@ -244,18 +244,18 @@ func (m *nemesis) injectNetworkFault(s step, at int) (undo func()) {
 	if s.class == "lag" {
 		set = linkState{lag: s.amount}
 	}
-	m.c.links.set(set, of...)
-	return func() { m.c.links.set(linkState{}, of...) }
+	m.c.links.set(set, affectedLinks...)
+	return func() { m.c.links.set(linkState{}, affectedLinks...) }
 }
 
-// heal ends all faults. If a fault makes a node exit later, cluster.await
-// restarts it.
+// heal ends all faults. A node may still exit afterwards because of an earlier disk fault, in which
+// case cluster.await restarts it.
 func (m *nemesis) heal() {
 	m.logf("all faults end")
 	for i, n := range m.c.nodes {
 		n.Signal(syscall.SIGCONT)
-		n.command("disk ok", false)
-		n.command("clock 0", false)
+		n.sendFaultCommand("disk ok", false)
+		n.sendFaultCommand("clock 0", false)
 		n.start()
 		for other := range m.c.nodes {
 			m.c.links.set(linkState{}, link{i, other})

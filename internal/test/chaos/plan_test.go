@@ -10,30 +10,30 @@ import (
 	"time"
 )
 
-// leading is a special value for step.target. It means whichever node is the leader when the step
-// starts.
-const leading = -1
+// currentLeader is a special value for step.target. It means whichever node is the leader when the
+// step starts.
+const currentLeader = -1
 
 // step is one fault in a plan. Its field "gap" is the time to wait before injecting the fault, and
 // "hold" is how long the fault lasts.
 type step struct {
 	class  string
-	target int // a node index, or the constant leading
-	// The field other is the index of a second node. A fault on a single link affects the link
-	// between the target and this node. A fault aimed at the leader hits this node instead if the
-	// cluster has no leader.
-	other     int
-	reject    bool // whether a cut link closes its connections
-	gap, hold time.Duration
-	amount    time.Duration // size of a delay or clock offset
+	target int // a node index, or currentLeader
+	// secondNode is the index of a node other than the target. A fault on a single link affects the
+	// link between the target and this node. A fault aimed at the leader hits this node instead if
+	// the cluster has no leader.
+	secondNode int
+	reject     bool // whether a cut link closes its connections
+	gap, hold  time.Duration
+	amount     time.Duration // size of a delay or clock offset
 }
 
 func (s step) String() string {
 	target := fmt.Sprintf("n%d", s.target+1)
-	if s.target == leading {
+	if s.target == currentLeader {
 		target = "the leader"
 	}
-	return fmt.Sprintf("%s %s (other n%d, reject %v, amount %v) for %v", s.class, target, s.other+1, s.reject, s.amount, s.hold)
+	return fmt.Sprintf("%s %s (other n%d, reject %v, amount %v) for %v", s.class, target, s.secondNode+1, s.reject, s.amount, s.hold)
 }
 
 type lane struct {
@@ -57,22 +57,22 @@ const (
 	gapMin, gapMax   = 300 * time.Millisecond, 1500 * time.Millisecond
 	holdMin, holdMax = 300 * time.Millisecond, 3 * time.Second
 	lagMax           = 150 * time.Millisecond
-	slowMax          = 100 * time.Millisecond
-	// clockMax is the largest offset that one clock fault adds. It exceeds a session's time to live
-	// (one hour), so sessions would expire if the cluster trusted the wrong clock.
-	clockMax = 2 * time.Hour
+	diskDelayMax     = 100 * time.Millisecond
+	// clockOffsetMax is the largest offset that one clock fault adds. It exceeds a session's time
+	// to live (one hour), so sessions would expire if the cluster trusted the wrong clock.
+	clockOffsetMax = 2 * time.Hour
 )
 
 // plan returns the faults to inject into a cluster of the given size, as one list of steps for each
 // element of lanes. The seed determines the steps, but not their exact timing or which node is the
 // leader at that time. Every class of fault appears at least once, so the plan may take longer than
-// the requested length.
-func plan(seed uint64, nodes int, length time.Duration) [][]step {
+// the requested duration.
+func plan(seed uint64, nodes int, duration time.Duration) [][]step {
 	all := make([][]step, len(lanes))
 	for i, lane := range lanes {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		var deck []string
-		for at := time.Duration(0); at < length || len(deck) > 0; {
+		for elapsed := time.Duration(0); elapsed < duration || len(deck) > 0; {
 			// Draw from a shuffled deck, so that every class of fault is used before any is
 			// repeated.
 			if len(deck) == 0 {
@@ -84,7 +84,7 @@ func plan(seed uint64, nodes int, length time.Duration) [][]step {
 			s.class, deck = deck[0], deck[1:]
 			s.amount = randomAmount(rng, s.class)
 			all[i] = append(all[i], s)
-			at += s.gap + s.hold
+			elapsed += s.gap + s.hold
 		}
 	}
 	return all
@@ -96,16 +96,16 @@ func randomStep(rng *rand.Rand, nodes int) step {
 		gap:  gapMin + time.Duration(rng.Int64N(int64(gapMax-gapMin))),
 		hold: holdMin + time.Duration(rng.Int64N(int64(holdMax-holdMin))),
 	}
-	s.other = (s.target + 1 + rng.IntN(nodes-1)) % nodes
+	s.secondNode = (s.target + 1 + rng.IntN(nodes-1)) % nodes
 	if rng.IntN(2) == 0 {
-		s.target = leading
+		s.target = currentLeader
 	}
 	return s
 }
 
 // amountMax gives the largest delay or clock offset (step.amount) for each class of fault that has
 // one.
-var amountMax = map[string]time.Duration{"disk slow": slowMax, "lag": lagMax, "clock ahead": clockMax, "clock behind": clockMax}
+var amountMax = map[string]time.Duration{"disk slow": diskDelayMax, "lag": lagMax, "clock ahead": clockOffsetMax, "clock behind": clockOffsetMax}
 
 func randomAmount(rng *rand.Rand, class string) time.Duration {
 	limit := amountMax[class]
@@ -127,7 +127,7 @@ func TestPlanIsDeterministic(t *testing.T) {
 		seen := map[string]bool{}
 		for _, s := range lane {
 			seen[s.class] = true
-			if s.target == s.other || s.target < leading || s.target >= 5 || s.other < 0 || s.other >= 5 {
+			if s.target == s.secondNode || s.target < currentLeader || s.target >= 5 || s.secondNode < 0 || s.secondNode >= 5 {
 				t.Errorf("%v", s)
 			}
 		}

@@ -21,19 +21,19 @@ import (
 // variant is a cluster configuration. BenchmarkWAN runs every measurement on each
 // variant.
 type variant struct {
-	name    string
-	unequal bool // use the round-trip times in threeRegions instead of one time for all links
-	key     bool
-	old     bool // one follower runs the older binary named by $WAN_OLD
+	name         string
+	threeRegions bool // use threeRegionRoundTrips instead of one round-trip time for all links
+	useKey       bool
+	oldFollower  bool // one follower runs the older binary named by $WAN_OLD
 }
 
 // BenchmarkWAN measures a cluster of three nodes whose links have added delay and limited
 // bandwidth. It fails if a measurement is outside its expected range. Run it with "make wan", which
 // passes -benchtime 1x.
 func BenchmarkWAN(b *testing.B) {
-	variants := []variant{{name: "equal"}, {name: "unequal", unequal: true}, {name: "key", key: true}}
+	variants := []variant{{name: "equal"}, {name: "unequal", threeRegions: true}, {name: "key", useKey: true}}
 	if os.Getenv("WAN_OLD") != "" {
-		variants = append(variants, variant{name: "mixed", old: true})
+		variants = append(variants, variant{name: "mixed", oldFollower: true})
 	}
 	for _, m := range []struct {
 		name      string
@@ -42,9 +42,11 @@ func BenchmarkWAN(b *testing.B) {
 		measure   func(*testing.B, *cluster)
 	}{
 		{"large-call", 80 * time.Millisecond, 100, benchLargeCall},
-		{"burst-at-leader", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.leader()].real.String()) }},
-		{"burst-at-follower", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.farthestFollower()].real.String()) }},
-		{"burst-from-afar", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.fronts[c.leader()].addr.String()) }},
+		{"burst-at-leader", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.proxies[c.leader()].nodeAddr.String()) }},
+		{"burst-at-follower", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) {
+			benchBurst(b, c, c.links.proxies[c.farthestFollower()].nodeAddr.String())
+		}},
+		{"burst-from-afar", 80 * time.Millisecond, 20, func(b *testing.B, c *cluster) { benchBurst(b, c, c.links.proxies[c.leader()].addr.String()) }},
 		{"follower-read", 300 * time.Millisecond, 100, benchFollowerRead},
 		{"failover", 300 * time.Millisecond, 100, benchFailover},
 		{"one-shot", 150 * time.Millisecond, 100, benchOneShotCall},
@@ -67,14 +69,14 @@ func BenchmarkWAN(b *testing.B) {
 // newWAN starts three nodes, deploys the objects, and makes the first node the
 // leader.
 func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *cluster {
-	s := clusterConfig{geography: geography{roundTrips: []time.Duration{roundTrip}, clients: roundTrip, mbit: mbit}, key: v.key}
-	if v.unequal {
-		s.roundTrips = threeRegions
+	s := clusterConfig{geography: geography{roundTrips: []time.Duration{roundTrip}, clientRoundTrip: roundTrip, mbit: mbit}, useKey: v.useKey}
+	if v.threeRegions {
+		s.roundTrips = threeRegionRoundTrips
 	}
-	if v.old {
+	if v.oldFollower {
 		s.binaries = map[int]string{1: os.Getenv("WAN_OLD")}
 	}
-	c := newClusterAt(t, s, 3, 1)
+	c := newClusterWithConfig(t, s, 3, 1)
 	c.awaitEqual()
 	c.deploy()
 	m := newNemesis(c)
@@ -102,18 +104,18 @@ func (c *cluster) farthestFollower() int {
 // dialDirect returns a client that connects directly to a node, with no simulated delay, as if it
 // were in the same region.
 func (c *cluster) dialDirect(node int, timeout time.Duration) *client.Client {
-	cl := c.dialAt(client.Config{Addrs: []string{c.links.fronts[node].real.String()}, Timeout: timeout})
+	cl := c.dialWithConfig(client.Config{Addrs: []string{c.links.proxies[node].nodeAddr.String()}, Timeout: timeout})
 	c.t.Cleanup(func() { cl.Close() })
 	return cl
 }
 
 // reportAndCheckMetric reports a benchmark metric, and fails the benchmark if the value is outside
-// the range [least, most].
-func reportAndCheckMetric(b *testing.B, unit string, value, least, most float64) {
+// the range [low, high].
+func reportAndCheckMetric(b *testing.B, unit string, value, low, high float64) {
 	b.Helper()
 	b.ReportMetric(value, unit)
-	if value < least || value > most {
-		b.Errorf("%.2f %s, want %v to %v", value, unit, least, most)
+	if value < low || value > high {
+		b.Errorf("%.2f %s, want %v to %v", value, unit, low, high)
 	}
 }
 
@@ -148,8 +150,8 @@ func benchLargeCall(b *testing.B, c *cluster) {
 	reportAndCheckMetric(b, "failed-calls", float64(failed), 0, 0)
 }
 
-// benchBurst overloads the link by keeping 2,000 calls of 10 KB in flight. Their results
-// are small, so only the requests load the link.
+// benchBurst overloads the simulated network by keeping 2,000 calls of 10 KB in flight to the node
+// at addr. The responses are small, so nearly all traffic comes from the requests.
 func benchBurst(b *testing.B, c *cluster, addr string) {
 	const clients, callers, size, length = 2, 1000, 10_000, 20 * time.Second
 	term, value := c.awaitEqual().Term, strings.Repeat("x", size)
@@ -157,7 +159,7 @@ func benchBurst(b *testing.B, c *cluster, addr string) {
 	var all sync.WaitGroup
 	end := time.Now().Add(length)
 	for range clients {
-		cl := c.dialAt(client.Config{Addrs: []string{addr}})
+		cl := c.dialWithConfig(client.Config{Addrs: []string{addr}})
 		defer cl.Close()
 		for i := range callers {
 			all.Go(func() {
@@ -206,8 +208,8 @@ func benchFollowerRead(b *testing.B, c *cluster) {
 	reportAndCheckMetric(b, "round-trips", float64(took[4])/float64(c.links.geography.roundTrip(link{c.leader(), follower})), 1, 2.3)
 }
 
-// benchFailover measures the time from kill -9 of the leader until a call from a follower's
-// region completes.
+// benchFailover kills the leader with SIGKILL, and measures the time until a client in a follower's
+// region completes a call.
 func benchFailover(b *testing.B, c *cluster) {
 	var took []time.Duration
 	for range 10 {
@@ -221,7 +223,7 @@ func benchFailover(b *testing.B, c *cluster) {
 		// These untimed calls open the client's session, and give the node that was restarted in
 		// the previous round time to reconnect.
 		timeEach(b, 3, set)
-		time.Sleep(time.Second + 8*c.links.geography.clients)
+		time.Sleep(time.Second + 8*c.links.geography.clientRoundTrip)
 		took = append(took, timeEach(b, 1, func() error {
 			c.nodes[leader].Kill()
 			return set()
@@ -232,7 +234,7 @@ func benchFailover(b *testing.B, c *cluster) {
 	slices.Sort(took)
 	// The limits of 4 s and 10 s below are meant for a round-trip time of up to 300 ms. Scale them
 	// up for slower links.
-	slack := max(1, c.links.geography.clients.Seconds()/0.3)
+	slack := max(1, c.links.geography.clientRoundTrip.Seconds()/0.3)
 	reportAndCheckMetric(b, "median-s", (took[4]+took[5]).Seconds()/2, 0, 4*slack)
 	reportAndCheckMetric(b, "worst-s", took[9].Seconds(), 0, 10*slack)
 }
@@ -241,18 +243,18 @@ func benchFailover(b *testing.B, c *cluster) {
 // distant leader and get its result. It uses the fastest of several runs, and subtracts the time
 // for process startup.
 func benchOneShotCall(b *testing.B, c *cluster) {
-	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.fronts[c.leader()].addr.String())
+	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.proxies[c.leader()].addr.String())
 	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
-	start := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
-	trips, most := float64(took[0]-start[0])/float64(c.links.geography.clients), 5.0
+	startup := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
+	trips, maxTrips := float64(took[0]-startup[0])/float64(c.links.geography.clientRoundTrip), 5.0
 	// If one node runs an older binary, the cluster may be limited to state machine version 1. In
 	// that version, opening a client session requires a Raft commit, so allow one more round trip.
-	if len(c.site.binaries) > 0 {
-		most = 6
+	if len(c.config.binaries) > 0 {
+		maxTrips = 6
 	}
 	b.ReportMetric(trips, "exactly")
 	// Round to whole round trips, because the remainder is processing time, such as an fsync.
-	reportAndCheckMetric(b, "round-trips", math.Round(trips), 2, most)
+	reportAndCheckMetric(b, "round-trips", math.Round(trips), 2, maxTrips)
 }
 
 // The link in this test is so slow that a large call takes longer than the base election timeout to

@@ -16,21 +16,21 @@ import (
 	"time"
 )
 
-// memoryBank is an in-memory fake of a benchmarked system. It acknowledges every write, but
-// silently discards one write of the workload named in its lose field.
+// memoryBank is an in-memory fake of a benchmarked system. It acknowledges every write, but if
+// loseWriteOf names a workload, it silently discards that workload's first write.
 type memoryBank struct {
-	mu       sync.Mutex
-	counter  int64
-	reads    int64
-	balances map[string]int64
-	lose     workload
+	mu          sync.Mutex
+	counter     int64
+	reads       int64
+	balances    map[string]int64
+	loseWriteOf workload
 }
 
 func (b *memoryBank) write(w workload, apply func()) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.lose == w {
-		b.lose = ""
+	if b.loseWriteOf == w {
+		b.loseWriteOf = ""
 	} else {
 		apply()
 	}
@@ -71,7 +71,7 @@ func (b *memoryBank) audit(_ context.Context, first, end int) (sum int64, _ erro
 func TestVerifyDetectsOneLostWrite(t *testing.T) {
 	const accounts = 100
 	for lose, want := range map[workload]string{"": "", counter: "the counter is", transfer: "the checksum"} {
-		b := &memoryBank{balances: map[string]int64{}, lose: lose}
+		b := &memoryBank{balances: map[string]int64{}, loseWriteOf: lose}
 		c := &cluster{ledger: b}
 		if err := c.openAccounts(t.Context(), accounts); err != nil {
 			t.Fatal(err)

@@ -33,17 +33,18 @@ var (
 )
 
 const (
-	// appRequests is the minimum number of requests that each application server handles before the
-	// test kills the cluster's leader, and again after that.
-	appRequests = 12
-	// appHang is how long a request or a shutdown may take before it counts as hanging. It is
-	// several times the timeout of the application's syncsh client.
-	appHang = 3 * time.Minute
-	// appSignalRepeat is how long a shutdown may take before the workers are signalled again.
-	appSignalRepeat = 20 * time.Second
+	// appMinRequests is the minimum number of requests that each application server handles before
+	// the test kills the cluster's leader, and again after that.
+	appMinRequests = 12
+	// appHangTimeout is how long a request or a shutdown may take before it counts as hanging. It
+	// is several times the timeout of the application's syncsh client.
+	appHangTimeout = 3 * time.Minute
+	// appResignalDelay is how long the test waits for a server to shut down before it sends SIGTERM
+	// to the server's workers again.
+	appResignalDelay = 20 * time.Second
 
-	// These are the servers' command lines. Each server has two worker processes, and replaces a
-	// worker after five requests.
+	// These are the command lines of the application servers. Each server has two worker processes,
+	// and replaces a worker after five requests.
 	gunicorn = "gunicorn --bind ADDR --workers 2 --max-requests 5 --timeout 600 --graceful-timeout 600 "
 	uwsgi    = "uwsgi --plugin python3 --http-socket ADDR --master --processes 2 --enable-threads --max-requests 5 " +
 		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app"
@@ -60,13 +61,14 @@ type appSetup struct {
 	// by the server's address, and PORT by the port of Celery's message broker.
 	commands []string
 	// The application simulates request timeouts by raising an exception in the middle of a syncsh
-	// call. It can do that only in a main thread or a gevent greenlet. The field interrupts is true
-	// if this server runs requests in either, and the test then requires at least one such
-	// interruption.
-	interrupts bool
+	// call. It can do that only in a main thread or a gevent greenlet. interruptsCalls is true if
+	// this server handles requests in such a thread or greenlet, and the test then requires at
+	// least one such interruption.
+	interruptsCalls bool
 }
 
-// appServers are the ways to run testdata/appservers/app.py.
+// appServers lists the server configurations under which the test runs the application in
+// testdata/appservers/app.py.
 var appServers = []appSetup{
 	{"sync", []string{gunicorn + "app"}, true},
 	{"sync_preload", []string{gunicorn + "--preload app"}, true},
@@ -84,9 +86,9 @@ var appServers = []appSetup{
 // interrupted, and the cluster's leader is killed.
 //
 // In each request, the application checks its mirrors (local copies of replicated state), its event
-// subscription and its lock. The test checks that nothing hangs, and that each acknowledged or
-// submitted call is stored exactly once. It runs for a fixed number of requests instead of a fixed
-// time, so a busy host only makes it slower.
+// subscription and its lock. The test checks that nothing hangs, and that each call that the
+// application logged as acknowledged or submitted took effect exactly once. It runs for a fixed
+// number of requests instead of a fixed time, so a busy host only makes it slower.
 func TestAppServers(t *testing.T) {
 	if *appServersRun == "" {
 		t.Skip("needs gunicorn, gevent, uWSGI, Celery and Redis: make appservers")
@@ -128,14 +130,14 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 	runIn(t, dir, cmp.Or(*appServersClient, binary), "generate", "py", "books.lua", "lock", "-o", "syncsh.py")
 	// This listener never accepts connections. The application uses it as a node that does not
 	// respond.
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	silentListener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	defer silentListener.Close()
 	victim := c.node(c.awaitHealthy(3).Leader)
 	others := slices.DeleteFunc(strings.Split(c.connect(), ","), func(addr string) bool { return addr == victim.addr })
-	env := []string{"NODES=" + victim.addr + "," + strings.Join(others, ","), "SILENT=" + silent.Addr().String(), "SSL_CERT_FILE=" + cert}
+	env := []string{"NODES=" + victim.addr + "," + strings.Join(others, ","), "SILENT=" + silentListener.Addr().String(), "SSL_CERT_FILE=" + cert}
 	if https {
 		login, _, _ := strings.Cut(c.syncsh("user", "add", "app", "call", "as:ann", "-c", c.connect()), "@")
 		env = append(env, "LOGIN="+login+"@")
@@ -149,22 +151,22 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		servers = append(servers, startAppServer(t, dir, setup, env))
 	}
 
-	// Kill the leader once every application server has handled appRequests requests. Servers that
-	// reach that number early keep getting requests until the others have reached it too.
-	var warm, done sync.WaitGroup
+	// Kill the leader once every application server has handled appMinRequests requests. Servers
+	// that reach that number early keep getting requests until the others have reached it too.
+	var warmedUp, done sync.WaitGroup
 	var killed atomic.Bool
 	for _, s := range servers {
-		warm.Add(1)
+		warmedUp.Add(1)
 		done.Go(func() {
-			s.load(func(served int64) bool { return served >= appRequests })
-			warm.Done()
-			s.load(func(int64) bool { return killed.Load() })
+			s.sendRequests(func(served int64) bool { return served >= appMinRequests })
+			warmedUp.Done()
+			s.sendRequests(func(int64) bool { return killed.Load() })
 			before, held := s.served.Load(), len(s.records("held"))
-			s.load(func(served int64) bool { return served >= before+appRequests && len(s.records("held")) > held })
+			s.sendRequests(func(served int64) bool { return served >= before+appMinRequests && len(s.records("held")) > held })
 			s.stop()
 		})
 	}
-	warm.Wait()
+	warmedUp.Wait()
 	victim.Kill()
 	killed.Store(true)
 	done.Wait()
@@ -178,7 +180,7 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 		if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &stored) != nil {
 			s.fail("stored is %v", value)
 		}
-		s.check(stored)
+		s.checkStoredCalls(stored)
 	}
 }
 
@@ -221,7 +223,8 @@ func startAppServer(t *testing.T, dir string, setup appSetup, env []string) *app
 	return s
 }
 
-// fail reports a server's first failure, and stops sending it requests.
+// fail fails the test with the given message and marks the server as failed, so that it gets no
+// more requests. Only the first failure of each server is reported.
 func (s *appServer) fail(format string, args ...any) {
 	if !s.failed.Swap(true) {
 		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
@@ -229,19 +232,19 @@ func (s *appServer) fail(format string, args ...any) {
 	}
 }
 
-// load sends requests to the server, three at a time. Before each request it calls the function
-// "enough" with the number of requests served so far, and stops if that returns true.
-func (s *appServer) load(enough func(served int64) bool) {
-	by := time.Now().Add(3 * appHang)
+// sendRequests sends requests to the server, three at a time. Before each request it calls
+// shouldStop with the number of requests served so far, and stops if the result is true.
+func (s *appServer) sendRequests(shouldStop func(served int64) bool) {
+	deadline := time.Now().Add(3 * appHangTimeout)
 	var senders sync.WaitGroup
 	for range 3 {
 		senders.Go(func() {
-			for !s.failed.Load() && !enough(s.served.Load()) {
+			for !s.failed.Load() && !shouldStop(s.served.Load()) {
 				text, err := s.request()
 				switch {
 				case errors.Is(err, context.DeadlineExceeded):
 					s.fail("a request hangs")
-				case time.Now().After(by):
+				case time.Now().After(deadline):
 					s.fail("no progress, or the lock is never free: %d requests were served; the last error is %v", s.served.Load(), err)
 				// Ignore connection errors: the server may still be starting, or may have dropped
 				// the connection when it replaced a worker.
@@ -259,7 +262,7 @@ func (s *appServer) load(enough func(served int64) bool) {
 }
 
 func (s *appServer) request() (string, error) {
-	web := http.Client{Timeout: appHang, Transport: &http.Transport{DisableKeepAlives: true}}
+	web := http.Client{Timeout: appHangTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	response, err := web.Get(fmt.Sprintf("http://%s/r%d", s.addr, s.sent.Add(1)))
 	if err != nil {
 		return "", err
@@ -276,8 +279,8 @@ func (s *appServer) stop() {
 		if s.failed.Load() {
 			return
 		}
-		hang := time.AfterFunc(appHang, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
-		repeat := time.AfterFunc(appSignalRepeat, func() { s.signalRunningWorkers(cmd.Process.Pid) })
+		hang := time.AfterFunc(appHangTimeout, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+		repeat := time.AfterFunc(appResignalDelay, func() { s.signalRunningWorkers(cmd.Process.Pid) })
 		cmd.Process.Signal(syscall.SIGTERM)
 		cmd.Wait()
 		repeat.Stop()
@@ -291,13 +294,13 @@ func (s *appServer) stop() {
 // request limit. A shutdown would kill a worker that is still exiting, and lose the syncsh calls
 // that the worker has not finished sending.
 func (s *appServer) awaitReplacedWorkers() {
-	for by := time.Now().Add(appHang); s.name == "uwsgi" && !s.failed.Load(); {
+	for deadline := time.Now().Add(appHangTimeout); s.name == "uwsgi" && !s.failed.Load(); {
 		time.Sleep(time.Second) // a worker logs its exit only after it has sent its last response
 		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
 		if strings.Count(string(log), "Seeya!") <= strings.Count(string(log), "Respawned uWSGI worker") {
 			return
 		}
-		if time.Now().After(by) {
+		if time.Now().After(deadline) {
 			s.fail("a worker hangs as it exits")
 		}
 	}
@@ -308,19 +311,19 @@ var workerBooted = regexp.MustCompile(`Booting worker with pid: (\d+)`)
 // signalRunningWorkers sends SIGTERM to the Gunicorn workers in a process group that have not begun
 // to exit. Gunicorn signals its workers only once, and a worker that has just been forked loses
 // that signal, because it has not yet installed its own handlers.
-func (s *appServer) signalRunningWorkers(group int) {
+func (s *appServer) signalRunningWorkers(pgid int) {
 	log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
 	for _, m := range workerBooted.FindAllStringSubmatch(string(log), -1) {
 		pid, _ := strconv.Atoi(m[1])
 		exiting := strings.Contains(string(log), "Worker exiting (pid: "+m[1]+")")
-		if of, err := syscall.Getpgid(pid); !exiting && err == nil && of == group {
+		if of, err := syscall.Getpgid(pid); !exiting && err == nil && of == pgid {
 			syscall.Kill(pid, syscall.SIGTERM)
 		}
 	}
 }
 
-// records reads the log file that the application writes. It finds the lines whose first word is
-// the given kind, and returns the rest of each.
+// records returns the application's log records of one kind, such as "acknowledged". Each record is
+// a line of the form "KIND SUBJECT", and only the subjects are returned.
 func (s *appServer) records(kind string) (subjects []string) {
 	text, _ := os.ReadFile(filepath.Join(s.dir, s.name+".records"))
 	for line := range strings.Lines(string(text)) {
@@ -331,22 +334,22 @@ func (s *appServer) records(kind string) (subjects []string) {
 	return subjects
 }
 
-// check compares the calls that the application logged with the number of times that each id was
-// stored in the cluster.
-func (s *appServer) check(stored map[string]int) {
-	for id, n := range stored {
+// checkStoredCalls checks that no call was lost or executed twice. Each call stores a unique id in
+// the cluster, and timesStored says how often each id was stored.
+func (s *appServer) checkStoredCalls(timesStored map[string]int) {
+	for id, n := range timesStored {
 		if n != 1 {
 			s.fail("%s is stored %d times", id, n)
 		}
 	}
 	for _, kind := range []string{"acknowledged", "submitted"} {
-		if lost := slices.DeleteFunc(s.records(kind), func(id string) bool { return stored[id] > 0 }); len(lost) > 0 {
+		if lost := slices.DeleteFunc(s.records(kind), func(id string) bool { return timesStored[id] > 0 }); len(lost) > 0 {
 			s.fail("%d %s calls are lost: %v", len(lost), kind, lost)
 		}
 	}
 	workers, interrupted := len(slices.Compact(slices.Sorted(slices.Values(s.records("worker"))))), len(s.records("interrupted"))
-	if workers <= 2 || s.interrupts && interrupted == 0 {
+	if workers <= 2 || s.interruptsCalls && interrupted == 0 {
 		s.fail("the faults did not happen: %d workers, %d interruptions", workers, interrupted)
 	}
-	s.t.Logf("%s: %d requests, %d calls, %d workers, %d interruptions", s.name, s.served.Load(), len(stored), workers, interrupted)
+	s.t.Logf("%s: %d requests, %d calls, %d workers, %d interruptions", s.name, s.served.Load(), len(timesStored), workers, interrupted)
 }

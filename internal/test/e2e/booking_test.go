@@ -39,7 +39,7 @@ func startBookingSite(t *testing.T) *page {
 	})
 	first, _, _ := strings.Cut(string(text), "\n```\n")
 	for _, s := range parsePage(first) {
-		if p.step(s); t.Failed() {
+		if p.runStep(s); t.Failed() {
 			t.FailNow()
 		}
 	}
@@ -72,30 +72,31 @@ func newVisitor(t *testing.T, browser *chromium.Browser, addr, name string, tabs
 // await waits until a JavaScript expression has the expected value in a tab.
 func (v *visitor) await(tab int, js string, want any) {
 	v.t.Helper()
-	for by := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
 		got, err := v.tabs[tab].Eval(js)
 		if err == nil && got == want {
 			return
 		}
-		if errors.Is(err, chromium.ErrEnded) || time.Now().After(by) {
+		if errors.Is(err, chromium.ErrEnded) || time.Now().After(deadline) {
 			v.t.Fatalf("%s's tab %d: %s\ngot %v (%v), want %v\n%s", v.name, tab, js, got, err, want, strings.Join(v.tabs[tab].Browser.Errors(), "\n"))
 		}
 	}
 }
 
-// awaitRows waits until, in every tab, the given list on the page is up to date and has the expected
-// rows.
-func (v *visitor) awaitRows(list, want string) {
+// awaitRows waits until, in every tab, the HTML list with the given id is up to date and shows the
+// rows in want, which are separated by commas.
+func (v *visitor) awaitRows(listID, want string) {
 	v.t.Helper()
 	for tab := range v.tabs {
-		v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, list), want)
+		v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, listID), want)
 	}
 }
 
-// clickRow presses the button in one row of a list, in the visitor's last tab.
-func (v *visitor) clickRow(list, row string) {
+// clickRow finds the row that starts with rowPrefix in the HTML list with the given id, and clicks
+// that row's button. It uses the visitor's last tab.
+func (v *visitor) clickRow(listID, rowPrefix string) {
 	v.t.Helper()
-	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, list, row), true)
+	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, listID, rowPrefix), true)
 }
 
 // Two visitors each see only their own bookings, updated live, across a leader failure and a

@@ -64,10 +64,11 @@ func (p *program) readLine() string {
 	return p.out.Text()
 }
 
-// writeClients generates the TypeScript and Python clients for the cluster's objects, copies
-// testdata/clients/NAME.ts and NAME.py next to them, and compiles the TypeScript with the strictest
-// options. It returns the directory and the commands to run in it. If scripts are given, the
-// clients are generated from those instead of from the cluster.
+// writeClients prepares the Python and TypeScript versions of the named program from
+// testdata/clients. In a temporary directory, it generates the client code, copies the program next
+// to it, and compiles the TypeScript with the strictest options. It returns the directory and the
+// commands that run the program there. The client code is generated from the given Lua scripts or,
+// if there are none, from the objects deployed on the cluster.
 func (c *cluster) writeClients(name string, scripts ...string) (dir string, commands [][]string) {
 	c.t.Helper()
 	dir, from := c.t.TempDir(), scripts
@@ -81,13 +82,14 @@ func (c *cluster) writeClients(name string, scripts ...string) (dir string, comm
 	return dir, c.compileClients(dir, name)
 }
 
-// compileClients compiles NAME.ts in dir, and returns the commands that run it and NAME.py.
+// compileClients compiles the TypeScript version of the named program in dir. It returns the
+// commands that run the TypeScript and Python versions.
 func (c *cluster) compileClients(dir, name string) [][]string {
 	c.t.Helper()
 	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
-	packages, err := filepath.Abs(modules)
+	packages, err := filepath.Abs(nodeModulesDir)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func copyFile(t *testing.T, from, to string) {
 // needClients skips the test if a tool needed to run the clients is missing.
 func needClients(t *testing.T) {
 	t.Helper()
-	for _, name := range []string{"node", "python3", modules + "/.bin/tsc"} {
+	for _, name := range []string{"node", "python3", nodeModulesDir + "/.bin/tsc"} {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("needs node, python3 and 'npm install --prefix .ci': no %s", filepath.Base(name))
 		}
@@ -134,7 +136,7 @@ func TestClientsCountExactly(t *testing.T) {
 	c.syncsh("deploy", "testdata/clients/tally.lua", "-c", c.connect())
 	programs := c.startTally()
 	for range 4 {
-		c.awaitTally(500)
+		c.awaitTallyIncrease(500)
 		leader := c.node(c.awaitHealthy(3).Leader)
 		leader.Kill()
 		c.awaitHealthy(2)
@@ -162,19 +164,19 @@ func (c *cluster) tally() (n int) {
 	return n
 }
 
-// awaitTally waits until the count of the tally object has grown by more than n.
-func (c *cluster) awaitTally(n int) {
+// awaitTallyIncrease waits until the counter in the object "tally" has increased by more than n.
+func (c *cluster) awaitTallyIncrease(n int) {
 	before := c.tally()
 	c.await("calls that go on", func() bool { return c.tally() > before+n })
 }
 
 // stopAndCheckTally tells the programs to stop incrementing the tally object, and checks that its
-// count equals the number of acknowledged calls. The parameter "sum" is the number of calls made by
-// clients other than these programs.
+// count equals the number of acknowledged calls. The caller passes in acked the number of
+// acknowledged calls that other clients made.
 //
 // It then increments the count once more. Each program watches the object's events and its value,
 // and must report both the last event and the new count.
-func (c *cluster) stopAndCheckTally(programs []*program, sum int) {
+func (c *cluster) stopAndCheckTally(programs []*program, acked int) {
 	t := c.t
 	for _, p := range programs {
 		p.sendLine("stop")
@@ -183,18 +185,18 @@ func (c *cluster) stopAndCheckTally(programs []*program, sum int) {
 		if n == 0 {
 			t.Errorf("%s has counted nothing", p.name)
 		}
-		sum += n
+		acked += n
 	}
-	if got := c.tally(); got != sum {
-		t.Fatalf("%d calls were acknowledged, the tally is at %d", sum, got)
+	if got := c.tally(); got != acked {
+		t.Fatalf("%d calls were acknowledged, the tally is at %d", acked, got)
 	}
 	for _, p := range programs {
-		p.sendLine(sum)
+		p.sendLine(acked)
 		p.readLine()
 	}
 	c.syncsh("call", "tally", "inc", "-c", c.connect())
 	for _, p := range programs {
-		if got, want := p.readLine(), fmt.Sprint(2*sum+2, " ", sum+1); got != want {
+		if got, want := p.readLine(), fmt.Sprint(2*acked+2, " ", acked+1); got != want {
 			t.Errorf("%s has seen the last event and value %s, want %s", p.name, got, want)
 		}
 	}
@@ -246,18 +248,19 @@ watch has ended: true
 2 calls
 `
 
-// writeCertificate writes a certificate for 127.0.0.1 and its private key.
-func writeCertificate(t *testing.T, cert, private string) {
+// writeCertificate writes a TLS certificate for 127.0.0.1 to certFile, and its private key to
+// keyFile.
+func writeCertificate(t *testing.T, certFile, keyFile string) {
 	t.Helper()
 	s := httptest.NewTLSServer(nil)
 	s.Close()
 	pair := s.TLS.Certificates[0]
 	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err == nil {
-		err = os.WriteFile(private, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600)
+		err = os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600)
 	}
 	if err == nil {
-		err = os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}), 0o600)
+		err = os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)

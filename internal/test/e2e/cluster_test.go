@@ -36,13 +36,13 @@ type process struct {
 
 // cluster is a set of node processes that listen on loopback addresses.
 type cluster struct {
-	t     *testing.T
-	dir   string
-	nodes []*process
-	extra []string // additional flags passed to every node
-	key   string   // the key file that commands use, if the cluster has a key
-	cli   string   // if set, the syncsh binary to run commands with instead of the test build
-	env   []string // added to the environment of commands
+	t         *testing.T
+	dir       string
+	nodes     []*process
+	nodeFlags []string // additional flags passed to every node
+	key       string   // the key file that commands use, if the cluster has a key
+	cli       string   // if set, commands use this syncsh binary instead of the one under test
+	env       []string // added to the environment of commands
 }
 
 // command returns a syncsh command that runs as an administrator.
@@ -58,10 +58,10 @@ func (c *cluster) command(args ...string) *exec.Cmd {
 // newCluster prepares n nodes, named n1, n2, ..., without starting them. The nodes will discover
 // each other through --join. newCluster also calls t.Parallel, because these tests mostly wait for
 // timers.
-func newCluster(t *testing.T, n int, extra ...string) *cluster {
+func newCluster(t *testing.T, n int, nodeFlags ...string) *cluster {
 	t.Helper()
 	t.Parallel()
-	c := &cluster{t: t, dir: t.TempDir(), extra: extra}
+	c := &cluster{t: t, dir: t.TempDir(), nodeFlags: nodeFlags}
 	addrs := wiretest.Addrs(t, n)
 	for i, addr := range addrs {
 		c.add(addr, "--expect", fmt.Sprint(n), "--join", addrs[(i+1)%n])
@@ -84,7 +84,7 @@ func (c *cluster) add(addr string, args ...string) *process {
 	name := fmt.Sprintf("n%d", len(c.nodes)+1)
 	p := &process{addr: addr, data: filepath.Join(c.dir, name)}
 	p.Name, p.Binary = name, binary
-	p.Args = slices.Concat([]string{"node", "--name", name, "--addr", addr, "--data", p.data}, args, c.extra)
+	p.Args = slices.Concat([]string{"node", "--name", name, "--addr", addr, "--data", p.data}, args, c.nodeFlags)
 	c.nodes = append(c.nodes, p)
 	return p
 }
@@ -111,7 +111,7 @@ func (c *cluster) connect() string {
 	return strings.Join(addrs, ",")
 }
 
-// syncsh runs a command and returns what it prints.
+// syncsh runs the syncsh CLI with the given arguments and returns its output.
 func (c *cluster) syncsh(args ...string) string {
 	c.t.Helper()
 	cmd := c.command(args...)
@@ -129,32 +129,32 @@ func (c *cluster) status() *client.Status {
 	return nodetest.Status(c.command("status", "--json", "--timeout", "2s", "-c", c.connect()))
 }
 
-// await waits until ok returns true. The parameter "what" describes the condition for the failure
-// message.
-func (c *cluster) await(what string, ok func() bool) {
+// await waits until the condition is true. If the wait times out, it fails the test with a message
+// that includes the description.
+func (c *cluster) await(description string, condition func() bool) {
 	c.t.Helper()
-	nodetest.Await(c.t, c.nodes, c.status, what, ok)
+	nodetest.Await(c.t, c.nodes, c.status, description, condition)
 }
 
-// awaitHealthy waits for a leader and the given number of live nodes.
-func (c *cluster) awaitHealthy(alive int) *client.Status {
+// awaitHealthy waits until the cluster has a leader and exactly the given number of live nodes.
+func (c *cluster) awaitHealthy(liveNodes int) *client.Status {
 	c.t.Helper()
 	var s *client.Status
-	c.await(fmt.Sprintf("a leader and %d nodes", alive), func() bool {
+	c.await(fmt.Sprintf("a leader and %d nodes", liveNodes), func() bool {
 		s = c.status()
-		return s != nil && s.Health != client.Unhealthy && countAlive(s) == alive
+		return s != nil && s.Health != client.Unhealthy && countAlive(s) == liveNodes
 	})
 	return s
 }
 
-// awaitEqual waits until all members of the cluster have reached the same log index and have the
-// same state digest.
-func (c *cluster) awaitEqual(nodes int) *client.Status {
+// awaitEqual waits until the given number of nodes are alive and have applied the same log index.
+// It then checks that their state digests are equal.
+func (c *cluster) awaitEqual(liveNodes int) *client.Status {
 	c.t.Helper()
 	var s *client.Status
 	c.await("equal digests", func() bool {
 		s = c.status()
-		if s == nil || s.Health == client.Unhealthy || countAlive(s) != nodes {
+		if s == nil || s.Health == client.Unhealthy || countAlive(s) != liveNodes {
 			return false
 		}
 		for _, n := range s.Nodes {
@@ -182,7 +182,7 @@ func countAlive(s *client.Status) int {
 	return n
 }
 
-// node finds a process by its node's name.
+// node returns the process of the node with the given name.
 func (c *cluster) node(name string) *process {
 	c.t.Helper()
 	for _, p := range c.nodes {
@@ -194,7 +194,7 @@ func (c *cluster) node(name string) *process {
 	return nil
 }
 
-// dial connects a client to all nodes.
+// dial returns a client that is configured with the addresses of all nodes.
 func (c *cluster) dial(ctx context.Context) *client.Client {
 	c.t.Helper()
 	return nodetest.Dial(ctx, c.t, client.Config{Addrs: strings.Split(c.connect(), ","), Timeout: patience, KeyFile: c.key})

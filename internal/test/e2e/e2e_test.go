@@ -121,15 +121,15 @@ func (c *cluster) counter() int64 {
 // lastIndex returns the last log index in the data directory of a stopped node.
 func (c *cluster) lastIndex(p *process) uint64 {
 	c.t.Helper()
-	var held struct {
+	var inspection struct {
 		Log struct {
 			Last uint64 `json:"last"`
 		} `json:"log"`
 	}
-	if err := json.Unmarshal([]byte(c.syncsh("inspect", "--json", p.data)), &held); err != nil || held.Log.Last == 0 {
-		c.t.Fatalf("inspect %s: last index %d, %v", p.data, held.Log.Last, err)
+	if err := json.Unmarshal([]byte(c.syncsh("inspect", "--json", p.data)), &inspection); err != nil || inspection.Log.Last == 0 {
+		c.t.Fatalf("inspect %s: last index %d, %v", p.data, inspection.Log.Last, err)
 	}
-	return held.Log.Last
+	return inspection.Log.Last
 }
 
 // A node catches up from a snapshot after the others have compacted the entries
@@ -283,10 +283,10 @@ func TestAsyncAndMemory(t *testing.T) {
 // they have nothing left to do.
 func (c *cluster) checkRejoinsAsNewNode(p *process) {
 	c.t.Helper()
-	old := ""
+	oldID := ""
 	for _, n := range c.awaitEqual(3).Nodes {
 		if n.Name == p.Name {
-			old = n.ID
+			oldID = n.ID
 		}
 	}
 	p.Kill()
@@ -294,10 +294,10 @@ func (c *cluster) checkRejoinsAsNewNode(p *process) {
 	c.await("the node to vote under another id", func() bool {
 		s := c.status()
 		return s != nil && s.Healthy && s.Voters == 3 && len(s.Nodes) == 3 &&
-			!slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == old })
+			!slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == oldID })
 	})
 	c.syncsh("member", "replace", p.Name, "-c", c.nodes[1].addr)
-	c.syncsh("member", "remove", old, "-c", c.nodes[1].addr)
+	c.syncsh("member", "remove", oldID, "-c", c.nodes[1].addr)
 	c.syncsh("member", "promote", p.Name, "-c", c.nodes[1].addr)
 	c.await("three voters", func() bool {
 		s := c.status()
@@ -306,8 +306,8 @@ func (c *cluster) checkRejoinsAsNewNode(p *process) {
 	c.awaitEqual(3)
 }
 
-// TestFailover reports how long a cluster is without a leader after kill -9. The
-// time is logged, not asserted.
+// TestFailover kills the leader with SIGKILL and measures how long it takes until a call succeeds
+// again. The time is logged, not asserted.
 func TestFailover(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()

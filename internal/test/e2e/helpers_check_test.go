@@ -72,19 +72,19 @@ func parseRecord(driver, line string) record {
 	return record{time.UnixMicro(int64(seconds * 1e6)), driver, f[1], f[2], n, strings.Trim(f[4], `"`)}
 }
 
-// began returns the start time of a record that describes a period, such as a fault. Such a record
-// is logged when the period ends, and its field n holds the duration in milliseconds.
-func (r record) began() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
+// startTime returns the start time of a record that describes a period, such as a fault. Such a
+// record is logged when the period ends, and its field n holds the duration in milliseconds.
+func (r record) startTime() time.Time { return r.at.Add(-time.Duration(r.n) * time.Millisecond) }
 
 type history struct {
-	drivers []string
-	mirrors []string // the drivers that have mirrors
-	live    []string // the drivers that have live queries and act for users
-	records []record // the records of all drivers; each driver's are in the order it logged them
-	// exactTries enables the check that a job's attempt number rises by exactly one each time the
-	// job runs. It is false when the test deploys the queue of an older commit, which may count an
-	// attempt for a job that was released without being run.
-	exactTries bool
+	drivers          []string
+	mirrorDrivers    []string // the client programs (drivers) that read mirrors
+	liveQueryDrivers []string // the drivers that use live queries and call on behalf of users
+	records          []record // the records of all drivers; each driver's are in the order it logged them
+	// checkAttemptNumbers enables the check that a job's attempt number rises by exactly one each
+	// time the job runs. It is false when the test deploys an older version of the queue, which may
+	// count an attempt for a job that was released without being run.
+	checkAttemptNumbers bool
 
 	violations []violation
 }
@@ -117,8 +117,8 @@ func (h *history) recordsOf(kind, driver string) (out []record) {
 // lock, the leadership won in an election, or a job reserved from the queue.
 type tenure struct {
 	enter record
-	// end is the first "lost", "leave", "finish" or "fail" record of the tenure. It is zero if
-	// there is none.
+	// end is the first record that shows that the client no longer holds the lease. Its kind is
+	// "lost", "leave", "finish" or "fail". It is the zero value if there is no such record.
 	end record
 }
 
@@ -153,27 +153,27 @@ func (h *history) tenures() map[string][]*tenure {
 func (h *history) check() []violation {
 	h.violations = nil
 	faults := slices.Concat(h.recordsOf("fault", ""), h.recordsOf("starved", ""))
-	during := func(kind, driver string, from, to time.Time) bool {
+	hadFault := func(kind, driver string, from, to time.Time) bool {
 		return slices.ContainsFunc(faults, func(f record) bool {
-			return (kind == "" || f.subject == kind) && (f.driver == "test" || f.driver == driver) && f.began().Before(to) && f.at.After(from)
+			return (kind == "" || f.subject == kind) && (f.driver == "test" || f.driver == driver) && f.startTime().Before(to) && f.at.After(from)
 		})
 	}
 	tenures := h.tenures()
 	for _, lease := range slices.Sorted(maps.Keys(tenures)) {
-		h.checkHolders(lease, tenures[lease], during)
+		h.checkHolders(lease, tenures[lease], hadFault)
 	}
 	for _, put := range h.recordsOf("put", "") {
-		h.checkJob(put, tenures[put.subject], during)
+		h.checkJob(put, tenures[put.subject], hadFault)
 	}
 	for _, driver := range h.drivers {
 		h.checkEvents(driver)
-		h.checkProgress(driver, during)
+		h.checkProgress(driver, hadFault)
 	}
-	for _, driver := range h.mirrors {
-		h.checkMirrors(driver, during)
+	for _, driver := range h.mirrorDrivers {
+		h.checkMirrors(driver, hadFault)
 	}
-	for _, driver := range h.live {
-		h.checkPair("live", driver, during)
+	for _, driver := range h.liveQueryDrivers {
+		h.checkCounterPair("live", driver, hadFault)
 		h.checkCallbacks(driver)
 		h.checkVisits(driver, driver+"-a")
 		h.checkVisits(driver, driver+"-b")
@@ -190,35 +190,36 @@ func (h *history) check() []violation {
 // during a period. An empty kind matches any fault.
 type faultFinder func(kind, driver string, from, to time.Time) bool
 
-func (h *history) checkHolders(lease string, tenures []*tenure, during faultFinder) {
+func (h *history) checkHolders(lease string, tenures []*tenure, hadFault faultFinder) {
 	for i, t := range tenures {
 		if i+1 < len(tenures) {
 			next := tenures[i+1].enter
-			if t.end.kind == "" || t.end.at.After(next.at) && !during("stall", t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
+			if t.end.kind == "" || t.end.at.After(next.at) && !hadFault("stall", t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
-		// A client may lose a lease only because of a fault. To explain the loss, the fault must
-		// have been active while the client held the lease, and at most one TTL before the loss.
+		// A client may lose a lease only because of a fault, such as a killed node. Look for a
+		// fault that was active while the client held the lease, and no more than one TTL before
+		// the client lost it.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
-		if t.end.kind == "lost" && !during("", t.enter.driver, since, t.end.at) {
+		if t.end.kind == "lost" && !hadFault("", t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
 		}
 	}
 }
 
-func (h *history) checkJob(put record, runs []*tenure, during faultFinder) {
+func (h *history) checkJob(put record, runs []*tenure, hadFault faultFinder) {
 	if !slices.ContainsFunc(runs, func(t *tenure) bool { return t.end.kind == "finish" }) {
 		h.report("jobs", "all", "%s was never finished", put.subject)
 	}
 	last, tries := &tenure{enter: put, end: record{kind: "fail"}}, 0
 	for _, run := range runs {
 		try, _ := strconv.Atoi(run.enter.text)
-		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && during("", last.enter.driver, last.enter.at, run.enter.at)
+		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && hadFault("", last.enter.driver, last.enter.at, run.enter.at)
 		switch {
 		case last.end.kind == "finish" && !expired:
 			h.report("jobs", last.enter.driver, "finished %s at %v, and it ran again at %v although no reservation can have been lost", put.subject, last.end.at, run.enter.at)
-		case h.exactTries && try != tries+1 && !expired:
+		case h.checkAttemptNumbers && try != tries+1 && !expired:
 			h.report("jobs", "all", "%s has try %d after try %d at %v, although no reservation can have been lost", put.subject, try, tries, run.enter.at)
 		}
 		last, tries = run, try
@@ -238,22 +239,22 @@ func (h *history) checkEvents(driver string) {
 	}
 }
 
-// checkPair checks the values that a driver (a client program) read from the two counters of the
-// object "probe". The counters must add up to zero. No read may return an older state than the
+// checkCounterPair checks the values that a driver (a client program) read from the two counters of
+// the object "probe". The counters must add up to zero. No read may return an older state than the
 // previous read, or exceed the staleness limit. The parameter "kind" is "mirror" or "live",
 // depending on whether the driver read a mirror or a live query.
-func (h *history) checkPair(kind, driver string, during faultFinder) {
+func (h *history) checkCounterPair(kind, driver string, hadFault faultFinder) {
 	// A value that a driver logs may be at most this old. The limit is the clients' staleness limit
 	// of half a TTL, plus a margin for the time that logging takes.
-	const age = helperTTL/2 + helperTTL/10
+	const maxAge = helperTTL/2 + helperTTL/10
 	emits, last := h.recordsOf("emit", ""), int64(0)
 	for _, r := range h.recordsOf(kind, driver) {
-		switch since := r.at.Add(-age); {
+		switch since := r.at.Add(-maxAge); {
 		case r.text != fmt.Sprint(-r.n):
 			h.report(kind, driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
 		case r.n < last:
 			h.report(kind, driver, "went back from %d to %d at %v", last, r.n, r.at)
-		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !during("stall", driver, since, r.at):
+		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !hadFault("stall", driver, since, r.at):
 			h.report(kind, driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
 		}
 		last = r.n
@@ -263,8 +264,8 @@ func (h *history) checkPair(kind, driver string, during faultFinder) {
 	}
 }
 
-func (h *history) checkMirrors(driver string, during faultFinder) {
-	h.checkPair("mirror", driver, during)
+func (h *history) checkMirrors(driver string, hadFault faultFinder) {
+	h.checkCounterPair("mirror", driver, hadFault)
 	reads := h.recordsOf("own-write", driver)
 	for _, r := range reads {
 		if written, err := strconv.ParseInt(r.text, 10, 64); err != nil || r.n < written {
@@ -323,19 +324,19 @@ func (h *history) checkVisits(driver, user string) {
 	}
 }
 
-func (h *history) checkProgress(driver string, during faultFinder) {
+func (h *history) checkProgress(driver string, hadFault faultFinder) {
 	const slack = 2 * time.Second // extra time allowed beyond each deadline, for a busy host
 	deadlines := map[string]time.Duration{"call": client.DefaultTimeout, "migrating": client.DefaultTimeout, "wait": time.Second + client.DefaultTimeout + helperTTL}
 	usual := map[string]time.Duration{"call": 0, "migrating": client.DefaultTimeout, "wait": time.Second}
 	for _, r := range h.recordsOf("took", driver) {
-		if took := r.at.Sub(r.began()); took > deadlines[r.subject]+slack {
+		if took := r.at.Sub(r.startTime()); took > deadlines[r.subject]+slack {
 			h.report("deadline", driver, "a %s took %v until %v", r.subject, took, r.at)
-		} else if took > usual[r.subject]+slack && !during("", driver, r.began(), r.at) {
+		} else if took > usual[r.subject]+slack && !hadFault("", driver, r.startTime(), r.at) {
 			h.report("healthy", driver, "a %s took %v until %v, although there was no fault", r.subject, took, r.at)
 		}
 	}
 	for _, r := range h.recordsOf("outage", driver) {
-		if !during("", driver, r.at.Add(-deadlines["wait"]), r.at) {
+		if !hadFault("", driver, r.at.Add(-deadlines["wait"]), r.at) {
 			h.report("healthy", driver, "%s failed at %v, although there was no fault: %s", r.subject, r.at, r.text)
 		}
 	}
@@ -361,8 +362,7 @@ func (h *history) summary() string {
 	return text
 }
 
-// save writes the history to a file that is kept after the test, and returns its
-// name.
+// save writes the history to a file that is kept after the test, and returns the file's path.
 func (h *history) save(t *testing.T) string {
 	f, err := os.CreateTemp("", "syncsh-helpers-*.txt")
 	if err != nil {
@@ -443,7 +443,7 @@ a 22 exit - 0`
 		{"leak", "left - 0", "left - 1"},
 		{"leak", "\na 22 exit - 0", ""},
 	} {
-		h := history{drivers: []string{"a"}, mirrors: []string{"a"}, live: []string{"a"}, exactTries: true}
+		h := history{drivers: []string{"a"}, mirrorDrivers: []string{"a"}, liveQueryDrivers: []string{"a"}, checkAttemptNumbers: true}
 		for line := range strings.SplitSeq(strings.Replace(correct, c.right, c.wrong, 1), "\n") {
 			driver, rest, _ := strings.Cut(line, " ")
 			h.records = append(h.records, parseRecord(driver, rest))

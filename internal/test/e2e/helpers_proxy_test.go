@@ -18,10 +18,10 @@ import (
 type responseFault int32
 
 const (
-	passResponses  responseFault = iota
-	delayResponses               // hold responses back until the fault ends
-	dropResponses                // discard responses, and close the connection when the fault ends
-	cutResponses                 // truncate some responses, large ones more often
+	passResponses     responseFault = iota
+	delayResponses                  // hold responses back until the fault ends
+	dropResponses                   // discard responses, and close the connection when the fault ends
+	truncateResponses               // truncate some responses, large ones more often
 )
 
 // A proxy sits in front of a node and injects faults into the node's responses to clients. It
@@ -29,9 +29,9 @@ const (
 // nodes is forwarded unchanged. Client connections have some added latency even when no fault is
 // active.
 type proxy struct {
-	node    string
-	fault   atomic.Int32
-	clients atomic.Int64 // number of open client connections
+	node        string
+	fault       atomic.Int32
+	clientConns atomic.Int64 // number of open client connections
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -94,8 +94,8 @@ func (p *proxy) serve(front net.Conn) {
 		io.Copy(front, back)
 		return
 	}
-	p.clients.Add(1)
-	defer p.clients.Add(-1)
+	p.clientConns.Add(1)
+	defer p.clientConns.Add(-1)
 	latency := time.Duration(p.intN(40)) * time.Millisecond
 	for b := make([]byte, 1<<20); ; {
 		n, err := back.Read(b)
@@ -110,7 +110,7 @@ func (p *proxy) serve(front net.Conn) {
 		if dropped {
 			return
 		}
-		if p.has(cutResponses) && (n > 10_000 && p.intN(2) == 0 || p.intN(5) == 0) {
+		if p.has(truncateResponses) && (n > 10_000 && p.intN(2) == 0 || p.intN(5) == 0) {
 			front.Write(b[:p.intN(n)])
 			return
 		}

@@ -34,8 +34,9 @@ var (
 
 const (
 	helperTTL = 4 * time.Second
-	// driversEnd is the timeout for each step of shutting down the client programs (drivers).
-	driversEnd = client.DefaultTimeout + 3*helperTTL
+	// shutdownStepTimeout is the timeout for each step of shutting down the client programs
+	// (drivers).
+	shutdownStepTimeout = client.DefaultTimeout + 3*helperTTL
 )
 
 // liveDrivers names the client programs (drivers) that use live queries and make calls on behalf of
@@ -77,7 +78,7 @@ func TestHelpers(t *testing.T) {
 	ctx, stopLoad := context.WithCancel(t.Context())
 	defer stopLoad()
 	var load sync.WaitGroup
-	load.Go(func() { r.tick(ctx) })
+	load.Go(func() { r.runProbeLoop(ctx) })
 	load.Go(func() { r.produceJobs(ctx, rand.New(rand.NewPCG(seed, 1))) })
 	random := rand.New(rand.NewPCG(seed, 2))
 	for range *helpersRounds {
@@ -85,11 +86,11 @@ func TestHelpers(t *testing.T) {
 	}
 	stopLoad()
 	load.Wait()
-	r.windDown()
+	r.drainAndStopDrivers()
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history.exactTries = *helpersObjects == ""
+	r.history.checkAttemptNumbers = *helpersObjects == ""
 	t.Log(r.history.summary())
 	shown := map[string]int{}
 	for _, v := range r.history.check() {
@@ -106,35 +107,35 @@ func TestHelpers(t *testing.T) {
 // that use it.
 type helperRun struct {
 	*cluster
-	proxies []*proxy
-	fronts  []string       // the proxies' addresses
-	direct  *client.Client // a client that bypasses the proxies
-	version int            // version of the object "rows"
-	work    string         // the working directory of the client programs
-	inputs  []io.Closer    // the standard input of each client program
+	proxies      []*proxy
+	proxyAddrs   []string       // the proxies' addresses
+	directClient *client.Client // a client that bypasses the proxies
+	rowsVersion  int            // version of the object "rows"
+	workDir      string         // the working directory of the client programs
+	stdins       []io.Closer    // the standard input of each client program
 
 	mu      sync.Mutex
 	history history
 }
 
 func startHelperRun(t *testing.T, seed uint64) *helperRun {
-	r := &helperRun{cluster: newCluster(t, 3), fronts: wiretest.Addrs(t, 3)}
+	r := &helperRun{cluster: newCluster(t, 3), proxyAddrs: wiretest.Addrs(t, 3)}
 	r.history.drivers = strings.Split(*helpersDrivers, ",")
 	behind := map[string]string{}
 	for i, p := range r.nodes {
-		p.Args = append(p.Args, "--advertise", r.fronts[i])
-		behind[r.fronts[i]] = p.addr
-		r.proxies = append(r.proxies, startProxy(t, r.fronts[i], p.addr, seed+uint64(i)))
+		p.Args = append(p.Args, "--advertise", r.proxyAddrs[i])
+		behind[r.proxyAddrs[i]] = p.addr
+		r.proxies = append(r.proxies, startProxy(t, r.proxyAddrs[i], p.addr, seed+uint64(i)))
 	}
 	r.startAll()
 	r.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", r.connect())
 	_, r.cli = sourceAndBinary(t, *helpersObjects)
 	r.syncsh("deploy", "counter", "lock", "queue", "election", "testdata/clients/probe.lua", "-c", r.connect())
 	r.cli = ""
-	r.direct = nodetest.Dial(t.Context(), t, client.Config{Addrs: r.fronts, Timeout: 2 * client.DefaultTimeout, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	r.directClient = nodetest.Dial(t.Context(), t, client.Config{Addrs: r.proxyAddrs, Timeout: 2 * client.DefaultTimeout, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", behind[addr])
 	}})
-	t.Cleanup(func() { r.direct.Close() })
+	t.Cleanup(func() { r.directClient.Close() })
 	r.deployRows(false)
 	r.call("lock", "try_acquire", "taken", "test", 86400)
 	r.call("queue", "configure", map[string]int{"tries": 1000})
@@ -163,24 +164,24 @@ func runIn(t *testing.T, dir string, command ...string) {
 }
 
 func (r *helperRun) call(object, method string, args ...any) []any {
-	values, err := r.direct.Call(r.t.Context(), object, method, args...)
+	values, err := r.directClient.Call(r.t.Context(), object, method, args...)
 	if err != nil {
 		r.t.Errorf("%s:%s: %v", object, method, err)
 	}
 	return values
 }
 
-// deployRows deploys the object "rows". If halt is true, it deploys a new version whose migration
-// fails partway, which leaves the object unavailable. Otherwise it deploys corrected code, which
-// lets that migration finish.
-func (r *helperRun) deployRows(halt bool) {
-	if halt || r.version == 0 {
-		r.version++
+// deployRows deploys the object "rows". If failMigration is true, it deploys a new version whose
+// migration fails partway, which leaves the object unavailable. Otherwise it deploys corrected
+// code, which lets that migration finish.
+func (r *helperRun) deployRows(failMigration bool) {
+	if failMigration || r.rowsVersion == 0 {
+		r.rowsVersion++
 	}
 	source := fmt.Sprintf(`local R = object("rows", {version = %d, stepwise = true})
 function R:migrate(from, cursor) if %v then assert(not cursor) return 1 end end
-function R.replicated:add() end`, r.version, halt)
-	if _, _, err := r.direct.Deploy(r.t.Context(), []client.Script{{Name: "rows.lua", Source: source}}); err != nil {
+function R.replicated:add() end`, r.rowsVersion, failMigration)
+	if _, _, err := r.directClient.Deploy(r.t.Context(), []client.Script{{Name: "rows.lua", Source: source}}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -188,22 +189,22 @@ function R.replicated:add() end`, r.version, halt)
 func (r *helperRun) startDrivers(seed uint64) {
 	tree, program := sourceAndBinary(r.t, *helpersClients)
 	r.cli = program
-	r.work, _ = r.writeClients("helpers")
+	r.workDir, _ = r.writeClients("helpers")
 	r.cli = ""
-	copyFile(r.t, "testdata/clients/helpers.lua", filepath.Join(r.work, "helpers.lua"))
+	copyFile(r.t, "testdata/clients/helpers.lua", filepath.Join(r.workDir, "helpers.lua"))
 	sources := []string{"helpers.go"}
 	if _, err := os.Stat(filepath.Join(tree, "client/mirror.go")); err == nil {
 		sources = append(sources, "helpers_mirror.go")
-		r.history.mirrors = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
+		r.history.mirrorDrivers = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
 	}
 	if _, err := os.Stat(filepath.Join(tree, "internal/server/watch")); err == nil {
 		sources = append(sources, "helpers_live.go")
-		r.history.live = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return !slices.Contains(liveDrivers, name) })
+		r.history.liveQueryDrivers = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return !slices.Contains(liveDrivers, name) })
 	}
-	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.work, "driver")}
+	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.workDir, "driver")}
 	for _, name := range sources {
-		copyFile(r.t, "testdata/clients/"+name, filepath.Join(r.work, name))
-		build = append(build, filepath.Join(r.work, name))
+		copyFile(r.t, "testdata/clients/"+name, filepath.Join(r.workDir, name))
+		build = append(build, filepath.Join(r.workDir, name))
 	}
 	runIn(r.t, tree, build...)
 	commands := map[string][]string{
@@ -211,10 +212,10 @@ func (r *helperRun) startDrivers(seed uint64) {
 		"python": {"python3", "helpers.py"}, "asyncio": {"python3", "helpers.py"},
 	}
 	for i, name := range r.history.drivers {
-		first := i % len(r.fronts)
-		p := r.startProgram(r.work, commands[strings.TrimRight(name, "12")], "NAME="+name, fmt.Sprint("TTL=", helperTTL.Seconds()),
-			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.fronts[first:], r.fronts[:first]), ","))
-		r.inputs = append(r.inputs, p.in)
+		first := i % len(r.proxyAddrs)
+		p := r.startProgram(r.workDir, commands[strings.TrimRight(name, "12")], "NAME="+name, fmt.Sprint("TTL=", helperTTL.Seconds()),
+			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.proxyAddrs[first:], r.proxyAddrs[:first]), ","))
+		r.stdins = append(r.stdins, p.in)
 		go r.readRecords(name, p.out)
 		go r.recordStarvation(r.t.Context(), name, p.pid)
 	}
@@ -236,24 +237,25 @@ func (r *helperRun) addRecords(records ...record) {
 	r.history.records = append(r.history.records, records...)
 }
 
-// recordFault records a fault that started at the given time and has just ended.
+// recordFault adds a fault, such as a killed node, to the history. The fault started at the given
+// time and has just ended.
 func (r *helperRun) recordFault(kind string, began time.Time) {
 	r.addRecords(record{at: time.Now(), driver: "test", kind: "fault", subject: kind, n: time.Since(began).Milliseconds()})
 }
 
 // hasRecord reports whether the named driver (a client program) has logged a record of the given
-// kind with a value of at least n in its numeric field.
-func (r *helperRun) hasRecord(driver, kind string, n int64) bool {
+// kind whose field n is at least minN.
+func (r *helperRun) hasRecord(driver, kind string, minN int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= n })
+	return slices.ContainsFunc(r.history.records, func(x record) bool { return x.driver == driver && x.kind == kind && x.n >= minN })
 }
 
-// awaitRecord waits until hasRecord(driver, kind, n) is true for each of the given drivers (client
-// programs). If the wait times out, it returns without failing the test.
-func (r *helperRun) awaitRecord(drivers []string, kind string, n int64) {
-	pollUntil(driversEnd, func() bool {
-		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.hasRecord(driver, kind, n) })
+// awaitRecord waits until hasRecord(driver, kind, minN) is true for each of the given drivers
+// (client programs). If the wait times out, it returns without failing the test.
+func (r *helperRun) awaitRecord(drivers []string, kind string, minN int64) {
+	pollUntil(shutdownStepTimeout, func() bool {
+		return !slices.ContainsFunc(drivers, func(driver string) bool { return !r.hasRecord(driver, kind, minN) })
 	})
 }
 
@@ -266,13 +268,15 @@ func pollUntil(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// tick repeatedly calls the Lua method probe:tick, which emits the "tick" event. That method also
-// competes with the client programs for their locks "long-NAME" and "brief-NAME": it briefly takes
-// any of those locks that is free.
+// runProbeLoop calls the Lua method probe:tick every 50 ms until ctx is canceled. Each call emits
+// one event, which the client programs must receive. The method also competes for the two locks
+// that are named after each program, such as "long-python" and "brief-python": it briefly takes any
+// of them that has just become free.
 //
-// A slow response is recorded as a fault, even if the test did not cause it, because it shows that
-// the cluster was unhealthy at the time.
-func (r *helperRun) tick(ctx context.Context) {
+// If a call is slow, runProbeLoop records that the cluster was unhealthy during the call, as if the
+// test had injected a fault. The history checks tolerate lost locks and slow calls during such
+// periods.
+func (r *helperRun) runProbeLoop(ctx context.Context) {
 	var locks []string
 	for _, name := range r.history.drivers {
 		locks = append(locks, "long-"+name, "brief-"+name)
@@ -348,19 +352,19 @@ func (r *helperRun) recordStarvation(ctx context.Context, driver string, pid int
 
 // runFaultRound injects each fault once, in random order, with healthy periods in between.
 func (r *helperRun) runFaultRound(random *rand.Rand) {
-	ttls := func(from, to float64) time.Duration {
+	randomDurationInTTLs := func(from, to float64) time.Duration {
 		return time.Duration((from + (to-from)*random.Float64()) * float64(helperTTL))
 	}
-	respond := func(proxies []*proxy, f responseFault, d time.Duration) {
+	injectResponseFault := func(proxies []*proxy, f responseFault, d time.Duration) {
 		for _, p := range proxies {
 			p.set(f)
 			defer p.set(passResponses)
 		}
 		time.Sleep(d)
 	}
-	// victim picks a random node to inject a fault into. The leader is more likely to be picked
+	// pickVictim picks a random node to inject a fault into. The leader is more likely to be picked
 	// than the other nodes.
-	victim := func() *process {
+	pickVictim := func() *process {
 		if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
 			return r.nodes[i]
 		}
@@ -370,74 +374,77 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 		name   string
 		inject func()
 	}{
-		{"short-delay", func() { respond(r.proxies, delayResponses, ttls(0.8, 0.9)) }},
-		{"long-delay", func() { respond(r.proxies, delayResponses, ttls(1.1, 1.3)) }},
-		{"drop", func() { respond(r.proxies[random.IntN(3):][:1], dropResponses, ttls(1, 1.3)) }},
-		{"cut", func() { respond(r.proxies, cutResponses, ttls(0.8, 1)) }},
+		{"short-delay", func() { injectResponseFault(r.proxies, delayResponses, randomDurationInTTLs(0.8, 0.9)) }},
+		{"long-delay", func() { injectResponseFault(r.proxies, delayResponses, randomDurationInTTLs(1.1, 1.3)) }},
+		{"drop", func() {
+			injectResponseFault(r.proxies[random.IntN(3):][:1], dropResponses, randomDurationInTTLs(1, 1.3))
+		}},
+		{"cut", func() { injectResponseFault(r.proxies, truncateResponses, randomDurationInTTLs(0.8, 1)) }},
 		{"kill", func() {
-			p := victim()
+			p := pickVictim()
 			p.Kill()
-			time.Sleep(ttls(0.1, 0.5))
+			time.Sleep(randomDurationInTTLs(0.1, 0.5))
 			p.start(r.t)
 			r.awaitHealthy(3)
 		}},
 		{"pause", func() {
-			p := victim()
+			p := pickVictim()
 			p.Signal(syscall.SIGSTOP)
-			time.Sleep(ttls(0.5, 1.2))
+			time.Sleep(randomDurationInTTLs(0.5, 1.2))
 			p.Signal(syscall.SIGCONT)
 			r.awaitHealthy(3)
 		}},
 	}
-	// Make the migration of the object "rows" halt for longer than a TTL, and then let it finish.
-	// The halt is not recorded as a fault, so the checks will report it if clients of the other
-	// objects are affected.
-	time.Sleep(ttls(0.3, 0.5))
+	// Make a migration of the object "rows" fail, and fix it only after more than a TTL. Clients of
+	// the other objects must not be affected, so this period is not recorded as a fault that would
+	// excuse their errors.
+	time.Sleep(randomDurationInTTLs(0.3, 0.5))
 	r.deployRows(true)
-	time.Sleep(ttls(1.1, 1.2))
+	time.Sleep(randomDurationInTTLs(1.1, 1.2))
 	r.deployRows(false)
 	for _, i := range random.Perm(len(faults)) {
 		began := time.Now()
 		faults[i].inject()
 		r.recordFault(faults[i].name, began)
-		time.Sleep(ttls(0.5, 0.8))
+		time.Sleep(randomDurationInTTLs(0.5, 0.8))
 	}
 }
 
-// windDown lets the drivers (client programs) finish the remaining jobs and receive the remaining
-// events. It then stops the drivers, and records how many connections they left open. It fails the
-// test if jobs remain in the queue. Any other timeout is left for the history checks to report.
-func (r *helperRun) windDown() {
+// drainAndStopDrivers lets the drivers (client programs) finish the remaining jobs and receive the
+// remaining events. It then stops the drivers, and records how many connections they left open. It
+// fails the test if jobs remain in the queue. Any other timeout is left for the history checks to
+// report.
+func (r *helperRun) drainAndStopDrivers() {
 	var jobs, ticks any
-	pollUntil(driversEnd, func() bool {
-		jobs, _ = r.direct.Get(r.t.Context(), "queue", "count")
+	pollUntil(shutdownStepTimeout, func() bool {
+		jobs, _ = r.directClient.Get(r.t.Context(), "queue", "count")
 		return jobs == int64(0)
 	})
 	if jobs != int64(0) {
 		r.t.Errorf("jobs: %v remain in the queue", jobs)
 	}
-	ticks, err := r.direct.Get(r.t.Context(), "probe", "pair", "up")
+	ticks, err := r.directClient.Get(r.t.Context(), "probe", "pair", "up")
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.awaitRecord(r.history.drivers, "event", ticks.(int64))
-	r.awaitRecord(r.history.mirrors, "mirror", ticks.(int64))
-	r.awaitRecord(r.history.live, "live", ticks.(int64))
-	r.awaitRecord(r.history.live, "changed", ticks.(int64))
-	if err := os.WriteFile(filepath.Join(r.work, "stop"), nil, 0o600); err != nil {
+	r.awaitRecord(r.history.mirrorDrivers, "mirror", ticks.(int64))
+	r.awaitRecord(r.history.liveQueryDrivers, "live", ticks.(int64))
+	r.awaitRecord(r.history.liveQueryDrivers, "changed", ticks.(int64))
+	if err := os.WriteFile(filepath.Join(r.workDir, "stop"), nil, 0o600); err != nil {
 		r.t.Fatal(err)
 	}
 	r.awaitRecord(r.history.drivers, "left", 0)
 	var open int64
-	pollUntil(driversEnd, func() bool {
+	pollUntil(shutdownStepTimeout, func() bool {
 		open = 0
 		for _, p := range r.proxies {
-			open += p.clients.Load()
+			open += p.clientConns.Load()
 		}
 		return open == 0
 	})
 	r.addRecords(record{at: time.Now(), driver: "test", kind: "left", n: open, text: "connections"})
-	for _, in := range r.inputs {
+	for _, in := range r.stdins {
 		in.Close()
 	}
 	r.awaitRecord(r.history.drivers, "exit", 0)

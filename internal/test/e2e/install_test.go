@@ -27,11 +27,11 @@ var shareFiles = []string{
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
 }
 
-// releaseNumber matches the output of "syncsh version" for a release or a known commit.
-var releaseNumber = regexp.MustCompile(`^syncsh \d+\.\d+\.\d+(-dev\+g[0-9a-f]{8})?,`)
+// versionPattern matches the output of "syncsh version" for a release or a known commit.
+var versionPattern = regexp.MustCompile(`^syncsh \d+\.\d+\.\d+(-dev\+g[0-9a-f]{8})?,`)
 
-// TestInstall installs syncsh in each supported way, into a temporary directory, and runs
-// the README's first session with the result.
+// TestInstall installs syncsh in each supported way, into a temporary directory, and runs the
+// README's first example with the installed binary.
 func TestInstall(t *testing.T) {
 	if *distDir == "" {
 		t.Skip("run by make distcheck")
@@ -67,13 +67,13 @@ func TestInstall(t *testing.T) {
 	t.Run("wheel", func(t *testing.T) {
 		requireTools(t, "python3")
 		root := t.TempDir()
-		bin := filepath.Join(root, "bin")
+		binDir := filepath.Join(root, "bin")
 		commandOutput(t, root, nil, "python3", "-m", "venv", ".")
-		commandOutput(t, root, nil, filepath.Join(bin, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
-		p := pageWithInstalled(t, "docs/PYSYNCOBJ.md", bin)
+		commandOutput(t, root, nil, filepath.Join(binDir, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
+		p := newPageWithInstalledBinary(t, "docs/PYSYNCOBJ.md", binDir)
 		steps := 0
 		for _, s := range parsePage(mustReadFile(t, "../../../docs/PYSYNCOBJ.md")) {
-			if p.step(s) && len(s.want) > 0 {
+			if p.runStep(s) && len(s.want) > 0 {
 				steps++
 			}
 			if t.Failed() {
@@ -105,18 +105,18 @@ func TestInstall(t *testing.T) {
 		commit := commandOutput(t, source, nil, "git", "rev-parse", "HEAD")
 		commandOutput(t, source, nil, "go", "mod", "download")
 		downloads := filepath.Join(commandOutput(t, source, nil, "go", "env", "GOMODCACHE"), "cache/download")
-		bin := t.TempDir()
+		binDir := t.TempDir()
 		commandOutput(t, t.TempDir(), []string{
-			"GOBIN=" + bin, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
+			"GOBIN=" + binDir, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
 			// These settings keep "go install" off the network: syncsh comes from the checkout, and
 			// its dependencies from the module cache.
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + source + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		}, "go", "install", module+"/cmd/syncsh@"+commit)
-		if version := commandOutput(t, bin, nil, "./syncsh", "version"); !releaseNumber.MatchString(version) {
+		if version := commandOutput(t, binDir, nil, "./syncsh", "version"); !versionPattern.MatchString(version) {
 			t.Errorf("no release number in %q", version)
 		}
-		runREADMESession(t, bin)
+		runREADMESession(t, binDir)
 	})
 }
 
@@ -135,39 +135,39 @@ func artifact(t *testing.T, pattern string) string {
 	return files[0]
 }
 
-// pageWithInstalled prepares to run the commands of a Markdown document in an empty directory. The
-// commands will use the syncsh binary that is installed in the directory "bin".
-func pageWithInstalled(t *testing.T, file, bin string) *page {
+// newPageWithInstalledBinary prepares to run the commands of a Markdown document in an empty
+// directory. The commands will use the syncsh binary that is installed in binDir.
+func newPageWithInstalledBinary(t *testing.T, file, binDir string) *page {
 	t.Helper()
 	p := &page{t: t, file: file, dir: t.TempDir(), addrs: wiretest.Addrs(t, 4)}
-	p.shell = openTerminal(t, p.dir, append(p.env(), "PATH="+bin+":/usr/bin:/bin"))
-	if found := p.shell.run("command -v syncsh", nil); found != filepath.Join(bin, "syncsh")+"\n" {
-		t.Fatalf("the shell finds %q, not the syncsh in %s", found, bin)
+	p.shell = openTerminal(t, p.dir, append(p.env(), "PATH="+binDir+":/usr/bin:/bin"))
+	if found := p.shell.run("command -v syncsh", nil); found != filepath.Join(binDir, "syncsh")+"\n" {
+		t.Fatalf("the shell finds %q, not the syncsh in %s", found, binDir)
 	}
 	return p
 }
 
 // runREADMESession runs the commands in README.md, up to the end of the first code block that shows
-// output. It uses the syncsh that is installed in bin.
-func runREADMESession(t *testing.T, bin string) {
+// output. It uses the syncsh that is installed in binDir.
+func runREADMESession(t *testing.T, binDir string) {
 	t.Helper()
-	p := pageWithInstalled(t, "README.md", bin)
-	checked := false
+	p := newPageWithInstalledBinary(t, "README.md", binDir)
+	checkedOutput := false
 	for _, s := range parsePage(mustReadFile(t, "../../../README.md")) {
 		// A step without a command marks the start of a new code block. The test is done at that
 		// point if it has already checked the output of an earlier block.
-		if checked && s.command == "" {
+		if checkedOutput && s.command == "" {
 			break
 		}
 		if s.kind == "repl" {
 			s.kind, s.command = "console", "syncsh"
 		}
 		s.command = strings.ReplaceAll(s.command, "bin/syncsh", "syncsh")
-		if p.step(s) && s.command != "" && len(s.want) > 0 {
-			checked = true
+		if p.runStep(s) && s.command != "" && len(s.want) > 0 {
+			checkedOutput = true
 		}
 	}
-	if !checked {
+	if !checkedOutput {
 		t.Error("README.md has no session")
 	}
 }

@@ -38,8 +38,8 @@ type kubelet struct {
 	dir   string // parent of the pods' chroot directories, one per persistent volume claim
 	port  string
 
-	unready sync.Map              // names of pods whose probe is made to fail
-	running map[string]*container // by the pod's uid
+	unready sync.Map              // names of the pods whose readiness probe must fail
+	running map[string]*container // the running containers, keyed by pod UID
 }
 
 type container struct {
@@ -143,7 +143,7 @@ func (k *kubelet) sync() (errs error) {
 			}
 			k.running[p.Metadata.UID] = &container{Process: process}
 		}
-		errs = errors.Join(errs, k.report(p, k.running[p.Metadata.UID]))
+		errs = errors.Join(errs, k.reportStatus(p, k.running[p.Metadata.UID]))
 	}
 	return errs
 }
@@ -230,8 +230,8 @@ func (k *kubelet) mount(p *pod) (root string, err error) {
 	return root, err
 }
 
-// report updates a pod's status if it has changed.
-func (k *kubelet) report(p *pod, c *container) error {
+// reportStatus sends a pod's status to the API server, if the status has changed.
+func (k *kubelet) reportStatus(p *pod, c *container) error {
 	phase, ready := "Running", "False"
 	_, unready := k.unready.Load(p.Metadata.Name)
 	switch probe := p.Spec.Containers[0].ReadinessProbe.HTTPGet.Path; {

@@ -97,28 +97,28 @@ func (k *kube) sh(script string) string {
 	return commandOutput(k.t, sourceRoot, k.env, "timeout", fmt.Sprint(patience.Seconds()), "sh", "-ec", script)
 }
 
-// pods returns the value of the given field, such as "metadata.uid", for every pod.
-func (k *kube) pods(field string) []string {
+// podFields returns the value of the given field, such as "metadata.uid", for every pod.
+func (k *kube) podFields(field string) []string {
 	k.t.Helper()
 	return strings.Fields(k.sh("kubectl get pods -o jsonpath='{.items[*]." + field + "}'"))
 }
 
 func (k *kube) awaitReady(want string) {
 	k.t.Helper()
-	k.await("readiness "+want, func() bool { return strings.Join(k.pods("status.conditions[0].status"), " ") == want })
+	k.await("readiness "+want, func() bool { return strings.Join(k.podFields("status.conditions[0].status"), " ") == want })
 }
 
 // checkRolloutBlocked runs rollout.sh and expects it to get stuck, because Kubernetes refuses to
-// evict a pod. The parameter "progress" is the number of updated pods that the script must report
-// at that point, such as "0 of 3". The function "stuck" must report whether the pods have reached
-// the expected state. The script is killed once they have.
-func (k *kube) checkRolloutBlocked(progress string, stuck func() bool) {
+// evict a pod. At that point the script must print wantProgress, such as "0 of 3", as the number of
+// updated pods. The script is killed as soon as isStuck reports that the pods are in the expected
+// state.
+func (k *kube) checkRolloutBlocked(wantProgress string, isStuck func() bool) {
 	k.t.Helper()
 	p := &nodetest.Process{Name: "rollout.sh", Binary: "sh", Args: []string{"-c", "exec " + sourceRoot + "/contrib/kubernetes/rollout.sh >&2"}, Env: k.env}
 	noError(k.t, p.Start())
 	defer p.Kill()
-	p.AwaitLine(k.t, progress+" pods are up to date and ready; Error from server (TooManyRequests)")
-	k.await("the rollout to get stuck", stuck)
+	p.AwaitLine(k.t, wantProgress+" pods are up to date and ready; Error from server (TooManyRequests)")
+	k.await("the rollout to get stuck", isStuck)
 }
 
 func TestPlatformKubernetes(t *testing.T) {
@@ -156,27 +156,27 @@ func TestPlatformKubernetes(t *testing.T) {
 	k.sh("kubectl scale statefulset syncsh --replicas=3")
 	works("a cold start")
 
-	before := k.pods("metadata.uid")
+	before := k.podFields("metadata.uid")
 	k.kubelet.unready.Store("syncsh-1", true)
 	k.await("the budget to be used up", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "0" })
 	k.sh("kubectl set image statefulset/syncsh syncsh=syncsh:next")
-	k.checkRolloutBlocked("0 of 3", func() bool { return !slices.Contains(k.pods("metadata.uid"), before[1]) })
-	if now := k.pods("metadata.uid"); !slices.Contains(now, before[0]) || !slices.Contains(now, before[2]) {
+	k.checkRolloutBlocked("0 of 3", func() bool { return !slices.Contains(k.podFields("metadata.uid"), before[1]) })
+	if now := k.podFields("metadata.uid"); !slices.Contains(now, before[0]) || !slices.Contains(now, before[2]) {
 		t.Fatal("a ready pod was stopped while another was unready")
 	}
 	k.kubelet.unready.Clear()
 	k.sh("contrib/kubernetes/rollout.sh")
-	if images := k.pods("spec.containers[0].image"); !slices.Equal(images, slices.Repeat([]string{"syncsh:next"}, 3)) {
+	if images := k.podFields("spec.containers[0].image"); !slices.Equal(images, slices.Repeat([]string{"syncsh:next"}, 3)) {
 		t.Fatalf("after the rollout: %v", images)
 	}
 	works("an update with one pod unready")
 
-	before = k.pods("metadata.uid")
+	before = k.podFields("metadata.uid")
 	k.await("the budget to recover", func() bool { return k.sh("kubectl get pdb syncsh -o jsonpath={.status.disruptionsAllowed}") == "1" })
 	k.sh("kubectl set image statefulset/syncsh syncsh=" + brokenImage)
-	k.checkRolloutBlocked("0 of 3", func() bool { return slices.Contains(k.pods("spec.containers[0].image"), brokenImage) })
+	k.checkRolloutBlocked("0 of 3", func() bool { return slices.Contains(k.podFields("spec.containers[0].image"), brokenImage) })
 	k.sh("kubectl rollout undo statefulset/syncsh; contrib/kubernetes/rollout.sh")
-	if now := k.pods("metadata.uid"); !slices.Equal(now[1:], before[1:]) {
+	if now := k.podFields("metadata.uid"); !slices.Equal(now[1:], before[1:]) {
 		t.Fatal("a bad image or its undo stopped a second pod")
 	}
 	works("undoing a bad image")

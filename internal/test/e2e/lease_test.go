@@ -29,18 +29,18 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 				others = append(others, p.addr)
 			}
 		}
-		at := func(addrs []string, dial func(context.Context, string) (net.Conn, error)) *client.Client {
+		newLeaseClient := func(addrs []string, dial func(context.Context, string) (net.Conn, error)) *client.Client {
 			cl, err := client.Dial(ctx, client.Config{Addrs: addrs, Timeout: patience, Mode: client.Lease, Dial: dial})
 			if err != nil {
 				t.Fatal(err)
 			}
 			return cl
 		}
-		reader := at([]string{leader.addr}, func(ctx context.Context, _ string) (net.Conn, error) {
+		reader := newLeaseClient([]string{leader.addr}, func(ctx context.Context, _ string) (net.Conn, error) {
 			// Always dial the old leader, even if the client asks for another node.
 			return new(net.Dialer).DialContext(ctx, "tcp", leader.addr)
 		})
-		writer := at(others, nil)
+		writer := newLeaseClient(others, nil)
 		if _, err := writer.Call(ctx, "counter", "inc"); err != nil {
 			t.Fatal(err)
 		}

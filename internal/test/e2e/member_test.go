@@ -25,7 +25,7 @@ func TestClientsAreTheCluster(t *testing.T) {
 	for _, command := range commands {
 		for _, keyed := range []bool{false, true} {
 			t.Run(fmt.Sprint(command[0], "/key=", keyed), func(t *testing.T) {
-				m := &members{cluster: newCluster(t, 0), dir: t.TempDir(), addrs: wiretest.Addrs(t, 3)}
+				m := &memberCluster{cluster: newCluster(t, 0), dir: t.TempDir(), addrs: wiretest.Addrs(t, 3)}
 				m.command = []string{command[0], filepath.Join(dir, command[1])}
 				if keyed {
 					m.keyFile = filepath.Join(m.dir, "cluster.key")
@@ -35,7 +35,7 @@ func TestClientsAreTheCluster(t *testing.T) {
 			})
 		}
 		t.Run(command[0]+"/errors", func(t *testing.T) {
-			m := &members{cluster: newCluster(t, 0), dir: t.TempDir(), command: []string{command[0], filepath.Join(dir, command[1])}}
+			m := &memberCluster{cluster: newCluster(t, 0), dir: t.TempDir(), command: []string{command[0], filepath.Join(dir, command[1])}}
 			if err := os.WriteFile(filepath.Join(m.dir, "bad.lua"), []byte(`local B = object "b" function B:init() error("on purpose") end`), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -46,20 +46,20 @@ func TestClientsAreTheCluster(t *testing.T) {
 	}
 }
 
-// members is a cluster formed by instances of testdata/clients/member.py or member.ts, each of
-// which runs its own node.
-type members struct {
+// memberCluster is a cluster formed by instances of testdata/clients/member.py or member.ts, each
+// of which runs its own node.
+type memberCluster struct {
 	*cluster
 	dir, keyFile   string
 	command, addrs []string
-	count          int // the value that the counter is expected to have
+	wantCount      int // the value that the counter is expected to have
 }
 
-func (m *members) runLifecycle() {
+func (m *memberCluster) runLifecycle() {
 	programs := []*program{m.start(0), m.start(1), m.start(2)}
-	var nodes []int
+	var nodePIDs []int
 	for _, p := range programs {
-		nodes = append(nodes, m.awaitNodePID(p))
+		nodePIDs = append(nodePIDs, m.awaitNodePID(p))
 		m.inc(p)
 	}
 
@@ -72,7 +72,7 @@ func (m *members) runLifecycle() {
 
 	// Kill the first program's node. The program must be notified, and its next call must succeed
 	// through another node.
-	if err := syscall.Kill(nodes[0], syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(nodePIDs[0], syscall.SIGKILL); err != nil {
 		m.t.Fatal(err)
 	}
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
@@ -103,7 +103,7 @@ func (m *members) runLifecycle() {
 	}
 }
 
-func (m *members) start(i int) *program {
+func (m *memberCluster) start(i int) *program {
 	name := fmt.Sprint("n", i)
 	options := map[string]any{"name": name, "addr": m.addrs[i], "join": m.addrs, "expect": 3, "data": name}
 	if m.keyFile != "" {
@@ -112,7 +112,7 @@ func (m *members) start(i int) *program {
 	return m.run(options, "counter")
 }
 
-func (m *members) run(options map[string]any, scripts ...string) *program {
+func (m *memberCluster) run(options map[string]any, scripts ...string) *program {
 	text, _ := json.Marshal(options) // can't fail for plain values
 	path := "PATH=" + filepath.Dir(binary) + string(os.PathListSeparator) + os.Getenv("PATH")
 	return m.startProgram(m.dir, slices.Concat(m.command, []string{string(text)}, scripts), path)
@@ -120,7 +120,7 @@ func (m *members) run(options map[string]any, scripts ...string) *program {
 
 // awaitNodePID waits until a program reports that it is ready, and returns the process id of its
 // node.
-func (m *members) awaitNodePID(p *program) int {
+func (m *memberCluster) awaitNodePID(p *program) int {
 	m.t.Helper()
 	line := p.readLine()
 	pid, err := strconv.Atoi(line)
@@ -130,37 +130,37 @@ func (m *members) awaitNodePID(p *program) int {
 	return pid
 }
 
-func (m *members) expect(p *program, want string) {
+func (m *memberCluster) expect(p *program, want string) {
 	m.t.Helper()
 	if got := p.readLine(); !strings.Contains(got, want) {
 		m.t.Fatalf("%s printed %q, want %q", p.name, got, want)
 	}
 }
 
-func (m *members) inc(p *program) {
+func (m *memberCluster) inc(p *program) {
 	m.t.Helper()
-	m.count++
+	m.wantCount++
 	p.sendLine("inc")
-	if got := p.readLine(); got != strconv.Itoa(m.count) {
-		m.t.Fatalf("%s counted %q, want %d", p.name, got, m.count)
+	if got := p.readLine(); got != strconv.Itoa(m.wantCount) {
+		m.t.Fatalf("%s counted %q, want %d", p.name, got, m.wantCount)
 	}
 }
 
 // fork tells the program p to fork worker processes. One of the workers keeps running until the
 // test ends.
-func (m *members) fork(p *program) {
-	linger := filepath.Join(m.dir, "linger")
-	if err := syscall.Mkfifo(linger, 0o600); err != nil {
+func (m *memberCluster) fork(p *program) {
+	lingerFIFO := filepath.Join(m.dir, "linger")
+	if err := syscall.Mkfifo(lingerFIFO, 0o600); err != nil {
 		m.t.Fatal(err)
 	}
-	pipe, err := os.OpenFile(linger, os.O_RDWR, 0)
+	pipe, err := os.OpenFile(lingerFIFO, os.O_RDWR, 0)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	m.t.Cleanup(func() { pipe.Close() })
 	p.sendLine("fork")
 	m.expect(p, "forked")
-	m.count++
+	m.wantCount++
 }
 
 func isListening(addr string) bool {

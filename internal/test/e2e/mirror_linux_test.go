@@ -24,12 +24,12 @@ function T.replicated:fill(from, to) for i = from, to do self.rows["k" .. i] = "
 function T.replicated:set(k, v) self.rows[k] = v end
 `
 
-// startMirrored starts durable nodes whose state has a Lua table with the given number of rows. It
-// returns the nodes and one client for each, with the leader first.
-func startMirrored(b *testing.B, count, rows int) (nodes []*process, clients []*client.Client) {
-	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, count)
+// startMirrorCluster starts a cluster for the mirror benchmarks, and fills a Lua table in it with
+// the given number of rows. It returns the nodes and one client for each, with the leader first.
+func startMirrorCluster(b *testing.B, nodeCount, rows int) (nodes []*process, clients []*client.Client) {
+	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, nodeCount)
 	for _, addr := range addrs {
-		p := c.add(addr, "--expect", fmt.Sprint(count), "--join", addrs[0])
+		p := c.add(addr, "--expect", fmt.Sprint(nodeCount), "--join", addrs[0])
 		if err := p.Start(); err != nil {
 			b.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func percentile(times []time.Duration, p int) float64 {
 // another client's mirror (a local copy of replicated state). Both times are measured from the
 // start of the call.
 func BenchmarkMirrorLatency(b *testing.B) {
-	_, clients := startMirrored(b, 3, 0)
+	_, clients := startMirrorCluster(b, 3, 0)
 	writer := clients[0]
 	reader := nodetest.Dial(b.Context(), b, client.Config{Addrs: []string{leaderAddr(b, writer)}})
 	defer reader.Close()
@@ -109,7 +109,7 @@ func leaderAddr(b *testing.B, c *client.Client) string {
 // reader reads either one key or the whole table. Reading the whole table forces the mirror to copy
 // it on the next change.
 func BenchmarkMirrorLag(b *testing.B) {
-	_, clients := startMirrored(b, 3, 100_000)
+	_, clients := startMirrorCluster(b, 3, 100_000)
 	for name, path := range map[string][]any{"key": {"n"}, "table": nil} {
 		b.Run(name, func(b *testing.B) {
 			const writes = 5000
@@ -150,7 +150,7 @@ func BenchmarkMirrorLag(b *testing.B) {
 // BenchmarkInitialValue measures the CPU time that a node needs to send a new mirror its initial
 // value, a table of one million entries.
 func BenchmarkInitialValue(b *testing.B) {
-	nodes, clients := startMirrored(b, 1, 1_000_000)
+	nodes, clients := startMirrorCluster(b, 1, 1_000_000)
 	cpu := func() (ticks float64) {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", nodes[0].Pid()))
 		for _, field := range strings.Fields(string(stat))[13:15] {

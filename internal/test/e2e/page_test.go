@@ -113,15 +113,15 @@ type terminal struct {
 	ended chan struct{}
 	mu    sync.Mutex
 	out   string // output that has not been consumed yet
-	// printed signals that more output has been appended to out. Its capacity is 1.
-	printed chan struct{}
+	// outputReady signals that more output has been appended to out. Its capacity is 1.
+	outputReady chan struct{}
 }
 
 // openTerminal starts bash with the given arguments in the directory dir. When the test ends, bash
 // and all of its child processes are killed.
 func openTerminal(t *testing.T, dir string, env []string, args ...string) *terminal {
 	t.Helper()
-	x := &terminal{t: t, cmd: exec.Command("bash", args...), ended: make(chan struct{}), printed: make(chan struct{}, 1)}
+	x := &terminal{t: t, cmd: exec.Command("bash", args...), ended: make(chan struct{}), outputReady: make(chan struct{}, 1)}
 	x.cmd.Dir, x.cmd.Env, x.cmd.Stdout, x.cmd.Stderr = dir, env, x, x
 	x.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var err error
@@ -149,7 +149,7 @@ func (x *terminal) Write(b []byte) (int, error) {
 	x.out += string(b)
 	x.mu.Unlock()
 	select {
-	case x.printed <- struct{}{}:
+	case x.outputReady <- struct{}{}:
 	default:
 	}
 	return len(b), nil
@@ -162,15 +162,15 @@ func (x *terminal) typeLine(line string) {
 	}
 }
 
-// take waits for output from the terminal's process, and consumes part of it. The callback is given
-// all unread output each time that more arrives. Once the callback has seen enough, it must return
-// the part to consume, the part to leave unread, and true. take then returns the consumed part and
-// true. On timeout, take returns all unread output and false.
-func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (string, bool) {
+// take waits for output from the terminal's process, and consumes part of it. Each time more output
+// arrives, it calls split to divide the unread output in two. When split reports success, take
+// returns the first part of the output and leaves the rest unread. On timeout, it returns all
+// unread output and false.
+func (x *terminal) take(split func(out string) (taken, rest string, ok bool)) (string, bool) {
 	deadline := time.After(patience)
 	for {
 		x.mu.Lock()
-		taken, rest, ok := take(x.out)
+		taken, rest, ok := split(x.out)
 		if ok {
 			x.out = rest
 		}
@@ -180,7 +180,7 @@ func (x *terminal) take(take func(out string) (taken, rest string, ok bool)) (st
 			return taken, true
 		}
 		select {
-		case <-x.printed:
+		case <-x.outputReady:
 		case <-deadline:
 			return out, false
 		}
@@ -203,12 +203,11 @@ func (x *terminal) takeLines(n int) string {
 // command's output ends.
 const commandEnd = "\x01end of command\n"
 
-// killedNote matches the message that a non-interactive shell prints about a
-// killed job.
-var killedNote = regexp.MustCompile(`(?m)^bash: line \d+: +\d+ Killed .*\n`)
+// killedJobMessage matches the message that a non-interactive shell prints about a killed job.
+var killedJobMessage = regexp.MustCompile(`(?m)^bash: line \d+: +\d+ Killed .*\n`)
 
-// run types a command into the terminal's shell, and returns the command's output. The lines in
-// "input", if any, are passed to the command on its standard input.
+// run types a command into the terminal's shell, and returns the command's output. The input lines,
+// if any, are passed to the command on its standard input.
 func (x *terminal) run(command string, input []string) string {
 	x.t.Helper()
 	if len(input) > 0 {
@@ -220,35 +219,35 @@ func (x *terminal) run(command string, input []string) string {
 	if !ok {
 		x.t.Fatalf("waited %v for %s; it printed\n%s", patience, command, got)
 	}
-	return killedNote.ReplaceAllString(got, "")
+	return killedJobMessage.ReplaceAllString(got, "")
 }
 
 // page is a documentation page that is being executed.
 type page struct {
-	t         *testing.T
-	file      string
-	dir       string
-	addrs     []string // the free addresses that replace the document's ports 7400, 7401, ...
-	shell     *terminal
-	terminals map[string]*terminal
-	starting  bool // true if nodes have been started since the last call of awaitNodes
-	nodes     int  // number of nodes started
+	t             *testing.T
+	file          string
+	dir           string
+	addrs         []string // the free addresses that replace the document's ports 7400, 7401, ...
+	shell         *terminal
+	terminals     map[string]*terminal
+	nodesStarting bool // true if nodes have been started since the last call of awaitNodes
+	nodesStarted  int  // number of nodes started
 }
 
 var (
-	pagePort  = regexp.MustCompile(`127\.0\.0\.1:740[0-5]\b`)
-	startNode = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
-	looks     = regexp.MustCompile(`^(cat|grep) `)
-	fileName  = regexp.MustCompile(`^\w+\.\w+$`)
-	// tools matches a command in a document that runs an external program, such as curl or python3.
-	// The document's test is skipped if such a program is missing. In CI, the script .ci/run
-	// installs all of them.
-	tools = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
+	pagePort       = regexp.MustCompile(`127\.0\.0\.1:740[0-5]\b`)
+	startNode      = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
+	pollingCommand = regexp.MustCompile(`^(cat|grep) `)
+	fileName       = regexp.MustCompile(`^\w+\.\w+$`)
+	// externalToolCommand matches a command in a document that runs an external program, such as
+	// curl or python3. The document's test is skipped if such a program is missing. In CI, the
+	// script .ci/run installs all of them.
+	externalToolCommand = regexp.MustCompile(`(?m)^\$ (curl|nginx|node|npm|openssl|python3) `)
 )
 
-// modules is the node_modules directory into which .ci/run installs the npm packages that tests
-// need.
-const modules = "../../../.ci/node_modules"
+// nodeModulesDir is the node_modules directory into which .ci/run installs the npm packages that
+// tests need.
+const nodeModulesDir = "../../../.ci/node_modules"
 
 // runDocument runs the commands in a Markdown document, given by its path in the checkout, and checks
 // their output. It returns the number of steps executed and of nodes started.
@@ -264,20 +263,20 @@ func runDocument(t *testing.T, file string) (steps, nodes int) {
 	if setup, err := os.ReadFile(filepath.Join("../../..", filepath.Dir(file), "setup")); err == nil {
 		commands += strings.ReplaceAll(string(setup), "\n", "\n$ ")
 	}
-	for _, m := range tools.FindAllStringSubmatch(commands, -1) {
-		if _, err := exec.LookPath(m[1]); err != nil || m[1] == "npm" && !exists(modules) {
+	for _, m := range externalToolCommand.FindAllStringSubmatch(commands, -1) {
+		if _, err := exec.LookPath(m[1]); err != nil || m[1] == "npm" && !exists(nodeModulesDir) {
 			t.Skipf("%s needs curl, openssl, nginx, node, python3 and 'npm install --prefix .ci'", file)
 		}
 	}
 	p := &page{t: t, file: file, dir: newFakeCheckout(t), addrs: wiretest.Addrs(t, 6), terminals: map[string]*terminal{}}
 	p.shell = openTerminal(t, p.dir, p.env())
 	for _, s := range parsePage(string(text)) {
-		if p.step(s) {
+		if p.runStep(s) {
 			steps++
 		}
 		if t.Failed() {
 			p.printLogs()
-			return steps, p.nodes
+			return steps, p.nodesStarted
 		}
 	}
 	// If the document stops its nodes with "examples/nodes stop", check that no background job is
@@ -307,7 +306,7 @@ func runDocument(t *testing.T, file string) (steps, nodes int) {
 		}
 		x.mu.Unlock()
 	}
-	return steps, p.nodes
+	return steps, p.nodesStarted
 }
 
 // newFakeCheckout returns a temporary directory that looks like the repository's root to the
@@ -368,27 +367,28 @@ func (p *page) env() []string {
 	return append(os.Environ(), connect, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 }
 
-// bind replaces the document's fixed addresses, such as 127.0.0.1:7400, with the free addresses
-// that the test has reserved.
-func (p *page) bind(text string) string {
+// toTestAddrs replaces the document's fixed addresses, such as 127.0.0.1:7400, with the free
+// addresses that the test has reserved.
+func (p *page) toTestAddrs(text string) string {
 	return pagePort.ReplaceAllStringFunc(text, func(a string) string { return p.addrs[a[len(a)-1]-'0'] })
 }
 
-// unbind replaces the test's addresses in a command's output with the ones written in the document.
-func (p *page) unbind(text string) string {
+// toDocumentAddrs replaces the test's addresses in a command's output with the ones written in the
+// document.
+func (p *page) toDocumentAddrs(text string) string {
 	for i, a := range p.addrs {
 		text = strings.ReplaceAll(text, a, fmt.Sprintf("127.0.0.1:740%d", i))
 	}
 	return text
 }
 
-// step executes one command or input from the document, and checks its output. It returns false if
-// s contains nothing to execute.
-func (p *page) step(s step) bool {
+// runStep executes one command or input from the document, and checks its output. It returns false
+// if s contains nothing to execute.
+func (p *page) runStep(s step) bool {
 	p.t.Helper()
-	s.command = p.bind(s.command)
+	s.command = p.toTestAddrs(s.command)
 	for i := range s.input {
-		s.input[i] = p.bind(s.input[i])
+		s.input[i] = p.toTestAddrs(s.input[i])
 	}
 	switch {
 	case commentPrefixes[s.kind] != "":
@@ -396,26 +396,26 @@ func (p *page) step(s step) bool {
 		if !ok || !fileName.MatchString(name) {
 			return false
 		}
-		p.shell.run("cat >"+name, strings.Split(p.bind(strings.Join(s.want, "\n")), "\n"))
+		p.shell.run("cat >"+name, strings.Split(p.toTestAddrs(strings.Join(s.want, "\n")), "\n"))
 		return true
 	case s.kind == "repl":
 		s.command = "bin/syncsh"
 	case s.kind != "console" && s.kind != "cluster":
 		return false
 	case s.name != "":
-		return p.atTerminal(s)
+		return p.runInNamedTerminal(s)
 	case s.command == "":
 		return false // this step only marks the start of a code block
 	}
 	if startNode.MatchString(s.command) {
-		p.starting = true
-		p.nodes++
+		p.nodesStarting = true
+		p.nodesStarted++
 	} else {
 		p.awaitNodes()
 	}
 	got := p.shell.run(s.command, s.input)
 	deadline := time.Now().Add(patience)
-	for looks.MatchString(s.command) && !matches(p.unbind(got), s.want) && time.Now().Before(deadline) {
+	for pollingCommand.MatchString(s.command) && !matches(p.toDocumentAddrs(got), s.want) && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 		got = p.shell.run(s.command, s.input)
 	}
@@ -423,9 +423,9 @@ func (p *page) step(s step) bool {
 	return true
 }
 
-// atTerminal executes a step from a "console NAME" code block, in the terminal called NAME. It
-// opens the terminal on first use, and returns false if the step is empty.
-func (p *page) atTerminal(s step) bool {
+// runInNamedTerminal executes a step from a code block that names its own terminal, such as
+// "console ann". It opens that terminal on first use, and returns false if the step is empty.
+func (p *page) runInNamedTerminal(s step) bool {
 	if s.command == "" && len(s.input)+len(s.want) == 0 {
 		return false
 	}
@@ -446,17 +446,17 @@ func (p *page) atTerminal(s step) bool {
 
 func (p *page) compare(s step, got string) {
 	p.t.Helper()
-	if got = p.unbind(got); !matches(got, s.want) {
+	if got = p.toDocumentAddrs(got); !matches(got, s.want) {
 		p.t.Errorf("%s:%d: %s\ngot:\n%swant:\n%s", p.file, s.line, s.command, got, strings.Join(append(s.want, ""), "\n"))
 	}
 }
 
 // awaitNodes waits until all running nodes have a leader.
 func (p *page) awaitNodes() {
-	if !p.starting {
+	if !p.nodesStarting {
 		return
 	}
-	p.starting = false
+	p.nodesStarting = false
 	c := &cluster{t: p.t}
 	if key := filepath.Join(p.dir, "cluster.key"); exists(key) {
 		c.key = key

@@ -95,7 +95,7 @@ func (im image) unpack(root string) error {
 	return nil
 }
 
-// process returns a process, not yet started, that runs syncsh chrooted into the directory root.
+// process prepares a syncsh process that is chrooted into the directory root, without starting it.
 // The process sees only the container image's environment variables and those in the parameter env.
 func (im image) process(root string, env []string, args ...string) *nodetest.Process {
 	chroot, _ := exec.LookPath("chroot")

@@ -16,11 +16,11 @@ import (
 // take a snapshot and restart.
 func TestFullStateSnapshotsAndRestarts(t *testing.T) {
 	const memory, quota = 320 << 20, 80 << 20
-	// The constant "size" is the expected size of the state in bytes when the quota is full. It is
-	// the overhead of the object and its field "rows", plus the data from 83 calls of the method
-	// "add". Each call adds 100 strings of 10,000 bytes, with 64 bytes of overhead per string. The
+	// wantStateBytes is the expected size of the state in bytes when the quota is full. It is the
+	// overhead of the object and its field "rows", plus the data from 83 calls of the method "add".
+	// Each call adds 100 strings of 10,000 bytes, with 64 bytes of overhead per string. The
 	// strings' numeric suffixes take another 192 bytes per call.
-	const size = 128 + 64 + 4 + 128 + 83*(100*(64+10_000)+192)
+	const wantStateBytes = 128 + 64 + 4 + 128 + 83*(100*(64+10_000)+192)
 	c := newCluster(t, 1)
 	p := c.nodes[0]
 	script := filepath.Join(c.dir, "big.lua")
@@ -50,7 +50,7 @@ function B.query:count() return #self.rows end`,
 	run("raise the setting state_bytes", "eval", "for i = 1, 1000 do big:add() end")
 	c.await("the alarm", func() bool { return len(c.status().Nodes[0].Alarms) > 0 })
 	run("ALARM state_quota", "status")
-	c.await("the size of the object", func() bool { return c.status().State.Objects[0].Bytes == size })
+	c.await("the size of the object", func() bool { return c.status().State.Objects[0].Bytes == wantStateBytes })
 	run("state 79.7 MiB of 80.0 MiB (99 %): big 79.7 MiB", "status")
 
 	res, err := http.Get("http://" + p.addr + "/metrics")
@@ -59,7 +59,7 @@ function B.query:count() return #self.rows end`,
 	}
 	defer res.Body.Close()
 	metrics, _ := io.ReadAll(res.Body)
-	for _, want := range []string{fmt.Sprint(`syncsh_object_bytes{object="big"} `, size), fmt.Sprint("syncsh_state_quota_bytes ", quota), "syncsh_state_bytes 8354"} {
+	for _, want := range []string{fmt.Sprint(`syncsh_object_bytes{object="big"} `, wantStateBytes), fmt.Sprint("syncsh_state_quota_bytes ", quota), "syncsh_state_bytes 8354"} {
 		if !strings.Contains(string(metrics), want) {
 			t.Errorf("no %q in the metrics", want)
 		}
@@ -68,7 +68,7 @@ function B.query:count() return #self.rows end`,
 	backup := filepath.Join(c.dir, "full.snap")
 	c.syncsh("backup", backup, "-c", p.addr)
 	for _, path := range []string{backup, p.data} {
-		if out := c.syncsh("inspect", path); !strings.Contains(out, fmt.Sprint(size)) {
+		if out := c.syncsh("inspect", path); !strings.Contains(out, fmt.Sprint(wantStateBytes)) {
 			t.Errorf("inspect %s lacks the size of the object:\n%s", path, out)
 		}
 	}

@@ -101,9 +101,10 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// TestPages tests the code that runs the documentation's examples. That code must parse code blocks
-// correctly, and must detect output lines that are wrong, missing or unexpected.
-func TestPages(t *testing.T) {
+// TestDocumentRunner tests the runner that executes the examples in Markdown documents. The runner
+// must parse code blocks correctly, and must detect output lines that are wrong, missing or
+// unexpected.
+func TestDocumentRunner(t *testing.T) {
 	for _, k := range []struct {
 		got  string
 		want []string

@@ -42,8 +42,8 @@ end
 function A.query:sum() local s = 0 for _, r in pairs(self.rows) do s = s + r.cents end return s end
 function A.query:size() return table.size(self.rows) end`
 
-// cpu returns the CPU time that a node has used, at the kernel's resolution of 10 ms.
-func (p *process) cpu(t *testing.T) time.Duration {
+// cpuTime returns the CPU time that a node has used, at the kernel's resolution of 10 ms.
+func (p *process) cpuTime(t *testing.T) time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
 	if err != nil {
 		t.Fatal(err)
@@ -87,14 +87,14 @@ func TestRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %v, want %d", method, got, err, want)
 		}
 	}
-	// batches calls the given method once per batch of records, passing the numbers of the batch's
-	// first and last record. The numbers start at 1. It continues for as long as the function
-	// "more" returns true, and returns the number of the last record.
-	batches := func(more func(from int) bool, method string, args ...any) (last int) {
+	// callInBatches calls the given method once per batch of records, passing the numbers of the
+	// batch's first and last record. The numbers start at 1. It continues for as long as
+	// shouldContinue returns true, and returns the number of the last record.
+	callInBatches := func(shouldContinue func(from int) bool, method string, args ...any) (last int) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		slots := make(chan struct{}, inFlight)
-		for ; more(last+1) && !t.Failed(); last += batch {
+		for ; shouldContinue(last+1) && !t.Failed(); last += batch {
 			slots <- struct{}{}
 			from := last + 1
 			wg.Go(func() {
@@ -106,11 +106,11 @@ func TestRecords(t *testing.T) {
 	}
 	all := func(from int) bool { return from <= n }
 	measure := func(what string, f func()) time.Duration {
-		start, before, pid := time.Now(), p.cpu(t), p.Pid()
+		start, before, pid := time.Now(), p.cpuTime(t), p.Pid()
 		if f(); p.Pid() != pid {
 			before = 0
 		}
-		cpu := p.cpu(t) - before
+		cpu := p.cpuTime(t) - before
 		fmt.Printf("%9d  %-28s %10.3f s %8.2f s CPU %7d MiB peak\n", n, what, time.Since(start).Seconds(), cpu.Seconds(), p.peakMiB(t))
 		return cpu
 	}
@@ -118,7 +118,7 @@ func TestRecords(t *testing.T) {
 	_, _, err := cl.Deploy(ctx, []client.Script{{Name: "accounts.lua", Source: accounts}})
 	must(nil, err)
 	must(nil, cl.SetSetting(ctx, "state_bytes", 1e12))
-	measure("insert", func() { batches(all, "add") })
+	measure("insert", func() { callInBatches(all, "add") })
 	fmt.Printf("%9d  counted against the quota: %d MiB\n", n, c.status().State.Bytes>>20)
 	measure("read one field", func() { must(cl.Get(ctx, "accounts", "rows", "acct5", "owner")) })
 	measure("read a page of 100", func() { expect(100, "page", "acct5") })
@@ -132,7 +132,7 @@ func TestRecords(t *testing.T) {
 
 	written := func() int { return strings.Count(p.Log(), "snapshot written") }
 	before, credits, end := written(), 0, time.Now().Add(*recordsLoad)
-	load := measure("update at random", func() { credits = batches(func(int) bool { return time.Now().Before(end) }, "credit", n) })
+	load := measure("update at random", func() { credits = callInBatches(func(int) bool { return time.Now().Before(end) }, "credit", n) })
 	snapshots := written() - before
 	fmt.Printf("%9d  %d updates, %d snapshots, which took about %.0f %% of the CPU time\n", n, credits, snapshots, 100*float64(snapshots)*snapshot.Seconds()/load.Seconds())
 
@@ -142,6 +142,6 @@ func TestRecords(t *testing.T) {
 		c.await("the restart", func() bool { return c.command("status", "--ready", "-c", p.addr).Run() == nil })
 	})
 	expect(5000*n+1+credits, "sum")
-	measure("delete half", func() { batches(all, "halve") })
+	measure("delete half", func() { callInBatches(all, "halve") })
 	expect(n/2, "size")
 }

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// relay is a TCP proxy in front of a node that can simulate node and network failures.
+// relay is a TCP proxy between a client and a node. It can simulate node and network failures.
 type relay struct {
 	net.Listener
-	frozen atomic.Bool  // if set, connections stay open but no data is forwarded
-	cut    atomic.Bool  // if set, drop the response to the next request that contains "inc"
-	delay  atomic.Int64 // delay added to each request, in nanoseconds
-	calls  atomic.Int64 // number of requests seen that contain "inc"
+	frozen      atomic.Bool  // if set, connections stay open but no data is forwarded
+	dropNextInc atomic.Bool  // if set, drop the response to the next request that contains "inc"
+	delay       atomic.Int64 // delay added to each request, in nanoseconds
+	incRequests atomic.Int64 // number of requests seen that contain "inc"
 }
 
 func startRelay(t *testing.T, node string) *relay {
@@ -38,8 +38,8 @@ func startRelay(t *testing.T, node string) *relay {
 			var doomed atomic.Bool
 			go r.forward(back, front, func(b []byte) bool {
 				if bytes.Contains(b, []byte("inc")) {
-					r.calls.Add(1)
-					if r.cut.Swap(false) {
+					r.incRequests.Add(1)
+					if r.dropNextInc.Swap(false) {
 						doomed.Store(true)
 					}
 				}
@@ -54,21 +54,20 @@ func startRelay(t *testing.T, node string) *relay {
 
 func (r *relay) addr() string { return r.Addr().String() }
 
-// forward copies data between two connections in one direction. It calls the function "pass" with
-// each chunk of data before sending the chunk. If that function returns false or a read fails,
-// forward closes both connections.
-func (r *relay) forward(to, from net.Conn, pass func([]byte) bool) {
-	defer to.Close()
-	defer from.Close()
+// forward copies data from src to dst. It calls shouldForward with each chunk before sending it. If
+// shouldForward returns false or a read fails, forward closes both connections.
+func (r *relay) forward(dst, src net.Conn, shouldForward func([]byte) bool) {
+	defer dst.Close()
+	defer src.Close()
 	for b := make([]byte, 32<<10); ; {
-		n, err := from.Read(b)
-		if err != nil || !pass(b[:n]) {
+		n, err := src.Read(b)
+		if err != nil || !shouldForward(b[:n]) {
 			return
 		}
 		if !r.frozen.Load() {
 			// The write error is ignored. If the connection is broken, the goroutine that forwards
 			// the opposite direction will fail to read from it, and will close both connections.
-			to.Write(b[:n])
+			dst.Write(b[:n])
 		}
 	}
 }

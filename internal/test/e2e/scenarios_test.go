@@ -19,10 +19,10 @@ import (
 // the program testdata/clients/driver.*.
 type scenario struct {
 	*program
-	name   string // unique to this subtest; used to name its objects, keys and locks
-	node   string
-	member *client.Client
-	http   bool
+	name        string // a unique name for this subtest's objects, keys and locks
+	nodeAddr    string
+	checkClient *client.Client
+	http        bool
 }
 
 // longTimeout is a timeout, in seconds, that should never expire during a test.
@@ -31,12 +31,12 @@ const longTimeout = 120
 // scenarios holds a test for each behaviour that every client library must have.
 var scenarios = map[string]func(s *scenario){
 	"round trip": func(s *scenario) {
-		s.expect(`null`, "connect", s.node+"/", longTimeout)
+		s.expect(`null`, "connect", s.nodeAddr+"/", longTimeout)
 		s.expect(`null`, "create", s.name, "kv")
 		s.expect(`"equal"`, "roundtrip", s.name, 1, 150)
 	},
 	"errors and instances": func(s *scenario) {
-		s.expect(`null`, "connect", s.node, longTimeout)
+		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		s.expect(`5`, "call", s.name, "inc", 5)
 		s.expect(`error script false`, "call", s.name, "inc", "x")
@@ -45,13 +45,13 @@ var scenarios = map[string]func(s *scenario){
 		s.expect(`error not_found false`, "call", s.name, "inc")
 	},
 	"a lost response": func(s *scenario) {
-		r := startRelay(s.t, s.node)
+		r := startRelay(s.t, s.nodeAddr)
 		s.expect(`null`, "connect", r.addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
-		r.cut.Store(true)
+		r.dropNextInc.Store(true)
 		s.expect(`1`, "call", s.name, "inc")
 		s.expect(`2`, "call", s.name, "inc")
-		if r.cut.Load() {
+		if r.dropNextInc.Load() {
 			s.t.Error("no response was lost")
 		}
 	},
@@ -59,7 +59,7 @@ var scenarios = map[string]func(s *scenario){
 		// Try several times and pass if any attempt times out promptly. A faulty client overruns
 		// the deadline every time, whereas a busy host delays it only sometimes.
 		for range 8 {
-			r := startRelay(s.t, s.node)
+			r := startRelay(s.t, s.nodeAddr)
 			s.expect(`null`, "connect", r.addr(), 0.5)
 			r.frozen.Store(true)
 			began := time.Now()
@@ -70,26 +70,26 @@ var scenarios = map[string]func(s *scenario){
 		s.t.Error("every call with a deadline of 0.5 s took 3 s or more")
 	},
 	"a call leaves a frozen node": func(s *scenario) {
-		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), longTimeout)
+		r := startRelay(s.t, s.nodeAddr)
+		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.nodeAddr).addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		r.frozen.Store(true)
 		s.expect(`1`, "call", s.name, "inc")
 	},
 	"a near node is preferred": func(s *scenario) {
-		far, near := startRelay(s.t, s.node), startRelay(s.t, s.node)
+		far, near := startRelay(s.t, s.nodeAddr), startRelay(s.t, s.nodeAddr)
 		far.delay.Store(int64(400 * time.Millisecond))
 		s.expect(`null`, "connect", far.addr()+","+near.addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
-		for deadline := time.Now().Add(longTimeout * time.Second); near.calls.Load() == 0; {
+		for deadline := time.Now().Add(longTimeout * time.Second); near.incRequests.Load() == 0; {
 			if s.expect(`\d+`, "call", s.name, "inc"); time.Now().After(deadline) {
-				s.t.Fatalf("all %d calls went to the distant node", far.calls.Load())
+				s.t.Fatalf("all %d calls went to the distant node", far.incRequests.Load())
 			}
 		}
 	},
 	"a watch leaves a frozen node": func(s *scenario) {
-		r := startRelay(s.t, s.node)
-		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.node).addr(), longTimeout)
+		r := startRelay(s.t, s.nodeAddr)
+		s.expect(`null`, "connect", r.addr()+","+startRelay(s.t, s.nodeAddr).addr(), longTimeout)
 		s.expect(`null`, "watch", "kv", "data", s.name)
 		s.expect(`null`, "next")
 		r.frozen.Store(true)
@@ -99,9 +99,9 @@ var scenarios = map[string]func(s *scenario){
 	"behind default nginx": func(s *scenario) {
 		// Only HTTP clients go through nginx. Clients of the native protocol connect directly to
 		// the node.
-		target := s.node
+		target := s.nodeAddr
 		if s.http {
-			target = "http://" + startNginx(s.t, fmt.Sprintf("server { listen 8080; location /syncsh/ { proxy_pass http://%s/; } }", s.node)) + "/syncsh/"
+			target = "http://" + startNginx(s.t, fmt.Sprintf("server { listen 8080; location /syncsh/ { proxy_pass http://%s/; } }", s.nodeAddr)) + "/syncsh/"
 		}
 		s.expect(`null`, "connect", target, longTimeout)
 		s.expect(`60`, "burst", 60, 40_000)
@@ -115,19 +115,19 @@ var scenarios = map[string]func(s *scenario){
 	},
 	"a lock is waited for and renewed": func(s *scenario) {
 		s.call("lock", "try_acquire", s.name, "other", longTimeout)
-		s.expect(`null`, "connect", s.node, longTimeout)
+		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
 		s.expect(`error locked false`, "hold", s.name, 3, 0, 0)
 		s.expect(`error locked false`, "hold", s.name, 3, 0.1, 0)
-		s.await(nil, "held", s.name, "line")
+		s.awaitLockState(nil, "held", s.name, "line")
 		s.send("hold", s.name, 3, longTimeout, 3.5)
-		s.await(int64(2), "held", s.name, "last")
+		s.awaitLockState(int64(2), "held", s.name, "last")
 		s.call("lock", "release", s.name, "other")
 		s.expectLine(`\d+`)
 		s.expectLine(`null`)
-		s.await(nil, "held", s.name)
+		s.awaitLockState(nil, "held", s.name)
 	},
 	"a lost lock interrupts its holder": func(s *scenario) {
-		r := startRelay(s.t, s.node)
+		r := startRelay(s.t, s.nodeAddr)
 		s.expect(`null`, "connect", r.addr(), longTimeout)
 		s.expect(`\d+`, "hold", s.name, 1, longTimeout, longTimeout)
 		r.frozen.Store(true)
@@ -135,7 +135,7 @@ var scenarios = map[string]func(s *scenario){
 		s.expectLine(`error lock_lost null`)
 	},
 	"a consumer waits, retries and renews": func(s *scenario) {
-		s.expect(`null`, "connect", s.node, longTimeout)
+		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
 		s.expect(`null`, "create", s.name, "queue")
 		s.send("consume", s.name, 3, 3, 3.5)
 		for _, job := range []string{"bad", "slow"} {
@@ -143,7 +143,7 @@ var scenarios = map[string]func(s *scenario){
 			s.call(s.name, "put", job)
 		}
 		s.expectLine(`\["bad:1",("bad:2","slow:1"|"slow:1","bad:2")\]`)
-		if size, err := s.member.Query(s.t.Context(), s.name, "qsize"); fmt.Sprint(size) != "[0 0 0]" {
+		if size, err := s.checkClient.Query(s.t.Context(), s.name, "qsize"); fmt.Sprint(size) != "[0 0 0]" {
 			s.t.Errorf("the queue has %v jobs (%v)", size, err)
 		}
 	},
@@ -238,18 +238,18 @@ func (s *scenario) checkFinishesWithin(limit time.Duration, f func()) {
 
 func (s *scenario) call(object, method string, args ...any) {
 	s.t.Helper()
-	if _, err := s.member.Call(s.t.Context(), object, method, args...); err != nil {
+	if _, err := s.checkClient.Call(s.t.Context(), object, method, args...); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// await waits until the value at the given path in the state of the object "lock" equals the
-// parameter "want". It fails the test on timeout.
-func (s *scenario) await(want any, path ...any) {
+// awaitLockState waits until the state of the object "lock" has the wanted value at the given path.
+// It fails the test on timeout.
+func (s *scenario) awaitLockState(want any, path ...any) {
 	s.t.Helper()
 	var got any
-	for by := time.Now().Add(patience); time.Now().Before(by); time.Sleep(20 * time.Millisecond) {
-		if got, _ = s.member.Get(s.t.Context(), "lock", path...); got == want {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		if got, _ = s.checkClient.Get(s.t.Context(), "lock", path...); got == want {
 			return
 		}
 	}

@@ -80,16 +80,16 @@ func (c *cluster) runWithEnv(env string, args ...string) (code int, out string) 
 
 // addUser adds a user with the given permissions. It returns an environment variable, in the form
 // NAME=VALUE, that makes a syncsh command log in as that user.
-func (c *cluster) addUser(name string, rights ...string) string {
+func (c *cluster) addUser(name string, permissions ...string) string {
 	c.t.Helper()
-	return "SYNCSH_CONNECT=" + c.syncsh(append([]string{"user", "add", name, "-c", c.connect()}, rights...)...)
+	return "SYNCSH_CONNECT=" + c.syncsh(append([]string{"user", "add", name, "-c", c.connect()}, permissions...)...)
 }
 
 // operations lists syncsh commands that send requests to a cluster, and the permission that each
 // command requires.
 var operations = []struct {
-	right string
-	args  []string
+	permission string
+	args       []string
 }{
 	{"none", []string{"status"}},
 	{"none", []string{"members"}},
@@ -109,25 +109,24 @@ var operations = []struct {
 	{"admin", []string{"member", "promote", "n1"}},
 }
 
-// TestSecuredCluster checks the guarantees of docs/SECURITY.md on real
-// processes.
+// TestSecuredCluster checks the guarantees of docs/SECURITY.md against real node processes.
 func TestSecuredCluster(t *testing.T) {
 	c := newSecuredCluster(t)
-	level := map[string]int{"none": 0, "read": 1, "call": 2, "deploy": 3, "admin": 4}
-	try := func(who, env string, level_ int) {
+	permissionLevels := map[string]int{"none": 0, "read": 1, "call": 2, "deploy": 3, "admin": 4}
+	checkOperations := func(who, env string, userLevel int) {
 		for _, o := range operations {
 			args := append([]string{}, o.args...)
 			for i := range args {
 				args[i] = strings.Replace(args[i], "BACKUP", filepath.Join(t.TempDir(), "backup"), 1)
 			}
-			if code, out := c.runWithEnv(env, args...); (code == 5) != (level_ < level[o.right]) {
+			if code, out := c.runWithEnv(env, args...); (code == 5) != (userLevel < permissionLevels[o.permission]) {
 				t.Errorf("%s: syncsh %v: code %d, %s", who, args, code, out)
 			}
 		}
 	}
-	try("a stranger", "SYNCSH_CONNECT="+c.connect(), -1)
-	for _, right := range []string{"read", "call", "deploy", "admin"} {
-		try("a user with "+right, c.addUser("u-"+right, right), level[right])
+	checkOperations("a stranger", "SYNCSH_CONNECT="+c.connect(), -1)
+	for _, permission := range []string{"read", "call", "deploy", "admin"} {
+		checkOperations("a user with "+permission, c.addUser("u-"+permission, permission), permissionLevels[permission])
 	}
 	t.Run("relay", func(t *testing.T) { c.checkRelayRefused(t) })
 	t.Run("other key", func(t *testing.T) {
@@ -196,7 +195,7 @@ func (c *cluster) checkRelayRefused(t *testing.T) {
 	}
 	defer l.Close()
 	var mu sync.Mutex
-	var heard bytes.Buffer // records the traffic in both directions
+	var traffic bytes.Buffer // records the traffic in both directions
 	go func() {
 		for {
 			in, err := l.Accept()
@@ -214,7 +213,7 @@ func (c *cluster) checkRelayRefused(t *testing.T) {
 					return writerFunc(func(b []byte) (int, error) {
 						mu.Lock()
 						defer mu.Unlock()
-						heard.Write(b)
+						traffic.Write(b)
 						return w.Write(b)
 					})
 				}
@@ -231,8 +230,8 @@ func (c *cluster) checkRelayRefused(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if heard.Len() == 0 || strings.Contains(heard.String(), "counter") {
-		t.Errorf("the relay heard %q", heard.String())
+	if traffic.Len() == 0 || strings.Contains(traffic.String(), "counter") {
+		t.Errorf("the relay heard %q", traffic.String())
 	}
 }
 
@@ -254,9 +253,9 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 		}
 		ids[n.Name] = raft.ID(id)
 	}
-	victim, liar := c.nodes[1], c.nodes[2]
-	if s.Leader == liar.Name {
-		liar = c.nodes[0]
+	victim, impersonated := c.nodes[1], c.nodes[2]
+	if s.Leader == impersonated.Name {
+		impersonated = c.nodes[0]
 	}
 	keys, err := secure.ReadKeys(c.key)
 	if err != nil {
@@ -268,20 +267,20 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		proven, err := secure.Dial(conn, &secure.Credentials{Keys: keys})
+		authenticated, err := secure.Dial(conn, &secure.Credentials{Keys: keys})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return proven
+		return authenticated
 	}
 	// Each node process has a random ID, called Run, that the impersonator must present. To learn
 	// it, connect to the impersonated node as a client and read the node's welcome message.
-	real := dial(liar)
+	clientConn := dial(impersonated)
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	if _, err := real.Write(wire.EndFrame(wire.AppendHello(hello, "liar"), mark)); err != nil {
+	if _, err := clientConn.Write(wire.EndFrame(wire.AppendHello(hello, "liar"), mark)); err != nil {
 		t.Fatal(err)
 	}
-	frame, err := wire.NewReader(real, wire.HelloFrameBytesMax).Next()
+	frame, err := wire.NewReader(clientConn, wire.HelloFrameBytesMax).Next()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,28 +290,28 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 	}
 	commit, term := raft.Index(s.Index.Commit), raft.Term(s.Term)
 	entries := []raft.Entry{{Index: commit + 100, Term: term + 1, Span: uint32(commit) + 99, Kind: raft.EntryNoop}}
-	meta := raft.SnapshotMeta{Index: commit, Term: term + 1, Config: raft.Configuration{Members: []raft.Member{{ID: ids[liar.Name], Role: raft.Voter}}}}
+	meta := raft.SnapshotMeta{Index: commit, Term: term + 1, Config: raft.Configuration{Members: []raft.Member{{ID: ids[impersonated.Name], Role: raft.Voter}}}}
 	for _, m := range []raft.Message{
 		{Kind: raft.MsgHeartbeat, Term: term},
 		{Kind: raft.MsgAppend, Term: term + 1, LogIndex: 1, LogTerm: 1, Entries: entries},
 		{Kind: raft.MsgSnapshot, Term: term + 1, Snapshot: &raft.SnapshotChunk{Meta: meta}},
 		{Kind: raft.MsgHeartbeat, Term: 1 << 62},
 	} {
-		proven := dial(victim)
-		m.From, m.To = ids[liar.Name], ids[victim.Name]
+		authenticated := dial(victim)
+		m.From, m.To = ids[impersonated.Name], ids[victim.Name]
 		b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 		b = wire.EndFrame(wire.AppendPeerHello(b, wire.PeerHello{
-			Versions: wire.Spoken(), Cluster: s.Cluster, From: m.From, To: m.To, Name: liar.Name, Addr: liar.addr, Run: welcome.Run,
+			Versions: wire.Spoken(), Cluster: s.Cluster, From: m.From, To: m.To, Name: impersonated.Name, Addr: impersonated.addr, Run: welcome.Run,
 		}), mark)
 		b, mark = wire.BeginFrame(b)
 		b = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Raft: &m}), mark)
 		// Append the start of an 80 MiB frame that is never completed.
 		b = append(b, 0xff, 0xff, 0xff, 0x04, 0xdc, 0xff, 0xff)
-		if _, err := proven.Write(b); err != nil {
+		if _, err := authenticated.Write(b); err != nil {
 			t.Fatal(err)
 		}
 		// Wait for the node's welcome message, which shows that it has accepted the connection.
-		if _, err := wire.NewReader(proven, wire.HelloFrameBytesMax).Next(); err != nil {
+		if _, err := wire.NewReader(authenticated, wire.HelloFrameBytesMax).Next(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -332,7 +331,7 @@ func (c *cluster) checkSurvivesMaliciousPeer(t *testing.T) {
 // of a node's resources.
 func (c *cluster) checkUnauthenticatedCost(t *testing.T) {
 	p := c.nodes[0]
-	before := p.memory(t)
+	before := p.residentKiB(t)
 	for range 1000 {
 		conn, err := net.Dial("tcp", p.addr)
 		if err != nil {
@@ -344,13 +343,13 @@ func (c *cluster) checkUnauthenticatedCost(t *testing.T) {
 	c.nodes[1].start(t)
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", p.addr)
 	c.syncsh("call", "counter", "inc", "-c", p.addr)
-	if more := p.memory(t) - before; more > 64<<10 {
+	if more := p.residentKiB(t) - before; more > 64<<10 {
 		t.Errorf("%d KiB more", more)
 	}
 }
 
-// memory returns the resident memory of the process in KiB.
-func (p *process) memory(t *testing.T) int {
+// residentKiB returns the resident memory of the process in KiB.
+func (p *process) residentKiB(t *testing.T) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
@@ -415,7 +414,7 @@ func (c *cluster) checkNoSecretsLeaked(t *testing.T) {
 	c.syncsh("snapshot", "-c", c.connect())
 	backup := filepath.Join(c.dir, "backup")
 	c.syncsh("backup", backup, "-c", c.connect())
-	look := func(where string, b []byte) {
+	checkForSecrets := func(where string, b []byte) {
 		for _, s := range []string{secret, strings.TrimSpace(string(key))} {
 			if bytes.Contains(b, []byte(s)) {
 				t.Errorf("%s has a secret", where)
@@ -423,18 +422,18 @@ func (c *cluster) checkNoSecretsLeaked(t *testing.T) {
 		}
 	}
 	for _, p := range c.nodes {
-		look("the log of "+p.Name, []byte(p.Log()))
+		checkForSecrets("the log of "+p.Name, []byte(p.Log()))
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.Pid()))
 		if err != nil {
 			t.Error(err)
 		}
-		look("the list of processes", b)
+		checkForSecrets("the list of processes", b)
 		err = filepath.WalkDir(p.data, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
 				return nil // skip directories, and files that the node has removed in the meantime
 			}
 			if b, err := os.ReadFile(path); err == nil {
-				look(path, b)
+				checkForSecrets(path, b)
 			}
 			return nil
 		})
@@ -446,6 +445,6 @@ func (c *cluster) checkNoSecretsLeaked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	look("the backup", b)
-	look("log cat", []byte(c.syncsh("log", "cat", c.nodes[0].data)))
+	checkForSecrets("the backup", b)
+	checkForSecrets("log cat", []byte(c.syncsh("log", "cat", c.nodes[0].data)))
 }

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// journal is a script whose object appends each imported row to a list. The test can therefore
-// detect a row that was lost, repeated or imported out of order.
-const journal = `local J = object "journal"
+// journalScript is a Lua script whose object appends each imported row to a list. The test can
+// therefore detect a row that was lost, repeated or imported out of order.
+const journalScript = `local J = object "journal"
 function J:init() self.rows = {} end
 function J.replicated:add(row) self.rows[#self.rows + 1] = row.text end
 function J.replicated:edit(i) self.rows[i] = "edited" end`
@@ -26,7 +26,7 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	c.awaitHealthy(3)
-	if err := os.WriteFile(c.dir+"/journal.lua", []byte(journal), 0o666); err != nil {
+	if err := os.WriteFile(c.dir+"/journal.lua", []byte(journalScript), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	c.syncsh("deploy", "-c", c.connect(), c.dir+"/journal.lua")
@@ -37,11 +37,11 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		fmt.Fprintf(&want, `{"$key":%d,"$value":"x%0100d"}`+"\n", i, i)
 	}
 
-	// importWith runs "syncsh import" with the extra arguments in args, and pipes the rows into it.
-	// It calls the function "midway" after writing part of the rows: a quarter in the first run,
-	// and three quarters in the run with --resume. A pipe buffers little data, so the import is in
-	// progress at that point.
-	importWith := func(midway func(*os.Process), args ...string) (string, error) {
+	// runImport runs "syncsh import" with the given extra arguments, and pipes the rows into it. It
+	// calls duringImport after writing part of the rows: a quarter in the first run, and three
+	// quarters in the run with --resume. A pipe buffers little data, so the import is in progress
+	// at that point.
+	runImport := func(duringImport func(*os.Process), args ...string) (string, error) {
 		cmd := c.command(append([]string{"import", "-c", c.connect(), "--timeout", patience.String(), "journal", "add", "-"}, args...)...)
 		var out strings.Builder
 		cmd.Stdout, cmd.Stderr = &out, &out
@@ -51,7 +51,7 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		}
 		at := file.Len() * (1 + len(args)) / 4
 		io.WriteString(in, file.String()[:at])
-		midway(cmd.Process)
+		duringImport(cmd.Process)
 		if len(args) > 0 {
 			io.WriteString(in, file.String()[at:])
 			in.Close()
@@ -59,19 +59,19 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		err := cmd.Wait()
 		return out.String(), err
 	}
-	out, err := importWith(func(p *os.Process) { p.Signal(os.Interrupt) })
+	out, err := runImport(func(p *os.Process) { p.Signal(os.Interrupt) })
 	resume := regexp.MustCompile(`same command with --resume (\S+)`).FindStringSubmatch(out)
 	if err == nil || resume == nil {
 		t.Fatalf("interrupted: %v\n%s", err, out)
 	}
 	leader := c.node(c.awaitHealthy(3).Leader)
-	if out, err = importWith(func(*os.Process) { leader.Kill() }, "--resume", resume[1]); err != nil {
+	if out, err = runImport(func(*os.Process) { leader.Kill() }, "--resume", resume[1]); err != nil {
 		t.Fatalf("resumed: %v\n%s", err, out)
 	}
 	leader.start(t)
 	c.awaitHealthy(3)
 
-	exportWith := func(what string, midway func()) {
+	exportWith := func(what string, duringImport func()) {
 		cmd := c.command("export", "-c", c.connect(), "--timeout", patience.String(), "journal.rows")
 		var problem strings.Builder
 		cmd.Stderr = &problem
@@ -81,7 +81,7 @@ func TestImportAndExportAcrossFailures(t *testing.T) {
 		}
 		lines := bufio.NewReader(pipe)
 		lines.Peek(1)
-		midway()
+		duringImport()
 		got, _ := io.ReadAll(lines)
 		if err := cmd.Wait(); err != nil || string(got) != want.String() {
 			t.Fatalf("%s: %d bytes, want %d: %v %s", what, len(got), want.Len(), err, problem.String())

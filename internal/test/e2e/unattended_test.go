@@ -61,7 +61,7 @@ func TestUnattended(t *testing.T) {
 	for _, phase := range []struct {
 		name string
 		run  func(*client.Client)
-	}{{"replace every machine twice", c.replaceAllTwice}, {"fill and free the quota", c.fillAndFree}, {"skew a clock", c.skewAClock}} {
+	}{{"replace every machine twice", c.replaceAllTwice}, {"fill and free the quota", c.fillAndFree}, {"skew a clock", c.skewLeaderClock}} {
 		before, began := l.acked.Load(), time.Now()
 		phase.run(cl)
 		c.await("calls to succeed", func() bool { return l.acked.Load() > before+100 })
@@ -120,8 +120,8 @@ func (c *cluster) fillAndFree(cl *client.Client) {
 	}
 }
 
-// skewAClock sets one node's clock a year ahead, and makes that node the leader.
-func (c *cluster) skewAClock(cl *client.Client) {
+// skewLeaderClock sets one node's clock a year ahead, and makes that node the leader.
+func (c *cluster) skewLeaderClock(cl *client.Client) {
 	leader := c.node(c.awaitHealthy(3).Leader)
 	p := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
 	p.Stop(c.t)

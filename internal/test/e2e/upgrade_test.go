@@ -68,7 +68,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// eachRelease runs the function "test" as a subtest for each past release, passing it the path of
+// eachRelease runs the given function as a subtest for each past release, passing it the path of
 // that release's binary. `make upgrade` builds those binaries into the directory $RELEASES, and
 // names each after its commit.
 func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
@@ -155,7 +155,7 @@ func upgradeUnderLoad(t *testing.T, released string) {
 	}
 
 	for i, p := range c.nodes {
-		c.awaitTally(500)
+		c.awaitTallyIncrease(500)
 		s := c.awaitHealthy(3)
 		if old := len(c.nodes) - i; s.Machine != before || i > 0 && len(s.UpgradeHeldBy) != old {
 			t.Errorf("with %d old nodes: machine version %d, held back by %v", old, s.Machine, s.UpgradeHeldBy)
@@ -167,7 +167,7 @@ func upgradeUnderLoad(t *testing.T, released string) {
 				if c.awaitHealthy(3).Leader != leader.Name {
 					c.syncsh("transfer", leader.Name, "-c", c.connect())
 				}
-				c.awaitTally(500)
+				c.awaitTallyIncrease(500)
 			}
 		}
 		p.Stop(t)
@@ -176,7 +176,7 @@ func upgradeUnderLoad(t *testing.T, released string) {
 		c.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", c.connect())
 	}
 	c.await("the new machine version", func() bool { return c.awaitHealthy(3).Machine == luafsm.MachineVersion })
-	c.awaitTally(500)
+	c.awaitTallyIncrease(500)
 	stop()
 	c.stopAndCheckTally(programs, <-counts+<-counts)
 	c.awaitEqual(3)

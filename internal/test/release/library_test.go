@@ -21,8 +21,8 @@ type resumedMachine struct {
 }
 
 // resumeFrom restores a release's last snapshot and applies the log after it.
-func resumeFrom(t *testing.T, fixtures string) *resumedMachine {
-	log := must(persist.OpenPast(unpack(t, fixtures), nil))
+func resumeFrom(t *testing.T, fixturesDir string) *resumedMachine {
+	log := must(persist.OpenPast(unpack(t, fixturesDir), nil))
 	snapshot := must(log.OpenSnapshot(log.Snapshots[len(log.Snapshots)-1]))
 	defer snapshot.Close()
 	m := must(luafsm.Restore(snapshot, luafsm.Options{}))
@@ -41,13 +41,13 @@ func (c *resumedMachine) apply(cmd []byte) {
 	}
 }
 
-// run deploys a replicated method whose body is the given Lua code, and calls that method the given
-// number of times. The Lua code can read the number of the call, starting from 0, from the variable
-// n.
-func (c *resumedMachine) run(times int, body string) {
+// runLua deploys a replicated method whose body is the given Lua code, and calls that method the
+// given number of times. The Lua code can read the number of the call, starting from 0, from the
+// variable n.
+func (c *resumedMachine) runLua(calls int, body string) {
 	c.t.Helper()
 	c.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "run.lua", Source: `local R = object "run" function R.replicated:run(n) ` + body + "\nend"}}))
-	for n := range times {
+	for n := range calls {
 		c.apply(command.AppendCall(nil, 0, 0, "run", "run", codec.AppendInt(codec.AppendArrayLen(nil, 1), int64(n))))
 	}
 }
@@ -74,7 +74,7 @@ func TestLibraryOverReleasedState(t *testing.T) {
 				c := resumeFrom(t, fixtures)
 				released := c.m.Version()
 				c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))
-				c.run(25, `for i = 200 * n + 1, 200 * n + 200 do
+				c.runLua(25, `for i = 200 * n + 1, 200 * n + 200 do
   ledger:deposit("12345", 1, "old" .. i) list:append({id = i}) registry:register("many", "i" .. i, i, 60)
 end
 barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
@@ -86,7 +86,7 @@ barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
 				if steps := c.m.Charged().Steps - before; steps > 2e6 {
 					t.Errorf("the deploy took %d steps", steps)
 				}
-				c.run(1, `
+				c.runLua(1, `
 assert(counter:inc() > 42 and kv:swap("record", {cap = 1}, {cap = 2}) and value:swap({limit = 3}, 1))
 assert(dict:get("b")[2] == 3 and set:contains(3) and leaderboard:rank("anna") == 2)
 assert(list:pop(1).id == 1 and list:get(2) == "three" and list:index({id = 5000}) == 5002)
@@ -105,12 +105,12 @@ assert(scheduler:get("report").due == scheduler:set("report", 86400))
 assert(ratelimiter:left("login", "anna") < 3) ratelimiter:define("login", 1000, 3)
 assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)`)
 				c.advanceClock(86_000)
-				c.run(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
+				c.runLua(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
 assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many"))`)
 				c.advanceClock(401)
-				c.run(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
+				c.runLua(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
 				if released == 1 {
-					c.run(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")
+					c.runLua(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")
 assert(rwlock:try_acquire("stock", "ben", "write", 9))`)
 				}
 			})

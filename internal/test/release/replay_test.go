@@ -20,7 +20,7 @@ import (
 
 // make.sh copies this file into the source tree of each release, and runs it with this flag to
 // record the expected trace. The file must therefore compile in those trees too.
-var traceTo = flag.String("write-trace", "", "write the trace to this file instead of comparing it")
+var traceFile = flag.String("write-trace", "", "write the trace to this file instead of comparing it")
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -88,8 +88,8 @@ func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		log := must(persist.OpenPast(unpack(t, fixtures), nil))
 		whole := replay(t, log, luafsm.New(luafsm.Options{}))
-		if *traceTo != "" {
-			if err := os.WriteFile(*traceTo, []byte(strings.Join(whole, "")), 0o644); err != nil {
+		if *traceFile != "" {
+			if err := os.WriteFile(*traceFile, []byte(strings.Join(whole, "")), 0o644); err != nil {
 				t.Fatal(err)
 			}
 			return
