@@ -16,14 +16,13 @@ function W.query:query() return (select(2, caller())) end`
 
 var callWho = command.AppendCall(nil, 0, 0, "who", "call", nil)
 
-// applyOnBehalfOf applies cmd on behalf of the end user given by the parameter "name", and returns
-// the formatted result. The parameter "user" is the account that sends the command. If that
-// parameter is empty, the sender is a cluster member.
-func (r *rig) applyOnBehalfOf(user, name string, cmd []byte) string {
+// applyOnBehalfOf applies cmd as if the account named sender had sent it on behalf of endUser, and
+// returns the formatted result. If sender is empty, the command comes from a cluster member.
+func (r *rig) applyOnBehalfOf(sender, endUser string, cmd []byte) string {
 	r.t.Helper()
-	by := command.Sender{As: name}
-	if user != "" {
-		by.Login = (*r.m.Users())[user].Login()
+	by := command.Sender{As: endUser}
+	if sender != "" {
+		by.Login = (*r.m.Users())[sender].Login()
 	}
 	return show(r.apply(by.Append(nil, cmd))[0])
 }

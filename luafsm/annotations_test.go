@@ -13,14 +13,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// forms lists the ways to write a type annotation that lua-language-server accepts without a
-// warning. Each annotation describes a parameter x, and comes with three lists of Lua values for x.
-// The values are checked by the language server, and by a strict object, which enforces annotations
-// at run time. Both must accept the values in the list "good" and reject those in the list "bad".
-// Only the strict object rejects the values in the list "worse".
-var forms = []struct {
-	comment          string
-	good, bad, worse []string
+// annotationForms lists the ways to write a type annotation that lua-language-server accepts
+// without a warning. Each annotation describes a parameter x, and comes with sample Lua values for
+// x. The values are checked twice: statically by the language server, and at run time by an object
+// declared with strict = true. Both checks must accept the valid values and reject the invalid
+// ones. The values in invalidAtRunTime need only be rejected by the run-time check.
+var annotationForms = []struct {
+	annotation                       string
+	valid, invalid, invalidAtRunTime []string
 }{
 	{"---@param x integer", vals("1"), vals(`"1"`), vals("0.5")},
 	{"--- @param x integer # spaced", vals("1"), vals(`"1"`), nil},
@@ -71,15 +71,15 @@ var forms = []struct {
 
 func vals(list ...string) []string { return list }
 
-// formScript returns a script with two methods. The method "put" has the given comment as its
-// annotation, and the method "value" returns the nth of the given values.
-func formScript(comment string, values []string) string {
-	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", comment, strings.Join(values, ", "))
+// formScript returns a script with two methods. The method "put" has the given annotation, and the
+// method value(n) returns the nth of the given values.
+func formScript(annotation string, values []string) string {
+	return fmt.Sprintf("local S = object('s', {strict = true})\n%s\nfunction S.replicated:put(x) end\nfunction S.query:value(n) return ({%s})[n] end", annotation, strings.Join(values, ", "))
 }
 
-// put makes a call to a script that was built by formScript. It fetches the script's test value at
-// the zero-based index i, and passes that value to the script's Lua method "put".
-func (r *rig) put(i int) command.Result {
+// putTestValue calls the Lua method "put" of a script built by formScript, and returns the result.
+// The argument of that call is values[i], where values is the list that was given to formScript.
+func (r *rig) putTestValue(i int) command.Result {
 	value := r.query(command.AppendQuery(nil, "s", "value", args(i+1)))
 	if value.Code != command.CodeOK {
 		r.t.Fatal(show(value))
@@ -88,39 +88,39 @@ func (r *rig) put(i int) command.Result {
 }
 
 func TestStrictReadsLanguageServerForms(t *testing.T) {
-	for _, form := range forms {
-		r, values := newRig(t), slices.Concat(form.good, form.bad, form.worse)
-		if res := r.deploy("s.lua", formScript(form.comment, values)); res.Code != command.CodeOK {
-			t.Errorf("%s\n%s", form.comment, show(res))
+	for _, form := range annotationForms {
+		r, values := newRig(t), slices.Concat(form.valid, form.invalid, form.invalidAtRunTime)
+		if res := r.deploy("s.lua", formScript(form.annotation, values)); res.Code != command.CodeOK {
+			t.Errorf("%s\n%s", form.annotation, show(res))
 			continue
 		}
 		r.m = restored(t, r.m)
 		for i, value := range values {
 			want := command.CodeBadArgument
-			if i < len(form.good) {
+			if i < len(form.valid) {
 				want = command.CodeOK
 			}
-			if res := r.put(i); res.Code != want {
-				t.Errorf("%s\nwith %s: %q, want %v", form.comment, value, show(res), want)
+			if res := r.putTestValue(i); res.Code != want {
+				t.Errorf("%s\nwith %s: %q, want %v", form.annotation, value, show(res), want)
 			}
 		}
 	}
 }
 
-// This test confirms that the table "forms" agrees with the real lua-language-server. The server
-// must warn about each call that passes a value from a form's list "bad", and about nothing else.
+// This test confirms that the table annotationForms agrees with the real lua-language-server. The
+// server must warn about each call that passes one of the invalid values, and about nothing else.
 func TestLanguageServerAgrees(t *testing.T) {
 	program, err := osexec.LookPath("lua-language-server")
 	if err != nil {
 		t.Skip("lua-language-server is not installed: conda-forge has it")
 	}
 	var lines []string
-	bad := map[int]string{} // the calls with bad values, by zero-based line number
-	for _, form := range forms {
-		lines = append(append(lines, strings.Split("do\n"+form.comment, "\n")...), `local function put(x) error(x) end`)
-		for i, value := range slices.Concat(form.good, form.bad) {
-			if i >= len(form.good) {
-				bad[len(lines)] = form.comment
+	invalidCalls := map[int]string{} // maps the zero-based line of each invalid call to its annotation
+	for _, form := range annotationForms {
+		lines = append(append(lines, strings.Split("do\n"+form.annotation, "\n")...), `local function put(x) error(x) end`)
+		for i, value := range slices.Concat(form.valid, form.invalid) {
+			if i >= len(form.valid) {
+				invalidCalls[len(lines)] = form.annotation
 			}
 			lines = append(lines, "put("+value+")")
 		}
@@ -130,7 +130,7 @@ func TestLanguageServerAgrees(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "forms.lua"), []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// Ignore the exit status. The language server exits with 1, because it warns about the bad
+	// Ignore the exit status. The language server exits with 1, because it warns about the invalid
 	// values.
 	out, _ := osexec.Command(program, "--check="+dir, "--checklevel=Warning", "--check_format=json", "--check_out_path="+report, "--logpath="+t.TempDir()).CombinedOutput()
 	var files map[string][]struct {
@@ -143,12 +143,12 @@ func TestLanguageServerAgrees(t *testing.T) {
 	warned := map[int]bool{}
 	for _, warnings := range files {
 		for _, w := range warnings {
-			if warned[w.Range.Start.Line] = true; bad[w.Range.Start.Line] == "" {
+			if warned[w.Range.Start.Line] = true; invalidCalls[w.Range.Start.Line] == "" {
 				t.Errorf("%s: %s", lines[w.Range.Start.Line], w.Message)
 			}
 		}
 	}
-	for line, comment := range bad {
+	for line, comment := range invalidCalls {
 		if !warned[line] {
 			t.Errorf("%s\naccepts %s", comment, lines[line])
 		}
@@ -160,10 +160,11 @@ const (
 	logged    = "local function logged(f) return function(self, ...) return f(self, ...) end end\n"
 )
 
-// misses lists script fragments whose annotations are slightly wrong, or only look wrong. Each
-// fragment is appended to a script that declares a strict object S. The second string is the start
-// of the error that the deploy must report, or is empty if the deploy must succeed.
-var misses = [][2]string{
+// nearMisses lists script fragments whose annotations are slightly wrong, or only look wrong. Each
+// entry pairs a fragment, which is appended to a script that declares a strict object S, with the
+// start of the error that the deploy must report. An empty error means that the deploy must
+// succeed.
+var nearMisses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},
 	{"----@private" + putMethod, "2:4: @private: has no effect"},
@@ -235,7 +236,7 @@ var misses = [][2]string{
 const strictObject = "local S = object('s', {strict = true})\n"
 
 func TestStrictRejectsNearMisses(t *testing.T) {
-	for _, c := range misses {
+	for _, c := range nearMisses {
 		source, want := c[0], c[1]
 		got := show(newRig(t).deploy("s.lua", strictObject+source))
 		if want == "" && !strings.HasPrefix(got, "s: new") || want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want) {
@@ -267,34 +268,34 @@ func newRigV3(t *testing.T) *rig {
 	return r
 }
 
-// This test builds scripts from the tables "forms" and "misses" above, and runs them under state
-// machine version 3. The results, execution costs and state digests must match those recorded with
-// release 0.3, so that logs written by that release still replay. The calls must also return the
-// same results after an upgrade and a restore from a snapshot.
+// This test builds scripts from the tables annotationForms and nearMisses, and runs them under
+// state machine version 3. The results, execution costs and state digests must match those recorded
+// with release 0.3, so that logs written by that release still replay. The calls must also return
+// the same results after an upgrade and a restore from a snapshot.
 func TestVersion3Annotations(t *testing.T) {
 	var b strings.Builder
-	try := func(source string, values int) {
+	runScript := func(source string, values int) {
 		r := newRigV3(t)
 		res := r.deploy("s.lua", source)
 		fmt.Fprintf(&b, "%q\n", show(res))
 		var results []string
 		for i := 0; i < values && res.Code == command.CodeOK; i++ {
-			results = append(results, show(r.put(i)))
+			results = append(results, show(r.putTestValue(i)))
 		}
 		fmt.Fprintf(&b, "\t%q %+v %v\n", results, r.m.Charged(), r.m.Digest())
 		r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")
 		r.mustDeploy("other.lua", "object('other', {strict = true})")
 		r.m = restored(t, r.m)
 		for i, want := range results {
-			r.expect(source, show(r.put(i)), want)
+			r.expect(source, show(r.putTestValue(i)), want)
 		}
 	}
-	for _, form := range forms {
-		values := slices.Concat(form.good, form.bad, form.worse)
-		try(formScript(form.comment, values), len(values))
+	for _, form := range annotationForms {
+		values := slices.Concat(form.valid, form.invalid, form.invalidAtRunTime)
+		runScript(formScript(form.annotation, values), len(values))
 	}
-	for _, c := range misses {
-		try(strictObject+"function S.query:value(n) return 1 end\n"+c[0], 1)
+	for _, c := range nearMisses {
+		runScript(strictObject+"function S.query:value(n) return 1 end\n"+c[0], 1)
 	}
 	want, err := os.ReadFile("testdata/annotations-v3.txt")
 	if err != nil {
@@ -313,11 +314,12 @@ func TestVersion3Annotations(t *testing.T) {
 // the rules of the version under which it was deployed. The new rules apply only once its source
 // changes.
 func TestAnnotationRulesFollowTheSource(t *testing.T) {
-	const old = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
-	// Machine version 3 does not enforce this module's quoted field name.
+	const oldSource = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
+	// The module declares a class with a quoted field name. Machine version 3 does not enforce such
+	// a field, but later versions do.
 	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}"
 	r := newRigV3(t)
-	r.deployAll("m.lua", module, "s.lua", old, "first.lua", "object 'first'")
+	r.deployAll("m.lua", module, "s.lua", oldSource, "first.lua", "object 'first'")
 	r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")
 	expect := func(when, want string) {
 		t.Helper()
@@ -326,14 +328,14 @@ func TestAnnotationRulesFollowTheSource(t *testing.T) {
 		r.expect(when+" and a restart", show(r.call("s", "put", pairsOf())), want)
 	}
 	expect("after the upgrade", "")
-	r.mustDeploy("s.lua", old)
+	r.mustDeploy("s.lua", oldSource)
 	expect("after deploying the same source", "")
 	r.mustDeploy("m.lua", module+"\n")
 	expect("after changing its module", "")
-	if got := show(r.deploy("s.lua", old+"\n")); !strings.Contains(got, "@private: has no effect") {
+	if got := show(r.deploy("s.lua", oldSource+"\n")); !strings.Contains(got, "@private: has no effect") {
 		t.Errorf("a changed source: %s", got)
 	}
-	fixed := strings.Replace(old, "--@private", "", 1)
+	fixed := strings.Replace(oldSource, "--@private", "", 1)
 	r.m.DryRun(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "s.lua", Source: fixed}}), r.clock, nil)
 	r.mustDeploy("other.lua", "object 'other'")
 	expect("after a failed deploy and a dry run", "")

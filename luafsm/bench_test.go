@@ -17,24 +17,23 @@ import (
 const million = 1_000_000
 
 // setBatches returns log entries that together set a million 12-byte keys. The values are
-// consecutive numbers, and the argument is the first of them. Each entry holds 1000 calls of
-// kv:set.
-func setBatches(from int) (out [][]byte) {
+// consecutive numbers, starting at firstValue. Each entry holds 1000 calls of kv:set.
+func setBatches(firstValue int) (entries [][]byte) {
 	const n = 1000
 	for i := 0; i < million; i += n {
 		d := command.AppendBatchHead(nil, command.BatchHead{Clock: 1, Seed: 1, Count: n})
 		for k := range n {
-			d = codec.AppendBytes(d, command.AppendCall(nil, 0, 0, "kv", "set", args(fmt.Sprintf("key%09d", (i+k)*7919%million), from+i+k)))
+			d = codec.AppendBytes(d, command.AppendCall(nil, 0, 0, "kv", "set", args(fmt.Sprintf("key%09d", (i+k)*7919%million), firstValue+i+k)))
 		}
-		out = append(out, d)
+		entries = append(entries, d)
 	}
-	return out
+	return entries
 }
 
 // filledKV returns a test state machine whose object "kv" maps a million 12-byte keys to numbers.
 // It also returns log entries that overwrite all those keys, and the number of heap bytes used per
 // key.
-func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
+func filledKV(b *testing.B) (r *rig, overwrites [][]byte, bytesPerKey float64) {
 	b.Helper()
 	r = newRig(b)
 	r.mustDeploy("kv.lua", script(b, "kv.lua"))
@@ -42,14 +41,15 @@ func filledKV(b *testing.B) (r *rig, again [][]byte, bytesPerEntry float64) {
 	first := setBatches(million)
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	r.run(first)
+	r.applyBatches(first)
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	return r, setBatches(2 * million), float64(after.HeapAlloc-before.HeapAlloc) / million
 }
 
-// run applies log entries of 1000 commands each, and returns the time that the slowest entry took.
-func (r *rig) run(batches [][]byte) (longest time.Duration) {
+// applyBatches applies each batch of 1000 commands as one log entry, and returns the time that the
+// slowest batch took.
+func (r *rig) applyBatches(batches [][]byte) (longest time.Duration) {
 	var res Results
 	for _, d := range batches {
 		res.Reset()
@@ -72,17 +72,17 @@ func cpuTime() time.Duration {
 // BenchmarkMillion uses a state with a million keys. It measures memory use, writes, taking and
 // restoring a snapshot, and writes during a snapshot.
 func BenchmarkMillion(b *testing.B) {
-	r, again, size := filledKV(b)
+	r, overwrites, bytesPerKey := filledKV(b)
 	b.Run("set", func(b *testing.B) {
 		start := cpuTime()
 		n := 0
 		for b.Loop() {
-			r.run(again[:100])
+			r.applyBatches(overwrites[:100])
 			n += 100_000
 		}
 		b.ReportMetric(float64((cpuTime()-start).Nanoseconds())/float64(n), "cpu-ns/set")
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(n), "ns/set")
-		b.ReportMetric(size, "B/entry")
+		b.ReportMetric(bytesPerKey, "B/entry")
 	})
 	var dump bytes.Buffer
 	b.Run("dump", func(b *testing.B) {
@@ -105,30 +105,31 @@ func BenchmarkMillion(b *testing.B) {
 		b.ReportMetric(million*float64(b.N)/b.Elapsed().Seconds(), "entries/s")
 	})
 	dump = bytes.Buffer{}
-	single := make([][]byte, 300_000)
-	for i := range single {
-		single[i] = batch(1, 1, command.AppendCall(nil, 0, 0, "kv", "set", args(fmt.Sprintf("key%09d", i*104729%million), i)))
+	singleCallEntries := make([][]byte, 300_000)
+	for i := range singleCallEntries {
+		singleCallEntries[i] = batch(1, 1, command.AppendCall(nil, 0, 0, "kv", "set", args(fmt.Sprintf("key%09d", i*104729%million), i)))
 	}
 	b.Run("setWhileDumping", func(b *testing.B) {
 		for b.Loop() {
-			benchWhileDumping(b, r, single)
+			benchWritesDuringSnapshot(b, r, singleCallEntries)
 		}
 	})
 }
 
-// benchWhileDumping measures how much taking a snapshot slows down writes. It applies writes for as
-// long as the snapshot takes, and then times the same number of writes without a snapshot. Each log
-// entry has only one command, so that the longest pause of a single call can be measured.
-func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
+// benchWritesDuringSnapshot measures how much taking a snapshot slows down writes. It applies
+// writes for as long as the snapshot takes, and then times the same number of writes without a
+// snapshot. Each log entry has only one command, so that the longest pause of a single call can be
+// measured.
+func benchWritesDuringSnapshot(b *testing.B, r *rig, entries [][]byte) {
 	const rounds = 15
 	var res Results
 	next := 0
-	apply := func(on func(calls int) bool) (calls int, longest, took time.Duration) {
+	apply := func(keepGoing func(calls int) bool) (calls int, longest, took time.Duration) {
 		begin := time.Now()
 		last := begin
-		for on(calls) {
+		for keepGoing(calls) {
 			res.Reset()
-			r.m.Apply(raft.Entry{Index: r.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: single[next%len(single)]}, &res)
+			r.m.Apply(raft.Entry{Index: r.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: entries[next%len(entries)]}, &res)
 			next++
 			if calls++; calls%256 == 0 {
 				// A real node yields the CPU after every 16 KiB of commands that it applies.
@@ -141,13 +142,13 @@ func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 		}
 		return calls, longest, last.Sub(begin)
 	}
-	var beside, alone, publish time.Duration
-	var longest, longestAlone []float64 // the longest stall of each round, in µs
+	var timeWithSnapshot, timeWithoutSnapshot, longestPublish time.Duration
+	var longest, longestWithoutSnapshot []float64 // the longest pause of each round, in µs
 	for range rounds {
 		done := make(chan struct{})
 		start := time.Now()
 		v := r.m.Publish()
-		publish = max(publish, time.Since(start))
+		longestPublish = max(longestPublish, time.Since(start))
 		go func() {
 			defer close(done)
 			defer v.Release()
@@ -155,7 +156,7 @@ func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 				b.Error(err)
 			}
 		}()
-		n, most, took := apply(func(int) bool {
+		n, pause, took := apply(func(int) bool {
 			select {
 			case <-done:
 				return false
@@ -163,17 +164,17 @@ func benchWhileDumping(b *testing.B, r *rig, single [][]byte) {
 				return true
 			}
 		})
-		beside, longest = beside+took, append(longest, float64(most.Microseconds()))
-		_, most, took = apply(func(calls int) bool { return calls < n })
-		alone, longestAlone = alone+took, append(longestAlone, float64(most.Microseconds()))
+		timeWithSnapshot, longest = timeWithSnapshot+took, append(longest, float64(pause.Microseconds()))
+		_, pause, took = apply(func(calls int) bool { return calls < n })
+		timeWithoutSnapshot, longestWithoutSnapshot = timeWithoutSnapshot+took, append(longestWithoutSnapshot, float64(pause.Microseconds()))
 	}
-	b.ReportMetric(alone.Seconds()/beside.Seconds()*100, "%throughput")
-	for name, of := range map[string][]float64{"µs-longest": longest, "µs-longest-alone": longestAlone} {
-		slices.Sort(of)
-		b.ReportMetric(of[rounds/2], name) // the median, over all rounds, of the round's longest pause
-		b.ReportMetric(of[rounds-1], name+"-max")
+	b.ReportMetric(timeWithoutSnapshot.Seconds()/timeWithSnapshot.Seconds()*100, "%throughput")
+	for name, pauses := range map[string][]float64{"µs-longest": longest, "µs-longest-alone": longestWithoutSnapshot} {
+		slices.Sort(pauses)
+		b.ReportMetric(pauses[rounds/2], name) // pauses is sorted, so this is the median
+		b.ReportMetric(pauses[rounds-1], name+"-max")
 	}
-	b.ReportMetric(float64(publish.Nanoseconds())/1000, "µs-publish")
+	b.ReportMetric(float64(longestPublish.Nanoseconds())/1000, "µs-publish")
 }
 
 // yieldingWriter discards its input and yields to other goroutines, as the snapshot writer does.

@@ -10,10 +10,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// spendScript is a template for a script that runs a loop under conditions that could slow it down:
-// with very long table keys, or deep inside nested calls, pcalls or metamethods. Each function in
-// the table "nest" recurses until it has used up the given number of stack frames.
-const spendScript = `local T = object "t"
+// costlyLoopScript is a template for a script that runs a loop under conditions that could slow it
+// down: with very long table keys, or deep inside nested calls, pcalls or metamethods. Each
+// function in the table "nest" recurses until it has used up the given number of stack frames.
+const costlyLoopScript = `local T = object "t"
 local LONG, nest = {}, {}
 for i = 1, 3 do LONG[i] = ("m"):rep(1e6) .. i end
 local function beside(t)
@@ -43,16 +43,16 @@ function T.replicated:run()
 %s
 end`
 
-// longKeySpenders lists loops that are expensive only if a table's keys are long. The loop below
+// longKeyLoops lists loops that are expensive only if a table's keys are long. The loop below
 // repeatedly makes and fills a hole in a list. That switches the table between its compact and its
 // tree representation, and each switch visits all of the table's keys.
-var longKeySpenders = []costlyLoop{
+var longKeyLoops = []costlyLoop{
 	{"hole in a small table in the state", `self[1], self[2] = 1, 2 while true do self[1] = nil self[1] = 1 end`, false},
 }
 
-// spendSlowdownMax limits how much deep nesting or long table keys may slow down a loop. The limit
+// loopSlowdownMax limits how much deep nesting or long table keys may slow down a loop. The limit
 // is a multiple of the time that the slowest loop takes without those conditions.
-const spendSlowdownMax = 2
+const loopSlowdownMax = 2
 
 // BenchmarkSpendBudget reports the CPU time that each loop takes to exhaust a call's budget. Each
 // loop first runs by itself, as a baseline. It then runs at the maximum depth of nested calls,
@@ -60,14 +60,14 @@ const spendSlowdownMax = 2
 // takes more than twice as long as the slowest baseline.
 func BenchmarkSpendBudget(b *testing.B) {
 	var slowestPlain time.Duration
-	for _, where := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
-		loops := spenders
-		if where == "long keys" {
-			loops = slices.Concat(spenders, longKeySpenders)
+	for _, condition := range []string{"plain", "calls", "pcalls", "metamethods", "long keys"} {
+		loops := costlyLoops
+		if condition == "long keys" {
+			loops = slices.Concat(costlyLoops, longKeyLoops)
 		}
-		for _, s := range loops {
-			b.Run(where+"/"+s.name, func(b *testing.B) {
-				r, cmd := newCostlyLoopRig(b, where, s.body)
+		for _, loop := range loops {
+			b.Run(condition+"/"+loop.name, func(b *testing.B) {
+				r, cmd := newCostlyLoopRig(b, condition, loop.body)
 				start := cpuTime()
 				for b.Loop() {
 					r.apply(cmd)
@@ -75,10 +75,10 @@ func BenchmarkSpendBudget(b *testing.B) {
 				took := (cpuTime() - start) / time.Duration(b.N)
 				b.ReportMetric(took.Seconds()*1000, "cpu-ms/call")
 				switch {
-				case where == "plain":
+				case condition == "plain":
 					slowestPlain = max(slowestPlain, took)
 				case slowestPlain == 0: // no baseline, because -bench has excluded the plain loops
-				case took > spendSlowdownMax*slowestPlain:
+				case took > loopSlowdownMax*slowestPlain:
 					b.Errorf("%v, while the slowest plain loop takes %v", took, slowestPlain)
 				default:
 					b.ReportMetric(float64(took)/float64(slowestPlain), "of-slowest-plain")
@@ -89,26 +89,26 @@ func BenchmarkSpendBudget(b *testing.B) {
 }
 
 // newCostlyLoopRig deploys a script with the given Lua loop on a new test state machine. It returns
-// that state machine and a command that runs the loop. The parameter "where" selects the conditions
-// under which the loop runs, such as "plain", "pcalls" or "long keys". The command has already been
-// applied once, as a warm-up.
-func newCostlyLoopRig(b *testing.B, where, body string) (*rig, []byte) {
+// that state machine and a command that runs the loop. The condition selects how the loop runs: by
+// itself ("plain"), on a table with "long keys", or deep inside nested "calls", "pcalls" or
+// "metamethods". The command has already been applied once, as a warm-up.
+func newCostlyLoopRig(b *testing.B, condition, body string) (*rig, []byte) {
 	r := newRig(b)
-	if where == "long keys" {
+	if condition == "long keys" {
 		body = strings.NewReplacer("local t = {", "local t = beside{", "local t, i = {", "local t, i = beside{").Replace(body)
 	}
-	r.mustDeploy("t.lua", fmt.Sprintf(spendScript, body))
-	if where == "long keys" {
+	r.mustDeploy("t.lua", fmt.Sprintf(costlyLoopScript, body))
+	if condition == "long keys" {
 		r.call("t", "add_long_keys")
 	}
-	if where == "plain" || where == "long keys" {
+	if condition == "plain" || condition == "long keys" {
 		cmd := command.AppendCall(nil, 0, 0, "t", "run", nil)
 		r.apply(cmd)
 		return r, cmd
 	}
 	// Find the deepest nesting that leaves enough stack frames for the loop itself.
 	for frames := callDepthMax - 10; ; frames -= 10 {
-		cmd := command.AppendCall(nil, 0, 0, "t", "nested", args(where, frames))
+		cmd := command.AppendCall(nil, 0, 0, "t", "nested", args(condition, frames))
 		if res := r.apply(cmd)[0]; !strings.Contains(res.Message, errStack.text) || frames == 0 {
 			return r, cmd
 		}

@@ -13,12 +13,12 @@ import (
 
 type costlyLoop struct {
 	name, body string
-	ends       bool // whether the body finishes within the budget
+	fitsBudget bool // whether the body finishes within the budget
 }
 
-// spenders lists different ways for Lua code to make a call as expensive as possible. Most entries
-// are loops that run until the call's budget is exhausted.
-var spenders = []costlyLoop{
+// costlyLoops lists different ways for Lua code to make a call as expensive as possible. Most
+// entries are loops that run until the call's budget is exhausted.
+var costlyLoops = []costlyLoop{
 	{"empty", `while true do end`, false},
 	{"tables", `local t while true do t = {} end`, false},
 	{"write", `while true do self.n = self.n + 1 end`, false},
@@ -167,55 +167,55 @@ var spenders = []costlyLoop{
 // longName is close to the longest name that a script can contain.
 var longName = strings.Repeat("n", 60_000)
 
-// manyLocals returns Lua code that uses n local variables. The parameter "body" is a format string
-// with two verbs. The first verb is replaced by the variables' declaration, and the second by the
-// list of their names.
-func manyLocals(n int, body string) string {
+// manyLocals returns Lua code that uses n local variables. The format string must have two %s
+// verbs. The first is replaced by the variables' declaration, and the second by the list of their
+// names.
+func manyLocals(n int, format string) string {
 	names := make([]string, n)
 	for i := range names {
 		names[i] = "a" + strconv.Itoa(i)
 	}
 	all := strings.Join(names, ", ")
-	return "local last " + fmt.Sprintf(body, "local "+all, all)
+	return "local last " + fmt.Sprintf(format, "local "+all, all)
 }
 
 // A call's work is counted in steps, and each step should take about the same time. The tests can't
 // check that reliably, because time depends on the host's load. Instead they limit the allocations
 // per step with these constants, since one allocation takes about as long as a step should.
 const (
-	stepAllocs = 1 // allocations per step
-	// stepBytes is the number of bytes that a call may allocate per step. On top of that, the call
-	// may allocate its result, and twice the bytes that were charged to its memory budget.
-	stepBytes = 64
+	allocsPerStepMax = 1 // the number of allocations that a call may make per step
+	// bytesPerStepMax is the number of bytes that a call may allocate per step. On top of that, the
+	// call may allocate its result, and twice the bytes that were charged to its memory budget.
+	bytesPerStepMax = 64
 )
 
-// Every loop in spenders must terminate. A loop that is stopped by the budget must leave the state
-// unchanged. No loop may allocate much more memory than it was charged for.
+// Every loop in costlyLoops must terminate. A loop that is stopped by the budget must leave the
+// state unchanged. No loop may allocate much more memory than it was charged for.
 func TestSpendBudget(t *testing.T) {
-	for _, s := range effort.Sample(spenders, 24, 4) {
+	for _, loop := range effort.Sample(costlyLoops, 24, 4) {
 		r, twin := newRig(t), newRig(t)
-		r.mustDeploy("t.lua", scriptWithBody(s.body))
-		twin.mustDeploy("t.lua", scriptWithBody(s.body))
+		r.mustDeploy("t.lua", scriptWithBody(loop.body))
+		twin.mustDeploy("t.lua", scriptWithBody(loop.body))
 		before := r.m.Charged()
 		var start, end runtime.MemStats
 		runtime.ReadMemStats(&start)
 		res := r.call("t", "run")
 		runtime.ReadMemStats(&end)
-		if res.Code != command.CodeBudget && !s.ends {
-			t.Errorf("%s: %.200s", s.name, show(res))
+		if res.Code != command.CodeBudget && !loop.fitsBudget {
+			t.Errorf("%s: %.200s", loop.name, show(res))
 		}
-		steps, paid := r.m.Charged().Steps-before.Steps, r.m.Charged().Bytes-before.Bytes
+		steps, chargedBytes := r.m.Charged().Steps-before.Steps, r.m.Charged().Bytes-before.Bytes
 		allocs, bytes := end.Mallocs-start.Mallocs, end.TotalAlloc-start.TotalAlloc
-		t.Logf("%s: %d steps, %d bytes charged; %.2f allocations and %.0f bytes a step", s.name, steps, paid, float64(allocs)/float64(steps), float64(bytes)/float64(steps))
-		if allocs > stepAllocs*steps {
-			t.Errorf("%s: %d allocations for %d steps", s.name, allocs, steps)
+		t.Logf("%s: %d steps, %d bytes charged; %.2f allocations and %.0f bytes a step", loop.name, steps, chargedBytes, float64(allocs)/float64(steps), float64(bytes)/float64(steps))
+		if allocs > allocsPerStepMax*steps {
+			t.Errorf("%s: %d allocations for %d steps", loop.name, allocs, steps)
 		}
-		if bytes > stepBytes*steps+2*paid+uint64(len(res.Values)) {
-			t.Errorf("%s: %d bytes for %d steps and %d bytes charged", s.name, bytes, steps, paid)
+		if bytes > bytesPerStepMax*steps+2*chargedBytes+uint64(len(res.Values)) {
+			t.Errorf("%s: %d bytes for %d steps and %d bytes charged", loop.name, bytes, steps, chargedBytes)
 		}
 		twin.call("t", "none")
 		if res.Code == command.CodeBudget && r.m.Digest() != twin.m.Digest() {
-			t.Errorf("%s: the state has changed", s.name)
+			t.Errorf("%s: the state has changed", loop.name)
 		}
 	}
 }

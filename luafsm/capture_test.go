@@ -12,14 +12,14 @@ import (
 // methods to use. Restoring a snapshot runs the top-level code again and so resets the iterator. A
 // restored node would then return different results from the other nodes.
 func TestChunkKeepsNoIterator(t *testing.T) {
-	for name, chunk := range map[string]string{
+	for name, topLevel := range map[string]string{
 		"gmatch":            `local it = ("a b c"):gmatch("%a+")`,
 		"in a table":        `local box = {{("a b c"):gmatch("%a+")}} local function it() return box[1][1]() end`,
 		"in a closure":      `local function make() local inner = ("a b"):gmatch("%a") return function() return inner() end end local it = make()`,
 		"behind metatables": `local box = setmetatable({}, {__index = {("a b"):gmatch("%a")}}) local function it() return box[1]() end`,
 	} {
 		r := newRig(t)
-		res := r.deploy("t.lua", "local T = object 't'\n"+chunk+"\nfunction T.replicated:run() self.w = it() return self.w end")
+		res := r.deploy("t.lua", "local T = object 't'\n"+topLevel+"\nfunction T.replicated:run() self.w = it() return self.w end")
 		if res.Code != command.CodeBadArgument || !strings.Contains(res.Message, "iterator") || !strings.HasPrefix(res.Message, "t.lua:") {
 			t.Errorf("%s: %v %q", name, res.Code, res.Message)
 		}
@@ -40,8 +40,9 @@ func TestChunkKeepsNoIterator(t *testing.T) {
 	r.expect("iterators that the chunk has used up", show(r.call("t", "run")), "a1b2c3 1")
 }
 
-// A script's top-level chunk runs again after a restore and must then behave the same, so it must
-// not be affected by the cluster's settings.
+// A script's top-level code runs again when a snapshot is restored, and must then behave as it did
+// during the deploy. It must therefore not be affected by the cluster's settings, which may have
+// changed in between.
 func TestChunkSeesNoSettings(t *testing.T) {
 	r := newRig(t)
 	for name, value := range map[string]float64{"nesting": 4, "string_bytes": 4096} {

@@ -80,10 +80,10 @@ func withLongStrings(body string) string {
 }
 
 // withTableChain returns the given Lua code, preceded by code that builds a chain of 14 tables and
-// stores its head in the variable t. Each table is linked to the next by a metatable field. The
-// parameter "event" names that field, such as "__index".
-func withTableChain(event, body string) string {
-	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + event + " = t}) end " + body
+// stores its head in the variable t. Each table refers to the next one through a field of its
+// metatable. metaField is the name of that field, for example "__index".
+func withTableChain(metaField, body string) string {
+	return "local t = {} for i = 1, 14 do t = setmetatable({}, {" + metaField + " = t}) end " + body
 }
 
 // chargesFor runs the given Lua code as a method call, and returns the steps and bytes that the
@@ -104,21 +104,21 @@ func chargesFor(t *testing.T, name, body string) Charges {
 // an amount for each captured variable. The charge must not depend on the syntax that defines the
 // closure.
 func TestClosuresAreCharged(t *testing.T) {
-	const one = tableBytes + 3*slotBytes
+	const closureBytes = tableBytes + 3*slotBytes
 	for _, c := range []struct {
 		name, body string
 		bytes      uint64
 	}{
-		{"expression", `local f = {} for i = 1, 10 do f[1] = function() return a, b, c end end`, 10*one + tableBytes + slotBytes},
-		{"local", `for i = 1, 10 do local f = function() return a, b, c end end`, 10 * one},
-		{"local function", `for i = 1, 10 do local function f() return a, b, c, f end end`, 10 * (one + slotBytes)},
-		{"field", `local f = {} for i = 1, 10 do function f.f() return a, b, c end end`, 10*one + tableBytes + slotBytes},
-		{"method", `local f = {} for i = 1, 10 do function f:f() return a, b, c, self end end`, 10*one + tableBytes + slotBytes},
-		{"condition", `local n = 0 while n < 10 and (function() return a, b, c end) do n = n + 1 end`, 10 * one},
-		{"until", `local n = 0 repeat local function f() return a, b, c end n = n + 1 until n == 10`, 10 * one},
-		{"argument", `for i = 1, 10 do rawequal(1, function() return a, b, c end) end`, 10 * one},
-		{"returned", `local function f() return function() return a, b, c end end for i = 1, 10 do f() end`, 10*one + one},
-		{"within", `if a then else for i = 1, 10 do local function f() return a, b, c end end end`, 10 * one},
+		{"expression", `local f = {} for i = 1, 10 do f[1] = function() return a, b, c end end`, 10*closureBytes + tableBytes + slotBytes},
+		{"local", `for i = 1, 10 do local f = function() return a, b, c end end`, 10 * closureBytes},
+		{"local function", `for i = 1, 10 do local function f() return a, b, c, f end end`, 10 * (closureBytes + slotBytes)},
+		{"field", `local f = {} for i = 1, 10 do function f.f() return a, b, c end end`, 10*closureBytes + tableBytes + slotBytes},
+		{"method", `local f = {} for i = 1, 10 do function f:f() return a, b, c, self end end`, 10*closureBytes + tableBytes + slotBytes},
+		{"condition", `local n = 0 while n < 10 and (function() return a, b, c end) do n = n + 1 end`, 10 * closureBytes},
+		{"until", `local n = 0 repeat local function f() return a, b, c end n = n + 1 until n == 10`, 10 * closureBytes},
+		{"argument", `for i = 1, 10 do rawequal(1, function() return a, b, c end) end`, 10 * closureBytes},
+		{"returned", `local function f() return function() return a, b, c end end for i = 1, 10 do f() end`, 10*closureBytes + closureBytes},
+		{"within", `if a then else for i = 1, 10 do local function f() return a, b, c end end end`, 10 * closureBytes},
 		{"gmatch", `for i = 1, 10 do ("x"):gmatch("y") end`, 10 * luastd.GmatchBytes},
 		{"pairs", `local t = {} for i = 1, 10 do pairs(t) end`, 11 * tableBytes},
 	} {
@@ -151,7 +151,7 @@ func TestFunctionDefinitions(t *testing.T) {
 
 // The number of open upvalues is limited. An upvalue is open if a closure has captured a local
 // variable of a function that is still running.
-func TestOpenVariablesAreBounded(t *testing.T) {
+func TestOpenUpvaluesAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		depth int
 		want  string

@@ -87,9 +87,9 @@ func TestExecFailures(t *testing.T) {
 	}
 }
 
-// A chunk of Lua code run by exec gets the same budget as a deploy, and is subject to the state
-// quota like any call. It can't use an object that is being migrated, and requires machine version
-// 4.
+// Lua code that is run by the exec command gets the same instruction budget as a deploy, and is
+// subject to the state quota like any call. The code must not be able to use an object that is
+// being migrated. The command itself must be rejected before machine version 4.
 func TestExecLimits(t *testing.T) {
 	r := newBank(t)
 	if got := r.exec(`for _ = 1, 3e6 do end return "done"`); got != "done" {
@@ -143,7 +143,8 @@ func TestExecReadOnly(t *testing.T) {
 	}
 }
 
-// A dry run reports the same result and effects as a real run of the chunk.
+// A dry run of an exec command must report the same result, effects and step count as a real run,
+// without changing the state.
 func TestExecDryRun(t *testing.T) {
 	r := newBank(t)
 	before := r.m.Digest()

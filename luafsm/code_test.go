@@ -55,10 +55,10 @@ func TestScriptsAreCompiledOnce(t *testing.T) {
 
 // The cost of recovering from a stack overflow does not depend on the amount of deployed code.
 func TestOverflowIsCheap(t *testing.T) {
-	overflow := func(extra int) uint64 {
+	allocsPerOverflow := func(extraScripts int) uint64 {
 		r := newRig(t)
 		r.mustDeploy("t.lua", codeScript)
-		for i := range extra {
+		for i := range extraScripts {
 			r.mustDeploy(fmt.Sprintf("l%d.lua", i), largeScript(500))
 		}
 		r.call("t", "deep")
@@ -68,8 +68,8 @@ func TestOverflowIsCheap(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		return after.Mallocs - before.Mallocs
 	}
-	if alone, among := overflow(0), overflow(10); among > alone+1000 {
-		t.Errorf("%d allocations, %d with more scripts", alone, among)
+	if withOneScript, withManyScripts := allocsPerOverflow(0), allocsPerOverflow(10); withManyScripts > withOneScript+1000 {
+		t.Errorf("%d allocations, %d with more scripts", withOneScript, withManyScripts)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestDeployIsCharged(t *testing.T) {
 // A script can have an error at every token, and each error message needs a column number.
 // Source.Column must therefore use an index instead of scanning the tokens on each call, which
 // would take quadratic time. To verify that, the test removes the tokens after the first lookups.
-func TestFaultsAreBounded(t *testing.T) {
+func TestColumnLookupUsesAnIndex(t *testing.T) {
 	src, f := readSource("t.lua", strings.Repeat("foo() ", 12_000), 1<<20)
 	if f != nil {
 		t.Fatal(f)

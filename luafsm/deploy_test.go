@@ -76,17 +76,17 @@ func TestDeployAndMigrate(t *testing.T) {
 // If a deploy changes an existing object's init method, it warns that init will not run again.
 // There is no warning if the new init would produce the same state.
 func TestDeployOfChangedInit(t *testing.T) {
-	const told = "t: init has changed, and runs for new objects only: the state is what it was " +
+	const warning = "t: init has changed, and runs for new objects only: the state is what it was " +
 		`t: to change it, write object("t", {version = 2}) and a function migrate; to start over, drop t and deploy again`
 	r := newRig(t)
 	r.mustDeploy("t.lua", "local T = object 't'")
 	r.mustDeploy("u.lua", "object('u', 't')")
 	for _, step := range []struct{ source, want string }{
-		{"local T = object 't'\nfunction T:init() self.list = {os.time and 1} end", told},
+		{"local T = object 't'\nfunction T:init() self.list = {os.time and 1} end", warning},
 		{"local T = object 't'\n-- a list\nfunction T:init()\n  self.list = { os.time and 1 }\nend\nfunction T.query:all() return 1 end", ""},
-		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {} end", told},
-		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {math.floor(1)} end", told},
-		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {math.ceil(1)} end", told},
+		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {} end", warning},
+		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {math.floor(1)} end", warning},
+		{"local T = object 't'\nfunction T:init() self.list, self.names = {}, {math.ceil(1)} end", warning},
 		{"local T = object('t', {version = 2})\nfunction T:init() self.list = {} end", "t: version 1 to 2 u: version 1 to 2"},
 		{"local T = object('t', {version = 2})\nfunction T:init() self.list = {} end\nlocal function f() end", ""},
 	} {
@@ -403,7 +403,8 @@ func TestManyMethods(t *testing.T) {
 	newRig(t).mustDeploy("x.lua", b.String())
 }
 
-// The size limit applies to a call's arguments and results combined.
+// The setting message_bytes limits the combined size of a call's arguments and results. A method
+// that returns its argument can therefore accept only about half of that size.
 func TestMessageBytes(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"
@@ -507,26 +508,27 @@ function T.replicated:key() for k in pairs(top) do if type(k) == "table" then k.
 func TestDescribedSince(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("counter.lua", "local C = object 'counter'\nfunction C.replicated:inc() self.n = (self.n or 0) + 1 end")
-	fresh := func(m *Machine, since uint64) bool {
+	isCurrent := func(m *Machine, since uint64) bool {
 		t.Helper()
 		v := m.Publish()
 		defer v.Release()
 		res := decodeResult(t, NewQuerier().Query(v, command.AppendDescribeSince(nil, since), nil))
-		// If the client's description is still current, the response is a one-byte empty list.
+		// res.Values holds the encoded response. If the client's description is still current, the
+		// response is an empty list, whose encoding is a single byte.
 		return len(res.Values) == 1
 	}
-	at := uint64(r.m.Index())
-	if !fresh(r.m, at) || fresh(r.m, at-1) {
-		t.Errorf("after the deploy at %d: %v, %v", at, fresh(r.m, at), fresh(r.m, at-1))
+	index := uint64(r.m.Index())
+	if !isCurrent(r.m, index) || isCurrent(r.m, index-1) {
+		t.Errorf("after the deploy at %d: %v, %v", index, isCurrent(r.m, index), isCurrent(r.m, index-1))
 	}
 	r.call("counter", "inc")
-	if !fresh(r.m, at) {
+	if !isCurrent(r.m, index) {
 		t.Error("a call changes no description")
 	}
 	for _, change := range [][]byte{command.AppendCreate(nil, 0, 0, "hits", "counter"), command.AppendDrop(nil, 0, 0, "hits")} {
-		at = uint64(r.m.Index())
+		index = uint64(r.m.Index())
 		r.apply(change)
-		if fresh(r.m, at) || !fresh(r.m, uint64(r.m.Index())) {
+		if isCurrent(r.m, index) || !isCurrent(r.m, uint64(r.m.Index())) {
 			t.Errorf("%x at %d is not noticed", change, r.m.Index())
 		}
 	}
@@ -536,8 +538,8 @@ func TestDescribedSince(t *testing.T) {
 	if err := v.Dump(&dump); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Restore(&dump, Options{})
-	if err != nil || !fresh(again, uint64(r.m.Index())) || fresh(again, at) {
+	restoredMachine, err := Restore(&dump, Options{})
+	if err != nil || !isCurrent(restoredMachine, uint64(r.m.Index())) || isCurrent(restoredMachine, index) {
 		t.Errorf("restored: %v", err)
 	}
 }

@@ -48,22 +48,22 @@ var (
 
 // docRun holds the state for running the examples of one Markdown file of the manual.
 type docRun struct {
-	t      testing.TB
-	lines  []string
-	out    []string // the file's lines, with the actual results filled in
-	wrong  []string
-	ran    strings.Builder // all code that was run
-	rig    *rig
-	files  map[string]string
-	seen   uint64 // sequence number of the last event that the method "events" returned
-	checks int
+	t            testing.TB
+	lines        []string
+	out          []string // the file's lines, with the actual results filled in
+	failures     []string
+	executedCode strings.Builder // all code that was run
+	rig          *rig
+	files        map[string]string
+	lastEventSeq uint64 // sequence number of the last event that the method "events" returned
+	checks       int
 }
 
 // runDoc runs the examples in the text of one Markdown file of the manual.
-func runDoc(t testing.TB, page string) *docRun {
-	d := &docRun{t: t, lines: strings.Split(page, "\n")}
+func runDoc(t testing.TB, markdown string) *docRun {
+	d := &docRun{t: t, lines: strings.Split(markdown, "\n")}
 	d.section()
-	note := ""
+	lineBefore := ""
 	for i := 0; i < len(d.lines); {
 		line := d.lines[i]
 		if strings.HasPrefix(line, "#") {
@@ -71,7 +71,7 @@ func runDoc(t testing.TB, page string) *docRun {
 		}
 		if !strings.HasPrefix(line, "```") || line == "```" {
 			if line != "" {
-				note = line
+				lineBefore = line
 			}
 			d.out = append(d.out, line)
 			i++
@@ -85,13 +85,13 @@ func runDoc(t testing.TB, page string) *docRun {
 		d.out = append(d.out, line)
 		switch lang := strings.TrimPrefix(line, "```"); lang {
 		case "lua":
-			d.runLuaBlock(i+2, block, note, strings.Join(d.lines[end:min(end+40, len(d.lines))], "\n"))
+			d.runLuaBlock(i+2, block, lineBefore, strings.Join(d.lines[end:min(end+40, len(d.lines))], "\n"))
 		case "text":
 			d.runTextBlock(i+2, block)
 		default:
 			d.fail(i+1, "a block of language %q", lang)
 		}
-		note, i = "", end
+		lineBefore, i = "", end
 		if i < len(d.lines) {
 			d.out = append(d.out, d.lines[i])
 			i++
@@ -101,17 +101,18 @@ func runDoc(t testing.TB, page string) *docRun {
 }
 
 func (d *docRun) section() {
-	d.rig, d.files, d.seen = newRig(d.t), map[string]string{}, 0
+	d.rig, d.files, d.lastEventSeq = newRig(d.t), map[string]string{}, 0
 }
 
 func (d *docRun) fail(line int, format string, args ...any) {
-	d.wrong = append(d.wrong, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
+	d.failures = append(d.failures, fmt.Sprintf("line %d: %s", line, fmt.Sprintf(format, args...)))
 }
 
-// runLuaBlock runs a Lua code block of the manual, or saves it for a later command to deploy. The
-// parameter "note" is the line of text before the block, which may say why the block is not run.
-// The parameter "after" is the text that follows the block.
-func (d *docRun) runLuaBlock(line int, block []string, note, after string) {
+// runLuaBlock runs a Lua code block of the manual, or saves it for a later command to deploy.
+// lineBefore is the last non-empty line before the block, which may say why the block is not run.
+// textAfter is the text that follows the block, in which runLuaBlock looks for a command that
+// deploys or checks it.
+func (d *docRun) runLuaBlock(line int, block []string, lineBefore, textAfter string) {
 	text := strings.Join(block, "\n")
 	switch {
 	case docDefines.MatchString(text):
@@ -121,12 +122,12 @@ func (d *docRun) runLuaBlock(line int, block []string, note, after string) {
 			break
 		}
 		d.files[name[1]] = text + "\n"
-		d.ran.WriteString(text + "\n")
+		d.executedCode.WriteString(text + "\n")
 		used := regexp.MustCompile(`(?m)^\$ syncsh (deploy|check)\b.*\b` + regexp.QuoteMeta(name[1]))
-		if next := strings.Index(after, "\n#"); next >= 0 {
-			after = after[:next]
+		if next := strings.Index(textAfter, "\n#"); next >= 0 {
+			textAfter = textAfter[:next]
 		}
-		if !used.MatchString(after) {
+		if !used.MatchString(textAfter) {
 			if res := d.deploy([]string{name[1]}); res.Code != command.CodeOK {
 				d.fail(line, "%s", show(res))
 			}
@@ -134,7 +135,7 @@ func (d *docRun) runLuaBlock(line int, block []string, note, after string) {
 	case strings.Contains(text, " --> "):
 		d.out = append(d.out, d.evalExpressions(line, block)...)
 		return
-	case !strings.HasPrefix(note, notRun) || len(note) < len(notRun)+10:
+	case !strings.HasPrefix(lineBefore, notRun) || len(lineBefore) < len(notRun)+10:
 		d.fail(line, "a block that is not run, without a reason")
 	}
 	d.out = append(d.out, block...)
@@ -143,7 +144,7 @@ func (d *docRun) runLuaBlock(line int, block []string, note, after string) {
 // evalExpressions evaluates the lines of the form "expr --> result" in a code block. It returns the
 // block with the actual results filled in.
 func (d *docRun) evalExpressions(line int, block []string) []string {
-	d.ran.WriteString(strings.Join(block, "\n") + "\n")
+	d.executedCode.WriteString(strings.Join(block, "\n") + "\n")
 	var out, body []string
 	for i, l := range block {
 		expr, want, ok := strings.Cut(l, " --> ")
@@ -151,17 +152,17 @@ func (d *docRun) evalExpressions(line int, block []string) []string {
 			body, out = append(body, l), append(out, l)
 			continue
 		}
-		last, again := "return "+expr, "local _ = "+expr
-		if _, err := parse.Parse(strings.NewReader(last), ""); err != nil {
-			last, again = expr, expr // the line is a statement, so it has no value to return
+		returnStmt, replayStmt := "return "+expr, "local _ = "+expr
+		if _, err := parse.Parse(strings.NewReader(returnStmt), ""); err != nil {
+			returnStmt, replayStmt = expr, expr // the line is a statement, so it has no value to return
 		}
-		got := docAt.ReplaceAllString(showDoc(evalDoc(d.t, append(slices.Clone(body), last))), "")
+		got := docAt.ReplaceAllString(formatExampleResult(evalExample(d.t, append(slices.Clone(body), returnStmt))), "")
 		d.compare(line+i, expr, got, want)
 		out = append(out, expr+" --> "+got)
 		if strings.HasPrefix(got, "error: ") {
-			again = "" // don't repeat a failing line, or the later lines would fail too
+			replayStmt = "" // don't repeat a failing line, or the later lines would fail too
 		}
-		body = append(body, again)
+		body = append(body, replayStmt)
 	}
 	return out
 }
@@ -173,9 +174,9 @@ func (d *docRun) compare(line int, what, got, want string) {
 	}
 }
 
-// evalDoc runs the given lines of Lua code as the body of a replicated method, on a new state
+// evalExample runs the given lines of Lua code as the body of a replicated method, on a new state
 // machine, and returns the result.
-func evalDoc(t testing.TB, body []string) command.Result {
+func evalExample(t testing.TB, body []string) command.Result {
 	r := newRig(t)
 	src := `local Example = object "example" function Example.replicated:run() ` + "\n" + strings.Join(body, "\n") + "\nend"
 	if res := r.deployChecked([]command.Script{{Name: "example.lua", Source: src}}); res.Code != command.CodeOK {
@@ -184,15 +185,16 @@ func evalDoc(t testing.TB, body []string) command.Result {
 	return r.call("example", "run")
 }
 
-// showDoc formats a result as the manual shows it after "-->".
-func showDoc(res command.Result) string {
+// formatExampleResult formats a result as it appears after the arrow in the manual's examples,
+// which have the form "expr --> result".
+func formatExampleResult(res command.Result) string {
 	if res.Code == command.CodeScript {
 		return "error: " + res.Message
 	}
 	if res.Code != command.CodeOK {
 		return "error: " + show(res)
 	}
-	values := docValues(res.Values)
+	values := formatLuaValues(res.Values)
 	if len(values) == 0 {
 		return "nothing"
 	}
@@ -213,7 +215,7 @@ func (d *docRun) runTextBlock(line int, block []string) {
 			return
 		}
 		got, want := d.command(line+i, command), block[i+1:end]
-		d.ran.WriteString(command + "\n")
+		d.executedCode.WriteString(command + "\n")
 		d.compare(line+i, command, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		d.out = append(append(d.out, command), got...)
 		i = end
@@ -253,11 +255,11 @@ func (d *docRun) command(line int, text string) []string {
 			return d.call(m[1], m[2], m[3])
 		}
 		if args, ok := strings.CutPrefix(body, "object("); ok {
-			names := docValues(evalDoc(d.t, []string{"return " + strings.TrimSuffix(args, ")")}).Values)
+			names := formatLuaValues(evalExample(d.t, []string{"return " + strings.TrimSuffix(args, ")")}).Values)
 			if len(names) != 2 {
 				break
 			}
-			return docLines(r.apply(command.AppendCreate(nil, 0, 0, unquote(names[0]), unquote(names[1])))[0])
+			return formatREPLLines(r.apply(command.AppendCreate(nil, 0, 0, unquote(names[0]), unquote(names[1])))[0])
 		}
 		if m := docPath.FindStringSubmatch(body); m != nil {
 			keys := regexp.MustCompile(`\.(\w+)|\[([^\]]+)\]`).ReplaceAllStringFunc(m[2], func(s string) string {
@@ -266,8 +268,8 @@ func (d *docRun) command(line int, text string) []string {
 				}
 				return ", " + s[1:len(s)-1]
 			})
-			path := evalDoc(d.t, []string{"return " + strings.TrimPrefix(keys, ", ")}).Values
-			return docLines(r.query(command.AppendGet(nil, m[1], path)))
+			path := evalExample(d.t, []string{"return " + strings.TrimPrefix(keys, ", ")}).Values
+			return formatREPLLines(r.query(command.AppendGet(nil, m[1], path)))
 		}
 	case '$':
 		words := strings.Fields(body)
@@ -279,19 +281,19 @@ func (d *docRun) command(line int, text string) []string {
 	return nil
 }
 
-// call calls a method of the named object and returns the formatted results. The parameter "list"
-// holds the method's arguments as comma-separated Lua expressions.
-func (d *docRun) call(object, method, list string) []string {
-	given := evalDoc(d.t, []string{"return " + list})
-	if given.Code != command.CodeOK {
-		return []string{show(given)}
+// call calls a method of the named object and returns the formatted results. luaArgs holds the
+// method's arguments as comma-separated Lua expressions.
+func (d *docRun) call(object, method, luaArgs string) []string {
+	evaluated := evalExample(d.t, []string{"return " + luaArgs})
+	if evaluated.Code != command.CodeOK {
+		return []string{show(evaluated)}
 	}
 	if o := d.rig.m.roots.named(object); o != nil {
 		if def := d.rig.m.prog.class(o); def != nil && def.methods[method] != nil && def.methods[method].kind == kindQuery {
-			return docLines(d.rig.query(command.AppendQuery(nil, object, method, given.Values)))
+			return formatREPLLines(d.rig.query(command.AppendQuery(nil, object, method, evaluated.Values)))
 		}
 	}
-	return docLines(d.rig.apply(command.AppendCall(nil, 0x2a, 1, object, method, given.Values))[0])
+	return formatREPLLines(d.rig.apply(command.AppendCall(nil, 0x2a, 1, object, method, evaluated.Values))[0])
 }
 
 // syncsh simulates the shell command "syncsh NAME ARGS..." on the test's state machine, and returns
@@ -300,7 +302,7 @@ func (d *docRun) syncsh(line int, name string, args []string) []string {
 	switch name {
 	case "deploy":
 		res := d.deploy(args)
-		lines := docLines(res)
+		lines := formatREPLLines(res)
 		if res.Code == command.CodeOK {
 			for i := range lines {
 				lines[i] = unquote(lines[i])
@@ -319,7 +321,7 @@ func (d *docRun) syncsh(line int, name string, args []string) []string {
 		if res.Code == command.CodeOK {
 			return []string{"dropped " + args[0]}
 		}
-		return docLines(res)
+		return formatREPLLines(res)
 	case "settings":
 		if v, err := strconv.ParseFloat(args[len(args)-1], 64); err == nil && len(args) == 2 {
 			return d.changeSetting(args[0], v)
@@ -332,7 +334,7 @@ func (d *docRun) syncsh(line int, name string, args []string) []string {
 // changeSetting changes a setting and returns the lines that the CLI would print.
 func (d *docRun) changeSetting(name string, v float64) []string {
 	if res := d.rig.apply(command.AppendSetting(nil, 0, 0, name, v))[0]; res.Code != command.CodeOK {
-		return docLines(res)
+		return formatREPLLines(res)
 	}
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -362,25 +364,25 @@ func (d *docRun) deploy(names []string) command.Result {
 func (d *docRun) events() []string {
 	v := d.rig.m.Publish()
 	defer v.Release()
-	events, _ := v.EventsAfter(d.seen, 1000)
+	events, _ := v.EventsAfter(d.lastEventSeq, 1000)
 	var out []string
 	for _, e := range events {
-		out = append(out, fmt.Sprintf("%s %s: %s", e.Object, e.Topic, strings.Join(docValues(e.Values), ", ")))
-		d.seen = e.Seq
+		out = append(out, fmt.Sprintf("%s %s: %s", e.Object, e.Topic, strings.Join(formatLuaValues(e.Values), ", ")))
+		d.lastEventSeq = e.Seq
 	}
 	return out
 }
 
-// docLines formats a result as the REPL prints it in a terminal, one value per line.
-func docLines(res command.Result) []string {
+// formatREPLLines formats a result as the REPL prints it in a terminal, one value per line.
+func formatREPLLines(res command.Result) []string {
 	if res.Code != command.CodeOK {
 		return strings.Split(show(res), "\n")
 	}
-	return docValues(res.Values)
+	return formatLuaValues(res.Values)
 }
 
-// unquote returns the contents of a quoted Lua string, as formatted by docValue. If s is not a
-// quoted string, it is returned unchanged.
+// unquote returns the contents of a quoted Lua string, as formatted by formatLuaValue. If s is not
+// a quoted string, it is returned unchanged.
 func unquote(s string) string {
 	q := s
 	if strings.HasPrefix(s, "'") {
@@ -392,8 +394,8 @@ func unquote(s string) string {
 	return s
 }
 
-// docValues formats the elements of an array in Lua notation.
-func docValues(b []byte) []string {
+// formatLuaValues decodes the MessagePack array in b, and formats each element in Lua notation.
+func formatLuaValues(b []byte) []string {
 	d := codec.NewDecoder(b)
 	n, err := d.ArrayLen()
 	if err != nil {
@@ -401,12 +403,12 @@ func docValues(b []byte) []string {
 	}
 	var out []string
 	for range n {
-		out = append(out, docValue(&d))
+		out = append(out, formatLuaValue(&d))
 	}
 	return out
 }
 
-func docValue(d *codec.Decoder) string {
+func formatLuaValue(d *codec.Decoder) string {
 	switch d.Peek() {
 	case codec.KindInt, codec.KindFloat:
 		f, _ := d.Number()
@@ -423,14 +425,14 @@ func docValue(d *codec.Decoder) string {
 		n, _ := d.ArrayLen()
 		var l []string
 		for range n {
-			l = append(l, docValue(d))
+			l = append(l, formatLuaValue(d))
 		}
 		return "{" + strings.Join(l, ", ") + "}"
 	case codec.KindMap:
 		n, _ := d.MapLen()
 		var l []string
 		for i := range n {
-			k := docValue(d)
+			k := formatLuaValue(d)
 			switch name := unquote(k); {
 			case name != k && state.IsName(name):
 				k = name + " = "
@@ -439,7 +441,7 @@ func docValue(d *codec.Decoder) string {
 			default:
 				k = "[" + k + "] = "
 			}
-			l = append(l, k+docValue(d))
+			l = append(l, k+formatLuaValue(d))
 		}
 		return "{" + strings.Join(l, ", ") + "}"
 	case codec.KindString:
@@ -466,14 +468,14 @@ func TestDocExamples(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, w := range d.wrong {
+		for _, w := range d.failures {
 			t.Errorf("%s: %s", page, w)
 		}
 		if d.checks == 0 {
 			t.Errorf("%s: no result was checked", page)
 		}
 		manual += string(text)
-		ran += d.ran.String()
+		ran += d.executedCode.String()
 	}
 
 	// Every function that scripts can call must have an example in the manual.
@@ -551,8 +553,8 @@ func TestDocExamplesDetectWrongResults(t *testing.T) {
 		{"```go\n```", false},
 	} {
 		d := runDoc(t, c.page)
-		if ok := len(d.wrong) == 0; ok != c.ok {
-			t.Errorf("%s\nok is %v: %v", c.page, ok, d.wrong)
+		if ok := len(d.failures) == 0; ok != c.ok {
+			t.Errorf("%s\nok is %v: %v", c.page, ok, d.failures)
 		}
 		if c.ok && strings.Join(d.out, "\n") != c.page {
 			t.Errorf("%s\nwould become\n%s", c.page, strings.Join(d.out, "\n"))

@@ -45,9 +45,9 @@ func explanationOf(t testing.TB, b []byte) command.Explanation {
 	return e
 }
 
-// showChanges formats the changes in an explanation.
+// showChanges formats the state changes that an Explain query predicts, each as "PATH OLD -> NEW".
 func showChanges(e command.Explanation) string {
-	seen := func(s command.Seen) string {
+	formatValue := func(s command.Seen) string {
 		switch {
 		case s.TooLarge:
 			return "?"
@@ -59,7 +59,7 @@ func showChanges(e command.Explanation) string {
 	}
 	var out []string
 	for _, c := range e.Changes {
-		out = append(out, strings.ReplaceAll(showValues(c.Path), " ", ".")+" "+seen(c.Old)+" -> "+seen(c.New))
+		out = append(out, strings.ReplaceAll(showValues(c.Path), " ", ".")+" "+formatValue(c.Old)+" -> "+formatValue(c.New))
 	}
 	return strings.Join(out, "; ")
 }
@@ -142,12 +142,13 @@ function Demo:here() end
 	}
 }
 
-// TestExplainMatchesTheCall checks, in generated programs, that a call has the effects and charges that
-// its explanation predicted.
+// An Explain query predicts a call's result, state changes and cost without applying the call. This
+// test makes random calls to randomly generated scripts, and checks that each call does what was
+// predicted.
 func TestExplainMatchesTheCall(t *testing.T) {
-	first, n := programRange(t)
+	firstSeed, n := programRange(t)
 	changed, failed := 0, 0
-	for seed := first; seed < first+n/5; seed++ {
+	for seed := firstSeed; seed < firstSeed+n/5; seed++ {
 		p := generate(uint64(seed))
 		g := newGenerator(uint64(seed) + 1)
 		r := newRunner()
@@ -157,7 +158,7 @@ func TestExplainMatchesTheCall(t *testing.T) {
 			if r.m.Index() < 4 {
 				continue
 			}
-			object, method, list := g.object(), pick(g, "m1", "m2", "fire"), g.arguments()
+			object, method, list := g.objectName(), pick(g, "m1", "m2", "fire"), g.arguments()
 			v := r.m.Publish()
 			digest := r.m.Digest()
 			r.q.Clock = clock

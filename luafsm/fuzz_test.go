@@ -11,8 +11,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// newSmallMachine returns a state machine with low limits, so that calls finish quickly.
-func newSmallMachine(t testing.TB) *rig {
+// newLowLimitRig returns a rig whose state machine has low limits on instructions and memory, so
+// that calls finish quickly.
+func newLowLimitRig(t testing.TB) *rig {
 	r := newRig(t)
 	for name, v := range map[string]float64{"instructions": 5000, "deploy_instructions": 20_000, "call_bytes": 1 << 18, "string_bytes": 1 << 16} {
 		r.cmd(command.AppendSetting(nil, 0, 0, name, v))
@@ -33,7 +34,7 @@ func FuzzScript(f *testing.F) {
 		if len(source) > 4<<10 {
 			return
 		}
-		r, twin := newSmallMachine(t), newSmallMachine(t)
+		r, twin := newLowLimitRig(t), newLowLimitRig(t)
 		if res := r.deploy("x.lua", source); res.Code != command.CodeOK {
 			twin.deploy("x.lua", "=")
 			if r.m.Digest() != twin.m.Digest() {
@@ -71,7 +72,7 @@ func FuzzBatch(f *testing.F) {
 	f.Add(uint8(3), []byte{0xc1})
 	f.Fuzz(func(t *testing.T, span uint8, data []byte) {
 		span = max(span, 1)
-		r := newSmallMachine(t)
+		r := newLowLimitRig(t)
 		r.mustDeploy("counter.lua", counter)
 		other := restored(t, r.m)
 		var a, b Results
@@ -97,12 +98,12 @@ func FuzzBatch(f *testing.F) {
 // objects, timers, users and so on) have arbitrary contents. Restoring it must either fail, or
 // yield a state machine that can be used and snapshotted again.
 func FuzzMachineRestore(f *testing.F) {
-	r := newSmallMachine(f)
+	r := newLowLimitRig(f)
 	r.mustDeploy("t.lua", timed)
 	r.call("t", "set", 0.001, "x")
 	r.call("t", "fire", "now")
 	r.apply(setUser("anna", 1, "read", "call:t"))
-	f.Add(sectionsOf(f, r.m))
+	f.Add(encodeSections(f, r.m))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		s := state.NewStore()
 		d := codec.NewDecoder(in)
@@ -151,9 +152,9 @@ func FuzzMachineRestore(f *testing.F) {
 	})
 }
 
-// sectionsOf encodes the top-level tables (sections) of a state machine's state as one MessagePack
-// map, keyed by section name. That is the input format of FuzzMachineRestore.
-func sectionsOf(t testing.TB, m *Machine) []byte {
+// encodeSections encodes the top-level tables (sections) of a state machine's state as one
+// MessagePack map, keyed by section name. That is the input format of FuzzMachineRestore.
+func encodeSections(t testing.TB, m *Machine) []byte {
 	v := m.store.Publish()
 	defer v.Release()
 	names := []string{sectionEvents, sectionMachine, sectionMeta, sectionObjects, sectionScripts, sectionSettings, sectionTimers, sectionUsers}

@@ -14,20 +14,20 @@ import (
 // meant to fail, so that every kind of error occurs.
 type generator struct {
 	*rand.Rand
-	b       strings.Builder
-	vars    [3][]string // number, string and table variables in scope
-	fresh   int
-	nesting int
-	objects []string // the objects that the generated code may call
+	b        strings.Builder
+	vars     [3][]string // number, string and table variables in scope
+	varCount int
+	nesting  int
+	objects  []string // the objects that the generated code may call
 	// session is the ID of the session in which the generated calls run. serial is the last
 	// sequence number issued in it, and acked is the last one acknowledged.
 	session, serial, acked uint64
 }
 
 const (
-	numbers = iota
-	texts
-	tables
+	numberVars = iota
+	stringVars
+	tableVars
 )
 
 func newGenerator(seed uint64) *generator {
@@ -39,7 +39,7 @@ func pick[T any](g *generator, list ...T) T { return list[g.IntN(len(list))] }
 
 func (g *generator) line(format string, args ...any) { fmt.Fprintf(&g.b, format+"\n", args...) }
 
-func (g *generator) name() string { g.fresh++; return "v" + strconv.Itoa(g.fresh) }
+func (g *generator) name() string { g.varCount++; return "v" + strconv.Itoa(g.varCount) }
 
 func (g *generator) variable(kind int) string {
 	if l := g.vars[kind]; len(l) > 0 {
@@ -61,22 +61,22 @@ func (g *generator) scoped(body func()) {
 	g.vars = saved
 }
 
-// number returns an expression that usually evaluates to a number.
-func (g *generator) number(depth int) string {
-	if v := g.variable(numbers); v != "" && g.IntN(3) > 0 {
+// numberExpr returns an expression that usually evaluates to a number.
+func (g *generator) numberExpr(depth int) string {
+	if v := g.variable(numberVars); v != "" && g.IntN(3) > 0 {
 		return v
 	}
 	if depth <= 0 {
 		return pick(g, "0", "1", "2", "3", "-1", "7", "0.5", "1.5", "-0.25", "255", "1e10", "2^31", "2^53", "1e-3", "0x1F", "math.pi", "math.huge", "1/3")
 	}
-	n := func() string { return g.number(depth - 1) }
+	n := func() string { return g.numberExpr(depth - 1) }
 	switch g.IntN(16) {
 	case 0, 1, 2, 3:
 		return fmt.Sprintf("(%s %s %s)", n(), pick(g, "+", "-", "*", "/", "%", "^"), n())
 	case 4:
 		return fmt.Sprintf("-(%s)", n())
 	case 5:
-		return fmt.Sprintf("#%s", g.text(0))
+		return fmt.Sprintf("#%s", g.stringExpr(0))
 	case 6:
 		return fmt.Sprintf("math.%s(%s)", pick(g, "sin", "cos", "tan", "exp", "log", "log10", "sqrt", "floor", "ceil", "abs", "atan", "asin", "acos", "sinh", "cosh", "tanh", "deg", "rad"), n())
 	case 7:
@@ -86,9 +86,9 @@ func (g *generator) number(depth int) string {
 	case 9:
 		return pick(g, "random(6)", "random()", "math.random(-3, 3)", "index()", "now()", "math.ldexp(0.75, 5)", "random(1, 2^40)")
 	case 10:
-		return fmt.Sprintf("(tonumber(%s) or %s)", g.text(depth-1), n())
+		return fmt.Sprintf("(tonumber(%s) or %s)", g.stringExpr(depth-1), n())
 	case 11:
-		return fmt.Sprintf("(%s:byte(%s) or 0)", g.paren(depth-1), pick(g, "1", "-1", "2"))
+		return fmt.Sprintf("(%s:byte(%s) or 0)", g.parenString(depth-1), pick(g, "1", "-1", "2"))
 	case 12:
 		return fmt.Sprintf("h1(%s, %s)", n(), n())
 	case 13:
@@ -99,44 +99,44 @@ func (g *generator) number(depth int) string {
 	return fmt.Sprintf("(%s and %s or %s)", g.condition(depth-1), n(), n())
 }
 
-// paren returns a random Lua string expression, wrapped in parentheses so that the caller can
+// parenString returns a random Lua string expression, wrapped in parentheses so that the caller can
 // append a method call such as ":upper()".
-func (g *generator) paren(depth int) string { return "(" + g.text(depth) + ")" }
+func (g *generator) parenString(depth int) string { return "(" + g.stringExpr(depth) + ")" }
 
-// text returns an expression that usually evaluates to a string.
-func (g *generator) text(depth int) string {
-	if v := g.variable(texts); v != "" && g.IntN(3) > 0 {
+// stringExpr returns an expression that usually evaluates to a string.
+func (g *generator) stringExpr(depth int) string {
+	if v := g.variable(stringVars); v != "" && g.IntN(3) > 0 {
 		return v
 	}
 	if depth <= 0 {
 		return pick(g, `"a"`, `"abc"`, `"hello world"`, `""`, `"12"`, `" 0x10 "`, `"k=v, k2=v2"`, `"\0\200\255"`, `"a.b(c)[d]"`, `"1e3"`, `"AbC"`, "'{\"x\":[1,2,null]}'")
 	}
-	s := func() string { return g.text(depth - 1) }
+	s := func() string { return g.stringExpr(depth - 1) }
 	switch g.IntN(14) {
 	case 0, 1:
-		return fmt.Sprintf("(%s .. %s)", s(), pick(g, s(), g.number(depth-1)))
+		return fmt.Sprintf("(%s .. %s)", s(), pick(g, s(), g.numberExpr(depth-1)))
 	case 2:
 		return fmt.Sprintf("tostring(%s)", g.value(depth-1))
 	case 3, 4:
-		return fmt.Sprintf("string.format(%q, %s)", pick(g, "%d|%s", "%5.2f/%5s", "%g %q", "%x%c", "%-8.3e|%s", "%+i %10.4s", "%o %%%s", "%.14g %s", "%u:%-5s|", "%G %s", "%05d %s"), g.number(depth-1)+", "+s())
+		return fmt.Sprintf("string.format(%q, %s)", pick(g, "%d|%s", "%5.2f/%5s", "%g %q", "%x%c", "%-8.3e|%s", "%+i %10.4s", "%o %%%s", "%.14g %s", "%u:%-5s|", "%G %s", "%05d %s"), g.numberExpr(depth-1)+", "+s())
 	case 5:
-		return fmt.Sprintf("%s:%s()", g.paren(depth-1), pick(g, "upper", "lower", "reverse"))
+		return fmt.Sprintf("%s:%s()", g.parenString(depth-1), pick(g, "upper", "lower", "reverse"))
 	case 6:
-		return fmt.Sprintf("%s:sub(%s, %s)", g.paren(depth-1), pick(g, "1", "2", "-2", "-100", g.number(depth-1)), pick(g, "-1", "3", "-2", g.number(depth-1)))
+		return fmt.Sprintf("%s:sub(%s, %s)", g.parenString(depth-1), pick(g, "1", "2", "-2", "-100", g.numberExpr(depth-1)), pick(g, "-1", "3", "-2", g.numberExpr(depth-1)))
 	case 7:
-		return fmt.Sprintf("%s:rep(%s)", g.paren(depth-1), pick(g, "2", "0", "3", "-1", "5"))
+		return fmt.Sprintf("%s:rep(%s)", g.parenString(depth-1), pick(g, "2", "0", "3", "-1", "5"))
 	case 8:
-		return fmt.Sprintf("(%s:gsub(%s, %s))", g.paren(depth-1), g.pattern(), pick(g, `"<%0>"`, `"%1"`, `""`, "string.upper", "{a = 'x', b = 1}", "function(c) return c .. c end"))
+		return fmt.Sprintf("(%s:gsub(%s, %s))", g.parenString(depth-1), g.pattern(), pick(g, `"<%0>"`, `"%1"`, `""`, "string.upper", "{a = 'x', b = 1}", "function(c) return c .. c end"))
 	case 9:
-		return fmt.Sprintf("(%s:match(%s) or 'none')", g.paren(depth-1), g.pattern())
+		return fmt.Sprintf("(%s:match(%s) or 'none')", g.parenString(depth-1), g.pattern())
 	case 10:
-		return fmt.Sprintf("table.concat({%s, %s}, %s)", s(), g.number(depth-1), s())
+		return fmt.Sprintf("table.concat({%s, %s}, %s)", s(), g.numberExpr(depth-1), s())
 	case 11:
 		return fmt.Sprintf("json.encode(%s)", g.value(depth-1))
 	case 12:
 		return fmt.Sprintf("type(%s)", g.value(depth-1))
 	}
-	return fmt.Sprintf("string.char(65 + math.floor(%s) %% 26)", g.number(depth-1))
+	return fmt.Sprintf("string.char(65 + math.floor(%s) %% 26)", g.numberExpr(depth-1))
 }
 
 func (g *generator) pattern() string {
@@ -151,9 +151,9 @@ func (g *generator) pattern() string {
 	return fmt.Sprintf("%q", b.String())
 }
 
-// table returns an expression that usually evaluates to a table.
-func (g *generator) table(depth int) string {
-	if v := g.variable(tables); v != "" && g.IntN(2) > 0 {
+// tableExpr returns an expression that usually evaluates to a table.
+func (g *generator) tableExpr(depth int) string {
+	if v := g.variable(tableVars); v != "" && g.IntN(2) > 0 {
 		return pick(g, v, v, "copy("+v+")")
 	}
 	d := max(depth-1, 0)
@@ -161,13 +161,13 @@ func (g *generator) table(depth int) string {
 	case 0:
 		return "{}"
 	case 1, 2:
-		return fmt.Sprintf("{%s, %s, %s}", g.value(d), g.number(d), g.text(d))
+		return fmt.Sprintf("{%s, %s, %s}", g.value(d), g.numberExpr(d), g.stringExpr(d))
 	case 3, 4:
-		return fmt.Sprintf("{x = %s, [%s] = %s, %s}", g.value(d), pick(g, "2", "true", "1.5", "'k'", "-1", g.number(d)), g.value(d), g.number(d))
+		return fmt.Sprintf("{x = %s, [%s] = %s, %s}", g.value(d), pick(g, "2", "true", "1.5", "'k'", "-1", g.numberExpr(d)), g.value(d), g.numberExpr(d))
 	case 5:
-		return fmt.Sprintf("{%s:byte(1, -1)}", g.paren(d))
+		return fmt.Sprintf("{%s:byte(1, -1)}", g.parenString(d))
 	case 6:
-		return fmt.Sprintf("{h2(%s, %s)}", g.number(d), g.text(d))
+		return fmt.Sprintf("{h2(%s, %s)}", g.numberExpr(d), g.stringExpr(d))
 	}
 	return pick(g, `json.decode('{"a":[1,2.5,"x",{"b":false}],"c":null}')`, "copy(self.list)", "copy(self.map)", "{unpack(self.nums)}")
 }
@@ -177,29 +177,29 @@ func (g *generator) value(depth int) string {
 	case 0:
 		return pick(g, "nil", "true", "false", "h1", "print")
 	case 1, 2, 3:
-		return g.number(depth)
+		return g.numberExpr(depth)
 	case 4, 5:
-		return g.text(depth)
+		return g.stringExpr(depth)
 	}
 	if depth <= 0 {
-		return g.number(0)
+		return g.numberExpr(0)
 	}
-	return g.table(depth)
+	return g.tableExpr(depth)
 }
 
 func (g *generator) condition(depth int) string {
 	d := max(depth, 0)
 	switch g.IntN(6) {
 	case 0, 1:
-		return fmt.Sprintf("%s %s %s", g.number(d), pick(g, "<", "<=", ">", ">=", "==", "~="), g.number(d))
+		return fmt.Sprintf("%s %s %s", g.numberExpr(d), pick(g, "<", "<=", ">", ">=", "==", "~="), g.numberExpr(d))
 	case 2:
-		return fmt.Sprintf("%s %s %s", g.text(d), pick(g, "<", "==", "~=", ">="), g.text(d))
+		return fmt.Sprintf("%s %s %s", g.stringExpr(d), pick(g, "<", "==", "~=", ">="), g.stringExpr(d))
 	case 3:
 		return fmt.Sprintf("type(%s) == %s", g.value(d), pick(g, "'number'", "'string'", "'table'"))
 	case 4:
 		return fmt.Sprintf("not %s", g.value(d))
 	}
-	return fmt.Sprintf("(%s and %s)", g.text(d), g.number(d))
+	return fmt.Sprintf("(%s and %s)", g.stringExpr(d), g.numberExpr(d))
 }
 
 func (g *generator) block(n int) {
@@ -210,10 +210,9 @@ func (g *generator) block(n int) {
 	})
 }
 
-// local generates the declaration of a new Lua variable with the initial value expr, and returns
-// the variable's name. The parameter "kind" says whether the variable holds a number, a string or a
-// table.
-func (g *generator) local(kind int, expr string) string {
+// declareLocal generates the declaration of a new Lua variable with the initial value expr, and
+// returns the variable's name. kind gives the variable's type: numberVars, stringVars or tableVars.
+func (g *generator) declareLocal(kind int, expr string) string {
 	v := g.name()
 	g.line("local %s = %s", v, expr)
 	g.vars[kind] = append(g.vars[kind], v)
@@ -232,24 +231,24 @@ func (g *generator) statement() {
 	}
 	switch g.IntN(24) {
 	case 0, 1:
-		g.local(numbers, g.number(3))
+		g.declareLocal(numberVars, g.numberExpr(3))
 	case 2, 3:
-		g.local(texts, g.text(3))
+		g.declareLocal(stringVars, g.stringExpr(3))
 	case 4:
-		g.local(tables, g.table(2))
+		g.declareLocal(tableVars, g.tableExpr(2))
 	case 5, 6, 7:
-		g.write()
+		g.writeStatement()
 	case 8:
-		if v := g.variable(numbers); v != "" {
-			g.line("%s = %s", v, g.number(2))
+		if v := g.variable(numberVars); v != "" {
+			g.line("%s = %s", v, g.numberExpr(2))
 		}
 	case 9:
-		if v := g.variable(tables); v != "" {
-			g.line("%s[%s] = %s", v, pick(g, "1", "'k'", "#"+v+" + 1", "true", g.number(1)), g.value(1))
+		if v := g.variable(tableVars); v != "" {
+			g.line("%s[%s] = %s", v, pick(g, "1", "'k'", "#"+v+" + 1", "true", g.numberExpr(1)), g.value(1))
 		}
 	case 10:
 		g.line("for i = %s do", pick(g, "1, 3", "3, 1, -1", "1, #self.list", "0, 1, 0.25", "1, 20"))
-		g.scoped(func() { g.vars[numbers] = append(g.vars[numbers], "i"); g.statement(); g.statement() })
+		g.scoped(func() { g.vars[numberVars] = append(g.vars[numberVars], "i"); g.statement(); g.statement() })
 		g.line("end")
 	case 11:
 		g.loop()
@@ -266,24 +265,24 @@ func (g *generator) statement() {
 	case 17, 18:
 		g.metatable()
 	case 19:
-		g.line("self.timer = after(%s, 'fire', %s)", pick(g, "0", "0.5", "1", "2.5", g.number(1)), g.value(1))
+		g.line("self.timer = after(%s, 'fire', %s)", pick(g, "0", "0.5", "1", "2.5", g.numberExpr(1)), g.value(1))
 	case 20:
 		g.line("%s", pick(g, "if self.timer then cancel(self.timer) end", "cancel(random(5))"))
 	case 21:
-		g.line("emit(%s, %s)", pick(g, "'t'", "'u'", g.text(0)), g.value(2))
+		g.line("emit(%s, %s)", pick(g, "'t'", "'u'", g.stringExpr(0)), g.value(2))
 	case 22:
 		g.matches()
 	case 23:
 		if len(g.objects) > 0 {
-			g.local(numbers, fmt.Sprintf("(%s:m1(%s) or 0)", pick(g, g.objects...), g.value(1)))
+			g.declareLocal(numberVars, fmt.Sprintf("(%s:m1(%s) or 0)", pick(g, g.objects...), g.value(1)))
 		} else {
-			g.line("print(%s, %s)", g.value(1), g.text(1))
+			g.line("print(%s, %s)", g.value(1), g.stringExpr(1))
 		}
 	}
 }
 
-// write generates a statement that changes the state.
-func (g *generator) write() {
+// writeStatement generates a statement that changes the state.
+func (g *generator) writeStatement() {
 	switch g.IntN(10) {
 	// Store -0 or NaN, which must be canonicalized when they enter the state.
 	case 9:
@@ -295,13 +294,13 @@ func (g *generator) write() {
 	case 2:
 		g.line("self.n = self.n + 1")
 	case 3:
-		g.line("self.map[%s] = %s", pick(g, g.number(1), g.text(1), "true", "'a'"), g.value(2))
+		g.line("self.map[%s] = %s", pick(g, g.numberExpr(1), g.stringExpr(1), "true", "'a'"), g.value(2))
 	case 4:
-		g.line("if #self.list < 30 then table.insert(self.list, %s%s) end", pick(g, "", "1, ", "#self.list + 1, "), pick(g, g.number(2), g.text(2), g.table(1)))
+		g.line("if #self.list < 30 then table.insert(self.list, %s%s) end", pick(g, "", "1, ", "#self.list + 1, "), pick(g, g.numberExpr(2), g.stringExpr(2), g.tableExpr(1)))
 	case 5:
 		g.line("table.remove(self.list%s)", pick(g, "", ", 1", ", 2"))
 	case 6:
-		g.line("if #self.nums < 20 then self.nums[#self.nums + 1] = %s else self.nums[%s] = nil end", g.number(1), pick(g, "1", "5", "#self.nums"))
+		g.line("if #self.nums < 20 then self.nums[#self.nums + 1] = %s else self.nums[%s] = nil end", g.numberExpr(1), pick(g, "1", "5", "#self.nums"))
 	case 7:
 		g.line("table.sort(self.nums%s)", pick(g, "", ", function(a, b) return a > b end"))
 	case 8:
@@ -310,26 +309,26 @@ func (g *generator) write() {
 }
 
 func (g *generator) loop() {
-	t := pick(g, "self.map", "self.list", g.table(1))
+	t := pick(g, "self.map", "self.list", g.tableExpr(1))
 	k, v, s := g.name(), g.name(), g.name()
 	g.line("local %s = ''", s)
 	g.line("for %s, %s in %s(%s) do %s = %s .. tostring(%s) .. '=' .. tostring(%s) .. ' ' if #%s > 200 then break end end", k, v, pick(g, "pairs", "ipairs", "pairs"), t, s, s, k, v, s)
-	g.vars[texts] = append(g.vars[texts], s)
+	g.vars[stringVars] = append(g.vars[stringVars], s)
 }
 
 func (g *generator) closure() {
 	f := g.name()
-	c := g.local(numbers, g.number(1))
+	c := g.declareLocal(numberVars, g.numberExpr(1))
 	switch g.IntN(3) {
 	case 0:
 		g.line("local function %s(x, ...) %s = %s + 1 return x or %s, ... end", f, c, c, c)
-		g.local(numbers, fmt.Sprintf("select('#', %s(%s, %s(%s)))", f, g.value(1), f, g.number(1)))
+		g.declareLocal(numberVars, fmt.Sprintf("select('#', %s(%s, %s(%s)))", f, g.value(1), f, g.numberExpr(1)))
 	case 1:
 		g.line("local function %s(n) if n <= 0 then return %s end return n + %s(n - 1) end", f, c, f)
-		g.local(numbers, fmt.Sprintf("%s(%s)", f, pick(g, "3", "10", "50")))
+		g.declareLocal(numberVars, fmt.Sprintf("%s(%s)", f, pick(g, "3", "10", "50")))
 	case 2:
 		g.line("local %s = {} for i = 1, 3 do %s[i] = function() i = i + %s return i end end", f, f, c)
-		g.local(numbers, fmt.Sprintf("%s[1]() + %s[2]() * %s[1]()", f, f, f))
+		g.declareLocal(numberVars, fmt.Sprintf("%s[1]() + %s[2]() * %s[1]()", f, f, f))
 	}
 }
 
@@ -351,7 +350,7 @@ func (g *generator) protected() {
 
 func (g *generator) metatable() {
 	t := g.name()
-	g.line("local %s = setmetatable({v = %s}, {", t, g.number(1))
+	g.line("local %s = setmetatable({v = %s}, {", t, g.numberExpr(1))
 	for _, m := range []string{
 		"__index = function(t, k) return tostring(k) .. '!' end", "__index = {p = 1, q = 'q'}", "__newindex = function(t, k, v) rawset(t, k, 2) end",
 		"__add = function(a, b) return 41 end", "__concat = function(a, b) return 'cat' end", "__call = function(t, x) return x end", "__unm = function() return -5 end",
@@ -371,14 +370,14 @@ func (g *generator) metatable() {
 func (g *generator) matches() {
 	s := g.name()
 	g.line("local %s = ''", s)
-	g.line("for a, b in %s:gmatch(%s) do %s = %s .. tostring(a) .. tostring(b) if #%s > 100 then break end end", g.paren(2), g.pattern(), s, s, s)
-	g.local(numbers, fmt.Sprintf("(%s:find(%s%s) or 0)", g.paren(2), g.pattern(), pick(g, "", ", 2", ", -1", ", 1, true")))
-	g.vars[texts] = append(g.vars[texts], s)
+	g.line("for a, b in %s:gmatch(%s) do %s = %s .. tostring(a) .. tostring(b) if #%s > 100 then break end end", g.parenString(2), g.pattern(), s, s, s)
+	g.declareLocal(numberVars, fmt.Sprintf("(%s:find(%s%s) or 0)", g.parenString(2), g.pattern(), pick(g, "", ", 2", ", -1", ", 1, true")))
+	g.vars[stringVars] = append(g.vars[stringVars], s)
 }
 
-// chunk generates a script's top-level code, which defines local variables for the methods to use.
-// That code runs when the script is loaded, and again after every restore.
-func (g *generator) chunk() {
+// topLevelCode generates a script's top-level code, which defines local variables for the methods
+// to use. That code runs when the script is loaded, and again after every restore.
+func (g *generator) topLevelCode() {
 	g.line("local kept = %s", pick(g, "1", "2", "pcall(copy, {{{{{{{1}}}}}}})", "select('#', pcall(json.encode, {{{{{{1}}}}}}))", "#('x'):rep(5000)",
 		"pcall(now)", "pcall(random)", "#table.concat({1, 2, 3}, '-')", "('a b c'):gsub('%a', string.upper)", "tostring(math.sin(1))", "{('k=v'):match('(%w+)=(%w+)')}"))
 	// Occasionally keep an iterator at the top level, which makes the deploy fail.
@@ -390,12 +389,12 @@ func (g *generator) chunk() {
 }
 
 // script returns a script that defines the named object.
-func (g *generator) script(name string, version int, others []string) string {
+func (g *generator) script(name string, version int, otherObjects []string) string {
 	g.b.Reset()
-	g.fresh, g.vars, g.objects = 0, [3][]string{}, nil
+	g.varCount, g.vars, g.objects = 0, [3][]string{}, nil
 	g.line("local X = object(%q, {version = %d})", name, version)
 	g.line("local shared = {1, 2, x = 'frozen'}")
-	g.chunk()
+	g.topLevelCode()
 	g.line("local function h1(a, b) return a + b * %s end", pick(g, "2", "0.5", "-1"))
 	g.line("local function h2(...) local t = {...} return %s, ... end", pick(g, "#t", "t[1]", "shared.x"))
 	g.line("function X:init() self.n = 0 self.list = {} self.map = {} self.nums = {} self.made = index() end")
@@ -403,13 +402,14 @@ func (g *generator) script(name string, version int, others []string) string {
 	g.line("function X.replicated:fire(x) self.fired = (self.fired or 0) + 1 self.last = x %s end", pick(g, "", "emit('fired', x)", "if self.fired > 3 then error('bad') end", "after(1, 'fire', self.fired)"))
 	for i := range 2 {
 		g.line("function X.replicated:m%d(p, q, ...)", i+1)
-		// Only m2 calls other objects, and it calls their m1. This keeps the chains of calls short.
+		// Only the second method, m2, may call other objects, and it calls only their method m1.
+		// This keeps the chains of calls short.
 		if i > 0 {
-			g.objects = others
+			g.objects = otherObjects
 		}
 		g.scoped(func() {
-			g.local(numbers, "(tonumber(p) or 3)")
-			g.local(texts, "tostring(q)")
+			g.declareLocal(numberVars, "(tonumber(p) or 3)")
+			g.declareLocal(stringVars, "tostring(q)")
 			for range 2 + g.IntN(4) {
 				g.statement()
 			}
@@ -421,7 +421,7 @@ func (g *generator) script(name string, version int, others []string) string {
 	return g.b.String()
 }
 
-// argument returns a random encoded value.
+// argument returns a random MessagePack value for use as a call argument. depth limits its nesting.
 func (g *generator) argument(depth int) []byte {
 	switch g.IntN(9) {
 	case 0:
@@ -460,8 +460,8 @@ func (g *generator) arguments() []byte {
 	return b
 }
 
-// object returns the name of an object that usually exists.
-func (g *generator) object() string {
+// objectName returns a random object name. Most of the time, an object with that name exists.
+func (g *generator) objectName() string {
 	return pick(g, "o1", "o1", "o1", "o1", "o2", "o2", "o2", "i1", "i1", "i2", "none")
 }
 
@@ -476,8 +476,8 @@ func (g *generator) deploy(version int) []byte {
 	return command.AppendDeploy(nil, 1, 1, scripts)
 }
 
-// command returns a random state machine command. The argument points to the version number of the
-// deployed objects, which a generated deploy may increase.
+// command returns a random state machine command. *version is the version number that the generated
+// scripts declare for their objects. It may be increased if the command is a deploy.
 func (g *generator) command(version *int) []byte {
 	switch g.IntN(24) {
 	case 0, 1:
@@ -501,7 +501,7 @@ func (g *generator) command(version *int) []byte {
 		b := command.AppendCall(nil, 1, 1, "o1", "m1", g.arguments())
 		return b[:g.IntN(len(b))]
 	}
-	call := command.AppendCall(nil, uint64(g.IntN(3)), 1, g.object(), pick(g, "m1", "m2", "m1", "m2", "m2", "fire"), g.arguments())
+	call := command.AppendCall(nil, uint64(g.IntN(3)), 1, g.objectName(), pick(g, "m1", "m2", "m1", "m2", "m2", "fire"), g.arguments())
 	if g.IntN(2) == 0 {
 		return call
 	}

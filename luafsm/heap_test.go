@@ -8,11 +8,12 @@ import (
 
 // The heap memory that the state really uses is at most 1.3 times the size that is counted against
 // the quota. That holds both for data written by calls and for data restored from a snapshot.
-func TestCountedSizeIsHonest(t *testing.T) {
+func TestCountedSizeTracksHeapUse(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the short tests run under the race detector, which pads small allocations")
 	}
-	// Go packs allocations of less than 16 bytes into shared blocks, so in the worst case each tiny
+	// tinyStrings names the one case that is allowed a higher ratio of heap use to counted size. Go
+	// packs allocations of less than 16 bytes into shared blocks, so in the worst case each tiny
 	// string keeps a whole block alive.
 	const tinyStrings = "tiny strings among garbage"
 	const chain = `local t = {} for d = 1, 60 do t = `
@@ -54,7 +55,7 @@ function T:init() self.all = {} end
 function T.replicated:fill(from, to) local all = self.all for i = from, to do `+c.fill+` end end
 function T.replicated:change(from, to) local all = self.all for i = from, to do `+c.change+` end end`)
 		empty := restored(t, r.m)
-		overhead, step := heapFreedByDrop(&empty), max(c.n/100, 1)
+		overhead, step := heapFreedByClearing(&empty), max(c.n/100, 1)
 		for _, method := range []string{"fill", "change"} {
 			for from := 1; from <= c.n; from += step {
 				if res := r.call("t", method, from, from+step-1); res.Code != command.CodeOK {
@@ -64,7 +65,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 		}
 		again, counted := restored(t, r.m), r.m.Usage().Bytes
 		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
-			ratio := float64(heapFreedByDrop(m)-overhead) / float64(counted)
+			ratio := float64(heapFreedByClearing(m)-overhead) / float64(counted)
 			t.Logf("%s, %s: %.2f", c.name, form, ratio)
 			if ratio > 1.3 && c.name != tinyStrings || ratio > 1.65 || ratio < 0.2 {
 				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
@@ -73,10 +74,10 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 	}
 }
 
-// heapFreedByDrop sets *m to nil, and returns the number of heap bytes that are freed as a result.
-// That is the amount of memory that the state machine was using.
-func heapFreedByDrop(m **Machine) int {
-	with := liveHeapBytes()
+// heapFreedByClearing sets *m to nil, and returns the number of heap bytes that are freed as a
+// result. That is the amount of memory that the state machine was using.
+func heapFreedByClearing(m **Machine) int {
+	before := liveHeapBytes()
 	*m = nil
-	return with - liveHeapBytes()
+	return before - liveHeapBytes()
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// history formats the deploy history. For each deploy it shows the script's name, the log index,
-// the user, and the length of the script's previous source.
-func (r *rig) history() string {
+// formatDeployHistory formats the deploy history. For each deploy it shows the script's name, the
+// log index, the user, and the length of the script's previous source.
+func (r *rig) formatDeployHistory() string {
 	r.t.Helper()
 	d := codec.NewDecoder(r.query(command.AppendDeploymentsQuery(nil, true)).Values)
 	d.ArrayLen()
@@ -45,8 +45,8 @@ func TestDeployHistory(t *testing.T) {
 		{command.AppendDrop(nil, 0, 0, "a"), "", ""},
 	} {
 		got := show(r.apply(c.cmd)[0])
-		if r.m = restored(t, r.m); got != c.result || r.history() != c.history {
-			t.Errorf("index %d: %q with history %q, want %q with %q", r.m.Index(), got, r.history(), c.result, c.history)
+		if r.m = restored(t, r.m); got != c.result || r.formatDeployHistory() != c.history {
+			t.Errorf("index %d: %q with history %q, want %q with %q", r.m.Index(), got, r.formatDeployHistory(), c.result, c.history)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 		r.mustDeploy(fmt.Sprint(i), large)
 		r.mustDeploy(fmt.Sprint(i), "return 2")
 	}
-	if got, want := r.history(), fmt.Sprintf(`0 3 "" 0, 1 5 "" %d, 2 7 "" %[1]d, 3 9 "" %[1]d, 4 11 "" %[1]d`, len(large)); got != want {
+	if got, want := r.formatDeployHistory(), fmt.Sprintf(`0 3 "" 0, 1 5 "" %d, 2 7 "" %[1]d, 3 9 "" %[1]d, 4 11 "" %[1]d`, len(large)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
@@ -68,7 +68,7 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 // command. These features must not work under version 2, so that older log entries replay
 // unchanged. After the upgrade they must take effect, even in a script or permission that was
 // stored before it.
-func TestExposureAcrossUpgrade(t *testing.T) {
+func TestVersion3FeaturesAcrossUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	source := `local A = object "a" function A.replicated:name() return object(self) end`
 	r.apply(command.AppendUpgrade(nil, 2), setUser("anna", 1, "call:a.name"))
@@ -77,7 +77,7 @@ func TestExposureAcrossUpgrade(t *testing.T) {
 		return strings.Join([]string{
 			r.applyAsUser("anna", command.AppendCall(nil, 0, 0, "a", "name", nil)), show(r.call("a", "name")),
 			show(r.deploy("s.lua", `object("s", {strict = true})`)),
-			show(r.apply(command.AppendReplace(nil, nil, []command.Script{{Name: "a.lua", Source: source + "\n"}}))[0]), r.history(),
+			show(r.apply(command.AppendReplace(nil, nil, []command.Script{{Name: "a.lua", Source: source + "\n"}}))[0]), r.formatDeployHistory(),
 		}, "\n")
 	}
 	if got, want := attempts(), `denied: anna may not call a

@@ -141,10 +141,10 @@ const manyObjects = ` end object "a" object "b" object "c" object "d" object "e"
 // the time that an empty infinite loop takes to exhaust the budget. It is enough for one of several
 // attempts to stay within the limit.
 const (
-	hostileStepsMax = 1_200_000 // steps charged for deploying the script and calling it once
-	hostileBytesMax = 256 << 20
-	hostileLoopsMax = 10 // CPU time, as a multiple of the time that an infinite loop runs
-	hostileTries    = 4
+	hostileStepsMax    = 1_200_000 // steps charged for deploying the script and calling it once
+	hostileBytesMax    = 256 << 20
+	hostileCPURatioMax = 10 // the script's CPU time divided by that of an empty infinite loop
+	hostileAttempts    = 4
 )
 
 var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hostile scripts too, as make check does")
@@ -165,26 +165,26 @@ func checkCostBounded(t *testing.T, run func(r *rig)) {
 		return
 	}
 	// Time the infinite loop again for each attempt, because the speed of a shared host varies.
-	for range hostileTries {
+	for range hostileAttempts {
 		loop, r := newRig(t), newRig(t)
 		loop.mustDeploy("t.lua", scriptWithBody("while true do end"))
-		endless, took := cpuOf(func() { loop.call("t", "run") }), cpuOf(func() { run(r) })
+		endless, took := measureCPUTime(func() { loop.call("t", "run") }), measureCPUTime(func() { run(r) })
 		t.Logf("%.1f times an endless loop: %v", float64(took)/float64(endless), took)
-		if took <= hostileLoopsMax*endless {
+		if took <= hostileCPURatioMax*endless {
 			return
 		}
 	}
-	t.Errorf("more than %d times the processor time of an endless loop", hostileLoopsMax)
+	t.Errorf("more than %d times the processor time of an endless loop", hostileCPURatioMax)
 }
 
-// cpuOf returns the CPU time that the given function takes. It excludes garbage collection, whose
-// cost depends on the number of CPUs and on other tests' garbage. The collector's work is bounded
-// separately, by hostileBytesMax.
-func cpuOf(do func()) time.Duration {
+// measureCPUTime returns the CPU time that the given function takes. It excludes garbage
+// collection, whose cost depends on the number of CPUs and on other tests' garbage. The collector's
+// work is bounded separately, by hostileBytesMax.
+func measureCPUTime(f func()) time.Duration {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	start := cpuTime()
-	do()
+	f()
 	return cpuTime() - start
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// relay is a script whose object forwards calls to another object in several ways. OBJECT is a
-// placeholder for the target's name. The script is designed to reveal two kinds of bug in the
+// relayScript is a script whose object forwards calls to another object in several ways. OBJECT is
+// a placeholder for the target's name. The script is designed to reveal two kinds of bug in the
 // target's methods. It catches errors with pcall, to reveal a method that changes the state and
 // then fails. And after a call it modifies the tables in the arguments and results, to reveal a
 // method that shares tables with its caller.
-const relay = `local Relay = object "relay"
+const relayScript = `local Relay = object "relay"
 local function ruin(...)
   for i = 1, select("#", ...) do
     local t = select(i, ...)
@@ -50,24 +50,23 @@ end
 `
 
 // runRelayed deploys the built-in script s, and runs the given lines from its test transcript in
-// testdata/library. It returns all the output, including the final state. The parameter "way"
-// selects how the object "relay" forwards each call: "tail", "pcall" or "callback". If it is empty,
-// the calls are made directly. The name of each method that was called is added to the map
-// "called".
-func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, way string, called map[string]bool) (out []string) {
+// testdata/library. It returns all the output, including the final state. relayMode selects how the
+// object "relay" forwards each call: "tail", "pcall" or "callback". If it is empty, the calls are
+// made directly. The name of each method that was called is added to calledMethods.
+func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, relayMode string, calledMethods map[string]bool) (out []string) {
 	name := strings.TrimSuffix(s.Name, ".lua")
 	d := &docRun{t: t, rig: r}
-	r.expect("deploy", fmt.Sprint(strings.Count(r.deployAll(s.Name, s.Source, "relay.lua", strings.ReplaceAll(relay, "OBJECT", name)), ": new")), "2")
+	r.expect("deploy", fmt.Sprint(strings.Count(r.deployAll(s.Name, s.Source, "relay.lua", strings.ReplaceAll(relayScript, "OBJECT", name)), ": new")), "2")
 	for i, line := range append(lines, "# events", "> "+name) {
 		if !isCommand(line) || line == "# timers" {
 			continue
 		}
 		command := line
 		if m := docCall.FindStringSubmatch(line[2:]); m != nil && line[0] == '>' && m[1] == name {
-			called[m[2]] = true
-			if mt := r.m.prog.defs[name].methods[m[2]]; way != "" && mt != nil && mt.kind != kindLocal {
+			calledMethods[m[2]] = true
+			if mt := r.m.prog.defs[name].methods[m[2]]; relayMode != "" && mt != nil && mt.kind != kindLocal {
 				prefix := map[bool]string{true: "q_", false: "r_"}[mt.kind == kindQuery]
-				command = fmt.Sprintf("> relay:%s%s(%s)", prefix, way, strings.TrimSuffix(fmt.Sprintf("%q, %s", m[2], m[3]), ", "))
+				command = fmt.Sprintf("> relay:%s%s(%s)", prefix, relayMode, strings.TrimSuffix(fmt.Sprintf("%q, %s", m[2], m[3]), ", "))
 			}
 		}
 		got := d.command(i+1, command)

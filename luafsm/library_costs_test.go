@@ -155,21 +155,21 @@ func TestLibraryCosts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := libraryCosts[name]
 			calls := strings.Split(strings.TrimSpace(c.constant+"\n"+c.linear), "\n")
-			few, many := measureCharges(t, s, c.fill, calls, small), measureCharges(t, s, c.fill, calls, large)
-			perEntry := 1.0
+			smallSteps, largeSteps := measureCharges(t, s, c.fill, calls, small), measureCharges(t, s, c.fill, calls, large)
+			sizeScale := 1.0
 			// Some collections, such as the waiters for a lock, are limited to 1000 entries. To
 			// stay below that limit, the fill code adds only one in ten entries to such a
 			// collection. Scale the sizes accordingly.
 			if c.limit == 1000 {
-				perEntry = 0.1
+				sizeScale = 0.1
 			}
 			for i, call := range calls {
-				slope := float64(many[i]-few[i]) / ((large - small) * perEntry)
-				atLimit := many[i] + int(slope*(float64(c.limit)-large*perEntry))
-				t.Logf("%s: %d and %d steps", call, few[i], many[i])
+				slope := float64(largeSteps[i]-smallSteps[i]) / ((large - small) * sizeScale)
+				atLimit := largeSteps[i] + int(slope*(float64(c.limit)-large*sizeScale))
+				t.Logf("%s: %d and %d steps", call, smallSteps[i], largeSteps[i])
 				switch constant := i <= strings.Count(c.constant, "\n"); {
-				case constant && many[i] > few[i]+few[i]/10+50:
-					t.Errorf("%s: %d steps with %d entries, %d with %d", call, few[i], small, many[i], large)
+				case constant && largeSteps[i] > smallSteps[i]+smallSteps[i]/10+50:
+					t.Errorf("%s: %d steps with %d entries, %d with %d", call, smallSteps[i], small, largeSteps[i], large)
 				case !constant && atLimit > defaultLimits().instructions:
 					t.Errorf("%s: about %d steps with %d entries", call, atLimit, c.limit)
 				}

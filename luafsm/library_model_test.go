@@ -23,11 +23,11 @@ type modelCall struct {
 	want   string
 }
 
-// compareWith makes random calls to a built-in object, and compares each result with that of a
+// compareWithModel makes random calls to a built-in object, and compares each result with that of a
 // model written in Go. newModel returns a function that generates the next call and its expected
 // result. The state machine is periodically restored from a snapshot. At the end, the test lets all
 // deadlines pass and checks that no timer remains.
-func compareWith(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() modelCall) {
+func compareWithModel(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() modelCall) {
 	for seed := range effort.Pick[int64](2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
@@ -79,7 +79,7 @@ func formatList[T any](l []T) string {
 }
 
 func TestListModel(t *testing.T) {
-	compareWith(t, "list", func(rng *rand.Rand, _ *rig) func() modelCall {
+	compareWithModel(t, "list", func(rng *rand.Rand, _ *rig) func() modelCall {
 		var l []int
 		return func() modelCall {
 			v, n := rng.Intn(8), len(l)
@@ -122,7 +122,7 @@ func TestListModel(t *testing.T) {
 }
 
 func TestDictModel(t *testing.T) {
-	compareWith(t, "dict", func(rng *rand.Rand, _ *rig) func() modelCall {
+	compareWithModel(t, "dict", func(rng *rand.Rand, _ *rig) func() modelCall {
 		m := map[string]int{}
 		was := func(k string) string {
 			if v, ok := m[k]; ok {
@@ -159,7 +159,7 @@ func TestDictModel(t *testing.T) {
 }
 
 func TestSetModel(t *testing.T) {
-	compareWith(t, "set", func(rng *rand.Rand, _ *rig) func() modelCall {
+	compareWithModel(t, "set", func(rng *rand.Rand, _ *rig) func() modelCall {
 		// Use small integers from 1 up as keys, so that the list part of the Lua table grows and
 		// shrinks.
 		m := map[int]bool{}
@@ -191,7 +191,7 @@ func TestSetModel(t *testing.T) {
 	})
 }
 
-// job is a job in the queue model.
+// job is one element of the queue that queueModel simulates.
 type job struct {
 	id, tries int
 	priority  float64
@@ -228,17 +228,17 @@ func (q *queueModel) requeue(j job) {
 // expire requeues the jobs whose deadline has passed, in deadline order, as the timers do.
 func (q *queueModel) expire() {
 	for {
-		first := 0
+		earliest := 0
 		for receipt, j := range q.taken {
-			if j.due <= q.r.clock && (first == 0 || cmp.Or(cmp.Compare(j.due, q.taken[first].due), cmp.Compare(receipt, first)) < 0) {
-				first = receipt
+			if j.due <= q.r.clock && (earliest == 0 || cmp.Or(cmp.Compare(j.due, q.taken[earliest].due), cmp.Compare(receipt, earliest)) < 0) {
+				earliest = receipt
 			}
 		}
-		if first == 0 {
+		if earliest == 0 {
 			return
 		}
-		j := q.taken[first]
-		delete(q.taken, first)
+		j := q.taken[earliest]
+		delete(q.taken, earliest)
 		q.requeue(j)
 	}
 }
@@ -334,7 +334,7 @@ func (q *queueModel) revive() modelCall {
 }
 
 func testQueueModel(t *testing.T, object string) {
-	compareWith(t, object, func(rng *rand.Rand, r *rig) func() modelCall {
+	compareWithModel(t, object, func(rng *rand.Rand, r *rig) func() modelCall {
 		q := &queueModel{rng: rng, r: r, priorities: object == "pqueue", taken: map[int]job{}, id: 1, receipt: 1}
 		options := codec.AppendMapLen(nil, 3)
 		for _, o := range []struct {
@@ -352,10 +352,10 @@ func TestQueueModel(t *testing.T)  { testQueueModel(t, "queue") }
 func TestPQueueModel(t *testing.T) { testQueueModel(t, "pqueue") }
 
 func TestLedgerModel(t *testing.T) {
-	compareWith(t, "ledger", func(rng *rand.Rand, r *rig) func() modelCall {
+	compareWithModel(t, "ledger", func(rng *rand.Rand, r *rig) func() modelCall {
 		names := []string{"a", "b", "c"}
 		balance, total, serial := map[string]int{}, 0, 0
-		answers := map[string]modelCall{}
+		earlierCalls := map[string]modelCall{}
 		for _, n := range names {
 			r.call("ledger", "open", n)
 		}
@@ -390,31 +390,31 @@ func TestLedgerModel(t *testing.T) {
 				balance[to] += n
 				s.want = fmt.Sprint(balance[from], balance[to])
 			// Repeat an earlier call, which must return its original result.
-			case op == 4 && len(answers) > 0:
-				return answers[slices.Sorted(maps.Keys(answers))[rng.Intn(len(answers))]]
+			case op == 4 && len(earlierCalls) > 0:
+				return earlierCalls[slices.Sorted(maps.Keys(earlierCalls))[rng.Intn(len(earlierCalls))]]
 			case op == 5:
 				return modelCall{true, "balance", []any{from}, fmt.Sprint(balance[from])}
 			default:
 				return modelCall{true, "sum", nil, fmt.Sprint(total, 3)}
 			}
-			answers[key] = s
+			earlierCalls[key] = s
 			return s
 		}
 	})
 }
 
 func TestRateLimiterModel(t *testing.T) {
-	compareWith(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() modelCall {
+	compareWithModel(t, "ratelimiter", func(rng *rand.Rand, r *rig) func() modelCall {
 		// The rate and the burst size are exactly representable as floats, so the model need not
 		// reproduce rounding errors.
 		const rate, burst = 0.5, 4
 		r.call("ratelimiter", "define", "r", rate, burst)
-		tokens, at := map[string]float64{}, map[string]int64{}
+		tokens, updatedAt := map[string]float64{}, map[string]int64{}
 		return func() modelCall {
 			key, n := string(rune('a'+rng.Intn(3))), float64(1+rng.Intn(4))
 			have := float64(burst)
 			if _, ok := tokens[key]; ok {
-				have = min(burst, tokens[key]+(float64(r.clock)/1000-float64(at[key])/1000)*rate)
+				have = min(burst, tokens[key]+(float64(r.clock)/1000-float64(updatedAt[key])/1000)*rate)
 			}
 			if rng.Intn(3) == 0 {
 				return modelCall{true, "left", []any{"r", key}, fmt.Sprintf("%.14g 0.5 4", have)}
@@ -422,7 +422,7 @@ func TestRateLimiterModel(t *testing.T) {
 			if have < n {
 				return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("false %.14g", (n-have)/rate)}
 			}
-			tokens[key], at[key] = have-n, r.clock
+			tokens[key], updatedAt[key] = have-n, r.clock
 			return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("true %.14g", have-n)}
 		}
 	})
@@ -440,7 +440,7 @@ func TestLeaderboardModel(t *testing.T) {
 			return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
 		})
 	}
-	verify := func(step int) {
+	verify := func(round int) {
 		t.Helper()
 		order := sorted()
 		var want []string
@@ -448,14 +448,14 @@ func TestLeaderboardModel(t *testing.T) {
 			want = append(want, fmt.Sprintf("{%s,%.14g}", p, scores[p]))
 		}
 		if got := show(r.query(command.AppendQuery(nil, "leaderboard", "top", args(100_000)))); got != formatList(want) {
-			t.Fatalf("step %d: the order of %d players differs", step, len(order))
+			t.Fatalf("step %d: the order of %d players differs", round, len(order))
 		}
 		for range 20 {
 			p := order[rng.Intn(len(order))]
 			rank := 1 + slices.IndexFunc(order, func(o string) bool { return scores[o] == scores[p] })
 			want := fmt.Sprintf("%d %.14g", rank, scores[p])
 			if got := show(r.query(command.AppendQuery(nil, "leaderboard", "rank", args(p)))); got != want {
-				t.Fatalf("step %d: rank of %s: %s, want %s", step, p, got, want)
+				t.Fatalf("step %d: rank of %s: %s, want %s", round, p, got, want)
 			}
 		}
 	}
@@ -470,11 +470,11 @@ func TestLeaderboardModel(t *testing.T) {
 		}
 		return rng.NormFloat64()
 	}
-	for step := range 4 {
+	for round := range 4 {
 		var cmds [][]byte
 		for range 2000 {
 			p := fmt.Sprintf("p%d", rng.Intn(3000))
-			if step%2 == 1 { // every other step removes players
+			if round%2 == 1 { // odd rounds remove players, and even rounds add them
 				delete(scores, p)
 				cmds = append(cmds, command.AppendCall(nil, 0, 0, "leaderboard", "remove", args(p)))
 				continue
@@ -487,7 +487,7 @@ func TestLeaderboardModel(t *testing.T) {
 				t.Fatal(show(res))
 			}
 		}
-		verify(step)
+		verify(round)
 		r.m = restored(t, r.m)
 	}
 }

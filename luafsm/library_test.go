@@ -32,7 +32,7 @@ func TestLibrary(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := runLibrary(t, s, strings.Split(strings.TrimSuffix(string(b), "\n"), "\n"))
+			got := runTranscript(t, s, strings.Split(strings.TrimSuffix(string(b), "\n"), "\n"))
 			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
@@ -46,8 +46,8 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// restoreEvery is the number of transcript lines between restores.
-const restoreEvery = 10
+// linesPerRestore is the number of transcript lines between restores.
+const linesPerRestore = 10
 
 func firstDifference(got, want string) string {
 	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
@@ -59,9 +59,9 @@ func firstDifference(got, want string) string {
 	return fmt.Sprintf("%d lines more", len(g)-len(w))
 }
 
-// runLibrary deploys the script s and runs the commands in a transcript. It returns the
+// runTranscript deploys the script s and runs the commands in a transcript. It returns the
 // transcript's text, with the actual output of each command in place of the expected output.
-func runLibrary(t *testing.T, s command.Script, lines []string) string {
+func runTranscript(t *testing.T, s command.Script, lines []string) string {
 	d := &docRun{t: t, lines: lines}
 	d.section()
 	d.rig.mustDeploy(s.Name, s.Source)
@@ -78,18 +78,19 @@ func runLibrary(t *testing.T, s command.Script, lines []string) string {
 				fmt.Fprintln(&out, l)
 			}
 			d.rig.tick()
-			if i%restoreEvery == 0 {
+			if i%linesPerRestore == 0 {
 				d.rig.m = restored(t, d.rig.m)
 			}
 		}
 	}
-	for _, w := range d.wrong {
+	for _, w := range d.failures {
 		t.Error(w)
 	}
 	return out.String()
 }
 
-// tick fires all due timers, using as many ticks as needed.
+// tick fires all timers that are due. A leader fires timers by proposing command.Tick, so tick
+// applies that command until no due timer is left.
 func (r *rig) tick() {
 	for {
 		if due, ok := r.m.NextTimer(); !ok || due > r.clock {

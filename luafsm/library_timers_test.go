@@ -9,16 +9,16 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// libraryRig deploys the named built-in object and a helper object called "run". The last two
-// arguments are the Lua code of the helper's methods "write" and "read". libraryRig calls "write"
-// once, to set up the state. The test can then call "read" to inspect that state.
-func libraryRig(t *testing.T, object, write, read string) *rig {
+// libraryRig deploys the named built-in object and a helper object called "run". It then has the
+// helper run the Lua statements in writeCode once, to set up the state. The helper's query "read"
+// returns the value of the Lua expression readExpr, so that the test can inspect that state.
+func libraryRig(t *testing.T, object, writeCode, readExpr string) *rig {
 	r := newRig(t)
 	s, _ := scripts.Get(object + ".lua")
 	r.mustDeploy(s.Name, s.Source)
 	r.mustDeploy("run.lua", `local R = object "run"
-function R.replicated:write() `+write+` end
-function R.query:read() return `+read+` end`)
+function R.replicated:write() `+writeCode+` end
+function R.query:read() return `+readExpr+` end`)
 	if res := r.call("run", "write"); res.Code != command.CodeOK {
 		t.Fatal(show(res))
 	}
@@ -33,7 +33,7 @@ func (r *rig) read() string {
 // sets a timer. If the timer fires before the deadline, the object must set a new timer, so that
 // the item still expires.
 func TestLibraryRearmsEarlyTimers(t *testing.T) {
-	cases := map[string]struct{ write, ended string }{
+	cases := map[string]struct{ setup, hasExpired string }{
 		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},
 		"election":    {`election:stand("e", "a", 60)`, `next(election.offices) == nil`},
 		"lease":       {`lease:grant(60)`, `lease.count == 0`},
@@ -57,7 +57,7 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 			if !ok {
 				t.Fatal("the object sets timers, but has no case")
 			}
-			r := libraryRig(t, name, c.write, c.ended)
+			r := libraryRig(t, name, c.setup, c.hasExpired)
 			// Shift the timers by a millisecond but leave the stored deadlines, so that the timers
 			// fire early.
 			r.m.ResetClock(r.clock-1, nil)

@@ -55,7 +55,7 @@ func TestOnlyAffectedLiveQueriesRunAgain(t *testing.T) {
 		args   []any
 		runs   int
 	}{
-		{"add", []any{"ben", 1}, 0}, // ben's row is outside the key ranges that anna and cleo read
+		{"add", []any{"ben", 1}, 0}, // no query reruns: anna and cleo read only their own rows
 		{"add", []any{"anna", 7}, 1},
 		{"add", []any{"ben", 2}, 0},
 		{"sell", nil, 1},
@@ -109,9 +109,9 @@ func TestLiveQueryThatOutgrowsTheLimitIsEvicted(t *testing.T) {
 // source for functions that read a table's contents. The map below must list each such function,
 // along with the method or field that the function uses to record its reads. If you add such a
 // function, make it record its reads, and add a query that calls it to the Lua script in the
-// constant liveWorld.
+// constant allReadsScript.
 func TestEveryReadIsRecorded(t *testing.T) {
-	checkUses(t, "state", func(n ast.Node) bool {
+	checkReadsAreRecorded(t, "state", func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			method, ok := n.Fun.(*ast.SelectorExpr)
@@ -141,16 +141,15 @@ func TestEveryReadIsRecorded(t *testing.T) {
 	})
 }
 
-// A live query can also depend on values that are not stored in tables, such as the clock, the
-// caller or the list of objects. This test calls those values facts. It scans the source to check
-// that every function that reads a fact records the dependency, so that the query runs again when
-// the fact changes.
-func TestEveryFactIsRecorded(t *testing.T) {
-	facts := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
-	checkUses(t, ".", func(n ast.Node) bool {
+// A live query can also depend on inputs that are not stored in tables, such as the clock, the
+// caller or the list of objects. This test scans the source to check that every function that reads
+// such an input records the dependency, so that the query runs again when the input changes.
+func TestEveryNonTableInputIsRecorded(t *testing.T) {
+	inputs := []string{"clock", "index", "seed", "user", "roots.named", "roots.each", "roots.all", "roots.names"}
+	checkReadsAreRecorded(t, ".", func(n ast.Node) bool {
 		field, ok := n.(*ast.SelectorExpr)
-		return ok && slices.ContainsFunc(facts, func(fact string) bool {
-			return strings.HasSuffix("."+types.ExprString(field), ".x."+fact) || types.ExprString(field) == "execOf(L)."+fact
+		return ok && slices.ContainsFunc(inputs, func(input string) bool {
+			return strings.HasSuffix("."+types.ExprString(field), ".x."+input) || types.ExprString(field) == "execOf(L)."+input
 		})
 	}, map[string]string{
 		"ownNow":          "Depend",
@@ -162,33 +161,33 @@ func TestEveryFactIsRecorded(t *testing.T) {
 		// Live.execute has already recorded that dependency.
 		"*program.target": "", "*exec.owner": "", "*exec.innermostMethod": "",
 		// These functions need not record anything either. Some only assign to the fields listed in
-		// facts, and the rest never run in a query.
+		// the variable inputs, and the rest never run in a query.
 		"*Querier.begin": "", "*Machine.begins": "", "*Machine.migrateStep": "", "*exec.checkGlobals": "", "emit": "", "after": "",
 	})
 }
 
-// checkUses parses the Go files in dir, and finds every declaration that contains a syntax node
-// matched by the predicate isUse. The names of those declarations must be exactly the keys of the
-// map "listed". Each value in that map names a field or method that the declaration must refer to,
-// or is empty if there is no such requirement.
-func checkUses(t *testing.T, dir string, isUse func(ast.Node) bool, listed map[string]string) {
+// checkReadsAreRecorded parses the Go files in dir, and finds every declaration that contains a
+// read, that is, a syntax node matched by isRead. The names of those declarations must be exactly
+// the keys of recorders. The value for each key is the field or method that the declaration must
+// use to record its read, or "" if it need not record anything.
+func checkReadsAreRecorded(t *testing.T, dir string, isRead func(ast.Node) bool, recorders map[string]string) {
 	t.Helper()
-	unseen := maps.Clone(listed)
+	unseen := maps.Clone(recorders)
 	for _, file := range parseSources(t, dir) {
 		for _, decl := range file.Decls {
-			name, uses, mentions := declarationName(decl), false, map[string]bool{"": true}
+			name, reads, mentions := declarationName(decl), false, map[string]bool{"": true}
 			ast.Inspect(decl, func(n ast.Node) bool {
 				if selector, ok := n.(*ast.SelectorExpr); ok {
 					mentions[selector.Sel.Name] = true
 				}
-				uses = uses || isUse(n)
+				reads = reads || isRead(n)
 				return true
 			})
-			if !uses {
+			if !reads {
 				continue
 			}
 			delete(unseen, name)
-			if recorder, ok := listed[name]; !ok {
+			if recorder, ok := recorders[name]; !ok {
 				t.Errorf("%s reads what a live query may depend on; record that read, and list it here", name)
 			} else if !mentions[recorder] {
 				t.Errorf("%s no longer uses %s", name, recorder)

@@ -2,7 +2,8 @@ package luafsm
 
 import "testing"
 
-// A delayedClient counts the delays that are reported to a subscription.
+// A delayedClient is a subscriber to a live query. It counts how often it is notified that the
+// query is delayed, that is, can't run for now.
 type delayedClient struct {
 	liveClient
 	delays int

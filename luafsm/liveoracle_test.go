@@ -18,10 +18,10 @@ import (
 
 var liveSeeds = flag.Int("live.seeds", 2, "number of histories in TestLiveQueriesAgainstReruns")
 
-// liveWorld is a script with a separate query for each way to read the state. A live query must
-// record every read, so that it runs again when the data changes. If one query read the state in
-// two ways, recording only one of them could be enough to pass the test.
-const liveWorld = `local W = object("w", {version = %d, stepwise = true})
+// allReadsScript is a script with a separate query for each way to read the state. A live query
+// must record every read, so that it runs again when the data changes. If one query read the state
+// in two ways, recording only one of them could be enough to pass the test.
+const allReadsScript = `local W = object("w", {version = %d, stepwise = true})
 local edition = %d
 function W:init()
   self.a, self.b, self.c, self.n = {1, 2, 3}, {}, {x = {1}, xa = 2}, 0
@@ -95,11 +95,11 @@ function W.query:many(t) for i = 1, 4200 do local _ = self.a[-i] end return self
 // A liveClient records what a subscription receives.
 type liveClient struct {
 	*Subscription
-	caller  string
-	query   []byte
-	results [][]byte
-	evicted bool
-	truth   map[raft.Index][]byte // the expected encoded result at each log index
+	caller      string
+	query       []byte
+	results     [][]byte
+	evicted     bool
+	wantAtIndex map[raft.Index][]byte // the expected encoded result at each log index
 }
 
 func (c *liveClient) Result(result []byte) { c.results = append(c.results, result) }
@@ -107,7 +107,7 @@ func (c *liveClient) Delayed([]byte)       {}
 func (c *liveClient) Evicted()             { c.evicted = true }
 
 func subscribe(l *Live, caller, object, method string, args []byte) *liveClient {
-	c := &liveClient{caller: caller, query: command.AppendQuery(nil, object, method, args), truth: map[raft.Index][]byte{}}
+	c := &liveClient{caller: caller, query: command.AppendQuery(nil, object, method, args), wantAtIndex: map[raft.Index][]byte{}}
 	c.Subscription = l.Subscribe(caller, object, method, args, c)
 	return c
 }
@@ -150,7 +150,7 @@ func newLiveHistory(t *testing.T, seed uint64) *liveHistory {
 	if res := h.apply(h.deployment())[0]; res.Code != command.CodeOK {
 		t.Fatal(show(res))
 	}
-	for _, m := range regexp.MustCompile(`(replicated|query):(\w+)`).FindAllStringSubmatch(liveWorld, -1) {
+	for _, m := range regexp.MustCompile(`(replicated|query):(\w+)`).FindAllStringSubmatch(allReadsScript, -1) {
 		if m[1] == "query" {
 			h.queries = append(h.queries, m[2])
 		} else {
@@ -162,7 +162,7 @@ func newLiveHistory(t *testing.T, seed uint64) *liveHistory {
 
 func (h *liveHistory) deployment() []byte {
 	h.edition++
-	return command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "w.lua", Source: fmt.Sprintf(liveWorld, h.version, h.edition)}})
+	return command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "w.lua", Source: fmt.Sprintf(allReadsScript, h.version, h.edition)}})
 }
 
 func oneOf[T any](rnd *rand.Rand, list ...T) T { return list[rnd.IntN(len(list))] }
@@ -207,11 +207,11 @@ func (h *liveHistory) step(step int) {
 		h.clock += 700
 		h.m.SetQueryClock(h.clock)
 	}
-	// Make the live queries fall behind in two ways. If withVersion is false, they are notified of
-	// the changes but get no version of the state to run on. If runsAll is false, only a few of the
+	// Make the live queries fall behind in two ways. If hasVersion is false, they are notified of
+	// the changes but get no version of the state to run on. If runAll is false, only a few of the
 	// waiting queries get to run in this step.
-	withVersion, runsAll := step%7 != 3, step%5 != 0
-	h.live.Advance(h.m.LiveStep(withVersion))
+	hasVersion, runAll := step%7 != 3, step%5 != 0
+	h.live.Advance(h.m.LiveStep(hasVersion))
 	v := h.m.Publish()
 	defer v.Release()
 	for n := len(h.clients); n < 4*len(h.queries); n++ {
@@ -228,17 +228,18 @@ func (h *liveHistory) step(step int) {
 	}
 	h.clock += h.rnd.Int64N(300)
 	written := make(chan struct{})
-	// Apply the commands concurrently, because a real applier does not wait for live queries.
+	// Apply the commands concurrently, because a real node keeps applying log entries without
+	// waiting for live queries.
 	go func() {
 		h.apply(cmds...)
 		close(written)
 	}()
-	for n := step % 7; (runsAll || n > 0) && h.live.Run(); n-- {
+	for n := step % 7; (runAll || n > 0) && h.live.Run(); n-- {
 	}
 	<-written
 	h.live.Release()
 	for _, c := range h.clients {
-		h.check(c, v, withVersion && runsAll)
+		h.check(c, v, hasVersion && runAll)
 	}
 	if step%3 == 0 {
 		i := h.rnd.IntN(len(h.clients))
@@ -251,7 +252,7 @@ func (h *liveHistory) check(c *liveClient, v *Version, mustBeCurrent bool) {
 	h.checks++
 	h.oracle.User = access.User{Name: c.caller, Rights: access.Rights{{Right: access.Read}}}
 	want := h.oracle.Query(v, c.query, nil)
-	c.truth[v.index] = resultBody(want)
+	c.wantAtIndex[v.index] = resultBody(want)
 	fail := func(format string, args ...any) {
 		h.t.Fatalf("seed %d, index %d, %q for %q: %s", h.seed, v.index, c.query, c.caller, fmt.Sprintf(format, args...))
 	}
@@ -267,8 +268,8 @@ func (h *liveHistory) check(c *liveClient, v *Version, mustBeCurrent bool) {
 	last := c.results[len(c.results)-1]
 	res := decodeResult(h.t, last)
 	for _, index := range []raft.Index{at, raft.Index(res.Index)} {
-		if !bytes.Equal(resultBody(last), c.truth[index]) {
-			fail("got %s, but the result at index %d was %q", show(res), index, c.truth[index])
+		if !bytes.Equal(resultBody(last), c.wantAtIndex[index]) {
+			fail("got %s, but the result at index %d was %q", show(res), index, c.wantAtIndex[index])
 		}
 	}
 	if n := len(c.results); n > 1 && bytes.Equal(resultBody(c.results[n-2]), resultBody(last)) {

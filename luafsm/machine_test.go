@@ -70,7 +70,7 @@ func decodeResult(t testing.TB, b []byte) command.Result {
 	return res
 }
 
-// args encodes Go values as arguments.
+// args encodes Go values as a MessagePack array, which is the format of a call's arguments.
 func args(values ...any) []byte {
 	b := codec.AppendArrayLen(nil, len(values))
 	for _, v := range values {
@@ -97,7 +97,8 @@ func args(values ...any) []byte {
 // show formats a result: its values in JSON-like notation, or its error code and message.
 func show(res command.Result) string {
 	if res.Code != command.CodeOK {
-		// Remove the advice from the end of a budget error. Other tests check that advice.
+		// The message of a budget error ends with advice on how to avoid the error. Remove that
+		// advice, which other tests check.
 		if res.Code == command.CodeBudget {
 			for _, r := range remedies {
 				res.Message = strings.TrimSuffix(res.Message, "; "+r.remedy)
@@ -308,18 +309,18 @@ func TestResultsOneByOne(t *testing.T) {
 // would have more room on this replica than on one that was just restored. The call could then
 // overflow the stack on one replica and succeed on the other.
 func TestErrorDoesNotGrowTheStack(t *testing.T) {
-	for _, fault := range []string{`1 < nil`, `("x"):rep(3e9)`} {
-		calling := func(r *rig, n int) string {
+	for _, failingExpr := range []string{`1 < nil`, `("x"):rep(3e9)`} {
+		callWithValues := func(r *rig, n int) string {
 			return show(r.call("t", "run", n))
 		}
-		fresh := func() *rig {
+		newDeployedRig := func() *rig {
 			r := newRig(t)
 			r.mustDeploy("t.lua", `local T = object 't'
 function T.replicated:run(n)
   local t = {}
   local function last(...)
     local a1, a2, a3, a4, a5, a6, a7, a8, a9, a10, a11, a12 = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12
-    return `+fault+`
+    return `+failingExpr+`
   end
   local function deep(k, ...)
     if k == 0 then return (pcall(last, unpack(t, 1, n))) end
@@ -329,14 +330,14 @@ function T.replicated:run(n)
 end`)
 			return r
 		}
-		overflow := calling(fresh(), 4000)
-		first := sort.Search(4000, func(n int) bool { return calling(fresh(), n) == overflow })
-		r := fresh()
-		if got := calling(r, first-1); got == overflow || first == 0 {
-			t.Fatalf("%s: %d values overflow the stack: %s", fault, first-1, got)
+		overflow := callWithValues(newDeployedRig(), 4000)
+		first := sort.Search(4000, func(n int) bool { return callWithValues(newDeployedRig(), n) == overflow })
+		r := newDeployedRig()
+		if got := callWithValues(r, first-1); got == overflow || first == 0 {
+			t.Fatalf("%s: %d values overflow the stack: %s", failingExpr, first-1, got)
 		}
-		if got := calling(r, first); got != overflow {
-			t.Errorf("%s: %d values after one less: %s, want %s", fault, first, got, overflow)
+		if got := callWithValues(r, first); got != overflow {
+			t.Errorf("%s: %d values after one less: %s, want %s", failingExpr, first, got, overflow)
 		}
 	}
 }

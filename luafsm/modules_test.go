@@ -72,10 +72,10 @@ func TestCaughtModuleError(t *testing.T) {
 // optional module, and carry on without the module if that fails. Such a script must still load and
 // behave the same under later machine versions.
 func TestRequireBeforeVersion2(t *testing.T) {
-	const guarded = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
+	const optionalRequireScript = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
 local A = object "a" function A.replicated:has() return lpeg, ok end`
 	for _, r := range []*rig{newRigV1(t), newRig(t)} {
-		r.deployAll("a.lua", guarded)
+		r.deployAll("a.lua", optionalRequireScript)
 		r.expect("guarded", show(r.call("a", "has")), "nil false")
 	}
 	r := newRigV1(t)
@@ -93,7 +93,8 @@ func TestUUIDsAreReplicated(t *testing.T) {
 	for id := range strings.FieldsSeq(got[0]) {
 		distinct[id] = true
 	}
-	// The version 7 UUID must start with the log clock, which is 1,000,000 ms, or f4240 in hex.
+	// Both replicas must generate the same six distinct UUIDs. A version 7 UUID must start with the
+	// log entry's timestamp, which here is 1,000,000 ms, or f4240 in hex.
 	if got[0] != got[1] || len(distinct) != 6 || !strings.Contains(got[0], " 0000000f-4240-7") {
 		t.Errorf("two replicas made\n%s\n%s", got[0], got[1])
 	}

@@ -62,8 +62,8 @@ end`)
 	}
 }
 
-// Under machine version 2, finding the object that owns a timer or an event must not cost extra
-// steps. A call that fit its budget under version 1 must still fit.
+// Machine version 2 changed how the state machine finds the object that owns a timer or an event.
+// That must not cost extra steps, so that a call that fit its budget under version 1 still fits.
 func TestOwnerCostsNoMore(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("lib.lua", ownerLibrary)

@@ -59,8 +59,8 @@ end`)); got != "t: new, version 1 (t.lua)" {
 				}
 			}
 			// Allow for the strings that the last call may have left on the Lua stack.
-			const most = 16 << 20
-			if n := liveHeapBytes() - start; n > most {
+			const maxGrowth = 16 << 20
+			if n := liveHeapBytes() - start; n > maxGrowth {
 				t.Errorf("%d calls pin %d MB", calls, n>>20)
 			}
 			runtime.KeepAlive(r)

@@ -53,21 +53,21 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 func TestQueriesArePrefetchedInGroups(t *testing.T) {
 	v := largeTableRig(t).m.Publish()
 	defer v.Release()
-	get, asked := command.AppendQuery(nil, "t", "get", args("row:1")), 0
+	get, lookAheads := command.AppendQuery(nil, "t", "get", args("row:1")), 0
 	q := &Querier{Upcoming: func(i int) []byte {
-		asked++
+		lookAheads++
 		return get[:max(len(get)-i%16, 2)]
 	}}
-	if q.Query(v, command.AppendQuery(nil, "t", "size", nil), nil); asked != 0 {
-		t.Errorf("looked at %d upcoming queries without a lookup", asked)
+	if q.Query(v, command.AppendQuery(nil, "t", "size", nil), nil); lookAheads != 0 {
+		t.Errorf("looked at %d upcoming queries without a lookup", lookAheads)
 	}
 	for range 2 * state.PrefetchMax {
 		if got := show(decodeResult(t, q.Query(v, get, nil))); got != "{n=1}" {
 			t.Fatalf("got %s", got)
 		}
 	}
-	if asked != 2*state.PrefetchMax {
-		t.Errorf("looked at %d upcoming queries, want %d", asked, 2*state.PrefetchMax)
+	if lookAheads != 2*state.PrefetchMax {
+		t.Errorf("looked at %d upcoming queries, want %d", lookAheads, 2*state.PrefetchMax)
 	}
 }
 

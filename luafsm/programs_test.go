@@ -43,17 +43,18 @@ func programRange(t testing.TB) (first, n int) {
 
 const entriesOfProgram = 16
 
-// generatedProgram is a generated program: the entries to apply, and a query to run after each.
+// generatedProgram is a random sequence of log entries that deploy Lua scripts and call them.
+// queries[i] is a query to run after entries[i] has been applied.
 type generatedProgram struct {
-	entries []raft.Entry
-	queries [][]byte
-	restore int // the state machine is snapshotted and restored before this entry
+	entries       []raft.Entry
+	queries       [][]byte
+	restoreBefore int // position of the entry before which the test restores from a snapshot
 }
 
-// upgradeEntry is the position, in generatedProgram.entries, of the entry that upgrades the state
-// machine to the machine version under test. The entries before that position create the initial
-// state.
-const upgradeEntry = 2
+// upgradeEntryPos is the position, in generatedProgram.entries, of the entry that upgrades the
+// state machine to the machine version under test. The entries before that position create the
+// initial state.
+const upgradeEntryPos = 2
 
 // generate returns a random program. The seed also selects the machine version that the program
 // runs under: half of the seeds select the current version, and the rest select an older one.
@@ -71,7 +72,7 @@ func generateAt(seed uint64, machine int) generatedProgram {
 			last = p.entries[n-1].Index
 		}
 		p.entries = append(p.entries, raft.Entry{Index: last + raft.Index(len(cmds)), Span: uint32(len(cmds)), Kind: raft.EntryBatch, Data: batch(clock, g.Uint64(), cmds...)})
-		p.queries = append(p.queries, command.AppendQuery(nil, g.object(), pick(g, "q", "q", "q", "m1"), g.arguments()))
+		p.queries = append(p.queries, command.AppendQuery(nil, g.objectName(), pick(g, "q", "q", "q", "m1"), g.arguments()))
 	}
 	clock := int64(1_000_000)
 	add(clock, command.AppendSetting(nil, 0, 0, "instructions", 20_000), command.AppendSetting(nil, 0, 0, "call_bytes", 1<<20), command.AppendSetting(nil, 0, 0, "string_bytes", 1<<16))
@@ -87,31 +88,31 @@ func generateAt(seed uint64, machine int) generatedProgram {
 		}
 		add(clock-int64(g.IntN(100)), cmds...)
 	}
-	p.restore = 2 + g.IntN(entriesOfProgram-2)
+	p.restoreBefore = 2 + g.IntN(entriesOfProgram-2)
 	return p
 }
 
-// runner applies a generated program.
-type runner struct {
-	m       *Machine
-	q       *Querier
-	res     Results
-	printed []string
-	base    Charges // charges accumulated before the last restore
-	seen    uint64
-	between func() // if set, is called after each command
+// programRunner applies the log entries of a generatedProgram to a state machine.
+type programRunner struct {
+	m            *Machine
+	q            *Querier
+	res          Results
+	printed      []string
+	priorCharges Charges // charges accumulated before the last restore
+	lastEventSeq uint64
+	afterCommand func() // if set, is called after each command
 }
 
-func newRunner() *runner {
-	r := &runner{q: NewQuerier()}
+func newRunner() *programRunner {
+	r := &programRunner{q: NewQuerier()}
 	r.m = New(Options{Print: r.print})
 	return r
 }
 
-func (r *runner) print(object, text string) { r.printed = append(r.printed, object+": "+text) }
+func (r *programRunner) print(object, text string) { r.printed = append(r.printed, object+": "+text) }
 
 // restore replaces the state machine with one restored from its snapshot.
-func (r *runner) restore() error {
+func (r *programRunner) restore() error {
 	v := r.m.Publish()
 	defer v.Release()
 	var b bytes.Buffer
@@ -123,8 +124,8 @@ func (r *runner) restore() error {
 		return err
 	}
 	c := r.m.Charged()
-	r.base.Steps += c.Steps
-	r.base.Bytes += c.Bytes
+	r.priorCharges.Steps += c.Steps
+	r.priorCharges.Bytes += c.Bytes
 	r.m = m
 	return nil
 }
@@ -132,7 +133,7 @@ func (r *runner) restore() error {
 // doNodeLocalWork does work that happens on only some nodes of a cluster. It dry-runs the entry's
 // commands, as a leader does, and runs an extra query. This work must not change the state machine,
 // or replicas would diverge.
-func (r *runner) doNodeLocalWork(e raft.Entry, query []byte) error {
+func (r *programRunner) doNodeLocalWork(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
 	before := describeMachine(r.m)
 	d := codec.NewDecoder(e.Data)
@@ -141,7 +142,7 @@ func (r *runner) doNodeLocalWork(e raft.Entry, query []byte) error {
 			// Offset the clock, because a leader's clock during a dry run differs from the entry's
 			// timestamp.
 			if cmd, err := d.Bytes(); err == nil {
-				r.m.DryRun(cmd, h.Clock+dryAhead[i%len(dryAhead)], nil)
+				r.m.DryRun(cmd, h.Clock+dryRunClockOffsets[i%len(dryRunClockOffsets)], nil)
 			}
 		}
 	}
@@ -149,16 +150,17 @@ func (r *runner) doNodeLocalWork(e raft.Entry, query []byte) error {
 		return fmt.Errorf("a dry run leaves %s, before it was %s", after, before)
 	}
 	now := r.m.Charged()
-	r.base.Steps -= now.Steps - charged.Steps
-	r.base.Bytes -= now.Bytes - charged.Bytes
+	r.priorCharges.Steps -= now.Steps - charged.Steps
+	r.priorCharges.Bytes -= now.Bytes - charged.Bytes
 	v := r.m.Publish()
 	defer v.Release()
 	r.q.Query(v, query, nil)
 	return nil
 }
 
-// dryAhead lists the offsets, in milliseconds, that dry runs add to the entry's timestamp.
-var dryAhead = [...]int64{100_000, -100_000, 1, 0}
+// dryRunClockOffsets lists the offsets, in milliseconds, that dry runs add to the entry's
+// timestamp.
+var dryRunClockOffsets = [...]int64{100_000, -100_000, 1, 0}
 
 // describeMachine describes every part of a state machine that a command can change.
 func describeMachine(m *Machine) string {
@@ -167,7 +169,7 @@ func describeMachine(m *Machine) string {
 		m.Digest(), m.index, m.clock, m.Version(), *m.limits, due, waits, m.roots.names(), m.code, m.prog, m.charged, m.described, m.err)
 }
 
-// entryEffects holds every observable effect of one entry.
+// entryEffects holds every observable effect of applying one log entry.
 type entryEffects struct {
 	results, query []byte
 	digest         Digest
@@ -176,24 +178,24 @@ type entryEffects struct {
 	events         string
 }
 
-func (r *runner) apply(e raft.Entry, query []byte) entryEffects {
+func (r *programRunner) apply(e raft.Entry, query []byte) entryEffects {
 	r.res.Reset()
 	r.printed = r.printed[:0]
-	if r.between == nil {
+	if r.afterCommand == nil {
 		r.m.Apply(e, &r.res)
 	} else {
 		r.m.Apply(e, &Results{Each: func(_ int, result []byte) {
 			r.res.Buf = append(r.res.Buf, result...)
-			r.between()
+			r.afterCommand()
 		}})
 	}
 	v := r.m.Publish()
 	defer v.Release()
 	c := r.m.Charged()
 	out := entryEffects{results: bytes.Clone(r.res.Buf), query: r.q.Query(v, query, nil), digest: v.Digest(), printed: strings.Join(r.printed, "\n"),
-		steps: r.base.Steps + c.Steps, bytes: r.base.Bytes + c.Bytes}
-	out.events = formatEvents(v.EventsAfter(r.seen, 1000))
-	r.seen = v.LastEvent()
+		steps: r.priorCharges.Steps + c.Steps, bytes: r.priorCharges.Bytes + c.Bytes}
+	out.events = formatEvents(v.EventsAfter(r.lastEventSeq, 1000))
+	r.lastEventSeq = v.LastEvent()
 	return out
 }
 
@@ -206,14 +208,15 @@ func (a entryEffects) String() string {
 	return fmt.Sprintf("digest %v, %d steps, %d bytes, results %q, query %q, printed %q, events %s", a.digest, a.steps, a.bytes, a.results, a.query, a.printed, a.events)
 }
 
-// summarizeEffects returns a one-line summary of the effects of all of a program's entries. The
-// line includes a hash of the effects, so that two runs can be compared by their summaries.
-func summarizeEffects(seed int, reports []entryEffects) string {
+// summarizeEffects summarizes one run of a generated program in a single line. effects has one
+// element for each log entry that was applied. The line includes a hash of all the effects, so that
+// two runs can be compared by their summaries.
+func summarizeEffects(seed int, effects []entryEffects) string {
 	h := xxh3.New()
-	for _, r := range reports {
+	for _, r := range effects {
 		fmt.Fprintln(h, r)
 	}
-	last := reports[len(reports)-1]
+	last := effects[len(effects)-1]
 	return fmt.Sprintf("%d digest %v all %016x steps %d bytes %d\n", seed, last.digest, h.Sum64(), last.steps, last.bytes)
 }
 
@@ -235,15 +238,15 @@ var summariesBySeed map[int]string
 // random index. Results, errors, charges, digests, events and queries must match after each entry.
 // The test also checks that rare outcomes, such as a failed deploy or a fired timer, do occur.
 func TestGeneratedPrograms(t *testing.T) {
-	first, n := programRange(t)
-	seen := map[string]int{}
+	firstSeed, n := programRange(t)
+	outcomeCounts := map[string]int{}
 	var lines strings.Builder
-	for seed := first; seed < first+n; seed++ {
+	for seed := firstSeed; seed < firstSeed+n; seed++ {
 		p := generate(uint64(seed))
 		a := runUninterrupted(p)
 		r := newRunner()
 		for i, e := range p.entries {
-			if i == p.restore {
+			if i == p.restoreBefore {
 				if err := r.restore(); err != nil {
 					t.Fatalf("program %d: %v", seed, err)
 				}
@@ -255,20 +258,20 @@ func TestGeneratedPrograms(t *testing.T) {
 			}
 			if b := r.apply(e, p.queries[i]); !a[i].equal(b) {
 				t.Fatalf("program %d differs at entry %d of %d, restored before %d; replay with %s=%d %s=1\nstraight %v\nrestored %v",
-					seed, i, len(p.entries), p.restore, envSeed, seed, envPrograms, a[i], b)
+					seed, i, len(p.entries), p.restoreBefore, envSeed, seed, envPrograms, a[i], b)
 			}
 		}
-		tallyOutcomes(t, seen, p, a)
+		tallyOutcomes(t, outcomeCounts, p, a)
 		lines.WriteString(summarizeEffects(seed, a))
 	}
-	t.Logf("%v", seen)
+	t.Logf("%v", outcomeCounts)
 	summariesBySeed = map[int]string{}
 	for i, l := range strings.SplitAfter(lines.String(), "\n")[:n] {
-		summariesBySeed[first+i] = l
+		summariesBySeed[firstSeed+i] = l
 	}
 	if n >= 500 {
-		for _, what := range sometimes {
-			if seen[what] == 0 {
+		for _, what := range requiredOutcomes {
+			if outcomeCounts[what] == 0 {
 				t.Errorf("never: %s", what)
 			}
 		}
@@ -280,39 +283,39 @@ func TestGeneratedPrograms(t *testing.T) {
 	}
 }
 
-var sometimes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
+var requiredOutcomes = []string{"ok", "script", "budget", "not_found", "bad_argument", "timer fired", "deploy", "failed deploy", "create", "drop", "event", "print", "query", "session"}
 
 // tallyOutcomes counts the outcomes that occurred in one program, such as each error code or a
-// fired timer, and adds the counts to the map "seen". The test uses the totals to check that the
+// fired timer, and adds those numbers to the map counts. The test uses the totals to check that the
 // generated programs cover the rare outcomes too.
-func tallyOutcomes(t *testing.T, seen map[string]int, p generatedProgram, reports []entryEffects) {
-	for i, r := range reports {
-		for at, k := 0, 0; k < int(p.entries[i].Span); k++ {
-			res, n := resultAt(t, r.results[at:])
-			at += n
-			seen[res.Code.String()]++
-			kind := kindOf(p.entries[i].Data, k)
+func tallyOutcomes(t *testing.T, counts map[string]int, p generatedProgram, effects []entryEffects) {
+	for i, r := range effects {
+		for offset, k := 0, 0; k < int(p.entries[i].Span); k++ {
+			res, n := decodeFirstResult(t, r.results[offset:])
+			offset += n
+			counts[res.Code.String()]++
+			kind := commandKindAt(p.entries[i].Data, k)
 			switch {
 			case kind == command.Tick && showValues(res.Values) != "0":
-				seen["timer fired"]++
+				counts["timer fired"]++
 			case kind == command.Deploy && res.Code != command.CodeOK:
-				seen["failed deploy"]++
+				counts["failed deploy"]++
 			case kind == command.Deploy && i > 1:
-				seen["deploy"]++
+				counts["deploy"]++
 			case kind == command.Create && i > 1 && res.Code == command.CodeOK:
-				seen["create"]++
+				counts["create"]++
 			case kind == command.Drop && res.Code == command.CodeOK:
-				seen["drop"]++
+				counts["drop"]++
 			}
 		}
 		if strings.Contains(r.events, ";") {
-			seen["event"]++
+			counts["event"]++
 		}
 		if r.printed != "" {
-			seen["print"]++
+			counts["print"]++
 		}
 		if decodeResult(t, r.query).Code == command.CodeOK {
-			seen["query"]++
+			counts["query"]++
 		}
 	}
 }
@@ -371,8 +374,9 @@ func TestProgramsWritten(t *testing.T) {
 	}
 }
 
-// resultAt decodes the first result in b and also returns its length.
-func resultAt(t *testing.T, b []byte) (command.Result, int) {
+// decodeFirstResult decodes the first of the results in b. It returns that result, and the number
+// of bytes that it occupies.
+func decodeFirstResult(t *testing.T, b []byte) (command.Result, int) {
 	t.Helper()
 	d := codec.NewDecoder(b)
 	res, err := command.DecodeResult(&d)
@@ -382,10 +386,10 @@ func resultAt(t *testing.T, b []byte) (command.Result, int) {
 	return res, d.Offset()
 }
 
-// kindOf returns the kind of the command at position k in an encoded batch, or 0 if that command
-// can't be decoded.
-func kindOf(data []byte, k int) command.Kind {
-	d := codec.NewDecoder(data)
+// commandKindAt returns the kind of the command at position k in an encoded batch, or 0 if that
+// command can't be decoded.
+func commandKindAt(encodedBatch []byte, k int) command.Kind {
+	d := codec.NewDecoder(encodedBatch)
 	if _, err := command.DecodeBatchHead(&d); err != nil {
 		return 0
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Querier.Try either returns the same result as Querier.Query, or gives up without having printed
-// or reported anything.
+// Querier.Try runs a query only if the query is cheap. It must either return the same result as
+// Querier.Query, or give up and return nil. If it gives up, it must not have printed anything or
+// reported a failure.
 func TestTryAnswersOnlyShortQueries(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("t.lua", `local T = object "t"

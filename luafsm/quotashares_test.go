@@ -33,10 +33,10 @@ func smallRig(t *testing.T) *rig {
 // and must have evicted something.
 func (r *rig) checkPoolAtLimit(name string) {
 	r.t.Helper()
-	all := r.m.Memory().Holders
-	h := all[slices.IndexFunc(all, func(h Holder) bool { return h.Name == name })]
-	if h.Bytes > h.Limit || h.Bytes < h.Limit/2 || h.Shed == 0 {
-		r.t.Fatalf("%+v", h)
+	pools := r.m.Memory().Holders
+	pool := pools[slices.IndexFunc(pools, func(h Holder) bool { return h.Name == name })]
+	if pool.Bytes > pool.Limit || pool.Bytes < pool.Limit/2 || pool.Shed == 0 {
+		r.t.Fatalf("%+v", pool)
 	}
 }
 
@@ -62,8 +62,10 @@ func TestSmallResultsAreBounded(t *testing.T) {
 	}
 }
 
-// When memory is short, large cached results are evicted but their sessions are kept. A retry
-// therefore still learns that its call was executed.
+// A session caches the result of each call, so that a retry can get the same result. Once the
+// memory for that is full, a further large result is not cached. A retry of that call must get
+// CodeHappened, which says that the call was executed. Results that are already cached must be
+// kept.
 func TestLargeResultsAreBounded(t *testing.T) {
 	r := smallRig(t)
 	var ids []uint64
@@ -111,10 +113,10 @@ func TestCallLimitsFollowTheQuota(t *testing.T) {
 
 func TestUpgradeKeepsCallLimits(t *testing.T) {
 	for _, c := range []struct {
-		name     string
-		r        *rig
-		deployed bool // whether the script is deployed before the upgrade
-		want     command.Code
+		name        string
+		r           *rig
+		deployFirst bool // whether the script is deployed before the upgrade
+		want        command.Code
 	}{
 		{"from version 1", newRigV1(t), true, command.CodeOK},
 		{"from version 2", rigAt(t, 2), true, command.CodeOK},
@@ -122,7 +124,7 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 		{"a new cluster", newRigV1(t), false, command.CodeBudget},
 	} {
 		r := c.r
-		if c.deployed {
+		if c.deployFirst {
 			r.mustDeploy("flood.lua", flood)
 		}
 		r.apply(command.AppendUpgrade(nil, MachineVersion))

@@ -63,10 +63,10 @@ end`
 // query runs while a call is being applied, when the state is writable.
 func TestQueriesChangeNothing(t *testing.T) {
 	const refused = "query methods can't change state"
-	var tries strings.Builder
+	var functions strings.Builder
 	for _, path := range reachableFunctions() {
 		if path != "object" {
-			fmt.Fprintf(&tries, "%s, ", path)
+			fmt.Fprintf(&functions, "%s, ", path)
 		}
 	}
 	for _, c := range []struct {
@@ -92,7 +92,7 @@ func TestQueriesChangeNothing(t *testing.T) {
 		{"setmetatable", `setmetatable(t, {})`, true},
 		{"no metatable", `setmetatable(t, nil)`, true},
 		{"own tables", `local own = copy(t) own.q = 1 table.insert(own, 1, 1) table.remove(own) rawset(own, 1, 1) setmetatable(own, {})`, false},
-		{"every function", `for _, f in ipairs({` + tries.String() + `}) do
+		{"every function", `for _, f in ipairs({` + functions.String() + `}) do
     for _, more in ipairs({{}, {1}, {1, 0}, {1, nil, n = 2}, {"q", 1}, {{}}, {function(a, b) return tostring(a) > tostring(b) end}, {t, t}}) do
       pcall(f, t, unpack(more, 1, more.n or #more))
       pcall(f, 1, t)

@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// BenchmarkRecordMemory reports the live heap used by a five-field record, including its key and
-// strings, both as created by a script and after a restore.
+// BenchmarkRecordMemory stores many records, each a Lua table with five fields, in an object. It
+// reports the heap bytes used per record, including its key and strings, both right after the
+// script has created the records and after a restore from a snapshot.
 func BenchmarkRecordMemory(b *testing.B) {
 	const n, batch = 200_000, 2000
 	heap := func() float64 {

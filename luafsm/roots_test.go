@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// instances returns a script that declares n instances of the object "c".
-func instances(n int) string {
+// scriptWithInstances returns a script that declares n instances of the object "c".
+func scriptWithInstances(n int) string {
 	var b strings.Builder
 	b.WriteString("local C = object 'c'\nfunction C.query:get() end\n")
 	for i := range n {
@@ -20,10 +20,10 @@ func instances(n int) string {
 }
 
 // allocatedBytes returns the number of bytes that the given function allocates.
-func allocatedBytes(do func()) uint64 {
+func allocatedBytes(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	do()
+	f()
 	runtime.ReadMemStats(&after)
 	return after.TotalAlloc - before.TotalAlloc
 }
@@ -35,12 +35,12 @@ func TestManyObjectsAreLinear(t *testing.T) {
 	const few, many, slack = 200, 1900, 3
 	deployed := func(n int) uint64 {
 		r := newRig(t)
-		src := instances(n)
+		src := scriptWithInstances(n)
 		return allocatedBytes(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
 	}
 	created := func(n int) uint64 {
 		r := newRig(t)
-		r.mustDeploy("c.lua", instances(0))
+		r.mustDeploy("c.lua", scriptWithInstances(0))
 		var cmds [][]byte
 		for i := range n {
 			cmds = append(cmds, command.AppendCreate(nil, 0, 0, fmt.Sprint("a_", i), "c"))
@@ -49,8 +49,8 @@ func TestManyObjectsAreLinear(t *testing.T) {
 	}
 	migrated := func(n int) uint64 {
 		r := newRig(t)
-		r.mustDeploy("c.lua", instances(n))
-		src := strings.Replace(instances(n), "object 'c'", "object('c', {version = 2})", 1)
+		r.mustDeploy("c.lua", scriptWithInstances(n))
+		src := strings.Replace(scriptWithInstances(n), "object 'c'", "object('c', {version = 2})", 1)
 		return allocatedBytes(func() { r.mustDeploy("c.lua", src) }) / uint64(n)
 	}
 	for name, do := range map[string]func(int) uint64{"deploy": deployed, "create": created, "migrate": migrated} {
@@ -88,7 +88,7 @@ function T.query:get() return self.n end`, version)
 			t.Errorf("%s: %d tables of %d objects", what, len(tables), len(v.roots.all()))
 		}
 	}
-	now := func(what, want string) {
+	expectObjects := func(what, want string) {
 		t.Helper()
 		v := r.m.Publish()
 		defer v.Release()
@@ -102,26 +102,26 @@ function T.query:get() return self.n end`, version)
 		// drop an object first, so that the dry run starts with a list that is not shared.
 		r.apply(create("z"), drop("z"))
 		r.m.DryRun(cmd, r.clock, nil)
-		now("after a dry run", "t u")
+		expectObjects("after a dry run", "t u")
 	}
 	r.expect("two in one entry", fmt.Sprint(len(r.apply(create("w"), create("x")))), "2")
 	knows("before two were created", v, "t u")
-	now("created", "t u w x")
+	expectObjects("created", "t u w x")
 	r.apply(drop("u"), create("u"), drop("x"))
 	knows("before one was dropped", v, "t u")
-	now("dropped", "t u w")
+	expectObjects("dropped", "t u w")
 	r.mustDeploy("t.lua", source(2))
 	knows("before a deploy", v, "t u")
 	if got := v.roots.named("u").version; got != 1 {
 		t.Errorf("u has version %d in an old version", got)
 	}
-	now("deployed", "t u w")
+	expectObjects("deployed", "t u w")
 	for r.m.Index() < 17 {
 		r.apply(create("w"))
 	}
 	r.expect("init fails", r.cmd(create("y")), "script: t.lua:2: no")
 	r.expect("the same entry", fmt.Sprint(r.m.Index()), "18")
-	now("after a failure", "t u w")
+	expectObjects("after a failure", "t u w")
 	r.expect("again", r.cmd(create("y")), "")
-	now("again", "t u w y")
+	expectObjects("again", "t u w y")
 }

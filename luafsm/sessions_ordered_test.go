@@ -15,9 +15,9 @@ func TestOrderedSession(t *testing.T) {
 		}
 		id := command.OpenedSession(opened)
 		for _, step := range []struct {
-			serial  uint64
-			method  string
-			ordered command.Code
+			serial        uint64
+			method        string
+			wantIfOrdered command.Code
 		}{
 			{2, "inc", command.CodeOverloaded}, // rejected, because call 1 has not arrived yet
 			{1, "inc", command.CodeOK},
@@ -27,7 +27,7 @@ func TestOrderedSession(t *testing.T) {
 			{4, "inc", command.CodeOverloaded},
 			{3, "fail", command.CodeScript},
 		} {
-			want := step.ordered
+			want := step.wantIfOrdered
 			if version == 1 && want == command.CodeOverloaded {
 				want = command.CodeOK
 			}

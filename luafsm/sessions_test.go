@@ -44,7 +44,7 @@ func BenchmarkApplyIncSession(b *testing.B) {
 	}
 }
 
-// openSession opens a session.
+// openSession opens a client session and returns its ID.
 func (r *rig) openSession() uint64 {
 	r.t.Helper()
 	res := r.apply(command.AppendOpen(nil))[0]
@@ -54,11 +54,11 @@ func (r *rig) openSession() uint64 {
 	return command.OpenedSession(res)
 }
 
-// sessionCall encodes a call that is made within a session. The parameter "id" identifies the
-// session, and "serial" is the call's sequence number. The parameter "acked" is the highest
-// sequence number whose result the client acknowledges having received.
-func sessionCall(id, serial, acked uint64, object, method string, values ...any) []byte {
-	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), id, serial, acked)
+// sessionCall encodes a call that is made within the given session. seq is the call's sequence
+// number in that session. ackedSeq is the highest sequence number whose result the client
+// acknowledges having received.
+func sessionCall(sessionID, seq, ackedSeq uint64, object, method string, values ...any) []byte {
+	return command.AppendIn(nil, command.AppendCall(nil, 0, 0, object, method, args(values...)), sessionID, seq, ackedSeq)
 }
 
 const sessionScript = `
@@ -102,9 +102,9 @@ func (r *rig) counterValue() string {
 func TestSessionRepeatsTheFirstResult(t *testing.T) {
 	r, id := sessionRig(t)
 	for i, c := range []struct {
-		cmd  []byte
-		want string // prefix of the result
-		n    string // the counter's value after the command
+		cmd         []byte
+		wantPrefix  string // prefix of the result
+		wantCounter string // the counter's value after the command
 	}{
 		{command.AppendCall(nil, 0, 0, "t", "inc", args(5)), "5", "5"},
 		{command.AppendCall(nil, 0, 0, "t", "draw", nil), "", "5"},
@@ -125,12 +125,12 @@ func TestSessionRepeatsTheFirstResult(t *testing.T) {
 		// The result is the same whether or not the earlier results have been acknowledged.
 		for _, acked := range []uint64{0, uint64(i)} {
 			res := r.checkAppliedOnce(command.AppendIn(nil, c.cmd, id, uint64(i)+1, acked))
-			if got := show(res); !strings.HasPrefix(got, c.want) {
-				t.Errorf("call %d: %s, want %s", i+1, got, c.want)
+			if got := show(res); !strings.HasPrefix(got, c.wantPrefix) {
+				t.Errorf("call %d: %s, want %s", i+1, got, c.wantPrefix)
 			}
 		}
-		if got := r.counterValue(); got != c.n {
-			t.Errorf("after call %d the counter is %s, want %s", i+1, got, c.n)
+		if got := r.counterValue(); got != c.wantCounter {
+			t.Errorf("after call %d the counter is %s, want %s", i+1, got, c.wantCounter)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func TestSessionFloorAndWindow(t *testing.T) {
 		{5, 3, "4"},
 		{3, 0, fmt.Sprintf("forgotten: call 3 of session %016x was acknowledged already", id)}, // an acknowledgement can't be taken back
 		{4, 3, "5"},
-		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // this call acknowledges everything up to 7
+		{7, 7, fmt.Sprintf("forgotten: call 7 of session %016x was acknowledged already", id)}, // call 7 acknowledges itself, so it is rejected
 		{6, 0, fmt.Sprintf("forgotten: call 6 of session %016x was acknowledged already", id)},
 		{0, 0, fmt.Sprintf("forgotten: call 0 of session %016x was acknowledged already", id)},
 		{7 + 1024, 0, "6"},
@@ -360,7 +360,8 @@ func TestSessionOpensNoSession(t *testing.T) {
 	r.expect("the session is still there", show(r.checkAppliedOnce(sessionCall(id, 1, 0, "t", "inc"))), "1")
 }
 
-// A cached result is returned only for the request that produced it.
+// If a client reuses a sequence number for a different request, that request must be rejected. It
+// must not get the cached result of the request that first used the number.
 func TestSessionRejectsAnotherRequest(t *testing.T) {
 	r, id := sessionRig(t)
 	first := sessionCall(id, 1, 0, "t", "inc", 5)
@@ -379,7 +380,8 @@ func TestSessionRejectsAnotherRequest(t *testing.T) {
 	r.expect("counter", r.counterValue(), "5")
 }
 
-// A call executed under version 1 is not executed again by a retry after the upgrade.
+// A call is executed under machine version 1, and then retried after an upgrade to version 2. The
+// retry must get the original result instead of executing the call again.
 func TestSessionSurvivesTheUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))

@@ -10,10 +10,10 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// inventory returns a script for an object with 45 rows, whose migration processes 10 rows per
-// step. The migration fails when it reaches the row whose number is failAt; 0 means that it never
-// fails.
-func inventory(version, failAt int) string {
+// inventoryScript returns a script for an object with 45 rows, whose migration processes 10 rows
+// per step. The migration fails when it reaches the row whose number is failAt; 0 means that it
+// never fails.
+func inventoryScript(version, failAt int) string {
 	return fmt.Sprintf(`local S = object("inv", {version = %d, stepwise = true})
 function S:init() self.rows, self.rung = {}, 0 for i = 1, 45 do self.rows[i] = {n = 1} end end
 function S:migrate(from, cursor)
@@ -31,7 +31,7 @@ function S.query:sum() local s = 0 for _, row in pairs(self.rows) do s = s + row
 
 func inventoryRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.mustDeploy("inv.lua", inventory(1, 0))
+	r.mustDeploy("inv.lua", inventoryScript(1, 0))
 	r.mustDeploy("shop.lua", `local S = object "shop"
 function S.replicated:peek() return pcall(function() return inv.rows[1].n end) end
 function S.replicated:ping() return "pong" end`)
@@ -42,12 +42,13 @@ func (r *rig) sum(object string) string {
 	return show(r.query(command.AppendQuery(nil, object, "sum", nil)))
 }
 
-// settle applies entries of three ticks each, as a leader would propose them, until no migration or
-// timer is pending. It returns the number of entries.
-func (r *rig) settle() (entries int) {
+// finishMigrations applies log entries until no migration or timer is pending, and returns the
+// number of entries that it applied. Each entry holds three tick commands. A tick is the command
+// that a leader proposes to advance migrations and to fire timers.
+func (r *rig) finishMigrations() (entries int) {
 	for ; entries < 100; entries++ {
-		_, timer := r.m.NextTimer()
-		if running, _ := r.m.Migrations(); running == 0 && !timer {
+		_, hasTimer := r.m.NextTimer()
+		if running, _ := r.m.Migrations(); running == 0 && !hasTimer {
 			break
 		}
 		r.apply(command.AppendTick(nil), command.AppendTick(nil), command.AppendTick(nil))
@@ -63,7 +64,7 @@ func TestStepwiseMigration(t *testing.T) {
 	r.cmd(command.AppendCreate(nil, 0, 0, "inv2", "inv"))
 	r.call("inv", "arm")
 	session := r.openSession()
-	r.expect("deploy", r.cmd(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "inv.lua", Source: inventory(2, 0)}}))[:19], "inv: version 1 to 2")
+	r.expect("deploy", r.cmd(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "inv.lua", Source: inventoryScript(2, 0)}}))[:19], "inv: version 1 to 2")
 
 	ring := sessionCall(session, 1, 0, "inv", "ring")
 	for what, res := range map[string]command.Result{
@@ -78,12 +79,12 @@ func TestStepwiseMigration(t *testing.T) {
 		}
 	}
 	r.expect("another object alone", show(r.call("shop", "ping")), "pong")
-	if got := r.tryDeploy("inv.lua", inventory(3, 0)); !strings.Contains(got, "inv is being migrated to version 2") {
+	if got := r.tryDeploy("inv.lua", inventoryScript(3, 0)); !strings.Contains(got, "inv is being migrated to version 2") {
 		t.Errorf("a further version: %s", got)
 	}
 	// Nine migration steps are left, and each takes about one log entry. Allow for one entry more
 	// or fewer, because a single entry can finish migrating one object and start on the next.
-	if entries := r.settle(); entries < 8 || entries > 10 {
+	if entries := r.finishMigrations(); entries < 8 || entries > 10 {
 		t.Errorf("%d entries", entries)
 	}
 	r.expect("each row once, and the timer", r.sum("inv"), "90 1")
@@ -93,11 +94,11 @@ func TestStepwiseMigration(t *testing.T) {
 
 func TestStepwiseMigrationFails(t *testing.T) {
 	r := inventoryRig(t)
-	if got := r.tryDeploy("inv.lua", inventory(2, 5)); !strings.HasSuffix(got, "bad row") {
+	if got := r.tryDeploy("inv.lua", inventoryScript(2, 5)); !strings.HasSuffix(got, "bad row") {
 		t.Errorf("a failure of the first step: %s", got)
 	}
-	r.mustDeploy("inv.lua", inventory(2, 25))
-	r.settle()
+	r.mustDeploy("inv.lua", inventoryScript(2, 25))
+	r.finishMigrations()
 	d := codec.NewDecoder(r.query(command.AppendListMigrations(nil)).Values[1:])
 	if l, err := command.DecodeMigrationList(&d); err != nil || l.Failed != 1 || l.Migrations[0].Steps != 2 || string(l.Migrations[0].Cursor) != "\x15" || !strings.HasSuffix(l.Migrations[0].Error, "bad row") {
 		t.Fatalf("%+v, %v", l, err)
@@ -113,15 +114,15 @@ func TestStepwiseMigrationFails(t *testing.T) {
 		t.Error("the migration outlives its object")
 	}
 
-	r.mustDeploy("inv.lua", inventory(2, 0))
-	r.settle()
+	r.mustDeploy("inv.lua", inventoryScript(2, 0))
+	r.finishMigrations()
 	r.expect("resumed", r.sum("inv"), "90 0")
 }
 
 func TestWatchSeesNoHalfMigration(t *testing.T) {
 	r := inventoryRig(t)
 	r.m.WatchPlace("inv", nil)
-	r.mustDeploy("inv.lua", inventory(2, 0))
+	r.mustDeploy("inv.lua", inventoryScript(2, 0))
 	for running := 1; running > 0; running, _ = r.m.Migrations() {
 		if changes := r.m.Changes(); changes != nil {
 			t.Fatalf("%d changes before the end", len(changes))

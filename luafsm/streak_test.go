@@ -10,12 +10,12 @@ import (
 
 // A streak is a run of consecutive commands in the same session. As an optimization, the state
 // machine defers updating the session until the streak ends. The test applies the same commands to
-// two state machines, and disables the optimization on the second by calling Observe. Both must
-// produce the same results and digests.
+// two state machines, and disables the optimization on the second by installing an observer on it
+// with Machine.Observe. Both must produce the same results and digests.
 func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 	for seed := range uint64(20) {
-		fresh := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]
-		deferred, eager := fresh(t), fresh(t)
+		makeRig := []func(testing.TB) *rig{newRig, newRigV1}[seed%2]
+		deferred, eager := makeRig(t), makeRig(t)
 		eager.m.Observe(func(uint64, []byte, *Outcome, Outcome) {})
 		var sessions [2]struct{ id, serial, acked uint64 }
 		for _, r := range []*rig{deferred, eager} {

@@ -41,9 +41,9 @@ local S = object("s", {strict = true})
 func TestStrictArguments(t *testing.T) {
 	item := func(more ...any) []byte { return pairsOf(append([]any{"name", "a"}, more...)...) }
 	for _, c := range []struct {
-		typ  string
-		good []any
-		bad  [][2]any // each is a value, and the end of the error that it causes
+		typ     string
+		valid   []any
+		invalid [][2]any // pairs of an invalid value and the suffix of its expected error
 	}{
 		{"integer", []any{0, -7, float64(1 << 53)}, [][2]any{
 			{"10", ": expected integer, got string"}, {0.5, ": expected integer, got number with a fraction"},
@@ -78,7 +78,7 @@ func TestStrictArguments(t *testing.T) {
 	} {
 		r := newRig(t)
 		source := strictTypes + fmt.Sprintf("---@param x %s\nfunction S.replicated:put(x) end\n---@param x %[1]s\nfunction S.query:get(x) end", c.typ)
-		if res := r.deployChecked([]command.Script{{Name: "s.lua", Source: source}}); (res.Code == command.CodeOK) != (c.good != nil) {
+		if res := r.deployChecked([]command.Script{{Name: "s.lua", Source: source}}); (res.Code == command.CodeOK) != (c.valid != nil) {
 			t.Fatalf("%s: %s", c.typ, show(res))
 		}
 		r.m = restored(t, r.m)
@@ -90,11 +90,11 @@ func TestStrictArguments(t *testing.T) {
 				}
 			}
 		}
-		for _, v := range c.good {
+		for _, v := range c.valid {
 			both(v, "")
 		}
-		for _, bad := range c.bad {
-			both(bad[0], bad[1].(string))
+		for _, invalid := range c.invalid {
+			both(invalid[0], invalid[1].(string))
 		}
 	}
 }
@@ -169,8 +169,9 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 	}
 }
 
-// If two annotated classes both match at each level of a value, checking its type takes time
-// exponential in its depth. The check must therefore be charged to the call's budget.
+// The recursive type Tree has two table alternatives, and the type check may have to try both at
+// each level of a nested argument. That takes time exponential in the depth of the argument. The
+// check must therefore be charged to the call's budget.
 func TestStrictCheckIsMetered(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("s.lua", `local S = object("s", {strict = true})

@@ -14,12 +14,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// setUser returns a command that creates or updates a user with the given permissions. The
-// parameter "key" stands for the user's secret: different values give the user different
-// cryptographic keys.
-func setUser(name string, key byte, rights ...string) []byte {
-	public, node := bytes.Repeat([]byte{key}, userKeyBytes), bytes.Repeat([]byte{key + 1}, userKeyBytes)
-	return command.AppendSetUser(nil, 0, 0, name, public, node, rights)
+// setUser returns a command that creates or updates a user with the given permissions. The user's
+// cryptographic keys are derived from the one-byte secret, so different secrets give different
+// keys.
+func setUser(name string, secret byte, permissions ...string) []byte {
+	public, node := bytes.Repeat([]byte{secret}, userKeyBytes), bytes.Repeat([]byte{secret + 1}, userKeyBytes)
+	return command.AppendSetUser(nil, 0, 0, name, public, node, permissions)
 }
 
 func removeUser(name string) []byte { return command.AppendSetUser(nil, 0, 0, name, nil, nil, nil) }
@@ -50,9 +50,9 @@ func TestUsers(t *testing.T) {
 		many[i] = "read"
 	}
 	for _, c := range []struct {
-		name       string
-		cmd        []byte
-		want, have string // a prefix of the expected result, and the users afterwards
+		name                  string
+		cmd                   []byte
+		wantPrefix, wantUsers string // the start of the result, and the list of users afterwards
 	}{
 		{"add", setUser("anna", 1, "read", "call:counter,kv*"), "", "{{anna,{read,call:counter,kv*}}}"},
 		{"add another", setUser("Al", 3, "admin"), "", "{{Al,{admin}},{anna,{read,call:counter,kv*}}}"},
@@ -75,14 +75,14 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: the dry run (%s) has changed the users", c.name, show(res))
 		}
 		got := show(r.apply(c.cmd)[0])
-		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		if !strings.HasPrefix(got, c.wantPrefix) || c.wantPrefix == "" && got != "" {
+			t.Errorf("%s: %s, want %s", c.name, got, c.wantPrefix)
 		}
-		if (r.m.Users() != had) != (c.want == "") || fmt.Sprint(*had) != fmt.Sprint(was) {
+		if (r.m.Users() != had) != (c.wantPrefix == "") || fmt.Sprint(*had) != fmt.Sprint(was) {
 			t.Errorf("%s: a snapshot of the users was changed, or none was made", c.name)
 		}
-		if have := r.users(); have != c.have {
-			t.Errorf("%s: %s, want %s", c.name, have, c.have)
+		if wantUsers := r.users(); wantUsers != c.wantUsers {
+			t.Errorf("%s: %s, want %s", c.name, wantUsers, c.wantUsers)
 		}
 		if again := restored(t, r.m).Users(); fmt.Sprint(*again) != fmt.Sprint(*r.m.Users()) {
 			t.Errorf("%s: restored %v, want %v", c.name, *again, *r.m.Users())
@@ -219,12 +219,12 @@ func TestPermissionsAreCheckedOnApply(t *testing.T) {
 // A session can be used only by the user who opened it, and only while that user's secret is
 // unchanged.
 func TestSessionsHaveOwners(t *testing.T) {
-	r, members := sessionRig(t)
+	r, memberSession := sessionRig(t)
 	r.apply(setUser("anna", 1, "call"), setUser("ben", 3, "call"))
 	res := r.apply(r.wrapAsUser("anna", command.AppendOpen(nil)))[0]
-	annas := command.OpenedSession(res)
+	annaSession := command.OpenedSession(res)
 	serial := uint64(0)
-	try := func(user string, session uint64, want string) {
+	expectCall := func(user string, session uint64, want string) {
 		t.Helper()
 		serial++
 		cmd := sessionCall(session, serial, 0, "t", "who")
@@ -241,20 +241,20 @@ func TestSessionsHaveOwners(t *testing.T) {
 			t.Errorf("%q in the session %d: %s, on a restored machine %s", user, session, got, again)
 		}
 	}
-	const another = "denied: session "
-	try("anna", annas, fmt.Sprintf("%016x anna", annas))
-	try("ben", annas, another)
-	try("", annas, another)
-	try("", members, fmt.Sprintf("%016x nil", members))
-	try("anna", members, another)
+	const denied = "denied: session "
+	expectCall("anna", annaSession, fmt.Sprintf("%016x anna", annaSession))
+	expectCall("ben", annaSession, denied)
+	expectCall("", annaSession, denied)
+	expectCall("", memberSession, fmt.Sprintf("%016x nil", memberSession))
+	expectCall("anna", memberSession, denied)
 	r.apply(setUser("anna", 5, "call"))
-	try("anna", annas, another) // anna's secret has changed since she opened the session
+	expectCall("anna", annaSession, denied) // anna's secret has changed since she opened the session
 	r.apply(setUser("anna", 1, "call"))
-	try("anna", annas, fmt.Sprintf("%016x anna", annas))
+	expectCall("anna", annaSession, fmt.Sprintf("%016x anna", annaSession))
 
 	// A retry gets the original result even if the permission has since been revoked. A deleted user
 	// gets no result.
-	call := r.wrapAsUser("anna", sessionCall(annas, 100, 0, "t", "inc"))
+	call := r.wrapAsUser("anna", sessionCall(annaSession, 100, 0, "t", "inc"))
 	if got := show(r.apply(call)[0]); got != "1" {
 		t.Fatal(got)
 	}
@@ -319,7 +319,8 @@ func TestDryRunOfUnknownUser(t *testing.T) {
 	}
 }
 
-// A user who exceeds the session limit evicts their own sessions, and nobody else's.
+// When a user opens more sessions than the limit allows, that user's own oldest sessions must be
+// evicted. The sessions of other users must be kept.
 func TestSessionsOfAUser(t *testing.T) {
 	r, a := sessionRig(t)
 	r.cmd(command.AppendSetting(nil, 0, 0, "sessions", 6))

@@ -43,41 +43,42 @@ end`)
 // must never do. This test scans the source and fails if any code that can run in a query passes
 // nil. The rule applies even to tables that the query itself is expected to have created.
 func TestReadersNeverPassTheWritersView(t *testing.T) {
-	// takesView maps each function's name to the positions of its version parameters.
-	takesView := map[string][]int{}
+	// versionParams maps each function's name to the positions of its parameters of type
+	// *state.Version.
+	versionParams := map[string][]int{}
 	sources := parseSources(t, ".")
 	for _, file := range slices.Concat(sources, parseSources(t, "state")) {
 		for _, fn := range functionsOf(file) {
-			for i, kind := range parameterTypes(fn.Type.Params) {
-				if kind == "*state.Version" || kind == "*Version" && file.Name.Name == "state" {
-					takesView[fn.Name.Name] = append(takesView[fn.Name.Name], i)
+			for i, typ := range parameterTypes(fn.Type.Params) {
+				if typ == "*state.Version" || typ == "*Version" && file.Name.Name == "state" {
+					versionParams[fn.Name.Name] = append(versionParams[fn.Name.Name], i)
 				}
 			}
 		}
 	}
-	if len(takesView["GetString"]) == 0 || len(takesView["textOf"]) == 0 {
-		t.Fatalf("found only %v", takesView)
+	if len(versionParams["GetString"]) == 0 || len(versionParams["textOf"]) == 0 {
+		t.Fatalf("found only %v", versionParams)
 	}
-	readers := []string{"*exec", "*vm", "*gopherVM", "host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
+	queryTypes := []string{"*exec", "*vm", "*gopherVM", "host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
 	for _, file := range sources {
 		for _, decl := range file.Decls {
 			ast.Inspect(decl, func(n ast.Node) bool {
-				var given []string
+				var paramTypes []string
 				switch fn := n.(type) {
 				case *ast.FuncDecl:
-					given = slices.Concat(parameterTypes(fn.Recv), parameterTypes(fn.Type.Params))
+					paramTypes = slices.Concat(parameterTypes(fn.Recv), parameterTypes(fn.Type.Params))
 				case *ast.FuncLit:
-					given = parameterTypes(fn.Type.Params)
+					paramTypes = parameterTypes(fn.Type.Params)
 				}
 				// Skip functions that are given a *Machine, because they run only while commands
 				// are applied, never in a query.
-				if slices.Contains(given, "*Machine") {
+				if slices.Contains(paramTypes, "*Machine") {
 					return false
 				}
-				if !slices.ContainsFunc(given, func(kind string) bool { return slices.Contains(readers, kind) }) {
+				if !slices.ContainsFunc(paramTypes, func(typ string) bool { return slices.Contains(queryTypes, typ) }) {
 					return true
 				}
-				for _, call := range callsWithNilView(n, takesView) {
+				for _, call := range callsWithNilView(n, versionParams) {
 					t.Errorf("%s reads the writer's data from code that a query can run; pass its version, such as x.view", call)
 				}
 				return false
@@ -95,17 +96,17 @@ func functionsOf(file *ast.File) (functions []*ast.FuncDecl) {
 	return functions
 }
 
-// parameterTypes returns the type of each parameter as it is written.
-func parameterTypes(list *ast.FieldList) (kinds []string) {
+// parameterTypes returns the type of each parameter as source text, such as "*Machine".
+func parameterTypes(list *ast.FieldList) (names []string) {
 	if list == nil {
 		return nil
 	}
 	for _, field := range list.List {
 		for range max(len(field.Names), 1) {
-			kinds = append(kinds, types.ExprString(field.Type))
+			names = append(names, types.ExprString(field.Type))
 		}
 	}
-	return kinds
+	return names
 }
 
 func callsWithNilView(function ast.Node, takesView map[string][]int) (calls []string) {

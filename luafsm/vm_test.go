@@ -25,15 +25,15 @@ program:
 	for seed := first; seed < first+n/2; seed++ {
 		p := generateAt(uint64(seed), 2)
 		old, now := runUninterrupted(p), runUninterrupted(generateAt(uint64(seed), 3))
-		for i := upgradeEntry + 1; i < len(old); i++ {
+		for i := upgradeEntryPos + 1; i < len(old); i++ {
 			if bytes.Contains(old[i].results, []byte("limit")) || bytes.Contains(old[i].query, []byte("limit")) {
 				continue program
 			}
 			onlyCalls := true
 			for k, a, b := 0, old[i].results, now[i].results; len(a) > 0; k++ {
-				was, n := resultAt(t, a)
-				is, m := resultAt(t, b)
-				if kind := kindOf(p.entries[i].Data, k); kind != command.Call {
+				was, n := decodeFirstResult(t, a)
+				is, m := decodeFirstResult(t, b)
+				if kind := commandKindAt(p.entries[i].Data, k); kind != command.Call {
 					onlyCalls = false
 				} else if compared++; !bytes.Equal(a[:n], b[:m]) {
 					t.Fatalf("program %d, entry %d, command %d:\nversion 2: %s\n%s\nversion 3: %s\n%s", seed, i, k, show(was), was.Traceback, show(is), is.Traceback)

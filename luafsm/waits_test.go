@@ -42,8 +42,8 @@ func (r *rig) migrations() command.MigrationList {
 }
 
 // stepwiseScript returns a script for an object whose migration takes three steps. The second step
-// runs the given Lua code, and the third multiplies the object's field n by 100.
-func stepwiseScript(name string, version int, body string) command.Script {
+// runs the Lua code in secondStep, and the third multiplies the object's field n by 100.
+func stepwiseScript(name string, version int, secondStep string) command.Script {
 	return command.Script{Name: name + ".lua", Source: fmt.Sprintf(`local T = object(%q, {version = %d, stepwise = true})
 function T:init() self.n, self.log = 10, "" end
 function T:migrate(_, i)
@@ -52,7 +52,7 @@ function T:migrate(_, i)
 end
 function T.replicated:add(n) self.n = self.n + n end
 function T.replicated:arm(seconds, what) after(seconds, "ring", what) end
-function T.replicated:ring(what) self.log = self.log .. what end`, name, version, body)}
+function T.replicated:ring(what) self.log = self.log .. what end`, name, version, secondStep)}
 }
 
 func TestDeployCannotUseWhatItMigratesInSteps(t *testing.T) {
@@ -81,7 +81,7 @@ func TestStepWaitsForAnotherMigration(t *testing.T) {
 		r := newRig(t)
 		r.deployScripts(stepwiseScript("a", 1, ""), stepwiseScript("b", 1, ""))
 		r.deployScripts(stepwiseScript("a", 2, aBody), stepwiseScript("b", 2, bBody))
-		r.settle()
+		r.finishMigrations()
 		return r
 	}
 	r := start("b:add(5)", "")
@@ -92,7 +92,7 @@ func TestStepWaitsForAnotherMigration(t *testing.T) {
 	dropped := *r
 	dropped.m = restored(t, r.m)
 	r.deployScripts(stepwiseScript("b", 2, ""))
-	r.settle()
+	r.finishMigrations()
 	r.expect("both resumed", r.field("a", "n")+" "+r.field("b", "n"), "1000 1005")
 	dropped.cmd(command.AppendDrop(nil, 0, 0, "b"))
 	if running, _ := dropped.m.Migrations(); running != 1 {
@@ -102,7 +102,7 @@ func TestStepWaitsForAnotherMigration(t *testing.T) {
 	r = start("b:add(5)", "a:add(5)")
 	r.expect("a cycle", r.migrations().Migrations[1].Error, "the migrations of b and a wait for each other")
 	r.deployScripts(stepwiseScript("a", 2, "b:add(5)"), stepwiseScript("b", 2, ""))
-	r.settle()
+	r.finishMigrations()
 	r.expect("cycle removed", r.field("a", "n")+" "+r.field("b", "n"), "1000 1005")
 }
 
@@ -118,13 +118,13 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	}
 	r.deployScripts(module(`error("a bug")`), command.Script{Name: "outer.lua", Source: `return require("inner")`}, script(1))
 	r.deployScripts(script(2))
-	r.settle()
+	r.finishMigrations()
 	r.expect("unrelated", r.deployScripts(command.Script{Name: "other.lua", Source: "return 1"}), "a: retrying its halted migration")
-	if r.settle(); r.migrations().Failed != 1 {
+	if r.finishMigrations(); r.migrations().Failed != 1 {
 		t.Fatal("the migration did not halt again")
 	}
 	r.expect("module", r.deployScripts(module("")), "a: retrying its halted migration objects left: 1, "+command.InSteps)
-	r.settle()
+	r.finishMigrations()
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
@@ -194,15 +194,15 @@ func TestWaitingTimersAreBounded(t *testing.T) {
 	r.mustDeploy("g.lua", growScript+`
 function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
-	const bytesEach = 300 // postponing a timer adds at least this many bytes
-	for range shareBaseMin/32/bytesEach/1000 + 2 {
+	const bytesPerTimer = 300 // postponing a timer adds at least this many bytes
+	for range shareBaseMin/32/bytesPerTimer/1000 + 2 {
 		r.call("g", "many")
 	}
 	r.fillQuota()
 	r.m.limits.derivedQuota = 1
 	r.fireAll()
-	if over, most := -r.m.room(), int64(r.m.limits.failedBytes())+2000; over > most || r.m.store.Section(sectionFailed).Count(nil) == 0 {
-		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, most, r.timerCounts())
+	if over, limit := -r.m.room(), int64(r.m.limits.failedBytes())+2000; over > limit || r.m.store.Section(sectionFailed).Count(nil) == 0 {
+		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, limit, r.timerCounts())
 	}
 }
 
@@ -211,12 +211,12 @@ func TestMigrationWaitsForRoom(t *testing.T) {
 	r.deployScripts(stepwiseScript("a", 1, ""))
 	r.deployScripts(stepwiseScript("a", 2, `self.log = ("x"):rep(500)`))
 	r.fillQuota()
-	if r.settle(); r.migrations().Failed != 1 {
+	if r.finishMigrations(); r.migrations().Failed != 1 {
 		t.Fatal("the migration did not halt")
 	}
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
 	r.clock += 1000
-	r.settle()
+	r.finishMigrations()
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 

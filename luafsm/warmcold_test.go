@@ -16,42 +16,43 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// twins are two state machines that apply the same entries and must report the same effects.
+// A warmColdPair is two state machines that apply the same entries and must report the same
+// effects.
 //
 // The warm machine keeps its caches. The test also exposes it to activity that could leave traces
 // in them: dry runs, queries, other scripts, and versions published in the middle of an entry.
 //
 // The cold machine has its fast paths disabled, and is restored from a snapshot before every entry.
 // It therefore always starts with empty caches, including any that are added in the future.
-type twins struct {
+type warmColdPair struct {
 	t          *testing.T
 	name       string
-	warm, cold *runner
+	warm, cold *programRunner
 	clock      int64
-	calls      int            // commands applied so far
-	edges      map[string]int // how often each limit was reached
+	commands   int            // commands applied so far
+	limitHits  map[string]int // how often each limit was reached
 
-	// held is the version of the state that the warm machine published before the last entry was
-	// applied. Running heldQuery on that version must still give the earlier result, heldWas.
-	held               *Version
-	heldQuery, heldWas []byte
+	// prevVersion is the version of the state that the warm machine published before the last entry
+	// was applied. Running prevQuery on that version must still give prevResult.
+	prevVersion           *Version
+	prevQuery, prevResult []byte
 }
 
-func newTwins(t *testing.T, name string, memo *Memo, edges map[string]int) *twins {
-	w := &twins{t: t, name: name, warm: newRunner(), cold: newRunner(), clock: 1_000_000, edges: edges}
+func newWarmColdPair(t *testing.T, name string, memo *Memo, limitHits map[string]int) *warmColdPair {
+	w := &warmColdPair{t: t, name: name, warm: newRunner(), cold: newRunner(), clock: 1_000_000, limitHits: limitHits}
 	w.warm.m.opts.Memo = memo
 	return w
 }
 
-func (w *twins) applyEntry(e raft.Entry, query []byte) {
+func (w *warmColdPair) applyEntry(e raft.Entry, query []byte) {
 	w.t.Helper()
 	if err := w.warm.doNodeLocalWork(e, query); err != nil {
 		w.t.Fatalf("%s: %v", w.name, err)
 	}
 	w.restoreCold()
 	var partial []*Version
-	w.warm.between = func() {
-		if w.calls++; w.calls%5 == 0 {
+	w.warm.afterCommand = func() {
+		if w.commands++; w.commands%5 == 0 {
 			partial = append(partial, w.warm.m.PublishPartial())
 		}
 	}
@@ -64,13 +65,13 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 	if !warm.equal(cold) {
 		w.t.Fatalf("%s: the machines differ at index %d\nwarm %v\ncold %v", w.name, e.Index, warm, cold)
 	}
-	if w.held != nil {
-		if got := w.warm.q.Query(w.held, w.heldQuery, nil); !bytes.Equal(got, w.heldWas) {
-			w.t.Fatalf("%s: index %d changed the result of a query on the version before it\nwas %q\nnow %q", w.name, e.Index, w.heldWas, got)
+	if w.prevVersion != nil {
+		if got := w.warm.q.Query(w.prevVersion, w.prevQuery, nil); !bytes.Equal(got, w.prevResult) {
+			w.t.Fatalf("%s: index %d changed the result of a query on the version before it\nwas %q\nnow %q", w.name, e.Index, w.prevResult, got)
 		}
-		w.held.Release()
+		w.prevVersion.Release()
 	}
-	w.held, w.heldQuery, w.heldWas = w.warm.m.Publish(), query, warm.query
+	w.prevVersion, w.prevQuery, w.prevResult = w.warm.m.Publish(), query, warm.query
 	w.clock = w.warm.m.Clock()
 	w.tryQuery(query, cold.query)
 }
@@ -78,26 +79,26 @@ func (w *twins) applyEntry(e raft.Entry, query []byte) {
 // tryQuery runs a query through Querier.Try with several step limits, including the exact number of
 // steps that the query needs and one fewer. Each time, Try must either give up or return the
 // expected result.
-func (w *twins) tryQuery(query, want []byte) {
+func (w *warmColdPair) tryQuery(query, want []byte) {
 	w.t.Helper()
-	_, used := w.warm.q.Try(w.held, query, nil, 1<<30)
+	_, used := w.warm.q.Try(w.prevVersion, query, nil, 1<<30)
 	for _, steps := range []int{1 << 30, used, used - 1, used / 2} {
-		got, _ := w.warm.q.Try(w.held, query, nil, max(steps, 1))
+		got, _ := w.warm.q.Try(w.prevVersion, query, nil, max(steps, 1))
 		if got != nil && !bytes.Equal(got, want) {
-			w.t.Fatalf("%s: at index %d, Try with %d steps differs from Query\ngot  %q\nwant %q", w.name, w.held.Index(), steps, got, want)
+			w.t.Fatalf("%s: at index %d, Try with %d steps differs from Query\ngot  %q\nwant %q", w.name, w.prevVersion.Index(), steps, got, want)
 		}
 	}
 }
 
 // restoreCold replaces the cold machine with a restored one.
-func (w *twins) restoreCold() {
+func (w *warmColdPair) restoreCold() {
 	if err := w.cold.restore(); err != nil {
 		w.t.Fatalf("%s: %v", w.name, err)
 	}
 	w.cold.m.store.NoFastPaths = true
 }
 
-func (w *twins) coldQuery(query []byte) []byte {
+func (w *warmColdPair) coldQuery(query []byte) []byte {
 	v, q := w.cold.m.Publish(), NewQuerier()
 	defer v.Release()
 	if f := q.ready(v); f != nil {
@@ -107,7 +108,7 @@ func (w *twins) coldQuery(query []byte) []byte {
 	return q.Query(v, query, nil)
 }
 
-func (w *twins) apply(query []byte, cmds ...[]byte) {
+func (w *warmColdPair) apply(query []byte, cmds ...[]byte) {
 	w.t.Helper()
 	span := uint32(len(cmds))
 	w.applyEntry(raft.Entry{Index: w.warm.m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: batch(w.clock, 7, cmds...)}, query)
@@ -157,12 +158,12 @@ function Edge.query:disturb()
   end
 end`
 
-// edgeLimits lists the limits that edgeScript can approach. The field "beyond" is an amount that is
-// certain to exceed the limit. The field "instructions" is the instruction budget to set while that
-// limit is being tested.
+// edgeLimits lists the limits that edgeScript can approach by using up part of the limit in
+// advance. maxPadding is an amount to use up that is certain to exceed the limit. The field
+// "instructions" is the instruction budget to set while that limit is being tested.
 var edgeLimits = []struct {
 	name         string
-	beyond       int
+	maxPadding   int
 	instructions float64
 }{
 	{"instructions", 20_000, 20_000},
@@ -175,34 +176,35 @@ var edgeLimits = []struct {
 
 // driveToEdges runs the given Lua code on both state machines at the boundary of each limit in
 // edgeLimits. Before the code runs, edgeScript uses up part of the limit; that amount is the
-// padding. The code passed as "call" runs with the largest padding at which it succeeds, and with
-// several slightly larger paddings that make it fail at different points. The code passed as
-// "query" runs once, with the largest padding at which the call succeeded.
-func (w *twins) driveToEdges(call, query string) {
+// padding. callCode runs with the largest padding at which it succeeds, and with several slightly
+// larger paddings that make it fail at different points. queryCode runs once, with the largest
+// padding at which the call succeeded.
+func (w *warmColdPair) driveToEdges(callCode, queryCode string) {
 	w.t.Helper()
 	setting := func(name string, value float64) []byte { return command.AppendSetting(nil, 0, 0, name, value) }
-	script := command.Script{Name: "edge.lua", Source: fmt.Sprintf(edgeScript, call, query)}
+	script := command.Script{Name: "edge.lua", Source: fmt.Sprintf(edgeScript, callCode, queryCode)}
 	w.apply(command.AppendQuery(nil, "edge", "disturb", nil),
 		command.AppendDeploy(nil, 0, 0, []command.Script{script}), setting("call_bytes", 1<<16), setting("message_bytes", 1<<20))
 	for _, limit := range edgeLimits {
 		quota := 0.0
 		if limit.name == "quota" {
-			quota = float64(w.warm.m.used()) + float64(limit.beyond)/2
+			quota = float64(w.warm.m.used()) + float64(limit.maxPadding)/2
 		}
 		settings := [][]byte{setting("instructions", limit.instructions), setting(settingQuota, quota)}
 		w.apply(nil, settings...)
 		padded := func(n int) []byte { return command.AppendCall(nil, 0, 0, "edge", "call", args(limit.name, max(n, 0))) }
-		exceeds := sort.Search(limit.beyond, func(n int) bool {
+		firstFailing := sort.Search(limit.maxPadding, func(n int) bool {
 			res := decodeResult(w.t, w.warm.m.DryRun(padded(n), w.clock, nil))
 			return res.Code == command.CodeBudget || strings.Contains(res.Message, "quota exceeded")
 		})
-		if 0 < exceeds && exceeds < limit.beyond {
-			w.edges[limit.name]++
+		if 0 < firstFailing && firstFailing < limit.maxPadding {
+			w.limitHits[limit.name]++
 		}
-		// Run the call that succeeds last. It may change the state, and with it the amount of
-		// padding that reaches the limit.
-		w.apply(command.AppendQuery(nil, "edge", "query", args(limit.name, max(exceeds-1, 0))),
-			padded(exceeds+21), padded(exceeds+8), padded(exceeds+2), padded(exceeds+1), padded(exceeds), padded(exceeds-1))
+		// Of these calls, only the one with the padding firstFailing-1 succeeds. It must come last,
+		// because it may change the state, and with it the amount of padding that reaches the
+		// limit.
+		w.apply(command.AppendQuery(nil, "edge", "query", args(limit.name, max(firstFailing-1, 0))),
+			padded(firstFailing+21), padded(firstFailing+8), padded(firstFailing+2), padded(firstFailing+1), padded(firstFailing), padded(firstFailing-1))
 	}
 }
 
@@ -242,17 +244,18 @@ function T.query:look()
   return row
 end`
 
-// No cache or fast path changes a result, an error, a charge or a digest, even at the exact
-// edge of a limit. Machine version 3 is included, because its log is still replayed.
+// No cache or fast path changes a result, an error, a charge or a digest, even at the exact edge of
+// a limit. Machine version 3 is included, because nodes still replay logs that were written under
+// it.
 func TestWarmAgainstCold(t *testing.T) {
-	memo, edges, runs := &Memo{}, map[string]int{}, 0
+	memo, limitHits, runs := &Memo{}, map[string]int{}, 0
 	cases := warmColdCases
 	if testing.Short() {
 		cases = cases[:3]
 	}
 	for _, version := range []int{3, MachineVersion} {
 		for _, body := range cases {
-			w := newTwins(t, fmt.Sprintf("version %d, %s", version, body), memo, edges)
+			w := newWarmColdPair(t, fmt.Sprintf("version %d, %s", version, body), memo, limitHits)
 			script := command.Script{Name: "t.lua", Source: fmt.Sprintf(warmColdScript, strings.ReplaceAll(body, " | ", "\n"))}
 			w.apply(nil, command.AppendUpgrade(nil, version), command.AppendDeploy(nil, 0, 0, []command.Script{script}))
 			w.driveToEdges("t:run()", "t:look()")
@@ -260,8 +263,8 @@ func TestWarmAgainstCold(t *testing.T) {
 		}
 	}
 	for _, limit := range edgeLimits {
-		if edges[limit.name] != runs {
-			t.Errorf("%d of %d cases reached the edge of %s", edges[limit.name], runs, limit.name)
+		if limitHits[limit.name] != runs {
+			t.Errorf("%d of %d cases reached the edge of %s", limitHits[limit.name], runs, limit.name)
 		}
 	}
 }
@@ -270,10 +273,10 @@ func TestWarmAgainstCold(t *testing.T) {
 // caches, as TestWarmAgainstCold does, and expects identical effects. The generated programs add
 // coverage of deploys, timers and sessions.
 func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
-	first, n := programRange(t)
-	memo, edges := &Memo{}, map[string]int{}
-	for seed := first; seed < first+(n+19)/20; seed++ {
-		w := newTwins(t, fmt.Sprintf("program %d; replay with %s=%[1]d %[3]s=1", seed, envSeed, envPrograms), memo, edges)
+	firstSeed, n := programRange(t)
+	memo, limitHits := &Memo{}, map[string]int{}
+	for seed := firstSeed; seed < firstSeed+(n+19)/20; seed++ {
+		w := newWarmColdPair(t, fmt.Sprintf("program %d; replay with %s=%[1]d %[3]s=1", seed, envSeed, envPrograms), memo, limitHits)
 		p := generateAt(uint64(seed), []int{MachineVersion, MachineVersion, 3}[seed%3])
 		for i, e := range p.entries {
 			w.applyEntry(e, p.queries[i])
@@ -281,7 +284,7 @@ func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
 		w.driveToEdges([]string{`o1:m2(2, "a")`, `o2:m1(1, "k=v")`}[seed%2], "o1:q()")
 	}
 	for _, limit := range edgeLimits {
-		if edges[limit.name] == 0 && n >= 60 {
+		if limitHits[limit.name] == 0 && n >= 60 {
 			t.Errorf("no program reached the edge of %s", limit.name)
 		}
 	}
@@ -290,7 +293,7 @@ func TestGeneratedProgramsWarmAgainstCold(t *testing.T) {
 // Prefetching is used only for large tables. This test makes calls on such a table, and expects the
 // same effects on a state machine that prefetches as on one whose fast paths are disabled.
 func TestPrefetchWarmAgainstCold(t *testing.T) {
-	w := newTwins(t, "large table", nil, nil)
+	w := newWarmColdPair(t, "large table", nil, nil)
 	w.apply(nil, command.AppendUpgrade(nil, MachineVersion), command.AppendSetting(nil, 0, 0, "instructions", 1e7),
 		command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: largeTableScript}}))
 	var cmds [][]byte
@@ -305,8 +308,8 @@ func TestPrefetchWarmAgainstCold(t *testing.T) {
 // Store.NoFastPaths has to bypass those. This test scans the source for package variables that
 // could be such caches, and checks that each is on the list of caches known to be bypassed.
 func TestProcessWideCachesAreKnown(t *testing.T) {
-	bypassed := []string{"shapes"}
-	shared := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)
+	bypassedCaches := []string{"shapes"}
+	mayBeCache := regexp.MustCompile(`\b(atomic\.|sync\.(Map|Pool|Mutex|RWMutex)|weak\.|unique\.)`)
 	var found []string
 	for _, dir := range []string{".", "state", "../internal/lua/luacode", "../internal/lua/lualib", "../internal/lua/luastd", "../internal/lua/signature"} {
 		for _, file := range parseSources(t, dir) {
@@ -318,14 +321,14 @@ func TestProcessWideCachesAreKnown(t *testing.T) {
 				for _, spec := range vars.Specs {
 					var text strings.Builder
 					printer.Fprint(&text, token.NewFileSet(), spec)
-					if shared.MatchString(text.String()) {
+					if mayBeCache.MatchString(text.String()) {
 						found = append(found, spec.(*ast.ValueSpec).Names[0].Name)
 					}
 				}
 			}
 		}
 	}
-	if !slices.Equal(found, bypassed) {
-		t.Errorf("the process-wide variables are %v; make state.Store.NoFastPaths bypass any new one, and add it to %v", found, bypassed)
+	if !slices.Equal(found, bypassedCaches) {
+		t.Errorf("the process-wide variables are %v; make state.Store.NoFastPaths bypass any new one, and add it to %v", found, bypassedCaches)
 	}
 }

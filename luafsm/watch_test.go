@@ -41,8 +41,8 @@ func newWatchRig(t *testing.T) *watchRig {
 
 // watchPath starts a watch on a path of the form object.key.key. A key that is a digit is treated
 // as a number.
-func (r *watchRig) watchPath(name string) *Watch {
-	parts := strings.Split(name, ".")
+func (r *watchRig) watchPath(path string) *Watch {
+	parts := strings.Split(path, ".")
 	var keys []lua.LValue
 	for _, p := range parts[1:] {
 		if n := 0; len(p) == 1 && p[0] <= '9' {
@@ -53,7 +53,7 @@ func (r *watchRig) watchPath(name string) *Watch {
 		keys = append(keys, lua.LString(p))
 	}
 	w := r.m.WatchPlace(parts[0], keys)
-	r.names[w] = name
+	r.names[w] = path
 	return w
 }
 
@@ -83,7 +83,8 @@ func (r *watchRig) lastChanges() string {
 	return strings.Join(out, "; ")
 }
 
-// Each call's changes are reported under its own index. Failed calls report none.
+// When one log entry holds several calls, a watch must report each call's changes with the log
+// index of that call. A call that fails must report no changes.
 func TestWatchCalls(t *testing.T) {
 	r := newWatchRig(t)
 	r.call("t", "inc")

@@ -9,14 +9,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// An unknown or malformed command is denied to everyone.
+// An unknown or malformed command or query must be denied to everyone, even to an administrator.
 func TestUnknownIsDenied(t *testing.T) {
-	all := Rights{{Right: Admin}}
+	admin := Rights{{Right: Admin}}
 	for _, b := range [][]byte{nil, {0x90}, {0x91, 0}, {0x93, 99, 0, 0}, {0x91, 99}, {0xc1}, {0x96, 1, 0, 0, 7, 7, 7}, codec.AppendString(nil, "x")} {
-		if need, err := needOfCommand(b); err == nil && all.Allow(need) {
+		if need, err := needOfCommand(b); err == nil && admin.Allow(need) {
 			t.Errorf("command % x is allowed", b)
 		}
-		if need, err := needOfQuery(b); err == nil && all.Allow(need) {
+		if need, err := needOfQuery(b); err == nil && admin.Allow(need) {
 			t.Errorf("query % x is allowed", b)
 		}
 	}

@@ -485,16 +485,16 @@ func FuzzDecoder(f *testing.F) {
 		if len(b) > 1<<16 {
 			return
 		}
-		skip, typed := NewDecoder(b), NewDecoder(b)
-		if skip.Skip() != nil {
+		skipDecoder, typedDecoder := NewDecoder(b), NewDecoder(b)
+		if skipDecoder.Skip() != nil {
 			return
 		}
-		v, err := readAny(&typed)
+		v, err := readAny(&typedDecoder)
 		if err != nil {
 			return // Skip accepts map keys that are not strings, but readAny does not
 		}
-		if skip.Offset() != typed.Offset() {
-			t.Fatalf("Skip ends at %d, the typed readers at %d", skip.Offset(), typed.Offset())
+		if skipDecoder.Offset() != typedDecoder.Offset() {
+			t.Fatalf("Skip ends at %d, the typed readers at %d", skipDecoder.Offset(), typedDecoder.Offset())
 		}
 		once := appendAny(nil, v)
 		again := NewDecoder(once)

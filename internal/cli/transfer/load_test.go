@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// tally is an object that expects to receive the rows 1, 2, 3 and so on, in order and once each. If
-// it receives anything else, it sets its field "broken".
-const tally = `local T = object "tally"
+// tallyScript defines the object "tally", which expects to receive the rows 1, 2, 3 and so on, in
+// order and once each. If it receives anything else, it sets its field "broken".
+const tallyScript = `local T = object "tally"
 function T:init() self.n = 0 end
 function T.replicated:add(row)
   if row.bad then error("bad row", 0) end
@@ -30,15 +30,15 @@ end`
 // failover.
 type lossyCluster struct {
 	*shelltest.Cluster
-	random  *rand.Rand
-	delayed [][]byte
-	left    int // number of requests left before the cluster fails for good; negative means never
+	random       *rand.Rand
+	delayed      [][]byte
+	requestsLeft int // requests until the cluster fails permanently; if negative, it never does
 
-	onRefusal string // passed to the Loader: what it does when a row is refused
+	onRefusal string // the value for Loader.OnRefusal: what to do if the object refuses a row
 }
 
 func newLossyCluster(t *testing.T, seed uint64, script string) *lossyCluster {
-	c := &lossyCluster{Cluster: shelltest.New(), random: rand.New(rand.NewPCG(seed, 0)), left: -1}
+	c := &lossyCluster{Cluster: shelltest.New(), random: rand.New(rand.NewPCG(seed, 0)), requestsLeft: -1}
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "tally.lua", Source: script}}); err != nil {
 		t.Fatal(err)
 	}
@@ -50,12 +50,12 @@ func (c *lossyCluster) Exec(ctx context.Context, op client.Op, mode client.Mode,
 	if head, _, _ := command.Split(payload); head.Kind == command.Open {
 		return c.Cluster.Exec(ctx, op, mode, payload)
 	}
-	if c.left == 0 {
+	if c.requestsLeft == 0 {
 		return r, timeout
 	}
 	// The last five requests before the permanent failure are applied, but their responses are
 	// lost.
-	if c.left--; c.left >= 0 && c.left < 5 {
+	if c.requestsLeft--; c.requestsLeft >= 0 && c.requestsLeft < 5 {
 		c.Cluster.Exec(ctx, op, mode, payload)
 		return r, timeout
 	}
@@ -88,14 +88,14 @@ func source(c *shelltest.Cluster) scan.Source {
 	return scan.Source{Query: query, Post: func([]byte) {}}
 }
 
-// importRows imports 400 numbered rows, starting at the position "from". If the argument "line" is
-// not 0, the row on that line is replaced by the argument "text". importRows returns the Loader and
-// the final state of the tally object.
-func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Duration, line int, text string) (*Loader, string, error) {
+// importRows imports 400 numbered rows, starting at the position "from". If replaceLine is not 0,
+// the row on that line is replaced by the given replacement. importRows returns the Loader and the
+// final state of the tally object.
+func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Duration, replaceLine int, replacement string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
-		if lines[i] = fmt.Sprintf(`{"n":%d}`, i+1); i+1 == line {
-			lines[i] = text
+		if lines[i] = fmt.Sprintf(`{"n":%d}`, i+1); i+1 == replaceLine {
+			lines[i] = replacement
 		}
 	}
 	rows, err := NewRows(strings.NewReader(strings.Join(lines, "\n")), Options{From: from.Line})
@@ -113,7 +113,7 @@ func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Dura
 
 func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 	for seed := range uint64(10) {
-		c, bad := newLossyCluster(t, seed, tally), []string{`{"bad":true}`, `{"n":`}[seed%2]
+		c, bad := newLossyCluster(t, seed, tallyScript), []string{`{"bad":true}`, `{"n":`}[seed%2]
 		l, state, err := c.importRows(t, Position{}, time.Hour, 300, bad)
 		var stopped *Stopped
 		if !errors.As(err, &stopped) || stopped.Resume != (Position{Line: 300}) || l.Applied != 299 || state != "n,299" {
@@ -127,8 +127,8 @@ func TestLoadStopsAtBadRowAndResumes(t *testing.T) {
 
 func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 	for seed := range uint64(6) {
-		c := newLossyCluster(t, seed, tally)
-		c.left = 200
+		c := newLossyCluster(t, seed, tallyScript)
+		c.requestsLeft = 200
 		_, _, err := c.importRows(t, Position{}, 50*time.Millisecond, 0, "")
 		var stopped *Stopped
 		if !errors.As(err, &stopped) {
@@ -144,7 +144,7 @@ func TestLoadResumesAfterUnknownOutcome(t *testing.T) {
 		if seed%2 == 0 && from.Session != 0 {
 			from.Line, from.Serial = 1, 1
 		}
-		c.left = -1
+		c.requestsLeft = -1
 		if _, state, err := c.importRows(t, from, time.Hour, 0, ""); err != nil || state != "n,400" {
 			t.Errorf("seed %d, from %v: state %q, %v", seed, from, state, err)
 		}

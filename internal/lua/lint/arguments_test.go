@@ -67,9 +67,9 @@ func TestCronUsagesMatchTheModule(t *testing.T) {
 	}
 }
 
-// standard lists the globals that replicated code inherits from standard Lua. As in Lua, these
-// functions ignore extra arguments.
-var standard = strings.Fields(`assert error getmetatable ipairs next pairs pcall print rawequal rawget rawset require select
+// standardGlobals lists the globals that replicated code inherits from standard Lua. As in Lua,
+// these functions ignore extra arguments.
+var standardGlobals = strings.Fields(`assert error getmetatable ipairs next pairs pcall print rawequal rawget rawset require select
 	setmetatable tonumber tostring type unpack xpcall math string utf8 bit32
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)
 
@@ -87,7 +87,7 @@ func TestEveryFunctionChecksItsArguments(t *testing.T) {
 	}
 	usages := slices.Concat(luastd.CommonUsages, luastd.ReplicatedUsages)
 	for name, callee := range callees {
-		if library, _, _ := strings.Cut(name, "."); slices.Contains(standard, name) || slices.Contains(standard, library) {
+		if library, _, _ := strings.Cut(name, "."); slices.Contains(standardGlobals, name) || slices.Contains(standardGlobals, library) {
 			continue
 		}
 		i := slices.IndexFunc(usages, func(u luastd.Usage) bool { return u.Name() == name })

@@ -58,19 +58,19 @@ local function build() add("a") add("b") end
 build()
 local T = object "t"
 `
-	for src, want := range map[string]int{
+	for src, wantFindings := range map[string]int{
 		build + `function T.replicated:n() return total, names[1] end`:                     0,
 		build + `function T.replicated:n() add("c") return total end`:                      1,
 		build + `local function more() build() end function T.replicated:n() more() end`:   1,
 		build + `function T.replicated:n() local f = function() build() end f() end`:       1,
 		`local n = 0 local function f() n = n + 1 f() end local T = object "t"`:            0,
 		`local n = 0 local T = object "t" function T:init() n = n + 1 end`:                 1,
-		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // the linter misses this, but the script fails to load
-		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // assigns to a global
-		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // the linter misses this, but the script fails to load
+		`local n = 0 local T = object "t" local function f() n = 1 end T.replicated.f = f`: 0, // the linter misses that f becomes a method, but the deploy fails
+		`local n = 0 local T = object "t" local function f() x = n end f()`:                1, // reported because x is a global
+		`local T = object "t" local n = 0 local function f() return os.time() end n = f()`: 0, // the linter misses the call of os.time, but the deploy fails
 	} {
-		if got := Check([]command.Script{{Name: "t.lua", Source: src}}, nil); len(got) != want {
-			t.Errorf("%s\n%d findings, want %d: %v", src, len(got), want, got)
+		if got := Check([]command.Script{{Name: "t.lua", Source: src}}, nil); len(got) != wantFindings {
+			t.Errorf("%s\n%d findings, want %d: %v", src, len(got), wantFindings, got)
 		}
 	}
 	m := luafsm.NewCurrent(luafsm.Options{})
@@ -86,7 +86,7 @@ local T = object "t"
 // scripts are correct but resemble the faulty ones in testdata/check. Others can't be proved wrong
 // without running them.
 func TestCheckAcceptsValidScripts(t *testing.T) {
-	const head = `local X = object "x"
+	const prelude = `local X = object "x"
 function X:init() self.n, self.t, self.list = 0, {}, {} end
 function X.replicated:inc() self.n = self.n + 1 end
 function X.query:get() return self.n end
@@ -94,38 +94,38 @@ function X:show() print(self:get()) end
 object("y", "x")
 `
 	for _, src := range []string{
-		head + `function X.query:m(o) local s = self s = o s:inc() s.n = 1 end`,
+		prelude + `function X.query:m(o) local s = self s = o s:inc() s.n = 1 end`,
 		// The linter must accept two things that are common in libraries: idioms that detect the
 		// Lua version, and forbidden calls inside functions that the script never uses.
-		`local unpack, pack = table.unpack or unpack, table.pack local clock, load = os.clock, load or loadstring ` + head,
-		`local _ENV, old = nil, _VERSION == "Lua 5.1" and not rawlen if setfenv then setfenv(1, {}) end ` + head,
-		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + head + `function X.replicated:m() return lib end`,
-		`local next_entry = pairs({}) ` + head + `function X.query:m() return next_entry(self.t) end`,
-		head + `function X.query:m() self = {} self.n = 1 end`,
-		head + `function X.replicated:m(s) s:nosuch() s.inc = 1 end`,
-		head + `function X.query:m() local t = self.t or {} t.a = 1 table.insert(t, 1) end`,
-		head + `function X.query:m() local t = copy(self.t) t.a = 1 table.sort(t) rawset(t, "b", 2) setmetatable(t, {}) end`,
-		head + `function X.query:m() for k, v in pairs(self.list) do v = copy(v) v.a = 1 end for k, v in pairs({{}}) do v.a = 1 end end`,
-		head + `function X.query:m() for k, v in pairs(copy(self.list)) do v.a = 1 end end`,
-		head + `function X.query:m() local t = {} function t:f() self.n = 1 self:nosuch() end t:f() end`,
-		head + `function X.query:m() local f = function(self) self.n = 1 self:inc() end f({inc = type}) end`,
-		head + `function X.query:m(list) table.insert(list, 1) list[1] = 2 return list end`,
-		head + `function X.query:m() local table = {insert = type} table.insert(self.list) local emit, after = type, type emit(1) after(1, "no") end`,
-		head + `local function tell(on) if on then emit("x") end end function X.query:m() tell(false) end function X.replicated:r() tell(true) end`,
-		head + `X.replicated.m = function(self) end function X.replicated:r() self:m() after(1, "m") end`,
-		head + `for _, n in ipairs({"a", "b"}) do X.replicated["get_" .. n] = function(self) return n end end function X.replicated:r() self:get_a() after(1, "get_b") end`,
-		head + `local R = X.replicated function R:m() end function X.replicated:r() self:m() after(1, "m") end`,
-		head + `local function define(d) function d.replicated:m() end end define(X) function X.replicated:r() self:m() after(1, "m") end`,
-		head + `function X.replicated:r() pcall(X.replicated.inc, self) X.replicated.inc(self) y:inc() x:get() after(1, "inc") end`,
-		head + `function X.replicated:r() self.f = function() end self:f() self.f = nil rawset(self, "g", type) self:g() self.g = nil end`,
-		head + `function X.replicated:r() self.inc = nil local t = {} t.inc = 1 self.t.inc = 1 self.n = 5 end`,
-		head + `function X.replicated:r() local function later() after(1, "nosuch") end return later end`,
-		head + `function X.replicated:r(name) after(1, name) after(1, 5) end`,
-		head + `function X:here() local t = self.list t[1] = 2 table.insert(t, 1) self.async:inc() self:inc() self:show() end`,
-		head + `function X:here() local log, all = self.list, self.get(self) table.sort(log) after(1, function() print(all) end) watch(self, print) return list, setmetatable(self.t, {}) end`,
-		head + `function X.query:m(o) local t = {get = type} return t.get(5), o.get(5), X.query.get(self), self.get(y) end`,
-		head + `function X:here() local X = {} X.n = 1 X:any() local x = {} x.n = 2 x:any() end`,
-		head + `function X.replicated:r(x, y) x:nosuch() y.inc = 1 end`,
+		`local unpack, pack = table.unpack or unpack, table.pack local clock, load = os.clock, load or loadstring ` + prelude,
+		`local _ENV, old = nil, _VERSION == "Lua 5.1" and not rawlen if setfenv then setfenv(1, {}) end ` + prelude,
+		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + prelude + `function X.replicated:m() return lib end`,
+		`local next_entry = pairs({}) ` + prelude + `function X.query:m() return next_entry(self.t) end`,
+		prelude + `function X.query:m() self = {} self.n = 1 end`,
+		prelude + `function X.replicated:m(s) s:nosuch() s.inc = 1 end`,
+		prelude + `function X.query:m() local t = self.t or {} t.a = 1 table.insert(t, 1) end`,
+		prelude + `function X.query:m() local t = copy(self.t) t.a = 1 table.sort(t) rawset(t, "b", 2) setmetatable(t, {}) end`,
+		prelude + `function X.query:m() for k, v in pairs(self.list) do v = copy(v) v.a = 1 end for k, v in pairs({{}}) do v.a = 1 end end`,
+		prelude + `function X.query:m() for k, v in pairs(copy(self.list)) do v.a = 1 end end`,
+		prelude + `function X.query:m() local t = {} function t:f() self.n = 1 self:nosuch() end t:f() end`,
+		prelude + `function X.query:m() local f = function(self) self.n = 1 self:inc() end f({inc = type}) end`,
+		prelude + `function X.query:m(list) table.insert(list, 1) list[1] = 2 return list end`,
+		prelude + `function X.query:m() local table = {insert = type} table.insert(self.list) local emit, after = type, type emit(1) after(1, "no") end`,
+		prelude + `local function tell(on) if on then emit("x") end end function X.query:m() tell(false) end function X.replicated:r() tell(true) end`,
+		prelude + `X.replicated.m = function(self) end function X.replicated:r() self:m() after(1, "m") end`,
+		prelude + `for _, n in ipairs({"a", "b"}) do X.replicated["get_" .. n] = function(self) return n end end function X.replicated:r() self:get_a() after(1, "get_b") end`,
+		prelude + `local R = X.replicated function R:m() end function X.replicated:r() self:m() after(1, "m") end`,
+		prelude + `local function define(d) function d.replicated:m() end end define(X) function X.replicated:r() self:m() after(1, "m") end`,
+		prelude + `function X.replicated:r() pcall(X.replicated.inc, self) X.replicated.inc(self) y:inc() x:get() after(1, "inc") end`,
+		prelude + `function X.replicated:r() self.f = function() end self:f() self.f = nil rawset(self, "g", type) self:g() self.g = nil end`,
+		prelude + `function X.replicated:r() self.inc = nil local t = {} t.inc = 1 self.t.inc = 1 self.n = 5 end`,
+		prelude + `function X.replicated:r() local function later() after(1, "nosuch") end return later end`,
+		prelude + `function X.replicated:r(name) after(1, name) after(1, 5) end`,
+		prelude + `function X:here() local t = self.list t[1] = 2 table.insert(t, 1) self.async:inc() self:inc() self:show() end`,
+		prelude + `function X:here() local log, all = self.list, self.get(self) table.sort(log) after(1, function() print(all) end) watch(self, print) return list, setmetatable(self.t, {}) end`,
+		prelude + `function X.query:m(o) local t = {get = type} return t.get(5), o.get(5), X.query.get(self), self.get(y) end`,
+		prelude + `function X:here() local X = {} X.n = 1 X:any() local x = {} x.n = 2 x:any() end`,
+		prelude + `function X.replicated:r(x, y) x:nosuch() y.inc = 1 end`,
 		`local defs = {o = object "t"} function defs.o.replicated:m() end local U = object "u" function U.replicated:r() t:m() end`,
 		`local name = "a" local A = object "a" local function get(t) return t[name] end function A.query:m() return get(self) end`,
 	} {

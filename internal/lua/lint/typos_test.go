@@ -41,21 +41,21 @@ var typos = []struct {
 	{regexp.MustCompile(`function \w+\.(replicated|query):`), misspellings},
 }
 
-// ofLocalMethod matches text that starts at an annotation of a local method. A local method is one
-// that is neither replicated nor a query. It runs in the client, so its annotations are not
+// localMethodAnnotation matches text that starts at an annotation of a local method. A local method
+// is one that is neither replicated nor a query. It runs in the client, so its annotations are not
 // enforced.
-var ofLocalMethod = regexp.MustCompile(`^(---.*\n)+function \w+:`)
+var localMethodAnnotation = regexp.MustCompile(`^(---.*\n)+function \w+:`)
 
 // TestTypos introduces typos into the annotations, options and special names of the example
 // scripts. Each typo must be reported. An object declared with strict = true enforces its type
 // annotations at run time, so a typo in an enforced annotation must make the deploy fail.
 func TestTypos(t *testing.T) {
 	files, _ := filepath.Glob("../../../examples/*/*.lua")
-	more, _ := filepath.Glob("../../../examples/*/*/*.lua")
+	nested, _ := filepath.Glob("../../../examples/*/*/*.lua")
 	// Treat every lowercase name as a known object, because another example may define it.
-	known := func(name string) bool { return name == strings.ToLower(name) }
+	isKnownObject := func(name string) bool { return name == strings.ToLower(name) }
 	mutants := 0
-	for _, file := range slices.Concat(files, more) {
+	for _, file := range slices.Concat(files, nested) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -65,7 +65,7 @@ func TestTypos(t *testing.T) {
 			continue
 		}
 		as := func(source string) []command.Script { return []command.Script{{Name: "s.lua", Source: source}} }
-		if got := formatFindings(slices.Concat(Check(as(source), known), Warnings(as(source)), Results(as(source)))) + loadError(t, as(source)); got != "" {
+		if got := formatFindings(slices.Concat(Check(as(source), isKnownObject), Warnings(as(source)), Results(as(source)))) + loadError(t, as(source)); got != "" {
 			t.Errorf("%s: %s", file, got)
 			continue
 		}
@@ -73,13 +73,13 @@ func TestTypos(t *testing.T) {
 			for _, at := range typo.pattern.FindAllStringSubmatchIndex(source, -1) {
 				line, _, _ := strings.Cut(source[at[0]:], "\n")
 				enforced := strings.Contains(source, "strict = true") && strings.HasPrefix(line, "---@") && !strings.HasPrefix(line, "---@return") &&
-					!ofLocalMethod.MatchString(source[at[0]:])
+					!localMethodAnnotation.MatchString(source[at[0]:])
 				for _, wrong := range typo.misspell(source[at[2]:at[3]]) {
 					if mutants++; mutants%effort.Pick(10, 2, 1) != 0 {
 						continue
 					}
 					mutant := as(source[:at[2]] + wrong + source[at[3]:])
-					if enforced && loadError(t, mutant) == "" || !enforced && len(Warnings(mutant)) == 0 && len(Check(mutant, known)) == 0 {
+					if enforced && loadError(t, mutant) == "" || !enforced && len(Warnings(mutant)) == 0 && len(Check(mutant, isKnownObject)) == 0 {
 						t.Errorf("%s: %q with %q in place of %q is accepted", file, line, wrong, source[at[2]:at[3]])
 					}
 				}

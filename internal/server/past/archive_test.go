@@ -16,8 +16,8 @@ import (
 
 var update = flag.Bool("update", false, "write a new archive to testdata, beside those of older builds")
 
-// mixed is a script that uses many of the state machine's features.
-const mixed = `local Mixed = object "mixed"
+// mixedScript is a script that uses many of the state machine's features.
+const mixedScript = `local Mixed = object "mixed"
 function Mixed:init() self.list, self.names, self.sum = {}, {}, 0 end
 function Mixed.replicated:add(name, x)
   local v = math.sin(x) * math.exp(x / 100) + random() + math.fmod(x, 7) ^ 0.5
@@ -81,8 +81,8 @@ func TestArchivesReplayIdentically(t *testing.T) {
 // writeArchive records a data directory for TestArchivesReplayIdentically. The recorded commands
 // use sessions, users, timers, random numbers, events and deploys, and some of them fail.
 func writeArchive(t *testing.T, dir string) {
-	w := newMember(t, dir, nil)
-	w.deploy(builtinScript(t, "counter"), builtinScript(t, "lock"), command.Script{Name: "mixed.lua", Source: mixed})
+	w := newFakeNode(t, dir, nil)
+	w.deploy(builtinScript(t, "counter"), builtinScript(t, "lock"), command.Script{Name: "mixed.lua", Source: mixedScript})
 	key := bytes.Repeat([]byte{7}, 32)
 	w.commit(command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"call"}))
 	login := access.User{Name: "anna", Public: key}.Login()

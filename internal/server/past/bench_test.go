@@ -20,9 +20,9 @@ import (
 
 // BenchmarkPast runs history queries on a data directory that holds many calls, with the default of
 // one snapshot per 100,000 calls; see docs/BENCHMARKS.md. It also reports the CPU time per query as
-// the metric cpu-ms, which is more reliable than wall time on a shared host.
+// the metric cpu-ms/op, which is more reliable than wall time on a shared host.
 func BenchmarkPast(b *testing.B) {
-	const every, batch = 100_000, 100
+	const callsPerSnapshot, callsPerEntry = 100_000, 100
 	for _, load := range []struct {
 		name  string
 		calls int
@@ -36,41 +36,41 @@ func BenchmarkPast(b *testing.B) {
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			dir := b.TempDir()
-			w := newMemberSized(b, dir, nil, 0)
+			w := newFakeNodeSized(b, dir, nil, 0)
 			script := builtinScript(b, load.name)
 			w.deploy(script)
 			for i := 0; i < load.calls; {
-				cmds := make([][]byte, batch)
+				cmds := make([][]byte, callsPerEntry)
 				for j := range cmds {
 					cmds[j] = load.call(i)
 					i++
 				}
 				w.commit(cmds...)
-				if i%every == 0 {
+				if i%callsPerSnapshot == 0 {
 					w.snapshot()
 				}
 			}
 			w.must(w.dir.Close())
 			b.Logf("%s of history for %d calls", formatSizes(b, dir), load.calls)
 			last := uint64(load.calls)
-			asked := func(b *testing.B, ask func(p *Past) error) {
-				began := cpuTime(b)
+			measure := func(b *testing.B, query func(p *Past) error) {
+				start := cpuTime(b)
 				for b.Loop() {
-					if err := ask(open(b, dir, nil)); err != nil {
+					if err := query(open(b, dir, nil)); err != nil {
 						b.Fatal(err)
 					}
 				}
-				b.ReportMetric(float64((cpuTime(b)-began).Milliseconds())/float64(b.N), "cpu-ms/op")
+				b.ReportMetric(float64((cpuTime(b)-start).Milliseconds())/float64(b.N), "cpu-ms/op")
 			}
 			ctx := context.Background()
 			b.Run("at", func(b *testing.B) {
-				asked(b, func(p *Past) error { _, err := p.At(ctx, rand.Uint64N(last)); return err })
+				measure(b, func(p *Past) error { _, err := p.At(ctx, rand.Uint64N(last)); return err })
 			})
 			b.Run("blame", func(b *testing.B) {
-				asked(b, func(p *Past) error { _, err := p.Blame(ctx, load.name, load.path, last, 10); return err })
+				measure(b, func(p *Past) error { _, err := p.Blame(ctx, load.name, load.path, last, 10); return err })
 			})
 			b.Run("rehearse1M", func(b *testing.B) {
-				asked(b, func(p *Past) error {
+				measure(b, func(p *Past) error {
 					_, err := p.Rehearse(ctx, []command.Script{script}, last-1_000_000, last)
 					return err
 				})

@@ -20,29 +20,29 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// member simulates a node: it applies commands to a state machine and writes them to a data
+// fakeNode simulates a node: it applies commands to a state machine and writes them to a data
 // directory. It also records the digest of each state, so that tests can check a replay of the
 // directory.
-type member struct {
-	t       testing.TB
-	dir     *persist.Dir
-	m       *luafsm.Machine
-	rng     *rand.Rand
-	clock   int64
-	digests map[uint64]luafsm.Digest   // the digest of the state at each index
-	result  func(i int, result []byte) // an optional hook that receives the result of each committed command
+type fakeNode struct {
+	t        testing.TB
+	dir      *persist.Dir
+	m        *luafsm.Machine
+	rng      *rand.Rand
+	clock    int64
+	digests  map[uint64]luafsm.Digest   // the digest of the state at each index
+	onResult func(i int, result []byte) // an optional hook that receives the result of each committed command
 }
 
-// began is the time, in Unix milliseconds, at which a simulated member's clock starts.
-const began = 1_800_000_000_000
+// startTimeMs is the time, in Unix milliseconds, at which a fakeNode's clock starts.
+const startTimeMs = 1_800_000_000_000
 
-func newMember(t testing.TB, path string, fs persist.FS) *member {
-	return newMemberSized(t, path, fs, 16<<10)
+func newFakeNode(t testing.TB, path string, fs persist.FS) *fakeNode {
+	return newFakeNodeSized(t, path, fs, 16<<10)
 }
 
-func newMemberSized(t testing.TB, path string, fs persist.FS, segmentBytes int64) *member {
+func newFakeNodeSized(t testing.TB, path string, fs persist.FS, segmentBytes int64) *fakeNode {
 	t.Helper()
-	w := &member{t: t, m: luafsm.New(luafsm.Options{}), rng: rand.New(rand.NewPCG(1, 2)), clock: began, digests: map[uint64]luafsm.Digest{}, result: nothing}
+	w := &fakeNode{t: t, m: luafsm.New(luafsm.Options{}), rng: rand.New(rand.NewPCG(1, 2)), clock: startTimeMs, digests: map[uint64]luafsm.Digest{}, onResult: nothing}
 	var err error
 	w.dir, err = persist.Open(path, persist.Options{FS: fs, SegmentBytes: segmentBytes, History: persist.History{Bytes: 1 << 40}})
 	w.must(err)
@@ -53,7 +53,7 @@ func newMemberSized(t testing.TB, path string, fs persist.FS, segmentBytes int64
 	return w
 }
 
-func (w *member) must(err error) {
+func (w *fakeNode) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -62,7 +62,7 @@ func (w *member) must(err error) {
 
 // commit stores the given commands as one log entry and applies them. The entry's timestamp is one
 // second after that of the previous entry. commit returns the log index of the last command.
-func (w *member) commit(cmds ...[]byte) uint64 {
+func (w *fakeNode) commit(cmds ...[]byte) uint64 {
 	w.t.Helper()
 	w.clock += 1000
 	data := command.AppendBatchHead(nil, command.BatchHead{Clock: w.clock, Seed: w.rng.Uint64(), Count: len(cmds)})
@@ -72,7 +72,7 @@ func (w *member) commit(cmds ...[]byte) uint64 {
 	e := raft.Entry{Index: w.m.Index() + raft.Index(len(cmds)), Term: 1, Span: uint32(len(cmds)), Kind: raft.EntryBatch, Data: data}
 	w.must(w.dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: w.m.Index()}, Entries: []raft.Entry{e}}))
 	w.must(w.dir.Flush())
-	w.m.Apply(e, &luafsm.Results{Each: w.result})
+	w.m.Apply(e, &luafsm.Results{Each: w.onResult})
 	w.digests[uint64(e.Index)] = w.m.Digest()
 	return uint64(e.Index)
 }
@@ -85,7 +85,7 @@ func call(object, method string, args ...any) []byte {
 	return command.AppendCall(nil, 0, 0, object, method, b)
 }
 
-func (w *member) deploy(s ...command.Script) uint64 {
+func (w *fakeNode) deploy(s ...command.Script) uint64 {
 	w.t.Helper()
 	return w.commit(command.AppendDeploy(nil, 0, 0, s))
 }
@@ -99,7 +99,7 @@ func builtinScript(t testing.TB, name string) command.Script {
 }
 
 // snapshot takes a snapshot and compacts the log.
-func (w *member) snapshot() {
+func (w *fakeNode) snapshot() {
 	w.t.Helper()
 	s, err := w.dir.CreateSnapshot(w.m.Index(), 1, raft.Configuration{})
 	w.must(err)
@@ -122,7 +122,7 @@ func open(t testing.TB, path string, fs persist.FS) *Past {
 
 // blameIndexes uses Past.Blame to find the last n commands that changed the field data[key] of an
 // object, and returns their log indexes.
-func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64) {
+func blameIndexes(t *testing.T, p *Past, object, key string, n int) (indexes []uint64) {
 	t.Helper()
 	last, _ := p.Last()
 	found, err := p.Blame(context.Background(), object, []lua.LValue{lua.LString("data"), lua.LString(key)}, last, n)
@@ -130,9 +130,9 @@ func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64
 		t.Fatal(err)
 	}
 	for _, c := range found {
-		at = append(at, c.Index)
+		indexes = append(indexes, c.Index)
 	}
-	return at
+	return indexes
 }
 
 // A value changes and later changes back. Blame, which lists the commands that changed a value,
@@ -140,7 +140,7 @@ func blameIndexes(t *testing.T, p *Past, object, key string, n int) (at []uint64
 // have the same value.
 func TestBlameFindsRevertedChange(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "kv"))
 	set := func(v any) uint64 { return w.commit(call("kv", "set", "other", v), call("kv", "set", "a", v)) }
 	var want []uint64
@@ -167,12 +167,12 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 	}
 }
 
-// TestMoments checks both ways to address a point in history. Past.At must return the state at any
+// A point in history can be given as a log index or as a time. Past.At must return the state at any
 // log index, even in the middle of an entry with several calls. Past.IndexAt must convert a
 // timestamp to the last index at or before that time.
-func TestMoments(t *testing.T) {
+func TestLookupByIndexAndTime(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "counter"))
 	// Commit entries of three calls each, so that some indexes fall inside an entry.
 	for i := range 300 {
@@ -196,9 +196,9 @@ func TestMoments(t *testing.T) {
 	for _, c := range []struct {
 		ms   int64
 		want uint64
-	}{{began + 1000, 1}, {began + 1999, 1}, {began + 2000, 4}, {began + 150_500, 1 + 3*149}, {began + 1e9, 901}, {began, 0}} {
+	}{{startTimeMs + 1000, 1}, {startTimeMs + 1999, 1}, {startTimeMs + 2000, 4}, {startTimeMs + 150_500, 1 + 3*149}, {startTimeMs + 1e9, 901}, {startTimeMs, 0}} {
 		if got, err := p.IndexAt(c.ms); err != nil || got != c.want {
-			t.Errorf("%d ms behind the start is %d, %v; want %d", c.ms-began, got, err, c.want)
+			t.Errorf("%d ms behind the start is %d, %v; want %d", c.ms-startTimeMs, got, err, c.want)
 		}
 	}
 	var missing *MissingError
@@ -212,7 +212,7 @@ func TestMoments(t *testing.T) {
 // where the log's segments begin.
 func TestTimeSkippedByLogClock(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "counter"))
 	const hour = 3_600_000
 	var jumps []uint64 // the last index before each jump
@@ -247,7 +247,7 @@ func pathOf(keys ...any) []byte {
 func TestGapInHistory(t *testing.T) {
 	ctx := context.Background()
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "counter"))
 	for range 10 {
 		for range 100 {
@@ -257,8 +257,9 @@ func TestGapInHistory(t *testing.T) {
 	}
 	// Starts returns, for each log segment in order, the index of the last entry before that segment.
 	starts := open(t, "n1", fs).files.Starts()
-	// The gap is the range of indexes (from, to]. It starts with the last entry before the deleted
-	// segment, because only that segment recorded whether the entry was committed.
+	// The gap is the half-open range of indexes (from, to]. Besides the entries of the deleted
+	// segment, it includes the last entry before that segment, because only the deleted segment
+	// recorded whether that entry was committed.
 	from, to := uint64(starts[2])-1, uint64(starts[3])
 	w.must(fs.Remove("n1/history/000003.wal"))
 	p := open(t, "n1", fs)
@@ -275,13 +276,13 @@ func TestGapInHistory(t *testing.T) {
 		}
 		// Past.Check verifies a state by replaying the log up to the next snapshot, and comparing
 		// the result with that snapshot. It can't do that for the last states before the gap, and
-		// must report a doubt instead.
+		// must add a warning to Past.Doubts instead.
 		p.Doubts = nil
 		verified, err := p.Check(ctx, index)
 		if unverifiable := index >= from-1 && index < first; err != nil || p.Inexact || verified == unverifiable || verified == (len(p.Doubts) > 0) {
 			t.Fatalf("check at %d, missing are %d to %d: %v %v %v", index, from+1, to, verified, err, p.Doubts)
 		}
-		then, err := p.IndexAt(began + 1000*int64(index))
+		then, err := p.IndexAt(startTimeMs + 1000*int64(index))
 		if gone := index >= from && index <= to; gone && !errors.As(err, &missing) || !gone && (err != nil || then != index) {
 			t.Fatalf("second %d is %d, missing are %d to %d: %v", index, then, from+1, to, err)
 		}
@@ -297,9 +298,9 @@ func TestGapInHistory(t *testing.T) {
 	}
 }
 
-// ledger is a simplified version of the built-in ledger object. The built-in one would make this
-// test several times slower.
-const ledger = `local Ledger = object "ledger"
+// ledgerScript is a simplified version of the built-in ledger object. The built-in one would make
+// this test several times slower.
+const ledgerScript = `local Ledger = object "ledger"
 function Ledger:init() self.accounts, self.last = {}, {} end
 function Ledger.replicated:deposit(to, amount)
   self.accounts[to] = (self.accounts[to] or 0) + amount
@@ -323,18 +324,18 @@ end
 // method. The rehearsal must report that bug and nothing else.
 func TestRehearsalFindsMutant(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
-	right := command.Script{Name: "ledger.lua", Source: ledger}
-	w.deploy(right)
+	w := newFakeNode(t, "n1", fs)
+	correct := command.Script{Name: "ledger.lua", Source: ledgerScript}
+	w.deploy(correct)
 	calls := 100_000
 	if testing.Short() {
 		calls = 5000
 	}
 	var batch [][]byte
-	var with77 []int // the positions in batch of the transfers whose amount is 77
+	var transfersOf77 []int // the positions in batch of the transfers whose amount is 77
 	want := uint64(0)
-	w.result = func(i int, result []byte) {
-		if slices.Contains(with77, i) && decode(result).Code == command.CodeOK {
+	w.onResult = func(i int, result []byte) {
+		if slices.Contains(transfersOf77, i) && decode(result).Code == command.CodeOK {
 			want++
 		}
 	}
@@ -352,13 +353,13 @@ func TestRehearsalFindsMutant(t *testing.T) {
 			batch = append(batch, call("ledger", "withdraw", a, amount))
 		default:
 			if amount == 77 {
-				with77 = append(with77, len(batch))
+				transfersOf77 = append(transfersOf77, len(batch))
 			}
 			batch = append(batch, call("ledger", "transfer", a, b, amount))
 		}
 		if len(batch) >= 100 {
 			w.commit(batch...)
-			batch, with77 = nil, nil
+			batch, transfersOf77 = nil, nil
 		}
 		if i%20_000 == 0 {
 			w.snapshot()
@@ -366,7 +367,7 @@ func TestRehearsalFindsMutant(t *testing.T) {
 	}
 	p := open(t, "n1", fs)
 	last, _ := p.Last()
-	same, err := p.Rehearse(context.Background(), []command.Script{right}, last-2000, last)
+	same, err := p.Rehearse(context.Background(), []command.Script{correct}, last-2000, last)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -375,7 +376,7 @@ func TestRehearsalFindsMutant(t *testing.T) {
 			t.Errorf("the same code: %s has %d differences, %d -> %d steps", m.Name, len(m.Differences), m.Was, m.Now)
 		}
 	}
-	faulty := command.Script{Name: right.Name, Source: strings.Replace(ledger, "[to] + amount\n  self.last", "[to] + (amount == 77 and 76 or amount)\n  self.last", 1)}
+	faulty := command.Script{Name: correct.Name, Source: strings.Replace(ledgerScript, "[to] + amount\n  self.last", "[to] + (amount == 77 and 76 or amount)\n  self.last", 1)}
 	r, err := p.Rehearse(context.Background(), []command.Script{faulty}, 0, last)
 	if err != nil {
 		t.Fatal(err)
@@ -406,7 +407,7 @@ func TestRehearsalFindsMutant(t *testing.T) {
 // A later deploy of the old version in the history must not undo that.
 func TestRehearsalMigrates(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	script := func(version int, inc string) command.Script {
 		return command.Script{Name: "c.lua", Source: fmt.Sprintf(`local C = object("c", {version = %d})
 function C:init() self.n = 0 end
@@ -438,7 +439,7 @@ function C.replicated:inc() self.n = self.n + 1 %s return self.n %% 10 end`, ver
 // Past.Doubts.
 func TestDoubts(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "counter"))
 	w.commit(call("counter", "inc"))
 	w.snapshot()
@@ -473,7 +474,7 @@ function A:migrate(_, i) i = i or 1 %s return i < 4 and i + 1 or nil end
 function A.replicated:add(n) self.data.bob = self.data.bob + n return self.data.bob end`, version, migrate)}
 }
 
-func (w *member) finishMigrations() {
+func (w *fakeNode) finishMigrations() {
 	for running, _ := w.m.Migrations(); running > 0; running, _ = w.m.Migrations() {
 		w.commit(command.AppendTick(nil))
 	}
@@ -481,7 +482,7 @@ func (w *member) finishMigrations() {
 
 func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
 	created := w.deploy(accountsScript(1, ""))
 	w.deploy(accountsScript(2, "if i == 1 then self.data.ann = 700 end"))
@@ -506,7 +507,7 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 // together with a MissingError.
 func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 	fs := persist.NewMemFS()
-	old, w := newMember(t, "n0", fs), newMember(t, "n1", fs)
+	old, w := newFakeNode(t, "n0", fs), newFakeNode(t, "n1", fs)
 	old.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
 	old.deploy(accountsScript(1, ""))
 	old.deploy(accountsScript(2, "if i == 1 then self.data.ann = 700 end"))
@@ -532,7 +533,7 @@ func TestBlameOfHistoryThatBeginsInMigration(t *testing.T) {
 // history.
 func TestRehearsalInSteps(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
 	w.deploy(accountsScript(1, ""))
 	w.commit(call("acc", "add", 1))
@@ -560,7 +561,7 @@ func TestRehearsalInSteps(t *testing.T) {
 
 func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	other := func(version int) command.Script {
 		return command.Script{Name: "other.lua", Source: fmt.Sprintf(`local O = object("other", {version = %d})`, version)}
 	}
@@ -579,7 +580,7 @@ func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 // Lua modules, not the ones that were deployed when the calls were made.
 func TestRehearsalUsesPresentModules(t *testing.T) {
 	fs := persist.NewMemFS()
-	w := newMember(t, "n1", fs)
+	w := newFakeNode(t, "n1", fs)
 	script := func(function string) command.Script {
 		return command.Script{Name: "c.lua", Source: `local m, C = require("m"), object "c" function C.replicated:get() return m.` + function + `() end`}
 	}

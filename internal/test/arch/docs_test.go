@@ -35,20 +35,20 @@ var (
 // TestDependenciesAreListed checks that the Dependencies section of docs/ARCHITECTURE.md lists
 // exactly the modules that go.mod requires directly.
 func TestDependenciesAreListed(t *testing.T) {
-	matches := func(re *regexp.Regexp, file, after string) (all []string) {
+	findAll := func(re *regexp.Regexp, file, startMarker string) (all []string) {
 		b, err := os.ReadFile(filepath.Join(moduleRoot(t), file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, text, _ := strings.Cut(string(b), after)
+		_, text, _ := strings.Cut(string(b), startMarker)
 		for _, m := range re.FindAllStringSubmatch(text, -1) {
 			all = append(all, m[1])
 		}
 		slices.Sort(all)
 		return all
 	}
-	required := matches(directRequirement, "go.mod", "\n")
-	listed := matches(modulePath, "docs/ARCHITECTURE.md", "\n## Dependencies\n")
+	required := findAll(directRequirement, "go.mod", "\n")
+	listed := findAll(modulePath, "docs/ARCHITECTURE.md", "\n## Dependencies\n")
 	if len(required) == 0 || !slices.Equal(required, listed) {
 		t.Errorf("go.mod requires\n\t%v\ndocs/ARCHITECTURE.md lists\n\t%v", required, listed)
 	}

@@ -44,8 +44,8 @@ func TestLinks(t *testing.T) {
 		// there.
 		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" {
 			pages++
-			for _, wrong := range brokenLinks(dir, path, string(text), os.ReadFile) {
-				t.Errorf("%s: %s", path, wrong)
+			for _, problem := range brokenLinks(dir, path, string(text), os.ReadFile) {
+				t.Errorf("%s: %s", path, problem)
 			}
 		}
 		return nil
@@ -71,7 +71,7 @@ func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wro
 				continue
 			}
 		}
-		if heading != "" && !headings(string(page))[heading] {
+		if heading != "" && !headingAnchors(string(page))[heading] {
 			wrong = append(wrong, fmt.Sprintf("%s has no heading #%s", filepath.Base(to), heading))
 		}
 	}
@@ -113,17 +113,17 @@ func TestArchitectureNames(t *testing.T) {
 	}
 }
 
-// headings returns the set of link anchors that a Markdown document defines. For example, the
+// headingAnchors returns the set of link anchors that a Markdown document defines. For example, the
 // heading "Exit codes" defines the anchor "exit-codes".
-func headings(page string) map[string]bool {
-	all := map[string]bool{}
-	for line := range strings.Lines(fenced.ReplaceAllString(page, "")) {
+func headingAnchors(markdown string) map[string]bool {
+	anchors := map[string]bool{}
+	for line := range strings.Lines(fenced.ReplaceAllString(markdown, "")) {
 		if text := strings.TrimLeft(line, "#"); text != line && strings.HasPrefix(text, " ") {
 			text = notSlug.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "")
-			all[strings.ReplaceAll(text, " ", "-")] = true
+			anchors[strings.ReplaceAll(text, " ", "-")] = true
 		}
 	}
-	return all
+	return anchors
 }
 
 // TestLinkCheckDetectsBrokenLinks gives the link check broken links, to prove that it can fail.

@@ -9,8 +9,10 @@ import (
 	"testing"
 )
 
-// scenarios is the number of scenarios in docs/EVIDENCE.md.
-const scenarios = 84
+// scenarioCount is the number of Raft scenarios in docs/EVIDENCE.md. A scenario is a numbered
+// situation that Raft must handle, taken from the Raft dissertation or from a known bug in another
+// implementation.
+const scenarioCount = 84
 
 var (
 	scenarioRow = regexp.MustCompile(`(?m)^\| ([0-9]+) \| (.+) \| (.+) \|$`)
@@ -23,9 +25,9 @@ var (
 	listedScenario = regexp.MustCompile(`\(([0-9]+)\)`)
 )
 
-// TestScenarios checks that every scenario appears once in docs/EVIDENCE.md, and that the cited
-// evidence exists: a transcript with the scenario's number in a heading, or a test function of the
-// given name.
+// TestScenarios checks that each numbered Raft scenario appears once in docs/EVIDENCE.md, and that
+// the test cited for it exists. That test is either a transcript in raft/testdata with the
+// scenario's number in a heading, or a Go test function.
 func TestScenarios(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/EVIDENCE.md")
 	if err != nil {
@@ -58,7 +60,7 @@ func scenarioProblems(page string, read func(string) ([]byte, error)) (problems 
 			}
 		}
 	}
-	for n := 1; n <= scenarios; n++ {
+	for n := 1; n <= scenarioCount; n++ {
 		if !seen[fmt.Sprint(n)] {
 			problems = append(problems, fmt.Sprintf("scenario %d is missing", n))
 		}
@@ -107,7 +109,7 @@ func TestScenarioCheckDetectsMissingEvidence(t *testing.T) {
 		return nil, os.ErrNotExist
 	}
 	var page strings.Builder
-	for n := range scenarios {
+	for n := range scenarioCount {
 		fmt.Fprintf(&page, "| %d | x | `b/b_test.go` TestB |\n", n+1)
 	}
 	good := page.String()

@@ -15,10 +15,10 @@ const (
 	// seedsThorough is the number of seeds that "make thorough" runs. With that many seeds, every
 	// situation that stats.go counts must occur at least once, unless it is marked as optional.
 	seedsThorough = 300
-	// If the test runs classSeeds seeds or more, then each class of fault must have been injected
-	// at least classMin times in total.
-	classMin   = 1000
-	classSeeds = 10_000
+	// If the test runs at least faultCheckSeedsMin seeds, then each class of fault must have been
+	// injected at least faultsPerClassMin times in total.
+	faultsPerClassMin  = 1000
+	faultCheckSeedsMin = 10_000
 )
 
 func TestMain(m *testing.M) {
@@ -45,8 +45,8 @@ func TestSeeds(t *testing.T) {
 	if missing := total.missing(); seeds >= seedsThorough && len(missing) > 0 {
 		t.Errorf("never happened in %d seeds: %s", seeds, strings.Join(missing, ", "))
 	}
-	if rare := total.rare(classMin); seeds >= classSeeds && len(rare) > 0 {
-		t.Errorf("less than %d times in %d seeds: %s", classMin, seeds, strings.Join(rare, ", "))
+	if rare := total.rare(faultsPerClassMin); seeds >= faultCheckSeedsMin && len(rare) > 0 {
+		t.Errorf("less than %d times in %d seeds: %s", faultsPerClassMin, seeds, strings.Join(rare, ", "))
 	}
 }
 
@@ -61,8 +61,9 @@ func TestLateCommitOfAPausedLeader(t *testing.T) {
 	}
 }
 
-// Failures must be reproducible: two runs of a seed produce the same trace, whether or not it is
-// printed.
+// Failures must be reproducible, so two runs with the same seed must produce the same trace of
+// events. The function tell runs a seed and records its trace. A run by the function play, which
+// records no trace, must have the same number of events and reach the same log index.
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	for seed := uint64(1); seed <= effort.Pick[uint64](1, 3, 6); seed++ {
 		a, err := tell(seed, nil)
@@ -80,29 +81,29 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 
 // A simulation proves nothing if it injects no faults or commits almost no calls. The simulator
 // must therefore report such a run as a failure.
-func TestTrivialWorldsFail(t *testing.T) {
-	quiet := func(p *profile) {
+func TestTrivialRunsFail(t *testing.T) {
+	disableFaults := func(p *profile) {
 		p.CrashEvery, p.CutEvery, p.PauseEvery, p.JumpEvery, p.DiskEvery, p.FullEvery, p.DamageEvery, p.RivalEvery, p.TrapEvery = 0, 0, 0, 0, 0, 0, 0, 0, 0
 		p.Drop, p.Double, p.Slow, p.VoteCrash, p.CutSnapshots, p.Stall, p.SaveCrash = 0, 0, 0, 0, 0, 0, 0
 	}
-	mute := func(p *profile) { p.Drop = 1 } // no peer message is delivered
+	dropAllMessages := func(p *profile) { p.Drop = 1 } // no peer message is delivered
 	for _, c := range []struct {
-		spoil func(*profile)
-		says  string
-	}{{quiet, "faults were injected"}, {mute, "calls took effect"}} {
-		for seed, played := uint64(1), 0; played < effort.Pick(1, 2, 10); seed++ {
+		modify      func(*profile)
+		wantMessage string
+	}{{disableFaults, "faults were injected"}, {dropAllMessages, "calls took effect"}} {
+		for seed, runs := uint64(1), 0; runs < effort.Pick(1, 2, 10); seed++ {
 			w := newWorld(seed, false, nil)
 			// Skip clusters with a single voter, which make progress even if all messages are
 			// dropped.
 			if w.profile.Voters == 1 {
 				continue
 			}
-			played++
-			c.spoil(&w.profile)
+			runs++
+			c.modify(&w.profile)
 			err := w.run()
 			var f *failure
-			if !errors.As(err, &f) || f.check != enoughHappens || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("seed %d, of which is to be said that too few %s: %v", seed, c.says, err)
+			if !errors.As(err, &f) || f.check != enoughHappens || !strings.Contains(err.Error(), c.wantMessage) {
+				t.Errorf("seed %d, of which is to be said that too few %s: %v", seed, c.wantMessage, err)
 			}
 		}
 	}

@@ -78,26 +78,27 @@ func (b *browser) awaitTrue(js string) {
 	b.await("Boolean(" + js + ")")
 }
 
-// watchFor installs an observer in the web page that waits for the JavaScript condition js. Use it
-// for a condition that may hold so briefly that polling with b.awaitTrue would miss it. watchFor
-// returns a JavaScript expression that becomes true, and stays true, once the condition has held.
-func (b *browser) watchFor(js string) (noticed string) {
+// watchFor installs an observer in the web page that waits for a JavaScript condition to become
+// true. Use it for a condition that may hold so briefly that polling with b.awaitTrue would miss
+// it. watchFor returns a JavaScript expression that becomes true, and stays true, once the
+// condition has held.
+func (b *browser) watchFor(condition string) (hasHeld string) {
 	b.t.Helper()
-	noticed = fmt.Sprintf("window[%q]", js)
+	hasHeld = fmt.Sprintf("window[%q]", condition)
 	b.eval(fmt.Sprintf(`new MutationObserver((_, o) => { if (%s) { %s = true; o.disconnect(); } })
-		.observe(document.body, {subtree: true, childList: true, attributes: true})`, js, noticed))
-	return noticed
+		.observe(document.body, {subtree: true, childList: true, attributes: true})`, condition, hasHeld))
+	return hasHeld
 }
 
 // awaitPosition waits until the element given by a JavaScript expression exists and is not
 // covered, and returns its centre in pixels.
 func (b *browser) awaitPosition(element string) (x, y float64) {
 	b.t.Helper()
-	at := b.await(`(e => {
+	centre := b.await(`(e => {
 		const r = e.getBoundingClientRect(), at = [r.x + r.width / 2, r.y + r.height / 2], top = document.elementFromPoint(...at);
 		return (e.contains(top) || top.contains(e)) && at;
 	})(` + element + `)`).([]any)
-	return at[0].(float64), at[1].(float64)
+	return centre[0].(float64), centre[1].(float64)
 }
 
 // click sends real mouse events to click an element, which is given as a JavaScript expression.

@@ -62,7 +62,7 @@ func deployScript(t *testing.T, c *client.Client, name, source string) {
 
 // startShop starts a node with an object named shop. It returns an administrator's client, and a
 // function that adds a user with the given permissions and returns a client logged in as that user.
-func startShop(t *testing.T) (admin *client.Client, login func(permissions ...string) *client.Client) {
+func startShop(t *testing.T) (admin *client.Client, newUserClient func(permissions ...string) *client.Client) {
 	t.Helper()
 	key := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(key, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
@@ -84,7 +84,8 @@ func startShop(t *testing.T) (admin *client.Client, login func(permissions ...st
 	}
 }
 
-// newConsole returns a Console whose time limits are long enough for a busy host.
+// newConsole returns a Console whose timeout for reading from the cluster is long enough for a busy
+// test host.
 func newConsole(t *testing.T, c *client.Client) *Console {
 	console := NewConsole(c)
 	console.lookTimeout = patience
@@ -100,9 +101,10 @@ func openConsole(t *testing.T, c *client.Client) *Console {
 	return console
 }
 
-// viewOf sends the request r to the console server c, as the console's web page would. It returns
-// the decoded response, or else the error message that the page would show to the user.
-func viewOf[T any](t *testing.T, c *Console, r consoleRequest) (view T, problem string) {
+// requestView sends the request r to the console server c, as the console's web page would. It
+// returns the decoded response (the data for one view of the page), or else the error message that
+// the page would show to the user.
+func requestView[T any](t *testing.T, c *Console, r consoleRequest) (view T, errorMessage string) {
 	t.Helper()
 	r.World = 1
 	a := consoleAnswer{View: &view}
@@ -119,16 +121,17 @@ func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) recor
 	for _, name := range path {
 		q.Path = q.Path.With(codec.AppendString(nil, name))
 	}
-	r, problem := viewOf[records](t, c, consoleRequest{Op: "records", Records: q})
+	r, problem := requestView[records](t, c, consoleRequest{Op: "records", Records: q})
 	if problem != "" {
 		t.Fatal(problem)
 	}
 	return r
 }
 
-// span summarises a page of table rows as "FIRST..LAST", using the keys of its first and last row.
-// It prepends "<" if the table has rows before this page, and appends ">" if it has rows after it.
-func (r records) span() string {
+// formatRange summarises a page of table rows as "FIRST..LAST", using the keys of its first and
+// last row. It prepends "<" if the table has rows before this page, and appends ">" if it has rows
+// after it.
+func (r records) formatRange() string {
 	if len(r.Rows) == 0 {
 		return "empty"
 	}
@@ -154,8 +157,8 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	}
 	c := openConsole(t, admin)
 	root := shopRecords(t, c, recordsQuery{})
-	if orders := root.Rows[0].Value; root.span() != "orders..placed" || orders.Size != n || orders.Text != "" {
-		t.Errorf("the object: %s, orders is %+v", root.span(), orders)
+	if orders := root.Rows[0].Value; root.formatRange() != "orders..placed" || orders.Size != n || orders.Text != "" {
+		t.Errorf("the object: %s, orders is %+v", root.formatRange(), orders)
 	}
 	number := func(i int) []byte { return codec.AppendInt(nil, int64(i)) }
 	for _, step := range []struct {
@@ -171,8 +174,8 @@ func TestRecordsOfALargeTable(t *testing.T) {
 		{recordsQuery{Seek: "nothing"}, "empty"},
 	} {
 		r := shopRecords(t, c, step.q, "orders")
-		if r.span() != step.want || r.Size != n {
-			t.Errorf("%+v: got %s of %d, want %s", step.q, r.span(), r.Size, step.want)
+		if r.formatRange() != step.want || r.Size != n {
+			t.Errorf("%+v: got %s of %d, want %s", step.q, r.formatRange(), r.Size, step.want)
 		}
 	}
 }
@@ -196,13 +199,13 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	var got []string
 	for _, r := range shopRecords(t, c, recordsQuery{}, "keys").Rows {
 		q := recordsQuery{Object: "shop", Path: command.Path{codec.AppendString(nil, "keys"), r.Key}}
-		opened, _ := viewOf[records](t, c, consoleRequest{Op: "records", Records: q})
+		opened, _ := requestView[records](t, c, consoleRequest{Op: "records", Records: q})
 		got = append(got, r.Label+"="+opened.Value.Text)
 	}
 	if want := []string{`true=1`, `5=2`, `""=7`, `"5"=3`, `"a b"=4`, `"true"=5`, `"\255\000"=6`}; !slices.Equal(got, want) {
 		t.Errorf("keys: got %v, want %v", got, want)
 	}
-	if got := shopRecords(t, c, recordsQuery{Seek: "20"}, "digits").span(); got != `<"20".."30"` {
+	if got := shopRecords(t, c, recordsQuery{Seek: "20"}, "digits").formatRange(); got != `<"20".."30"` {
 		t.Errorf("digits as a string key: %s", got)
 	}
 	if got := shopRecords(t, c, recordsQuery{Seek: `"5"`}, "keys").Rows[0].Label; got != `"5"` {
@@ -215,13 +218,13 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 		t.Errorf("too many fields: %s", must(json.Marshal(r)))
 	}
 	r := shopRecords(t, c, recordsQuery{}, "large")
-	if size := len(must(json.Marshal(r))); r.span() != "1..4" || r.Rows[2].Value.Size != 2 || !r.Rows[3].Value.Clipped || size > 2000 {
-		t.Errorf("large values: %s in %d bytes", r.span(), size)
+	if size := len(must(json.Marshal(r))); r.formatRange() != "1..4" || r.Rows[2].Value.Size != 2 || !r.Rows[3].Value.Clipped || size > 2000 {
+		t.Errorf("large values: %s in %d bytes", r.formatRange(), size)
 	}
 	late := tableReader{client: admin, object: "shop", path: command.Path{codec.AppendString(nil, "large")}}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if got := must(late.records(ctx, recordsQuery{})).span(); got != "1..1>" {
+	if got := must(late.records(ctx, recordsQuery{})).formatRange(); got != "1..1>" {
 		t.Errorf("a page that has used up its time: %s", got)
 	}
 }
@@ -233,23 +236,23 @@ func TestDeployMatchesReview(t *testing.T) {
 	admin, _ := startShop(t)
 	c := openConsole(t, admin)
 	deployed := func() string {
-		s, _ := viewOf[script](t, c, consoleRequest{Op: "source", Name: "shop"})
+		s, _ := requestView[script](t, c, consoleRequest{Op: "source", Name: "shop"})
 		return s.Source
 	}
 	mine, theirs := "local cron = require('syncsh.cron')\n"+shopSource, shopSource+"-- theirs\n"
-	r, problem := viewOf[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine})
+	r, problem := requestView[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine})
 	if !slices.Contains(r.Diff, "+local cron = require('syncsh.cron')") || !slices.Contains(r.Report, "also deploys the built-in module syncsh.cron.lua") || deployed() != shopSource {
 		t.Fatal(r, problem)
 	}
 	deployScript(t, admin, "shop.lua", theirs)
-	_, problem = viewOf[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base})
+	_, problem = requestView[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base})
 	if !strings.Contains(problem, "review it again") || deployed() != theirs {
 		t.Fatalf("a stale review: %q", problem)
 	}
-	if r, _ = viewOf[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine}); !slices.Contains(r.Diff, "--- theirs") {
+	if r, _ = requestView[review](t, c, consoleRequest{Op: "review", Name: "shop.lua", Text: mine}); !slices.Contains(r.Diff, "--- theirs") {
 		t.Errorf("the second diff: %q", r.Diff)
 	}
-	if _, problem = viewOf[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base}); problem != "" || deployed() != mine {
+	if _, problem = requestView[[]string](t, c, consoleRequest{Op: "deploy", Name: "shop.lua", Text: mine, Base: r.Base}); problem != "" || deployed() != mine {
 		t.Errorf("a current review: %q", problem)
 	}
 }
@@ -260,11 +263,11 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	t.Parallel()
 	_, login := startShop(t)
 	c := openConsole(t, login("call:shop.ship"))
-	if l, problem := viewOf[objectList](t, c, consoleRequest{Op: "objects"}); l.Matches != 1 {
+	if l, problem := requestView[objectList](t, c, consoleRequest{Op: "objects"}); l.Matches != 1 {
 		t.Error(l, problem)
 	}
 	for _, r := range []consoleRequest{{Op: "records", Records: recordsQuery{Object: "shop"}}, {Op: "timers", Name: "shop"}} {
-		if _, problem := viewOf[any](t, c, r); !strings.Contains(problem, "anna may not read the state of shop") {
+		if _, problem := requestView[any](t, c, r); !strings.Contains(problem, "anna may not read the state of shop") {
 			t.Errorf("%s: %q", r.Op, problem)
 		}
 	}

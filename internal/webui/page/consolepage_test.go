@@ -43,18 +43,18 @@ func (b *browser) fill(id, text string) {
 }
 
 // checkFitsWindow fails the test if a control is outside the window, or if the page scrolls
-// sideways. It also saves a screenshot. Its argument is a name for the current view, which is used
-// in the error message and as the screenshot's file name.
-func (b *browser) checkFitsWindow(picture string) {
+// sideways. It also saves a screenshot. viewName is used in the error message and as the
+// screenshot's file name.
+func (b *browser) checkFitsWindow(viewName string) {
 	b.t.Helper()
 	outside := b.eval(`[...document.querySelectorAll("header *, .bar > *, .bar button, input, #prompt, dialog")].filter(e => {
 		const r = e.getBoundingClientRect();
 		return r.width && (r.left < 0 || r.right > innerWidth || r.bottom > innerHeight);
 	}).map(e => e.id || e.textContent).join("; ") + (document.documentElement.scrollWidth > innerWidth ? " the page" : "")`)
 	if outside != "" {
-		b.t.Errorf("%s: outside the window: %s", picture, outside)
+		b.t.Errorf("%s: outside the window: %s", viewName, outside)
 	}
-	b.saveScreenshot(picture + ".png")
+	b.saveScreenshot(viewName + ".png")
 }
 
 // addTenants deploys 300 object instances, to give the console a long list of objects.
@@ -132,11 +132,11 @@ func TestConsole(t *testing.T) {
 			b.clickButton("views", "Data")
 			b.clickButton("parts", "Source")
 			b.awaitText("paper", "function Shop:init()")
-			b.replace(`state = "shipped"`, `state = = "sent"`)
+			b.replaceInEditor(`state = "shipped"`, `state = = "sent"`)
 			b.click(`$("deploy")`)
 			b.awaitText("said", "shop.lua:17")
 			b.checkFitsWindow(screen.name + "-source")
-			b.replace(`= = "sent"`, `= "sent"`)
+			b.replaceInEditor(`= = "sent"`, `= "sent"`)
 			for _, answer := range []string{"Cancel", "Deploy"} {
 				b.awaitTrue(`!$("deploy").disabled`)
 				b.click(`$("deploy")`)
@@ -163,7 +163,7 @@ func TestConsole(t *testing.T) {
 
 // The web console must display strings from the cluster literally, and never interpret them as
 // HTML. The test puts markup into keys, field names, values, errors, timers and script sources.
-func TestConsoleTextIsText(t *testing.T) {
+func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
 	const markup = `<img src=x onerror=document.title=1><b>x</b>`
@@ -191,7 +191,7 @@ func TestConsoleTextIsText(t *testing.T) {
 	asText("pending")
 	b.clickButton("parts", "Source")
 	b.awaitText("paper", "Shop:init")
-	b.replace("Ann Lee", markup)
+	b.replaceInEditor("Ann Lee", markup)
 	asText("paper")
 	b.click(`$("deploy")`)
 	asText("diff")
@@ -219,7 +219,7 @@ func TestConsoleWithFewPermissions(t *testing.T) {
 	b.awaitText("failed-note", "anna may not read all objects")
 	b.clickButton("parts", "Source")
 	b.awaitText("paper", "Shop:init")
-	b.replace("Ann Lee", "Anna")
+	b.replaceInEditor("Ann Lee", "Anna")
 	b.click(`$("deploy")`)
 	b.awaitText("said", "anna may not deploy")
 	b.clickButton("editor", "Discard")
@@ -254,7 +254,7 @@ end`, 1))
 	b.clickButton("objects", "shop")
 	b.clickButton("parts", "Source")
 	b.awaitText("paper", "a bad row")
-	b.replace(`error("a bad row")`, "42")
+	b.replaceInEditor(`error("a bad row")`, "42")
 	b.click(`$("deploy")`)
 	b.clickButton("review", "Deploy")
 	b.awaitText("said", "Deployed shop.lua.")

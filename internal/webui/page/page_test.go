@@ -39,9 +39,9 @@ func startPlayground(t *testing.T) string {
 	return s.URL + "/#" + secret
 }
 
-// button returns a JavaScript expression that finds the button with the given text. It searches the
-// instructions for the current step of the playground's guided tour.
-func button(text string) string {
+// tourButton returns a JavaScript expression that finds the button with the given text. It searches
+// the instructions for the current step of the playground's guided tour.
+func tourButton(text string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#say p button")].find(b => b.textContent === %q)`, text)
 }
 
@@ -51,47 +51,48 @@ func (b *browser) awaitStep(n int) {
 	b.awaitTrue(fmt.Sprintf(`document.querySelectorAll("#steps button")[%d]?.getAttribute("aria-current") === "step"`, n-1))
 }
 
-// followTour follows the playground's guided tour as a visitor would, with real mouse clicks.
-func followTour(b *browser, name string) {
+// followTour follows the playground's guided tour as a visitor would, with real mouse clicks. The
+// file names of the screenshots that it saves start with screenshotPrefix.
+func followTour(b *browser, screenshotPrefix string) {
 	b.awaitStep(1)
-	b.saveScreenshot(name + "-1.png")
+	b.saveScreenshot(screenshotPrefix + "-1.png")
 	messages := b.watchFor(`document.querySelectorAll("#dots circle").length > 2`)
-	b.click(button("counter:inc()"))
+	b.click(tourButton("counter:inc()"))
 	b.awaitTrue(messages)
-	b.saveScreenshot(name + "-1-call.png")
+	b.saveScreenshot(screenshotPrefix + "-1-call.png")
 	b.awaitStep(2)
 	election := b.watchFor(`document.querySelector(".node.asks, .node.candidate")`)
 	b.click(`document.querySelector(".node.leader")`)
 	b.awaitTrue(`document.querySelector(".node.off")`)
-	b.click(button("counter:inc()"))
+	b.click(tourButton("counter:inc()"))
 	b.awaitTrue(election)
-	b.saveScreenshot(name + "-2-election.png")
+	b.saveScreenshot(screenshotPrefix + "-2-election.png")
 	b.awaitStep(3)
-	b.saveScreenshot(name + "-3.png")
+	b.saveScreenshot(screenshotPrefix + "-3.png")
 	b.click(`document.querySelector(".node.off")`)
 	b.awaitStep(4)
 	b.click(`document.querySelector(".hit")`)
 	b.awaitTrue(`document.querySelector(".link.cut")`)
-	b.click(button("counter:inc()"))
+	b.click(tourButton("counter:inc()"))
 	b.awaitTrue(`document.querySelector("#say p").textContent.includes("restore")`)
 	b.checkTextVisible()
-	b.saveScreenshot(name + "-4.png")
+	b.saveScreenshot(screenshotPrefix + "-4.png")
 	b.click(`document.querySelector(".link.cut + .hit")`)
 	b.awaitStep(5)
-	b.click(button("counter"))
-	b.saveScreenshot(name + "-5-editor.png")
-	b.replace("(by or 1)", "(by or 10)")
+	b.click(tourButton("counter"))
+	b.saveScreenshot(screenshotPrefix + "-5-editor.png")
+	b.replaceInEditor("(by or 1)", "(by or 10)")
 	b.checkTextVisible()
-	b.saveScreenshot(name + "-5-edited.png")
+	b.saveScreenshot(screenshotPrefix + "-5-edited.png")
 	b.click(`document.getElementById("deploy")`)
 	b.awaitStep(6)
-	b.saveScreenshot(name + "-6.png")
+	b.saveScreenshot(screenshotPrefix + "-6.png")
 	b.click(`document.getElementById("input")`)
 	b.typeText("counter:inc()")
 	b.pressKey("Enter", 13)
 	b.awaitTrue(`document.querySelector("#out pre:last-child").textContent === "13"`)
 	b.click(`document.querySelector("#tabs button")`)
-	b.saveScreenshot(name + "-6-log.png")
+	b.saveScreenshot(screenshotPrefix + "-6-log.png")
 	for range 2 { // simulate a double click
 		b.click(`document.querySelectorAll("#size button")[1]`)
 	}
@@ -100,12 +101,12 @@ func followTour(b *browser, name string) {
 	b.awaitTrue(`document.querySelector("#out pre:last-child")?.textContent === "1"`)
 	b.awaitTrue(`[...document.querySelectorAll(".label")].every(e => e.textContent.includes("blue"))`)
 	b.checkTextVisible()
-	b.saveScreenshot(name + "-five.png")
+	b.saveScreenshot(screenshotPrefix + "-five.png")
 	b.checkNoConsoleErrors()
 }
 
 // The playground also works when it is served as static files by an ordinary web server.
-func TestSite(t *testing.T) {
+func TestStaticSite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiling to WebAssembly takes long")
 	}
@@ -120,7 +121,7 @@ func TestSite(t *testing.T) {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
 	files := http.FileServer(http.Dir(dir))
-	// A normal run tests only the light theme here, and leaves the dark theme to TestVisit. A
+	// A normal run tests only the light theme here, and leaves the dark theme to TestGuidedTour. A
 	// thorough run tests both themes.
 	for _, theme := range effort.Pick(nil, themes[:1], themes) {
 		t.Run(theme.name, func(t *testing.T) {
@@ -146,12 +147,12 @@ func TestSite(t *testing.T) {
 // clipped or covered, except for text that ends in an ellipsis and is shown in full on hover.
 func (b *browser) checkTextVisible() {
 	b.t.Helper()
-	cut := b.eval(`[...document.querySelectorAll("button, #say p, header *, .foot *, th, #legend li, #out pre, .label div")].filter(e => {
+	hidden := b.eval(`[...document.querySelectorAll("button, #say p, header *, .foot *, th, #legend li, #out pre, .label div")].filter(e => {
 		const r = e.getBoundingClientRect();
 		return r.width && (e.scrollHeight > e.clientHeight + 1 && e.matches(".label div") || e.scrollWidth > e.clientWidth + 1 && getComputedStyle(e).display !== "inline" || r.right > innerWidth || r.bottom > innerHeight);
 	}).map(e => e.tagName + " " + e.textContent).join("; ")`)
-	if cut != "" {
-		b.t.Errorf("cut off: %s", cut)
+	if hidden != "" {
+		b.t.Errorf("cut off: %s", hidden)
 	}
 }
 
@@ -163,9 +164,9 @@ var themes = []struct {
 	width, height int
 }{{"light", false, 1280, 720}, {"dark", true, 1440, 900}}
 
-func TestVisit(t *testing.T) {
+func TestGuidedTour(t *testing.T) {
 	t.Parallel()
-	// A normal run tests only the dark theme here, and leaves the light theme to TestSite. A
+	// A normal run tests only the dark theme here, and leaves the light theme to TestStaticSite. A
 	// thorough run tests both themes.
 	for _, theme := range effort.Pick(themes[1:], themes[1:], themes) {
 		t.Run(theme.name, func(t *testing.T) {
@@ -176,16 +177,17 @@ func TestVisit(t *testing.T) {
 	}
 }
 
-// replace replaces text in the editor, as a user would by selecting it and typing.
-func (b *browser) replace(old, text string) {
+// replaceInEditor replaces the first occurrence of old in the playground's editor, as a user would
+// by selecting it and typing the replacement.
+func (b *browser) replaceInEditor(old, replacement string) {
 	b.t.Helper()
 	b.eval(fmt.Sprintf(`(s => { const at = s.value.indexOf(%[1]q); s.focus(); s.setSelectionRange(at, at + %[1]q.length); })(document.getElementById("source"))`, old))
-	b.typeText(text)
+	b.typeText(replacement)
 }
 
 // A user writes an object in the playground's editor, fixes an error in it, and calls it using
 // completion and hints.
-func TestWrite(t *testing.T) {
+func TestWriteAnObject(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startPlayground(t), 1280, 720, false)
 	b.awaitStep(1)
@@ -193,11 +195,11 @@ func TestWrite(t *testing.T) {
 		return fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, name)
 	}
 	b.click(tab("+"))
-	b.replace("{}", "nothing.there")
+	b.replaceInEditor("{}", "nothing.there")
 	b.click(`document.getElementById("deploy")`)
 	b.awaitTrue(`document.querySelector("#said.error")?.textContent.includes("guests.lua:5")`)
 	b.saveScreenshot("write-error.png")
-	b.replace("nothing.there", "{}")
+	b.replaceInEditor("nothing.there", "{}")
 	b.click(`document.getElementById("deploy")`)
 	b.click(tab("guests"))
 	b.click(`document.getElementById("input")`)
@@ -228,20 +230,20 @@ func TestDrafts(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startPlayground(t), 1280, 720, false)
 	b.awaitStep(1)
-	// open selects an editor tab from JavaScript. A real mouse click could miss, because the tabs
-	// are redrawn whenever an object appears.
-	open := func(tab string) {
+	// openTab selects an editor tab from JavaScript. A real mouse click could miss, because the
+	// tabs are redrawn whenever an object appears.
+	openTab := func(tab string) {
 		button := fmt.Sprintf(`[...document.querySelectorAll("#tabs button")].find(b => b.textContent === %q)`, tab)
 		b.awaitTrue(button)
 		b.eval(button + ".click()")
 	}
 	const deploy = `document.getElementById("deploy")`
-	open("+")
+	openTab("+")
 	b.click(deploy)
-	open("guests")
-	b.replace("{}", "{'ann'}")
-	open("counter")
-	b.replace("(by or 1)", "(by or 10)")
+	openTab("guests")
+	b.replaceInEditor("{}", "{'ann'}")
+	openTab("counter")
+	b.replaceInEditor("(by or 1)", "(by or 10)")
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "pause")`)
 	b.awaitTrue(`slowly === Infinity`)
 	b.click(deploy)
@@ -250,7 +252,7 @@ func TestDrafts(t *testing.T) {
 	b.awaitTrue(`!beginning && nodes.length === 5`)
 	b.click(`[...document.querySelectorAll("#pace button")].find(b => b.textContent === "auto")`)
 	for _, draft := range [][2]string{{"guests.lua •", "{'ann'}"}, {"counter •", "(by or 10)"}} {
-		open(draft[0])
+		openTab(draft[0])
 		b.awaitTrue(fmt.Sprintf(`document.getElementById("source").value.includes(%q)`, draft[1]))
 		b.awaitTrue(`!` + deploy + `.disabled`)
 		b.click(deploy)
@@ -274,7 +276,7 @@ func TestUserObject(t *testing.T) {
 	defer s.Close()
 	b := openBrowser(t, s.URL+"/#SECRET", 1280, 720, false)
 	b.awaitStep(1)
-	b.click(button("tanks:"))
+	b.click(tourButton("tanks:"))
 	b.awaitTrue(`document.querySelector("#hint button")?.textContent === "destroy("`)
 	b.pressKey("Tab", 9)
 	b.typeText("3)")
@@ -339,17 +341,17 @@ func TestCrossOriginPage(t *testing.T) {
 	var reached atomic.Int32
 	h := Handler(Play, stubAsker{}, "SECRET")
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := httptest.NewRecorder()
-		if h.ServeHTTP(answer, r); r.Method == "POST" && answer.Code == http.StatusOK {
+		resp := httptest.NewRecorder()
+		if h.ServeHTTP(resp, r); r.Method == "POST" && resp.Code == http.StatusOK {
 			reached.Add(1)
 		}
-		w.WriteHeader(answer.Code)
-		w.Write(answer.Body.Bytes())
+		w.WriteHeader(resp.Code)
+		w.Write(resp.Body.Bytes())
 	}))
 	defer s.Close()
-	stranger := httptest.NewServer(http.NotFoundHandler())
-	defer stranger.Close()
-	b := openBrowser(t, stranger.URL, 1280, 720, false)
+	otherOrigin := httptest.NewServer(http.NotFoundHandler())
+	defer otherOrigin.Close()
+	b := openBrowser(t, otherOrigin.URL, 1280, 720, false)
 	b.awaitTrue(`document.body?.textContent.includes("404")`)
 	// The script ends by submitting a form, which navigates away from the page. The JavaScript
 	// operator "void" discards the script's promise, so that b.eval does not wait for it.
@@ -369,7 +371,7 @@ func TestCrossOriginPage(t *testing.T) {
 }
 
 // Strings from the cluster are displayed literally, never as HTML or script.
-func TestTextIsText(t *testing.T) {
+func TestMarkupIsShownLiterally(t *testing.T) {
 	b := openBrowser(t, startPlayground(t), 1280, 720, false)
 	b.awaitStep(1)
 	const evil = `<img src=x onerror="document.title='broken'"><script>document.title='broken'</script>`

@@ -30,7 +30,7 @@ func (b *browser) resetCluster() {
 	b.t.Helper()
 	b.resume()
 	b.click(`document.querySelector("#size button")`)
-	b.awaitTrue(`!beginning && log.length === 5`) // a new cluster's fifth log entry deploys the scripts
+	b.awaitTrue(`!beginning && log.length === 5`) // startup ends with log entry 5, which deploys the scripts
 }
 
 // run types a line of input at the playground's prompt.
@@ -42,9 +42,9 @@ func (b *browser) run(text string) {
 }
 
 const (
-	leads   = `document.querySelector(".node.leader")`
-	idle    = `running === 0 && nodes.every(n => n.role !== "off" && n.applied === nodes[0].applied)`
-	answers = `running === 0`
+	leaderNode    = `document.querySelector(".node.leader")`
+	clusterIdle   = `running === 0 && nodes.every(n => n.role !== "off" && n.applied === nodes[0].applied)`
+	noCallRunning = `running === 0`
 )
 
 // lastRowMarkers is a JavaScript expression for the status of the last entry in the playground's
@@ -64,12 +64,12 @@ func TestPictures(t *testing.T) {
 
 	// Set up the screenshot of a call in flight after a leader change.
 	b.run(`counter:inc()`)
-	b.awaitTrue(answers)
-	b.click(leads)
+	b.awaitTrue(noCallRunning)
+	b.click(leaderNode)
 	b.run(`kv:set("colour", "blue")`)
-	b.awaitTrue(answers)
+	b.awaitTrue(noCallRunning)
 	b.click(`document.querySelector(".node.off")`)
-	b.awaitTrue(idle)
+	b.awaitTrue(clusterIdle)
 	b.run(`counter:inc(5)`)
 	b.pauseWhen(lastRowMarkers + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
 	b.checkTextVisible()
@@ -81,7 +81,7 @@ func TestPictures(t *testing.T) {
 		b.resetCluster()
 		b.run(`counter:inc()`)
 		b.awaitStep(2)
-		b.click(leads)
+		b.click(leaderNode)
 		b.awaitTrue(`nodes.some(n => n.role === "off")`)
 		b.pauseWhen(`nodes.filter(n => n.role === "candidate").length === 2 || nodes.some(n => n.role === "leader")`)
 		split = b.eval(`nodes.filter(n => n.role === "candidate").length === 2`) == true
@@ -100,7 +100,7 @@ func TestPictures(t *testing.T) {
 	b.click(fmt.Sprintf(`document.querySelectorAll('[data-link*=%q]')[1]`, name))
 	b.awaitTrue(`cut.length === 2`)
 	b.resume()
-	b.awaitTrue(answers)
+	b.awaitTrue(noCallRunning)
 	b.pauseWhen("true")
 	b.checkTextVisible()
 	b.saveScreenshot("play-minority.png")
