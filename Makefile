@@ -25,6 +25,12 @@ RACE_LUAFSM := ^Test(MemoShared|QueriesBesideTheWriter|Fork|VersionsConcurrent|V
 positive = $(foreach name,$(1),[ "$${$(name):-1}" -gt 0 ] 2>/dev/null || { echo "$(name)=$$$(name): expected a positive number" >&2; exit 2; };)
 
 .DEFAULT_GOAL := help
+
+# make accepts any variable, so a misspelt one would leave a target at its default. Those of the
+# Go toolchain are passed on.
+GIVEN := $(foreach name,$(filter-out GO% CGO_% CC,$(.VARIABLES)),$(if $(filter command,$(origin $(name))),$(name)))
+$(foreach name,$(GIVEN),$(if $(shell grep -qsw -e '$(name)' Makefile contrib/dist.mk .ci/* && echo known),,$(warning no target uses the variable $(name); see 'make help')))
+
 .PHONY: help quick memory unattended million upgrade build run test doctest thorough loaded check warm race model sim specs mutants storage helpers appservers chaos alerts wan arch bench bench-records pgo compare compare-tool site screenshots docs zones man clean
 
 help: ## list the targets

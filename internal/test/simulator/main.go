@@ -18,6 +18,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -39,8 +40,12 @@ func main() {
 	seeds := flag.Uint64("seeds", 1, "how many seeds")
 	verbose := flag.Bool("v", false, "tell the whole story")
 	flag.Parse()
+	if err := checkFlags(*seed, *seeds, *verbose); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
 	debug.SetGCPercent(gcPercent)
-	if done, err := playMutants(*seeds); err != nil {
+	if done, err := playMutants(*seed, *seeds); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	} else if done {
@@ -65,6 +70,21 @@ func main() {
 		fmt.Fprintf(os.Stderr, "%d of %d seeds failed\n", failed, *seeds)
 		os.Exit(1)
 	}
+}
+
+// checkFlags rejects a command line that would run less than it says.
+func checkFlags(seed, seeds uint64, verbose bool) error {
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	case seeds == 0 || seed+seeds < seed:
+		return fmt.Errorf("-seeds %d: no seed would run", seeds)
+	case verbose && (seeds > 1 || *mutantNames != ""):
+		return errors.New("-v traces one seed, so it can't be combined with -seeds or -mutants")
+	case *oneMutant != "" && *mutantNames != "":
+		return errors.New("-mutant and -mutants are mutually exclusive")
+	}
+	return nil
 }
 
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }

@@ -18,12 +18,12 @@ import (
 const mutantSeeds = 2000
 
 var (
-	mutantNames = flag.String("mutants", "", "plant these bugs, one after the other (names with commas, or all), and play seeds from 1, whatever -seed says, until each is found")
+	mutantNames = flag.String("mutants", "", "plant these bugs, one after the other (names with commas, or all), and play seeds from -seed until each is found")
 	oneMutant   = flag.String("mutant", "", "plant this bug and play as asked")
 )
 
 // playMutants handles the -mutant and -mutants flags. It reports whether main should exit.
-func playMutants(seeds uint64) (done bool, err error) {
+func playMutants(first, seeds uint64) (done bool, err error) {
 	names := mutant.Names()
 	switch {
 	case *oneMutant == "" && *mutantNames == "":
@@ -48,10 +48,13 @@ func playMutants(seeds uint64) (done bool, err error) {
 		}
 		return false, nil
 	}
-	if seeds <= 1 {
-		seeds = mutantSeeds
-	}
-	return true, findAll(names, seeds)
+	limit := uint64(mutantSeeds)
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "seeds" {
+			limit = seeds
+		}
+	})
+	return true, findAll(names, first, limit)
 }
 
 // runWithBugs reruns this program with the same arguments and all mutants compiled in.
@@ -95,14 +98,14 @@ func runWithBugs() error {
 }
 
 // findAll prints a table of the seed and the check that detected each mutant.
-func findAll(names []string, seeds uint64) error {
+func findAll(names []string, first, seeds uint64) error {
 	found := 0
 	fmt.Printf("%-20s %6s  %s\n", "planted bug", "seed", "found by")
 	for _, name := range names {
 		mutant.Plant(name)
-		seed, by := find(seeds)
+		seed, by := find(first, seeds)
 		mutant.Plant("")
-		if seed == 0 {
+		if by == "" {
 			fmt.Printf("%-20s %6s  NOT FOUND within %d seeds\n", name, "-", seeds)
 			continue
 		}
@@ -118,9 +121,9 @@ func findAll(names []string, seeds uint64) error {
 
 // find returns the lowest failing seed and the check that it violated. After a failure, it
 // waits for any lower seeds that are still running on other CPUs.
-func find(seeds uint64) (seed uint64, by string) {
-	playAll(1, seeds, func(s uint64, err error) bool {
-		if seed == 0 || s < seed {
+func find(first, seeds uint64) (seed uint64, by string) {
+	playAll(first, seeds, func(s uint64, err error) bool {
+		if by == "" || s < seed {
 			seed, by = s, err.Error()
 			if f, ok := errors.AsType[*failure](err); ok {
 				by = string(f.check)
