@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -30,6 +31,27 @@ type importFlags struct {
 	delimiter, resume string
 	onRefusal         string
 	from              transfer.Position
+	notes             importNotes
+}
+
+// importNotes prints the notes of an import, and keeps them for --json. The file is read on
+// another goroutine, so they need a lock.
+type importNotes struct {
+	mu    sync.Mutex
+	texts []string
+}
+
+func (n *importNotes) add(file, text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.texts = append(n.texts, text)
+	fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", file, text)
+}
+
+func (n *importNotes) all() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.texts)
 }
 
 func newImport() *cobra.Command {
@@ -154,7 +176,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 	object, _ := d.Object(l.Object)
 	o.Method, l.Returns = l.Object+":"+l.Method, signatures.Of(l.Object, m).Returns
 	l.OnRefusal = cmp.Or(o.onRefusal, transfer.DefaultRefusalMode(object.Script, l.Method, l.Returns))
-	o.Note = func(text string) { fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", in.Name(), text) }
+	o.Note = func(text string) { o.notes.add(in.Name(), text) }
 	rows, err := transfer.NewRows(in, o.Options)
 	if err != nil {
 		return fmt.Errorf("%s: %w", in.Name(), err)
@@ -181,6 +203,12 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 	if l.Earlier > 0 && l.OnRefusal != transfer.RefusalIgnore && !errors.Is(err, transfer.ErrOtherInput) {
 		result["unchecked"] = l.Earlier
 		o.Note(fmt.Sprintf("the earlier import applied %s whose results are no longer known, so refusals among them are not counted", tty.Count(l.Earlier, "row")))
+	}
+	if l.MixedResults() {
+		o.Note(o.Method + " returned a result for some rows and nothing for others, which count as imported; if it refuses those, make it return false")
+	}
+	if notes := o.notes.all(); len(notes) > 0 {
+		result["notes"] = notes
 	}
 	stopped, isStopped := errors.AsType[*transfer.Stopped](err)
 	switch {

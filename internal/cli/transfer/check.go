@@ -7,7 +7,9 @@ import (
 	"hash/maphash"
 	"io"
 	"slices"
+	"strings"
 
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
@@ -43,10 +45,9 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 	first, keys := true, newKeyLines()
 	return func() (Row, error) {
 		row, err := rows()
-		if err == nil && o.Key != "" {
-			if line, ok := keys.firstRepeat(row); ok {
-				o.notef("line %d has the same key as line %d; if the method stores rows by key, only the last is kept", row.Line, line)
-			}
+		if err == nil {
+			keys.check(row, o)
+			o.checkFields(row)
 		}
 		if !first {
 			return row, err
@@ -78,20 +79,67 @@ type keyLines struct {
 
 func newKeyLines() *keyLines { return &keyLines{maphash.MakeSeed(), map[uint64]int{}} }
 
-// firstRepeat reports whether row is the first to repeat a key, and the line that had the key.
-func (k *keyLines) firstRepeat(row Row) (line int, ok bool) {
-	if k.lines == nil {
-		return 0, false
-	}
+// check warns if row is the first to repeat a key.
+func (k *keyLines) check(row Row, o *Options) {
 	r := codec.NewReader(row.Args)
-	r.Len()
-	hash := maphash.Bytes(k.seed, r.Raw())
-	if line, ok = k.lines[hash]; ok {
-		k.lines = nil
-	} else if len(k.lines) < keysMax {
-		k.lines[hash] = row.Line
+	if k.lines == nil || r.Len() < 2 {
+		return
 	}
-	return line, ok
+	hash := maphash.Bytes(k.seed, r.Raw())
+	switch line, repeated := k.lines[hash]; {
+	case repeated:
+		k.lines = nil
+		o.notef("line %d has the same key as line %d; if the method stores rows by key, only the last is kept; later cases are not listed", row.Line, line)
+	case len(k.lines) < keysMax:
+		k.lines[hash] = row.Line
+	default:
+		o.noteOncef("keys that first occur in line %d or later are not checked for repetitions", row.Line)
+	}
+}
+
+// fieldNames returns the names of the fields in a row's last argument.
+func fieldNames(row Row) (names []string) {
+	r := codec.NewReader(row.Args)
+	for range r.Len() - 1 {
+		r.Raw()
+	}
+	if value := r.Raw(); isRecord(value) {
+		for name := range fieldsOf(value) {
+			names = append(names, string(name))
+		}
+	}
+	return names
+}
+
+// checkFields warns if a row lacks an optional field, but has an undeclared one with nearly
+// the same name.
+func (o *Options) checkFields(row Row) {
+	r := codec.NewReader(row.Args)
+	position := r.Len() - 1
+	if position >= len(o.Params) {
+		return
+	}
+	declared := o.Declared.Resolve(o.Params[position].Type).Fields
+	if !slices.ContainsFunc(declared, func(f signature.Field) bool { return f.Optional }) {
+		return
+	}
+	names := fieldNames(row)
+	for _, name := range names {
+		if slices.ContainsFunc(declared, func(f signature.Field) bool { return f.Name == name }) {
+			continue
+		}
+		for _, f := range declared {
+			if f.Optional && !slices.Contains(names, f.Name) && resembles(name, f.Name) {
+				o.noteOncef("line %d has the field %q, which %s does not declare; did you mean %q?", row.Line, name, o.Method, f.Name)
+			}
+		}
+	}
+}
+
+// resembles reports whether name is probably a misspelling of field.
+func resembles(name, field string) bool {
+	closest, edits := api.Closest(strings.ToLower(name), []string{strings.ToLower(field)})
+	return closest != "" && edits <= len(field)/4
 }
 
 // checkArity warns if the method would drop a row or miss its key. This is not an error,
@@ -100,12 +148,17 @@ func (o *Options) checkArity(row Row) {
 	if o.Method == "" || slices.ContainsFunc(o.Params, func(p signature.Field) bool { return p.Name == "..." }) {
 		return
 	}
-	r := codec.NewReader(row.Args)
+	r, names := codec.NewReader(row.Args), fieldNames(row)
+	isColumn := func(p signature.Field) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, p.Name) })
+	}
 	switch args := r.Len(); {
 	case len(o.Params) == 0:
 		o.notef("%s has no parameters, so it ignores the rows' content", o.Method)
 	case args > len(o.Params):
 		o.notef("%s has only one parameter, so it receives only the column %q; omit --key to pass the whole row", o.Method, o.Key)
+	case len(o.Params) > 1 && isColumn(o.Params[0]) && isColumn(o.Params[1]):
+		o.notef("%s receives the whole row as %q, not the column of that name; columns are not matched to parameters", o.Method, o.Params[args-1].Name)
 	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional && (o.Params[1].Type.Kind != signature.Any || o.Params[0].Name == "key" || o.Params[0].Name == "id"):
 		o.notef("%s receives the row as %q and nil as %q; --key passes a column first and the row second", o.Method, o.Params[0].Name, o.Params[1].Name)
 	}

@@ -57,14 +57,16 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		}
 	}
 	// find looks up a column by name. A column whose name differs only in case also
-	// matches, and is renamed.
+	// matches. The first lookup of a column determines its spelling, so that a flag can't
+	// rename a field that the method expects.
+	found := map[int]bool{}
 	find := func(name string) (int, bool) {
-		if i, ok := byName[name]; ok {
-			return i, true
+		i, ok := byName[name]
+		if !ok {
+			i = slices.IndexFunc(columns, func(c column) bool { return strings.EqualFold(c.name, name) })
 		}
-		i := slices.IndexFunc(columns, func(c column) bool { return strings.EqualFold(c.name, name) })
-		if i >= 0 {
-			columns[i].name = name
+		if i >= 0 && !found[i] {
+			columns[i].name, found[i] = name, true
 		}
 		return i, i >= 0
 	}
@@ -95,6 +97,9 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		return nil, key, fmt.Errorf("the header in line %d has no named columns", l.headerLine)
 	}
 	if o.Key == "" {
+		if len(found) == 0 && o.HeaderLine == 0 && o.Method != "" { // nothing tells this header from a row of plain words
+			o.notef("line %d is taken as the header, with the columns %.40q; --header-line %[1]d confirms that", l.headerLine, l.header[:min(len(l.header), 20)])
+		}
 		return columns, column{index: -1}, nil
 	}
 	i, ok := find(o.Key)

@@ -22,10 +22,7 @@ type csvFile struct {
 	key     column // the Options.Key column; index is -1 if there is none
 	from    int
 	options *Options
-
-	// Each of these warnings is printed once.
-	warnedOfTotal, warnedOfApostrophe bool
-	merges                            int // the number of rows that looked like several
+	merges  int // the number of rows that looked like several
 }
 
 // mergeWarningsMax limits the warnings about rows that look like several.
@@ -36,7 +33,7 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &csvFile{layout: l, limit: &io.LimitedReader{R: file}, from: max(o.From, l.headerLine+1), options: o}
+	f := &csvFile{layout: l, limit: &io.LimitedReader{R: &quotedCRLF{Reader: file, options: o}}, from: max(o.From, l.headerLine+1), options: o}
 	named := l // f.layout keeps the header as written, to recognize a repetition
 	named.header = slices.Clone(l.header)
 	f.handleApostrophes(l.headerLine, named.header)
@@ -45,6 +42,10 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	}
 	if o.NoKey {
 		o.notef("--no-key has no effect on CSV")
+	}
+	isNumber := func(c column) bool { return c.typ == typeNumber || c.typ == typeInteger }
+	if o.Decimal != "" && !isNumber(f.key) && !slices.ContainsFunc(f.columns, isNumber) {
+		o.notef("--decimal has no effect, because no column is a number; pass --type COLUMN=number")
 	}
 	f.reader = l.reader(f.limit)
 	f.reader.ReuseRecord = true
@@ -69,10 +70,13 @@ func (f *csvFile) next() (Row, error) {
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
 		}
-		// Skip blank rows, repeated headers and rows before the line where the import
-		// resumes. Do not skip a malformed row that extends past that line, such as one
-		// with an unclosed quote.
-		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && (filled(cells) == 0 || f.repeatsHeader(cells)) {
+		// Skip blank rows, and rows before the line where the import resumes. Do not skip a
+		// malformed row that extends past that line, such as one with an unclosed quote.
+		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && filled(cells) == 0 {
+			continue
+		}
+		if err == nil && f.repeatsHeader(cells) {
+			f.options.noteOncef("line %d repeats the header, so it is skipped, like any later repetition", f.line)
 			continue
 		}
 		if err == nil && f.reordersHeader(cells) {
@@ -88,13 +92,43 @@ func (f *csvFile) next() (Row, error) {
 		if err != nil {
 			return Row{}, &RowError{f.line, err}
 		}
-		if !f.warnedOfTotal && isTotal(cells[0]) {
-			f.warnedOfTotal = true
-			f.options.notef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
+		if isTotal(cells[0]) {
+			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
 		f.warnIfMerged(cells)
+		for i := range f.columns {
+			if c := &f.columns[i]; c.typ == typeJSON {
+				f.options.checkRepeatedKey(f.line, []byte(cells[c.index]))
+			}
+		}
 		return Row{f.line, args}, nil
 	}
+}
+
+// quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
+// drops its CR.
+type quotedCRLF struct {
+	io.Reader
+	options *Options
+	lines   int // the number of complete lines
+	quoted  bool
+	afterCR bool
+}
+
+func (r *quotedCRLF) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	for _, c := range p[:n] {
+		switch c {
+		case '"':
+			r.quoted = !r.quoted
+		case '\n':
+			if r.lines++; r.quoted && r.afterCR && r.lines >= r.options.From {
+				r.options.noteOncef("line %d ends with CRLF inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves them", r.lines)
+			}
+		}
+		r.afterCR = c == '\r'
+	}
+	return n, err
 }
 
 // warnIfMerged warns about a row that spans several lines, each of which has enough delimiters
@@ -134,9 +168,8 @@ func (f *csvFile) handleApostrophes(line int, cells []string) {
 		case !hasApostrophe(cell):
 		case f.options.Apostrophes == ApostrophesStrip:
 			cells[i] = cell[1:]
-		case f.options.Apostrophes == "" && !f.warnedOfApostrophe:
-			f.warnedOfApostrophe = true
-			f.options.notef("line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
+		case f.options.Apostrophes == "":
+			f.options.noteOncef("line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
 		}
 	}
 }

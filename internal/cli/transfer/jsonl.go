@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/syncsh/syncsh/client"
@@ -33,7 +35,7 @@ func jsonRows(file io.Reader, o *Options) Rows {
 			if line++; len(text) == 0 || line < o.From {
 				continue
 			}
-			args, err := jsonArgs(text, o)
+			args, err := jsonArgs(line, text, o)
 			if err != nil {
 				return Row{}, &RowError{line, err}
 			}
@@ -52,7 +54,7 @@ func jsonRows(file io.Reader, o *Options) Rows {
 
 const bom = "\ufeff"
 
-func jsonArgs(text []byte, o *Options) ([]byte, error) {
+func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	switch {
 	case text[0] == '[':
 		return nil, errors.New("found an array, but JSON Lines has one object per line; jq -c '.[]' converts a JSON array")
@@ -65,6 +67,7 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid JSON: %w", err)
 	}
+	o.checkRepeatedKey(line, text)
 	fields, _ := row.(map[string]any)
 	key, hasKey := fields[keyField]
 	value, hasValue := fields[valueField]
@@ -74,7 +77,12 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 		fields, _ = value.(map[string]any)
 	}
 	switch column := fields[o.Key]; {
-	case o.Key == "" && (!exported || o.NoKey || len(o.Params) == 1 && o.Params[0].Name != "..."):
+	case o.Key == "" && (!exported || o.NoKey):
+		return typedArgs(o, row)
+	case o.Key == "" && len(o.Params) == 1 && o.Params[0].Name != "...":
+		if !isRedundant(key, line, fields) {
+			o.noteOncef("%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
+		}
 		return typedArgs(o, row)
 	case exported && (o.Key == "" || o.Key == keyField || o.Key == keyColumn):
 	case column == nil:
@@ -83,6 +91,27 @@ func jsonArgs(text []byte, o *Options) ([]byte, error) {
 		key = column
 	}
 	return typedArgs(o, key, row)
+}
+
+// isRedundant reports whether an exported key is only the entry's position in a list, or is
+// also one of its fields.
+func isRedundant(key any, line int, fields map[string]any) bool {
+	switch key.(type) {
+	case string, float64:
+		return key == float64(line) || slices.Contains(slices.Collect(maps.Values(fields)), key)
+	}
+	return false
+}
+
+// declaresNumber reports whether a parameter, or one of its fields, is annotated as a number.
+func (o *Options) declaresNumber() bool {
+	isNumber := func(f signature.Field) bool {
+		typ := typeOf(f.Type, o.Declared, 0)
+		return typ == typeNumber || typ == typeInteger
+	}
+	return slices.ContainsFunc(o.Params, func(p signature.Field) bool {
+		return isNumber(p) || slices.ContainsFunc(o.Declared.Resolve(p.Type).Fields, isNumber)
+	})
 }
 
 // typedArgs encodes args after converting them, and any fields of a table argument, to

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -106,6 +107,9 @@ type Loader struct {
 	// Earlier is the number of rows in Applied that an earlier run applied, and whose results
 	// the cluster no longer has. Refused can't include them.
 	Earlier int
+
+	// Whether any call returned no result, or a result that is no refusal.
+	sawNothing, sawAcceptance atomic.Bool
 
 	matched  bool // the cluster has run a row, or recognised it as the earlier run's
 	session  uint64
@@ -288,8 +292,23 @@ func (l *Loader) send(i int) {
 }
 
 func (l *Loader) isRefusal(r client.Result, err error) bool {
-	return err == nil && l.OnRefusal != RefusalIgnore && refuses(r.Values, l.Returns)
+	if err != nil || l.OnRefusal == RefusalIgnore {
+		return false
+	}
+	switch values := codec.NewReader(r.Values); {
+	case refuses(r.Values, l.Returns):
+		return true
+	case values.Len() == 0:
+		l.sawNothing.Store(true)
+	default:
+		l.sawAcceptance.Store(true)
+	}
+	return false
 }
+
+// MixedResults reports whether the method returned a result for some rows and none for others.
+// Those may be refusals by a bare return, which Refused includes only for an annotated method.
+func (l *Loader) MixedResults() bool { return l.sawNothing.Load() && l.sawAcceptance.Load() }
 
 // attemptTimeout returns the timeout of one attempt, which leaves time to try other nodes.
 func (l *Loader) attemptTimeout() time.Duration { return max(l.Timeout/3, min(l.Timeout, time.Second)) }

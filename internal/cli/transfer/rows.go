@@ -55,11 +55,21 @@ type Options struct {
 
 	// Note, if set, receives warnings.
 	Note func(text string)
+
+	noted map[string]bool // the formats that noteOncef has used
 }
 
 func (o *Options) notef(format string, args ...any) {
 	if o.Note != nil {
 		o.Note(fmt.Sprintf(format, args...))
+	}
+}
+
+// noteOncef is like notef, for a warning that many rows may cause. It reports only the first.
+func (o *Options) noteOncef(format string, args ...any) {
+	if !o.noted[format] {
+		o.noted[format] = true
+		o.notef(format, args...)
 	}
 }
 
@@ -85,6 +95,7 @@ var errRowSize = fmt.Errorf("the row is larger than %d MiB", rowBytesMax>>20)
 
 // NewRows returns an iterator over the rows of file.
 func NewRows(file io.Reader, o Options) (Rows, error) {
+	o.noted = map[string]bool{}
 	text, err := textfile.NewReader(file)
 	if err != nil {
 		return nil, err
@@ -111,6 +122,9 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 	}
 	if len(o.Types) > 0 || o.Delimiter != 0 || o.HeaderLine != 0 || o.Apostrophes != "" {
 		return nil, errors.New("--type, --delimiter, --header-line and --apostrophes apply only to CSV, but the input is JSON Lines")
+	}
+	if o.Decimal != "" && !o.declaresNumber() {
+		o.notef("--decimal has no effect, because no annotation of the method declares a number")
 	}
 	return checked(jsonRows(input, &o), input, &o), nil
 }

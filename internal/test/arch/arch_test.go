@@ -53,7 +53,7 @@ var allowed = map[string][]string{
 	"internal/jsonvalue":      {"internal/codec", "internal/lua", "internal/textfile"},
 	"internal/command":        {"raft", "internal/codec"},
 	"internal/cli/scan":       {"internal/codec", "internal/command"},
-	"internal/cli/transfer":   {"client", "internal/codec", "internal/command", "internal/jsonvalue", "internal/lua", "internal/cli/scan", "internal/lua/signature", "internal/textfile"},
+	"internal/cli/transfer":   {"client", "internal/api", "internal/codec", "internal/command", "internal/jsonvalue", "internal/lua", "internal/cli/scan", "internal/lua/signature", "internal/textfile"},
 	"internal/lua/signature":  {"internal/command"},
 	"internal/wire":           {"raft", "internal/codec", "internal/command"},
 	"internal/server/replica": {"raft", "persist", "luafsm", "internal/access", "internal/codec", "internal/command", "internal/lua/lint", "internal/wire"},
