@@ -103,6 +103,7 @@ type StatusNode struct {
 	PeerRoundTripsMs  map[string]float64 `json:"peer_round_trips_ms,omitempty"`
 	ElectionTimeoutMs int64              `json:"election_timeout_ms,omitempty"` // election timeout in effect
 	LeaseReads        bool               `json:"lease_reads,omitempty"`         // the node runs with --lease-reads
+	Insecure          bool               `json:"insecure,omitempty"`            // the node runs with --insecure
 
 	Arch     string `json:"arch,omitempty"`            // operating system and architecture
 	Machine  int    `json:"machine_version,omitempty"` // machine version in effect
@@ -409,7 +410,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
 		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
 		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
-		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads,
+		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure,
 	}
 	for _, peer := range a.Members {
 		if peer.RoundTripMs == 0 {

@@ -232,7 +232,8 @@ type Migration = command.Migration
 //		ClockMs  int64  // wall clock at the time of the response, in Unix time
 //		FilesMax int    // the process's limit on open files
 //
-//		Keys []string // fingerprints of the cluster keys that the node has
+//		Keys     []string // fingerprints of the cluster keys that the node has
+//		Insecure bool     // the node runs with --insecure
 //
 //		ElectionTimeoutMs int64 // election timeout in effect
 //		LeaseReads        bool  // the node runs with --lease-reads

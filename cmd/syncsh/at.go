@@ -70,6 +70,8 @@ new cluster.`,
 			v = m.Publish()
 			if !f.json {
 				fmt.Fprintln(tty.Stderr, aboutState(v, verified))
+			} else if !verified && len(args) > 1 { // the JSON is the code's result, which can't say so
+				fmt.Fprintln(tty.Stderr, "syncsh: "+unverified)
 			}
 			switch {
 			case len(args) > 1:
@@ -107,11 +109,13 @@ func aboutState(v *luafsm.Version, verified bool) string {
 	return fmt.Sprintf("after index %d, %s, digest %s%s", v.Index(), logTime(v.Clock()), v.Digest(), unverifiedNote(verified))
 }
 
+const unverified = "not verified by a later snapshot"
+
 func unverifiedNote(verified bool) string {
 	if verified {
 		return ""
 	}
-	return " (not verified by a later snapshot)"
+	return " (" + unverified + ")"
 }
 
 // node returns a read-only node that serves v. Queries print to standard error.

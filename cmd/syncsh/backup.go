@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -44,8 +45,9 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		if err != nil {
 			return err
 		}
+		result := map[string]any{}
 		if text := backup.DestinationWarning(location, ""); text != "" {
-			warn(cmd, text)
+			withWarnings(cmd, result, []string{text})
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			var info client.BackupInfo
@@ -57,7 +59,8 @@ automatic backups, see 'syncsh node --backup-to'.`,
 			if err != nil {
 				return err
 			}
-			return f.print(map[string]any{"file": location, "index": info.Index, "bytes": info.Bytes, "sum": fmt.Sprintf("%x", info.Sum), "node": info.Node}, "%s: the state after index %d, %d bytes, from %s", location, info.Index, info.Bytes, info.Node)
+			maps.Copy(result, map[string]any{"file": location, "index": info.Index, "bytes": info.Bytes, "sum": fmt.Sprintf("%x", info.Sum), "node": info.Node})
+			return f.print(result, "%s: the state after index %d, %d bytes, from %s", location, info.Index, info.Bytes, info.Node)
 		})
 	}
 	return cmd

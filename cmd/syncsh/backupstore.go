@@ -52,10 +52,16 @@ func storeError(ctx context.Context, err error) error {
 
 // foundBackup is the backup that the argument of `syncsh verify` or `restore` refers to.
 type foundBackup struct {
-	location string // the path or URL to show in messages
-	path     string // local path
-	remove   func() // deletes the file if it was downloaded
-	others   int    // number of backups that it was chosen over
+	location string   // the path or URL to show in messages
+	path     string   // local path
+	remove   func()   // deletes the file if it was downloaded
+	others   int      // number of backups that it was chosen over
+	warnings []string // why a newer backup may have been passed over
+}
+
+func (b *foundBackup) warn(text string) {
+	b.warnings = append(b.warnings, text)
+	fmt.Fprintln(tty.Stderr, "warning:", text)
 }
 
 // findBackup selects one backup if arg is a directory of backups or an S3 prefix. A backup
@@ -65,10 +71,10 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 	if !isURL(arg) {
 		if files, _ := backup.Dir(arg).List(ctx); !slices.ContainsFunc(files, ofDataDirectory) {
 			var name string
-			if name, found.others, err = chooseBackup(ctx, backup.Dir(arg), files); name != "" {
+			if name, err = found.choose(ctx, backup.Dir(arg), files); name != "" {
 				found.path = filepath.Join(arg, name)
 				found.location = found.path
-				warnIgnored("subdirectories", subdirectories(arg))
+				found.warnIgnored("subdirectories", subdirectories(arg))
 			}
 		}
 		return found, err
@@ -83,7 +89,7 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 			if err != nil {
 				return storeError(ctx, fmt.Errorf("list %s: %w", arg, err))
 			}
-			if name, found.others, err = chooseBackup(ctx, store, files); err != nil {
+			if name, err = found.choose(ctx, store, files); err != nil {
 				return err
 			}
 			if name == "" {
@@ -104,15 +110,15 @@ func ofDataDirectory(f backup.File) bool {
 	return f.Name == persist.IdentityFile || f.Name == "lock" || strings.HasSuffix(f.Name, ".wal")
 }
 
-// chooseBackup returns the name of the newest backup among a store's files, or "" if there is
-// none, and the number of other backups. It fails if the choice of cluster is ambiguous.
-func chooseBackup(ctx context.Context, store backup.Store, files []backup.File) (name string, others int, err error) {
+// choose returns the name of the newest backup among a store's files, or "" if there is none.
+// It fails if the choice of cluster is ambiguous.
+func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []backup.File) (name string, err error) {
 	choice := backup.Choose(ctx, store, files)
 	for _, err := range choice.Ignored {
-		fmt.Fprintf(tty.Stderr, "warning: ignoring an older backup that can't be read: %v\n", err)
+		b.warn(fmt.Sprintf("ignoring an older backup that can't be read: %v", err))
 	}
 	if choice.File != "" {
-		warnIgnored("files that can't be read as backups", choice.Foreign)
+		b.warnIgnored("files that can't be read as backups", choice.Foreign)
 	}
 	if choice.Ambiguous {
 		w := newTable(tty.Stderr)
@@ -121,12 +127,13 @@ func chooseBackup(ctx context.Context, store backup.Store, files []backup.File) 
 			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", b.ClusterID(), b.Time.UTC().Format(time.RFC3339), b.Index, store.Location(b.File))
 		}
 		w.Flush()
-		return "", 0, usage("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
+		return "", usage("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
 	}
 	if len(choice.Latest) > 1 {
 		fmt.Fprintf(tty.Stderr, "%s has backups of %d clusters; using the newest, %s\n", store.Location(""), len(choice.Latest), choice.File)
 	}
-	return choice.File, choice.Others, nil
+	b.others = choice.Others
+	return choice.File, nil
 }
 
 // subdirectories returns the names of the directories in dir that a user may have put
@@ -143,7 +150,7 @@ func subdirectories(dir string) (names []string) {
 
 // warnIgnored names the entries that the choice of a backup did not consider. One of them may
 // hold a newer backup, for example a compressed one.
-func warnIgnored(what string, names []string) {
+func (b *foundBackup) warnIgnored(what string, names []string) {
 	const shownMax = 10
 	if len(names) == 0 {
 		return
@@ -152,7 +159,7 @@ func warnIgnored(what string, names []string) {
 	if len(names) > shownMax {
 		list += fmt.Sprintf(" and %d more", len(names)-shownMax)
 	}
-	fmt.Fprintf(tty.Stderr, "warning: ignoring %s: %s\n", what, list)
+	b.warn(fmt.Sprintf("ignoring %s: %s", what, list))
 }
 
 // createScratch creates a temporary file in the first of dirs that is writable. In the

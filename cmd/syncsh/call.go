@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/transfer"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -57,9 +58,14 @@ Put -- before arguments that start with a dash.`,
 		if err != nil {
 			return err
 		}
-		if m, err := api.FindMethod(s.Description(), args[0], args[1]); err == nil && len(values) > len(m.Params) && !slices.Contains(m.Params, "...") {
-			warn(cmd, fmt.Sprintf("%s:%s takes %s, so it ignored %q; quote an argument that contains spaces",
-				args[0], args[1], tty.Count(len(m.Params), "argument"), args[2+len(m.Params):]))
+		if m, err := api.FindMethod(s.Description(), args[0], args[1]); err == nil {
+			if len(values) > len(m.Params) && !slices.Contains(m.Params, "...") {
+				warn(cmd, fmt.Sprintf("%s:%s takes %s, so it ignored %q; quote an argument that contains spaces",
+					args[0], args[1], tty.Count(len(m.Params), "argument"), args[2+len(m.Params):]))
+			}
+			if m.Kind == command.Replicated && f.mode() != client.Linearizable {
+				warn(cmd, fmt.Sprintf("--read and --stale have no effect on %s:%s, which is a replicated method", args[0], args[1]))
+			}
 		}
 		return s.Drain(ctx, true) // a local method may have started timers
 	})
@@ -123,9 +129,15 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			if values[i], err = shell.ParseJSON(a); err != nil {
 				return nil, usage("argument %d (%s) is not valid JSON: %v; a string needs quotes, as in '\"a\"'", i+1, a, err)
 			}
+			if key, found := transfer.RepeatedKey([]byte(a)); found {
+				warnRepeatedKey(i+1, key)
+			}
 		default:
 			if values[i], err = shell.ParseArg(a); err != nil {
 				return nil, usage("argument %d: %v", i+1, err)
+			}
+			if key, found := shell.RepeatedKey(a); found {
+				warnRepeatedKey(i+1, key)
 			}
 			if values[i] == lua.LString(a) && jsonLike.MatchString(a) {
 				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string; use --json-args to send JSON, or --text to silence this warning\n", i+1)
@@ -133,4 +145,8 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 		}
 	}
 	return values, nil
+}
+
+func warnRepeatedKey(argument int, key string) {
+	fmt.Fprintf(tty.Stderr, "syncsh: warning: argument %d has the key %q twice in one table, so one of its values is lost\n", argument, key)
 }

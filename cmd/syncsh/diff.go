@@ -17,7 +17,7 @@ func newDiff() *cobra.Command {
 		Short: "Show what changed between two points in time",
 		Long: `Lists the state paths that differ between two points in time, with both values.
 Compares all objects unless you name some. Shows at most 1,000 paths, followed by
-a count of the rest.
+a count of the rest. Scripts, timers, settings and users are not compared.
 
 ` + aboutMoments + `
 
@@ -68,7 +68,7 @@ a count of the rest.
 			case leftOut > 0:
 				fmt.Fprintf(tty.Stdout, "and %d more\n", leftOut)
 			case len(places) == 0:
-				fmt.Fprintf(tty.Stderr, "syncsh: nothing changed between indexes %d and %d\n", at[0], at[1])
+				fmt.Fprintf(tty.Stderr, "syncsh: nothing changed between indexes %d and %d in the objects' state; scripts, timers, settings and users are not compared\n", at[0], at[1])
 			}
 			return nil
 		})

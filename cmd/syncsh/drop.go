@@ -33,11 +33,7 @@ any.`,
 		if err != nil {
 			return err
 		}
-		out := map[string]any{}
-		for _, text := range warnings {
-			warn(cmd, text)
-			out["warnings"] = warnings
-		}
+		out := withWarnings(cmd, map[string]any{}, warnings)
 		if dryRun {
 			if _, err := c.Exec(ctx, wire.OpCheck, f.mode(), command.AppendDrop(nil, 0, 0, name)); err != nil {
 				return err

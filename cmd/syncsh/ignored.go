@@ -22,7 +22,8 @@ func warnOfIgnoredInput(cmd *cobra.Command) {
 			if err := swallowedFlag(cmd, args); err != nil {
 				return err
 			}
-			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), overriddenFlags(cmd, args), ignoredFlags(cmd, args))
+			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), unreadVariables(cmd),
+				overriddenFlags(cmd, args), emptyFlags(cmd), ignoredFlags(cmd, args))
 			for _, text := range warnings {
 				warn(cmd, text)
 			}
@@ -44,6 +45,15 @@ func warn(cmd *cobra.Command, text string) {
 	default:
 		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
 	}
+}
+
+// withWarnings prints warnings, and adds them to a command's JSON result.
+func withWarnings(cmd *cobra.Command, result map[string]any, warnings []string) map[string]any {
+	for _, text := range warnings {
+		warn(cmd, text)
+		result["warnings"] = warnings
+	}
+	return result
 }
 
 // flagValue returns the value of a flag, or "" if the command has no such flag.
@@ -106,10 +116,30 @@ func overriddenFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	return slices.Compact(warnings)
 }
 
+// emptyHandled lists the flags for which an empty value is an error or has a meaning.
+var emptyHandled = []string{"addr", "after", "backup", "backup-to", "before", "connect", "log-format", "log-level", "read"}
+
+// emptyFlags returns a warning for each flag that was given an empty value, as an unset shell
+// variable does, and so behaves as if it were absent. Such a flag may be meant to override its
+// environment variable.
+func emptyFlags(cmd *cobra.Command) (warnings []string) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		empty := f.Value.Type() == "string" && f.Value.String() == "" || f.Value.Type() == "stringSlice" && f.Value.String() == "[]"
+		switch {
+		case !empty || slices.Contains(emptyHandled, f.Name) || f.Name != "key-file" && os.Getenv(variableOf(f.Name)) != "":
+		case f.Name == "resume":
+			warnings = append(warnings, "--resume has no effect with an empty value, so the import starts at the first row")
+		case f.DefValue == f.Value.String():
+			warnings = append(warnings, fmt.Sprintf("--%s has no effect with an empty value", f.Name))
+		}
+	})
+	return warnings
+}
+
 // withoutReads lists the commands that have the client flags, but make no read that --read
 // would apply to.
 var withoutReads = []string{
-	"drop", "member promote", "member remove", "member replace", "members", "snapshot", "status",
+	"create", "drop", "member promote", "member remove", "member replace", "members", "snapshot", "status",
 	"timers discard", "timers retry", "top", "transfer", "user add", "user permit", "user remove",
 }
 
@@ -123,8 +153,14 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		}
 	}
 	clusterFlags := []string{"connect", "key-file", "as", "read", "stale"} // not --timeout, which SYNCSH_TIMEOUT sets too
-	if cmd.Flags().Changed("key-file") && strings.Contains(flagValue(cmd, "connect"), "@") {
-		warnings = append(warnings, "the user in --connect has no effect with --key-file, which connects as an administrator")
+	if flagValue(cmd, "key-file") != "" && cmd.Flags().Lookup("connect") != nil {
+		source, target := "--connect", flagValue(cmd, "connect")
+		if !cmd.Flags().Changed("connect") {
+			source, target = "SYNCSH_CONNECT", os.Getenv("SYNCSH_CONNECT")
+		}
+		if strings.Contains(target, "@") {
+			warnings = append(warnings, "the user in "+source+" has no effect with --key-file, which connects as an administrator")
+		}
 	}
 	name := strings.TrimPrefix(cmd.CommandPath(), "syncsh ")
 	if name == "status" || name == "top" || name == "members" {
@@ -135,14 +171,25 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		ignored("on 'syncsh "+name+"'", "read", "stale")
 	case !cmd.HasParent() && !cmd.Flags().Changed("data") && os.Getenv("SYNCSH_DATA") != "":
 		warnings = append(warnings, "SYNCSH_DATA has no effect on the REPL's own node, which keeps its state in memory; pass --data")
-	case name == "import" && flagValue(cmd, "key") == "":
-		ignored("with an empty value", "key")
 	case name == "scripts" && flagValue(cmd, "library") == "true":
 		ignored("with --library, which uses no cluster", clusterFlags...)
 	case name == "watch" && len(args) > 0 && !cmd.Flags().Changed("topic"):
 		ignored("without --topic: a watch on a path starts with its current value", "from")
-	case name == "import" && flagValue(cmd, "resume") == "":
-		ignored("with an empty value, so the import starts at the first row", "resume")
+	case name == "watch":
+		topics, _ := cmd.Flags().GetStringArray("topic")
+		for _, topic := range topics {
+			if topic != "*" && strings.ContainsAny(topic, "*,") {
+				warnings = append(warnings, fmt.Sprintf("--topic %s is one literal name, not a pattern or a list; repeat --topic, or pass '*' for all topics", topic))
+			}
+		}
+	case name == "backup" && flagValue(cmd, "read") != "stale" && flagValue(cmd, "read") != "linearizable":
+		ignored("on 'syncsh backup', unless it is stale", "read")
+	case name == "login" && len(args) == 0 && flagValue(cmd, "forget") == "false":
+		for _, variable := range []string{"SYNCSH_CONNECT", "SYNCSH_KEY_FILE"} {
+			if os.Getenv(variable) != "" {
+				warnings = append(warnings, "commands don't use the saved login by default while "+variable+" is set")
+			}
+		}
 	case name == "run":
 		if flag := connectFlagIn(args[1:]); flag != "" {
 			warnings = append(warnings, fmt.Sprintf("%s is passed to the script; to select the cluster, put it before %s", flag, args[0]))
@@ -156,6 +203,12 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		}
 		if flagValue(cmd, "observer") == "true" {
 			ignored("with --observer, because an observer never leads", "priority")
+			ignored("with --observer, because an observer never bootstraps a cluster", "expect")
+		}
+		if flagValue(cmd, "durability") == "memory" {
+			ignored("with --durability memory", "history")
+		} else if flagValue(cmd, "data") == "" {
+			ignored("without --data", "durability")
 		}
 	case strings.HasPrefix(name, "generate "):
 		if name != "generate openapi" {

@@ -20,6 +20,8 @@ import (
 const besideNode = `The command is read-only. It warns if a node is using the directory, because that
 node's concurrent writes may be missing or appear incomplete.`
 
+const inUse = "in use by a running node: its latest writes may be missing or appear incomplete"
+
 func newInspect() *cobra.Command {
 	var json bool
 	cmd := &cobra.Command{
@@ -77,6 +79,9 @@ term, the leader's timestamp, and the call with its arguments.
 				return err
 			}
 			err = buffered(func(w io.Writer) error { return printLog(w, c, r) })
+			if c.InUse {
+				fmt.Fprintln(tty.Stderr, "syncsh: "+inUse)
+			}
 			for _, d := range c.Damage {
 				fmt.Fprintf(tty.Stderr, "syncsh: damaged: %s\n", oneLine(d))
 			}
@@ -270,7 +275,7 @@ func summaryOf(c *persist.Contents) *summary {
 func (s *summary) write(w io.Writer) error {
 	fmt.Fprintf(w, "data directory %s\n", s.Path)
 	if s.InUse {
-		fmt.Fprintln(w, "in use by a running node: its latest writes may be missing or appear incomplete")
+		fmt.Fprintln(w, inUse)
 	}
 	cluster := cmp.Or(s.Identity.Cluster, "none yet")
 	fmt.Fprintf(w, "identity: node %s, name %s, cluster %s, format %d\n", s.Identity.Node, s.Identity.Name, cluster, s.Identity.Format)

@@ -162,15 +162,18 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 		sep = ","
 	}
 	none := sep == "["
-	switch n := len(c.Entries); {
-	case r.json && none:
+	if r.json && none {
 		fmt.Fprintln(w, "[]")
-	case r.json:
+	} else if r.json {
 		fmt.Fprintln(w, "]")
+	}
+	switch n := len(c.Entries); {
 	case n == 0 && c.Snapshot != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries after the newest snapshot, which is at index %d\n", c.Snapshot.Index)
 	case n > 0 && none:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log covers %d to %d\n", c.Entries[0].First(), c.Entries[n-1].Index)
+	case n > 0 && c.Snapshot != nil && r.from <= uint64(c.Snapshot.Index):
+		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown\n", c.Snapshot.Index)
 	}
 	return nil
 }

@@ -75,9 +75,10 @@ func newReplace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replace OLD [NEW]",
 		Short: "Atomically replace a member with a learner",
-		Long: `Removes a member and promotes a learner in a single step, so the number of voters
-never changes. Given one name, the learner with that name replaces the voter with
-the same name, for example after a host returns with an empty disk.`,
+		Long: `Removes a member and promotes a learner in a single step, so replacing a voter
+never changes the number of voters. Given one name, the learner with that name
+replaces the voter with the same name, for example after a host returns with an
+empty disk.`,
 		Example: "  syncsh member replace n2 n5\n  syncsh member replace n2",
 		Args:    cobra.RangeArgs(1, 2),
 	}
@@ -100,6 +101,9 @@ the same name, for example after a host returns with an empty disk.`,
 		if old.Role != "voter" && old.Alive && learner.Role == "voter" { // the leader would only remove old
 			return &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf(
 				"%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", learner.Name, old.Name)}
+		}
+		if old.Role != "voter" && learner.Role == "learner" && old.ID != learner.ID {
+			warn(cmd, fmt.Sprintf("%s is not a voter (its role is %s), so promoting %s adds a voter", old.Name, old.Role, learner.Name))
 		}
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
 			return memberError(memberError(err, learner), old)

@@ -26,10 +26,10 @@ func newRestore() *cobra.Command {
 missing. The result is a new cluster with a new id, and this node is its only
 voter. Start it with 'syncsh node', then let other nodes join it with empty
 directories. Given a directory of backups or s3://BUCKET/PREFIX, it restores the
-backup with the highest log index, whatever the files are named. If the backups come
-from several clusters and the choice is ambiguous, it lists each cluster's latest
-backup instead. Under sudo, the new files belong to the owner of DIR, or of its
-parent if DIR does not exist.
+backup with the highest log index, which it reads from a generated file name, or
+else from the file. If the backups come from several clusters and the choice is
+ambiguous, it lists each cluster's latest backup instead. Under sudo, the new files
+belong to the owner of DIR, or of its parent if DIR does not exist.
 
 Changes made after the backup are lost. Log indexes, and therefore fencing tokens,
 jump past any that the old cluster could have issued. Sessions end, and event
@@ -73,6 +73,9 @@ stored are not changed.`,
 			if !v.OK {
 				return fmt.Errorf("%s is corrupt: %s", found.location, v.Damage[0].Text)
 			}
+			for _, text := range found.misnamed(v) {
+				found.warn(text)
+			}
 			leftOut := 0
 			if !users {
 				leftOut, o.ForgetUsers = v.Snapshots[0].Users, true
@@ -86,9 +89,16 @@ stored are not changed.`,
 			if err != nil {
 				return startError(err)
 			}
+			if ahead := r.ClockAhead.Round(time.Second); ahead > 0 && !o.ResetClock {
+				found.warn(fmt.Sprintf("the log clock is %v ahead of this host's clock; --reset-clock would set it back", ahead))
+			}
 			if json {
-				return printJSON(map[string]any{"data": data, "backup": found.location, "index": r.Index, "digest": r.Digest, "cluster": r.Cluster,
-					"node": r.Node.String(), "name": name, "users_left_out": leftOut, "next_index": r.NextIndex, "clock_reset": r.ClockReset})
+				result := map[string]any{"data": data, "backup": found.location, "index": r.Index, "digest": r.Digest, "cluster": r.Cluster,
+					"node": r.Node.String(), "name": name, "users_left_out": leftOut, "next_index": r.NextIndex, "clock_reset": r.ClockReset}
+				if len(found.warnings) > 0 {
+					result["warnings"] = found.warnings
+				}
+				return printJSON(result)
 			}
 			if found.location != args[0] {
 				fmt.Fprintf(tty.Stdout, "restored %s\n", found.location)
@@ -117,7 +127,7 @@ func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
 	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "start the new log above this index; needed if the cluster has already been restored from an older backup and used")
 }
 
-// clockReport describes any reset or skew of the log clock, or returns "".
+// clockReport describes the effect of --reset-clock, or returns "".
 func clockReport(r restore.Result, resetRequested bool) string {
 	ahead := r.ClockAhead.Round(time.Second)
 	switch {
@@ -125,8 +135,6 @@ func clockReport(r restore.Result, resetRequested bool) string {
 		return fmt.Sprintf("the log clock was set back by %v; timers and the built-in objects keep their remaining time, but times that your own scripts stored are unchanged\n", ahead)
 	case resetRequested:
 		return "the log clock is not ahead of this host's clock and was left as it is\n"
-	case ahead > 0:
-		return fmt.Sprintf("warning: the log clock is %v ahead of this host's clock; --reset-clock would set it back\n", ahead)
 	}
 	return ""
 }

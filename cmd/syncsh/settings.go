@@ -38,6 +38,9 @@ node.`,
 			if len(args) == 2 {
 				err = c.SetSetting(ctx, args[0], value)
 			}
+			if len(args) == 2 && err == nil {
+				err = warnOfIdleSetting(ctx, cmd, c, args[0], value)
+			}
 			if err == nil {
 				err = printSettings(ctx, c, f.json, args)
 			}
@@ -48,6 +51,29 @@ node.`,
 		})
 	}
 	return cmd
+}
+
+// warnOfIdleSetting warns if a setting of the autopilot was changed, but won't be acted on.
+func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client, name string, value float64) error {
+	if name != "voters" && name != "dead_after" {
+		return nil
+	}
+	settings, err := c.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	members, err := c.Members(ctx)
+	if err != nil {
+		return err
+	}
+	voters := len(slices.DeleteFunc(members, func(m client.Member) bool { return m.Role != "voter" }))
+	switch {
+	case slices.ContainsFunc(settings, func(s client.SettingInfo) bool { return s.Name == "autopilot" && s.Value == 0 }):
+		warn(cmd, name+" has no effect while the setting autopilot is 0")
+	case name == "voters" && value > 0 && value < float64(voters):
+		warn(cmd, fmt.Sprintf("the cluster keeps its %d voters, because the autopilot demotes no healthy node; use 'syncsh member remove'", voters))
+	}
+	return nil
 }
 
 // printSettings prints the setting named by args[0], or all settings if args is empty.

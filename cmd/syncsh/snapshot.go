@@ -20,7 +20,15 @@ func newSnapshot() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return f.print(map[string]uint64{"index": index}, "snapshot at index %d", index)
+		status, err := c.NodeStatus(ctx)
+		if err != nil {
+			return err
+		}
+		var warnings []string
+		if status.Durability == "memory" {
+			warnings = append(warnings, status.Name+" keeps its snapshots in memory; to save the state, use 'syncsh backup'")
+		}
+		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
 	})
 	return cmd
 }

@@ -54,6 +54,9 @@ retry or discard them.`,
 		} else if err != nil {
 			return err
 		}
+		if int(list.Failed) > len(list.Timers) {
+			fmt.Fprintf(tty.Stderr, "syncsh: the node lists only %d of the %d failed timers; retry or discard some to see the rest\n", len(list.Timers), list.Failed)
+		}
 		if object != "" {
 			list.Timers = slices.DeleteFunc(list.Timers, func(t client.FailedTimer) bool { return t.Object != object })
 		}

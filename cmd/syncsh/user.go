@@ -74,28 +74,19 @@ the user that caller() returns. Administrators may act for anybody.`,
 			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			status, err := c.NodeStatus(ctx) // before AddUser, so that a failure can't lose the new secret
+			status, warnings, err := checkUser(ctx, c, name, parsed) // before AddUser, so that a failure can't lose the new secret
 			if err != nil {
 				return err
-			}
-			warnings, err := api.PermissionWarnings(ctx, c, name, parsed)
-			if err != nil {
-				return err
-			}
-			if len(status.Keys) == 0 { // not an error, because the user can log in once the nodes have a key
-				warnings = append(warnings, fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", status.Name, name))
 			}
 			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, status.Members)}
 			if t.Secret, err = c.AddUser(ctx, name, rights...); err != nil {
 				return err
 			}
-			for _, text := range warnings {
-				warn(cmd, text)
-			}
+			result := withWarnings(cmd, map[string]any{"name": name, "rights": rights, "connect": t.String()}, warnings)
 			if !f.json {
 				fmt.Fprintf(tty.Stderr, "Connection string for %s, for use with 'syncsh login' or SYNCSH_CONNECT. It is not shown again.\n", name)
 			}
-			return f.print(map[string]any{"name": name, "rights": rights, "connect": t.String()}, "%s", t)
+			return f.print(result, "%s", t)
 		})
 	}
 	return cmd
@@ -119,17 +110,14 @@ that are no longer allowed end.`,
 			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			warnings, err := api.PermissionWarnings(ctx, c, name, parsed)
+			_, warnings, err := checkUser(ctx, c, name, parsed)
 			if err != nil {
 				return err
 			}
 			if err := c.SetPermissions(ctx, name, rights...); err != nil {
 				return err
 			}
-			for _, text := range warnings {
-				warn(cmd, text)
-			}
-			return f.print(map[string]any{"name": name, "rights": rights}, "%s: %s", name, strings.Join(rights, " "))
+			return f.print(withWarnings(cmd, map[string]any{"name": name, "rights": rights}, warnings), "%s: %s", name, strings.Join(rights, " "))
 		})
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -139,6 +127,29 @@ that are no longer allowed end.`,
 		return f.completeWith(cmd, userNames)
 	}
 	return cmd
+}
+
+// checkUser returns the connected node's status, and the warnings about giving a user these
+// permissions.
+func checkUser(ctx context.Context, c *client.Client, name string, rights access.Rights) (*client.NodeStatus, []string, error) {
+	status, err := c.NodeStatus(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	warnings, err := api.PermissionWarnings(ctx, c, name, rights)
+	return status, append(warnings, unenforced(status, name)...), err
+}
+
+// unenforced returns a warning if a node does not require a login. That is no error, because
+// users are set up before a running cluster is secured.
+func unenforced(s *client.NodeStatus, user string) []string {
+	switch {
+	case len(s.Keys) == 0:
+		return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", s.Name, user)}
+	case s.Insecure:
+		return []string{s.Name + " runs with --insecure, so anyone who can connect has full access without logging in"}
+	}
+	return nil
 }
 
 // parseUser checks a user's name and parses its permissions.
@@ -187,10 +198,14 @@ func newUserRemove() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+		status, err := c.NodeStatus(ctx)
+		if err != nil {
+			return err
+		}
 		if err := c.RemoveUser(ctx, args[0]); err != nil {
 			return err
 		}
-		return f.print(map[string]string{"removed": args[0]}, "removed %s", args[0])
+		return f.print(withWarnings(cmd, map[string]any{"removed": args[0]}, unenforced(status, args[0])), "removed %s", args[0])
 	})
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) > 0 {

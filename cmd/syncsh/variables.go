@@ -74,3 +74,18 @@ func resembled(name string, known []string) (meant []string) {
 	}
 	return meant
 }
+
+// unreadVariables returns a warning for each variable that is named after one of cmd's flags,
+// although no command reads it. SYNCSH_AS would otherwise pass for --as.
+func unreadVariables(cmd *cobra.Command) (warnings []string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		variable := variableOf(f.Name)
+		if os.Getenv(variable) == "" || f.Changed || f.Name == "version" || injectedVariable.MatchString(variable) {
+			return
+		}
+		if !slices.Contains(knownVariables(cmd.Root()), strings.TrimPrefix(variable, variablePrefix)) {
+			warnings = append(warnings, fmt.Sprintf("the environment variable %s is ignored; pass --%s", variable, f.Name))
+		}
+	})
+	return warnings
+}

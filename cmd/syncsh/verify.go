@@ -53,11 +53,7 @@ You can compare the printed digest with a running node's in 'syncsh status'.`,
 			if err != nil {
 				return err
 			}
-			if len(v.Snapshots) == 1 {
-				if why := backup.Misnamed(filepath.Base(found.location), uint64(v.Snapshots[0].Index)); why != "" {
-					v.Notes = append(v.Notes, fmt.Sprintf("%s %s; it was renamed or overwritten, and may not be the newest backup", found.location, why))
-				}
-			}
+			v.Notes, v.Warnings = append(v.Notes, found.misnamed(v)...), found.warnings
 			if found.others > 0 {
 				v.Notes = append(v.Notes, fmt.Sprintf("only the newest backup was checked; %s has %d more", args[0], found.others))
 			}
@@ -70,6 +66,19 @@ You can compare the printed digest with a running node's in 'syncsh status'.`,
 	}
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
 	return cmd
+}
+
+// misnamed returns a warning if the verified backup is not the one that its name promises.
+// Generated names are trusted when backups are ranked.
+func (b foundBackup) misnamed(v *restore.Report) []string {
+	if len(v.Snapshots) != 1 {
+		return nil
+	}
+	why := backup.Misnamed(filepath.Base(b.location), v.Snapshots[0].Index)
+	if why == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s %s; it was renamed or overwritten, and may not be the newest backup", b.location, why)}
 }
 
 // verify calls verifyPath. For a downloaded backup, the report names the original URL.

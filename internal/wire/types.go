@@ -229,7 +229,8 @@ type NodeStatus struct {
 	ClockMs  int64  `msgpack:"clock_ms" json:"clock_ms"`   // wall clock at the time of the response, in Unix time
 	FilesMax int    `msgpack:"files_max" json:"files_max"` // the process's limit on open files
 
-	Keys []string `msgpack:"keys,omitempty" json:"keys,omitempty"` // fingerprints of the cluster keys that the node has
+	Keys     []string `msgpack:"keys,omitempty" json:"keys,omitempty"`         // fingerprints of the cluster keys that the node has
+	Insecure bool     `msgpack:"insecure,omitempty" json:"insecure,omitempty"` // the node runs with --insecure
 
 	ElectionTimeoutMs int64 `msgpack:"election_timeout_ms,omitempty" json:"election_timeout_ms,omitempty"` // election timeout in effect
 	LeaseReads        bool  `msgpack:"lease_reads,omitempty" json:"lease_reads,omitempty"`                 // the node runs with --lease-reads

@@ -43,6 +43,13 @@ func cluster(ctx context.Context, o Options) []Check {
 	defer cancel()
 	c, err := client.Dial(dctx, o.Client)
 	if err != nil {
+		if client.CodeOf(err) == client.CodeDenied {
+			status := Fail
+			if !o.Expected {
+				status = Warn
+			}
+			return []Check{{"cluster", at, status, err.Error(), "the cluster was not checked: log in, or pass its --key-file"}}
+		}
 		if !o.Expected {
 			return []Check{{"cluster", at, Warn, "no node responds, so no cluster was checked", "if a cluster is running, specify a node with --connect"}}
 		}
@@ -68,6 +75,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, reach(ctx, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
+	checks = append(checks, authentication(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
@@ -95,7 +103,7 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return append(checks, leaseReads(s.Nodes)...)
+	return slices.Concat(checks, leaseReads(s.Nodes), authentication(s.Nodes))
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
@@ -345,6 +353,21 @@ func leaseReads(nodes []client.StatusNode) []Check {
 		return nil
 	}
 	return []Check{{"lease reads", "", Warn, strings.Join(settings, ", "), "set --lease-reads on all nodes or none"}}
+}
+
+// authentication warns if the cluster has a key, but some nodes don't require it.
+func authentication(nodes []client.StatusNode) []Check {
+	var open []string
+	for _, n := range nodes {
+		if n.Alive && n.Insecure {
+			open = append(open, n.Name)
+		}
+	}
+	if len(open) == 0 || !slices.ContainsFunc(nodes, func(n client.StatusNode) bool { return len(n.Keys) > 0 }) {
+		return nil
+	}
+	return []Check{{"authentication", "", Warn, "anyone who can connect to " + strings.Join(open, " ") + " has full access",
+		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
 }
 
 // groups partitions the live nodes by the value of(node), and formats each group as "value

@@ -298,7 +298,7 @@ func (l *loop) startReplica() error {
 		Self: raft.Member{ID: l.id, Role: role, Name: l.cfg.Name, Addr: l.advertise},
 		Raft: core,
 		Seed: random64(), SnapshotEntries: uint64(cmp.Or(l.cfg.SnapshotEntries, snapshotEntries)), SnapshotBytes: l.budget.SnapshotDue(), Memory: l.cfg.Memory,
-		SnapshotIntervalMs: l.cfg.SnapshotInterval.Milliseconds(), SnapshotByCost: l.cfg.SnapshotEntries == 0,
+		SnapshotIntervalMs: max(l.cfg.SnapshotInterval.Milliseconds(), 1), SnapshotByCost: l.cfg.SnapshotEntries == 0,
 		Untrusted: l.distrusted, FlushMs: l.cfg.FlushInterval.Milliseconds(),
 		Priority: l.cfg.Priority, Expect: expect, Stopwatch: l.newStopwatch(),
 	}, l.store, rec, l.send, effects{l.Node})
@@ -307,6 +307,7 @@ func (l *loop) startReplica() error {
 		return err
 	}
 	l.replica = d
+	l.checkObserver()
 	l.changed()
 	l.publishMeta()
 	l.group.Go(func() { l.apply(applier) })
@@ -315,6 +316,16 @@ func (l *loop) startReplica() error {
 	l.group.Go(l.watches.RunLive)
 	l.inbox.wake.set()
 	return nil
+}
+
+// checkObserver warns if Config.Observer contradicts the role that the node already has. The
+// option applies only when a node joins.
+func (l *loop) checkObserver() {
+	m, in := l.replica.Configuration().Member(l.id)
+	if in && l.cfg.Observer != (m.Role == raft.Observer) {
+		l.log.Warn("the node keeps its role, because the observer option applies only when a node joins; to change it, remove the member and let it join with an empty directory",
+			"role", m.Role.String(), "observer", l.cfg.Observer)
+	}
 }
 
 // publishMeta publishes the node's role, term and disk state through gossip.

@@ -24,6 +24,7 @@ type Report struct {
 
 	History    *History `json:"history,omitempty"`
 	NotChecked []string `json:"not_checked,omitempty"` // files and subdirectories that OK does not cover
+	Warnings   []string `json:"warnings,omitempty"`    // why a newer backup may have been passed over
 }
 
 // History counts the files in a data directory's history that were checked.
