@@ -174,6 +174,8 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
   ttl = ttl or 10
   check("campaign(name, candidate, ttl)", name, candidate)
   check_ttl("campaign(name, candidate, ttl)", ttl)
+  guards.check_callback("election:campaign: on_elected", on_elected)
+  guards.check_callback("election:campaign: on_lost", on_lost)
   local election, handle, over = self, {}, false
   local term ---@type integer? the last one won, which may outlast the guard
   local guard, changes ---@type table?, syncsh.Watch?

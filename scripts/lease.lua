@@ -173,6 +173,7 @@ end
 ---@param on_lost? fun(handle: lease.Handle)
 ---@return lease.Handle handle
 function Lease:hold(ttl, on_lost)
+  guards.check_callback("lease:hold(ttl, on_lost): on_lost", on_lost)
   ttl = ttl or 10
   local lease, id = self, nil
   local sent = guards.obtain(ttl, function()

@@ -242,7 +242,9 @@ end
 ---@return nil
 function List.replicated:sort(descending)
   if descending then
-    if type(descending) == "string" and descending:lower():find("^asc") then
+    local word = tostring(descending):lower()
+    local negated = type(descending) == "table" and (descending.reverse == false or descending.descending == false)
+    if word:find("^asc") or word == "false" or word == "0" or negated then
       error("list:sort(descending): descending must be a boolean; leave it out to sort in ascending order", 0)
     end
     table.sort(sequence(self), function(a, b) return a > b end)
@@ -292,6 +294,9 @@ end
 function List.query:values(limit, from)
   local out, offset = {}, self.offset or 0
   from = from or 1
+  if type(from) == "number" and from < 0 then
+    error("list:values(limit, from): from must be a position from 1", 0)
+  end
   for i = from, math.min(length(self), from + (limit or 1000) - 1) do
     out[#out + 1] = copy(self.items[offset + i])
   end

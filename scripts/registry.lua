@@ -312,6 +312,7 @@ end
 ---@param on_lost? fun(handle: registry.Handle)
 ---@return registry.Handle handle
 function Registry:announce(service, id, data, ttl, on_lost)
+  guards.check_callback("registry:announce: on_lost", on_lost)
   ttl = ttl or 10
   local registry, handle, over = self, {replaced = false}, false
   local claim ---@type integer?

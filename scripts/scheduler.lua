@@ -218,6 +218,10 @@ end
 ---@param work fun(data: any, run: integer, due: number)
 ---@return scheduler.Worker worker
 function Scheduler:run(name, work)
+  check_name("run(name, work)", name)
+  if type(work) ~= "function" and type(work) ~= "table" then -- it would claim every run, and do nothing
+    fail("run(name, work)", "work must be a function, not " .. type(work))
+  end
   local scheduler, worker, stopped = self, {runs = 0}, false
   local news ---@type syncsh.Watch
   function worker:stop()

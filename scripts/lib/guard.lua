@@ -97,4 +97,13 @@ function guards.computed(handle, field, get)
   end})
 end
 
+-- Rejects a misplaced argument now. Otherwise it would go unnoticed until the callback is due.
+---@param name string
+---@param f any
+function guards.check_callback(name, f)
+  if f and type(f) ~= "function" and type(f) ~= "table" then -- a table may be callable
+    error(name .. " must be a function, not a " .. type(f), 0)
+  end
+end
+
 return guards

@@ -14,6 +14,7 @@ local guards = require("lib.guard")
 ---@return table? handle
 ---@return any holder
 return function(lock, name, owner, ttl, on_lost, wait, how)
+  guards.check_callback("hold: on_lost", on_lost)
   ttl = ttl or 10
   local patience, deadline = math.max(ttl, 5), now() + (wait or 0)
   local changes ---@type table?

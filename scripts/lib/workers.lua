@@ -91,6 +91,9 @@ end
 ---@param delay? number
 ---@return table worker
 function workers.run(queue, watch, work, seconds, delay)
+  if type(work) ~= "function" and type(work) ~= "table" then -- it would fail every job
+    error("run(work, seconds, delay): work must be a function, not " .. type(work), 0)
+  end
   seconds = seconds or 30
   local worker = {done = 0, failed = 0, stopped = false}
   local taker, watching = {seconds = seconds}, nil

@@ -79,3 +79,8 @@ test("a campaign that can never be elected raises", function(t)
   t:fails("candidate must be", function() election:campaign("cron", 4711) end)
   t:fails("ttl must be", function() election:campaign("cron", "a", 0) end)
 end)
+
+test("campaign requires functions for its callbacks", function(t)
+  t:fails("on_elected must be a function", function() election:campaign("chair", "ann", 30, 60) end)
+  t:fails("on_lost must be a function", function() election:campaign("chair", "ann", 30, nil, 60) end)
+end)

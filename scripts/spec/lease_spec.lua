@@ -29,3 +29,7 @@ test("an end is an end", function(t)
   t:equal(lease:get("k"), nil)
   t:truthy(lease:grant(60) > id)
 end)
+
+test("hold requires a function for on_lost", function(t)
+  t:fails("on_lost must be a function", function() lease:hold(30, 60) end)
+end)

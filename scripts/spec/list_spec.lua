@@ -39,8 +39,16 @@ end)
 
 test("sort does not take 'asc' for descending", function(t)
   list:reset({2, 3, 1})
-  t:fails("descending must be", function() list:sort("asc") end)
+  for _, ascending in ipairs({"asc", "False", 0, {reverse = false}, {descending = false}}) do
+    t:fails("descending must be", list.sort, list, ascending)
+  end
   t:equal(list:values(), {2, 3, 1})
   list:sort(true)
   t:equal(list:values(), {3, 2, 1})
+end)
+
+test("values does not count from the end", function(t)
+  list:reset({1, 2, 3})
+  t:fails("from must be", function() list:values(nil, -1) end)
+  t:equal(list:values(nil, 0), {1, 2, 3})
 end)

@@ -83,3 +83,8 @@ test("a lock that was slow to acquire is kept", function(t)
   t:falsy(handle.lost)
   t:equal(lock:is_acquired("door"), "ann")
 end)
+
+test("hold rejects a wait in the place of on_lost", function(t)
+  t:fails("on_lost must be a function", function() lock:hold("door", "ann", 30, 60) end)
+  t:equal(lock:is_acquired("door"), nil)
+end)

@@ -163,3 +163,7 @@ test("large jobs survive lost responses", function(t)
   for _ = 1, 8 do queue:put(string.rep("x", 70000)) end
   for _ = 1, 8 do t:truthy(queue:take(0, 600):ack()) end
 end)
+
+test("run requires a function", function(t)
+  t:fails("work must be a function", function() queue:run(30, print) end)
+end)

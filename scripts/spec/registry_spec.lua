@@ -61,3 +61,7 @@ test("the later claim wins, whichever registers first", function(t)
   t:sleep(22)
   t:equal(registry.count, 0)
 end)
+
+test("announce requires a function for on_lost", function(t)
+  t:fails("on_lost must be a function", function() registry:announce("web", "a", {}, 30, 60) end)
+end)

@@ -53,3 +53,8 @@ test("a schedule can be in a time zone", function(t)
   t:fails("script", function() scheduler:set("bad", "0 9 * * *", nil, "America/NewYork") end)
   t:fails("script", function() scheduler:set("bad", 60, nil, "America/New_York") end)
 end)
+
+test("run requires a name and a function", function(t)
+  t:fails("name must be", function() scheduler:run(print) end)
+  t:fails("work must be a function", function() scheduler:run("nightly") end)
+end)

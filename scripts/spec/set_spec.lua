@@ -28,3 +28,8 @@ test("members come in order, and each is popped once", function(t)
   t:fails("script", function() set:remove("a") end)
   t:equal(set:members(), {"b"})
 end)
+
+test("a table of keys is not a list of members", function(t)
+  t:fails("not a table of keys", function() set:update({ann = true}) end)
+  t:equal(set:update({true}), 1)
+end)
