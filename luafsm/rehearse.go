@@ -7,6 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
+	"github.com/zeebo/xxh3"
 )
 
 // An Outcome is the result, cost and resulting digest of a command.
@@ -16,6 +17,7 @@ type Outcome struct {
 	Result []byte
 	Steps  uint64
 	State  Digest
+	Events uint64 // a hash of the events that it emitted; set only for the actual outcome
 }
 
 // A Rehearsed function is called for each applied call, create and tick. It receives two outcomes:
@@ -36,6 +38,7 @@ type rehearsal struct {
 	cmd     []byte // nil if the command is not reported
 	tried   Outcome
 	charged Charges // total charges before the command ran
+	event   uint64  // the newest event before the command ran
 
 	timerError []byte // the result of the timer that the current command fired, if it failed
 }
@@ -120,6 +123,9 @@ func (m *Machine) TimerIDs() (pending []int64) {
 	})
 	return pending
 }
+
+// Timer returns the pending timer with the given id, if there is one.
+func (m *Machine) Timer(id int64) (command.TimerSet, bool) { return m.timer(id) }
 
 // TimersGone returns how many of the given timers are no longer pending.
 func (m *Machine) TimersGone(ids []int64) (n int) {
@@ -211,7 +217,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		r.try(m)
 	}
 	m.prog.x.fold()
-	r.charged = m.charged
+	r.charged, r.event = m.charged, readRing(m.store.Section(sectionMachine), nil).last
 }
 
 // try runs the command and rolls it back, as DryRun does.
@@ -237,6 +243,16 @@ func (r *rehearsal) try(m *Machine) {
 	}
 }
 
+// hashEvents returns a hash of the events after a sequence number. Evicted ones count by their number.
+func (m *Machine) hashEvents(after uint64) (hash uint64) {
+	last := readRing(m.store.Section(sectionMachine), nil).last
+	for seq := after + 1; seq <= last; seq++ {
+		text, _ := m.store.Section(sectionEvents).Get(nil, lua.LNumber(seq)).(lua.LString)
+		hash = xxh3.HashStringSeed(string(text), hash+1)
+	}
+	return hash
+}
+
 // happened reports the outcome of the command that was just applied.
 func (m *Machine) happened(result []byte) {
 	r := m.rehearsal
@@ -244,7 +260,7 @@ func (m *Machine) happened(result []byte) {
 		return
 	}
 	m.prog.x.fold()
-	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest()}
+	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: m.hashEvents(r.event)}
 	tried := &r.tried
 	if r.prog == nil {
 		tried = nil

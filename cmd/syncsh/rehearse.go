@@ -42,18 +42,21 @@ more or fewer steps, and names those that were never called.
 
 Scripts that create an object, or migrate one by increasing its version, can't
 run on the original state. They run on a separate copy, which evolves from the
-deploy onward, and only results and errors are compared call by call. In addition,
+deploy onward, and only results, errors and events are compared call by call. Also,
 migrate runs on the final state. The report shows what it changes in any object,
 and how the result differs from that copy. The latest calls of each method also run
 directly after a deploy on their original state, to find code that fails on old
 data; the report says how many calls did not.
 
 Finally, the timers that are pending at the end fire with the new scripts. Queries
-are not in the log, so they are never rehearsed.
+and local methods are not in the log, so the report only names them.
 
 Exits with 1 if a call or timer fails only with the new scripts, if migrate loses
 data, or if no call could be compared. Chunks of 'syncsh exec' never run again, so
 they are listed apart and may fail.
+
+Other differences are shown, but never change the exit code, since they may be the
+point of the new scripts. In a pipeline, read them from --json.
 
 A warning, such as for a script that no call went to or a field that init sets but
 migrate does not, changes the exit code only with --strict.
@@ -178,6 +181,12 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 		if more := len(g.Shrunk) - lossesShown; more > 0 {
 			warnings = append(warnings, "the deploy also removes data from "+tty.Count(more, "more object"))
 		}
+		for _, l := range g.Unproven[:min(len(g.Unproven), lossesShown)] {
+			warnings = append(warnings, fmt.Sprintf("migrate removes data from %s: %s before and %d after it; the replay began with the same migration, so it can't show whether that is intended", l.Object, tty.Count(l.Before, "value"), l.After))
+		}
+		if more := len(g.Unproven) - lossesShown; more > 0 {
+			warnings = append(warnings, "migrate also removes data from "+tty.Count(more, "more object"))
+		}
 		for _, object := range g.InitFails {
 			warnings = append(warnings, "could not check that migrate sets the fields that init sets: a new instance of "+object+" can't be created")
 		}
@@ -234,6 +243,12 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	}
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
+	}
+	if len(r.Failing) > 0 {
+		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
+	}
+	if len(r.Unlogged) > 0 {
+		fmt.Fprintf(w, "not rehearsed, because the log has no queries or local calls: %s\n", strings.Join(r.Unlogged, ", "))
 	}
 	for _, text := range rehearsalWarnings(r) {
 		fmt.Fprintln(w, command.Warning+text)
@@ -344,6 +359,7 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), who(call), call.Text)
 	const indent = "        "
 	switch {
+	case d.Kind == past.OtherEvents:
 	case d.Kind != past.OtherState:
 		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, shell.ResultText(d.Was), indent, shell.ResultText(d.Is))
 	case d.PathsErr != nil:

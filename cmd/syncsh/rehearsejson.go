@@ -19,6 +19,8 @@ type (
 		Report    []string       `json:"report"`
 		Methods   []methodJSON   `json:"methods"`
 		Uncalled  []string       `json:"methods_uncalled"`
+		Failing   []string       `json:"methods_failing"`
+		Unlogged  []string       `json:"methods_unlogged"`
 		Unreached []string       `json:"scripts_uncalled"`
 		Migration *migrationJSON `json:"migration,omitempty"`
 	}
@@ -82,6 +84,8 @@ func rehearsedOf(r *past.Rehearsal) any {
 		Report:    append([]string{}, r.Report...),
 		Methods:   []methodJSON{},
 		Uncalled:  append([]string{}, r.Uncalled...),
+		Failing:   append([]string{}, r.Failing...),
+		Unlogged:  append([]string{}, r.Unlogged...),
 		Unreached: append([]string{}, r.Unreached...),
 	}
 	for _, f := range r.Pending.Failures {

@@ -27,6 +27,9 @@ type Migration struct {
 	// Shrunk lists the objects that have fewer values afterwards although they are not migrated,
 	// and that are not among the Losses. Their data may have moved to another object.
 	Shrunk []Loss
+	// Unproven lists the migrated objects that have fewer values afterwards, but for which the replay
+	// is no independent reference: it began by running the same migrate on their data.
+	Unproven []Loss
 	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
 	// InitFails lists the objects for which this is unknown, because init fails on an instance.
 	Forgotten, InitFails []string
@@ -46,7 +49,8 @@ type migrated struct {
 	before, after    *luafsm.Version
 	objects          []string // those whose version rose
 	oldInit, newInit luafsm.InitFields
-	cancelled        int // timers
+	cancelled        int     // timers
+	timers           effects // those of the existing objects, after the migration
 }
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
@@ -57,14 +61,14 @@ func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (
 	}
 	after := m.Publish()
 	if objects := luafsm.Migrated(before, after); len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
-		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers)}, nil
+		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers), timerCounts(m, before.Objects())}, nil
 	}
 	return nil, nil
 }
 
-// compare compares the two states with each other and with the replayed machine, which may be
-// nil.
-func (s *migrated) compare(replayed *luafsm.Machine) *Migration {
+// compare compares the two states with each other and with the replay.
+func (s *migrated) compare(r replay) *Migration {
+	replayed := r.machine
 	before, after := s.before, s.after
 	rose := map[string]bool{}
 	for _, name := range s.objects {
@@ -81,7 +85,7 @@ func (s *migrated) compare(replayed *luafsm.Machine) *Migration {
 	if g.Compared {
 		reference = replayed.Publish()
 		defer reference.Release()
-		g.Differences = luafsm.Summarize(reference, after, existing)
+		g.Differences = append(luafsm.Summarize(reference, after, existing), timerCounts(replayed, existing).differences(s.timers)...)
 	}
 	fewerInAll := countValues(after) < countValues(before)
 	for _, name := range existing {
@@ -91,6 +95,8 @@ func (s *migrated) compare(replayed *luafsm.Machine) *Migration {
 			g.Losses = append(g.Losses, l)
 		case !rose[name]:
 			g.Shrunk = append(g.Shrunk, l)
+		case r.shrunk[name]:
+			g.Unproven = append(g.Unproven, l)
 		}
 	}
 	return g

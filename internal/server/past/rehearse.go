@@ -34,6 +34,11 @@ type Rehearsal struct {
 	// Uncalled lists the replicated methods of which no call was compared, in the scripts and
 	// in those that require them.
 	Uncalled []string
+	// Failing lists the methods whose compared calls all failed, with the old and the new scripts.
+	Failing []string
+	// Unlogged lists the queries and local methods of the same scripts as Uncalled. Their calls
+	// are not in the log.
+	Unlogged []string
 	// Unreached lists the scripts that no compared call went to, directly or through a script
 	// that requires them. Other objects, timers and chunks may still have run their code.
 	Unreached []string
@@ -59,6 +64,8 @@ type Method struct {
 	Was, Now    uint64 // total steps with the old and the new scripts
 	Most        uint64 // maximum steps per call with the new scripts
 	Differences []*Difference
+
+	succeeded bool // some call did, with either scripts
 }
 
 // OneOff reports whether m stands for the chunks of exec, which will never run again.
@@ -84,9 +91,10 @@ const (
 	OtherError  Kind = "other error"
 	OtherResult Kind = "other result"
 	OtherState  Kind = "other state"
+	OtherEvents Kind = "other events" // only if states are not compared, since they include events
 )
 
-var kinds = []Kind{FailsNow, WorksNow, OtherError, OtherResult, OtherState}
+var kinds = []Kind{FailsNow, WorksNow, OtherError, OtherResult, OtherState, OtherEvents}
 
 // A Difference groups calls that differ in the same way, with the first as an example.
 type Difference struct {
@@ -154,7 +162,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			}
 		}
 	}
-	var replayed *luafsm.Machine
+	var replayed replay
 	if r.Migrates {
 		replayed, err = p.beside(ctx, m, scripts, raft.Index(to), compare)
 	} else if err = m.Rehearse(scripts, compare); err == nil {
@@ -184,7 +192,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			}
 		}
 	}
-	r.Uncalled = uncalled(&r.Deployed, withDependents(r.Deployed.Scripts, given), methods)
+	r.listUntested(withDependents(r.Deployed.Scripts, given), methods)
 	r.Unreached = unreached(&r.Deployed, given, methods)
 	r.Reached = len(r.Unreached) < len(given)
 	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
@@ -239,24 +247,37 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	return end
 }
 
-// deployedCopy returns a copy of m with the scripts deployed, or nil if they can't be
-// deployed on its state. It also returns nil while a migration is running, because the copy
+// A replay is a separate state that runs the rehearsed scripts.
+type replay struct {
+	machine *luafsm.Machine // nil if the scripts could not be deployed
+	shrunk  map[string]bool // the objects that lost values in that deploy
+}
+
+// deployedCopy returns a copy of m with the scripts deployed, or none if they can't be
+// deployed on its state. It also returns none while a migration is running, because the copy
 // would finish that migration differently.
-func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*luafsm.Machine, error) {
+func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (replay, error) {
 	if running, _ := m.Migrations(); running > 0 {
-		return nil, nil
+		return replay{}, nil
 	}
 	if _, err := tryDeploy(m, scripts); err != nil {
-		return nil, nil
+		return replay{}, nil
 	}
 	second, err := p.copyOf(m)
 	if err != nil {
-		return nil, err
+		return replay{}, err
 	}
 	if deployWhole(ctx, second, scripts) != nil {
-		return nil, ctx.Err()
+		return replay{}, ctx.Err()
 	}
-	return second, nil
+	before, after := m.Publish(), second.Publish()
+	defer before.Release()
+	defer after.Release()
+	r := replay{second, map[string]bool{}}
+	for _, name := range luafsm.Migrated(before, after) {
+		r.shrunk[name] = after.CountValues(name) < before.CountValues(name)
+	}
+	return r, nil
 }
 
 func (p *Past) copyOf(m *luafsm.Machine) (*luafsm.Machine, error) {
@@ -271,16 +292,16 @@ func (p *Past) copyOf(m *luafsm.Machine) (*luafsm.Machine, error) {
 
 // beside replays the log both on m and on a copy of m with the new scripts deployed. Early
 // history may lack the machine version or the objects that the scripts need, so the copy is
-// made at the first index where the deploy succeeds. It returns that copy, or nil if there was
+// made at the first index where the deploy succeeds. It returns that copy, or none if there was
 // no such index.
-func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) (*luafsm.Machine, error) {
+func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.Script, to raft.Index, compare luafsm.Rehearsed) (replay, error) {
 	second, err := p.deployedCopy(ctx, m, scripts)
 	if err != nil {
-		return nil, err
+		return replay{}, err
 	}
 	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
-		if was.Result = bytes.Clone(was.Result); second == nil || postponed(was) {
+		if was.Result = bytes.Clone(was.Result); second.machine == nil || postponed(was) {
 			compare(index, cmd, nil, was)
 		}
 		real[index] = was
@@ -290,6 +311,8 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		if c, _ := command.Decode(cmd); !stepped || c.Kind != command.Tick {
 			compare(index, cmd, &now, real[index])
+		} else if !postponed(real[index]) {
+			compare(index, cmd, nil, real[index])
 		}
 	}
 	check, results := p.checked(m), luafsm.Results{Each: nothing}
@@ -298,10 +321,10 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		before := migrating
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
-		if second != nil {
-			second.Observe(compareSecond)
-			second.Apply(redeployed(e, scripts, real), &results)
-			err = second.Err()
+		if second.machine != nil {
+			second.machine.Observe(compareSecond)
+			second.machine.Apply(redeployed(e, scripts, real), &results)
+			err = second.machine.Err()
 		} else if before > 0 && migrating == 0 || changesCode(e) {
 			second, err = p.deployedCopy(ctx, m, scripts)
 		}
@@ -370,21 +393,26 @@ func methodOf(methods map[string]*Method, c command.Command) *Method {
 }
 
 // add records one call's new and original outcomes. If the states argument is true, it also
-// compares the resulting states.
+// compares the resulting states, and otherwise only the events.
 func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outcome, states bool) {
 	m.Calls++
 	m.Was += was.Steps
 	m.Now += now.Steps
 	m.Most = max(m.Most, now.Steps)
-	if bytes.Equal(now.Result, was.Result) && (!states || now.State == was.State) {
-		return
+	m.succeeded = m.succeeded || decode(was.Result).Code == command.CodeOK || decode(now.Result).Code == command.CodeOK
+	var kind Kind
+	var text string
+	if !bytes.Equal(now.Result, was.Result) {
+		kind, text = differ(now.Result, was.Result)
 	}
-	kind, text := differ(now.Result, was.Result)
-	if kind == "" {
-		if !states || now.State == was.State {
-			return
-		}
+	switch {
+	case kind != "":
+	case states && now.State != was.State:
 		kind = OtherState
+	case !states && now.Events != was.Events:
+		kind = OtherEvents
+	default:
+		return
 	}
 	m.record(kind, text, index, clock, cmd, now.Result, was.Result)
 }

@@ -19,7 +19,7 @@ type PendingTimers struct {
 	// Failing counts the timers that fail with the deployed scripts too. Failures has the others.
 	Failing  int
 	Failures []*TimerFailure
-	// Differences summarises how the state after all timers differs from that with the deployed
+	// Differences summarises how the objects, events and new timers differ from those with the deployed
 	// scripts. It is empty if the scripts migrate the state, because the two are not comparable.
 	Differences []string
 }
@@ -38,6 +38,9 @@ type TimerFailure struct {
 func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64, compare bool) (r PendingTimers, err error) {
 	type kind struct{ prototype, method, text string }
 	groups, failed := map[kind]*TimerFailure{}, map[uint64]*TimerFailure{}
+	start := m.Publish()
+	lastEvent := start.LastEvent()
+	start.Release()
 	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
 		if r.Fired++; failure != nil {
 			o, _ := d.Object(t.Object)
@@ -72,7 +75,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		was, is := old.Publish(), m.Publish()
 		defer was.Release()
 		defer is.Release()
-		r.Differences = luafsm.Summarize(was, is, was.Objects())
+		r.Differences = append(luafsm.Summarize(was, is, was.Objects()), effectsOf(old, lastEvent).differences(effectsOf(m, lastEvent))...)
 	}
 	r.Failures = slices.DeleteFunc(slices.Collect(maps.Values(groups)), func(f *TimerFailure) bool { return f.Timers == 0 })
 	slices.SortFunc(r.Failures, func(a, b *TimerFailure) int {

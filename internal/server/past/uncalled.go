@@ -33,28 +33,35 @@ func withDependents(deployed, given []command.Script) map[string]bool {
 	return names
 }
 
-// uncalled returns the replicated methods in d that the named scripts define, except those of
-// which a call was compared, on the object or on one of its instances.
-func uncalled(d *command.Description, scripts map[string]bool, compared map[string]*Method) (names []string) {
-	called := map[string]bool{}
-	for _, o := range d.Objects {
+// listUntested sorts the methods that the named scripts define, but that the rehearsal has not seen
+// at work, into Uncalled, Failing and Unlogged. A call to an instance counts for its prototype.
+func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method) {
+	succeeded := map[string]bool{} // has an entry if the method was called
+	for _, o := range r.Deployed.Objects {
 		for _, m := range o.Methods {
-			if compared[o.Name+":"+m.Name] != nil {
-				called[cmp.Or(o.Prototype, o.Name)+":"+m.Name] = true
+			if calls := compared[o.Name+":"+m.Name]; calls != nil {
+				name := cmp.Or(o.Prototype, o.Name) + ":" + m.Name
+				succeeded[name] = succeeded[name] || calls.succeeded
 			}
 		}
 	}
-	for _, o := range d.Objects {
+	for _, o := range r.Deployed.Objects {
 		if o.Prototype != "" || !scripts[o.Script] {
 			continue
 		}
 		for _, m := range o.Methods {
-			if name := o.Name + ":" + m.Name; m.Kind == command.Replicated && !called[name] {
-				names = append(names, name)
+			name := o.Name + ":" + m.Name
+			switch ok, called := succeeded[name]; {
+			case ok:
+			case called:
+				r.Failing = append(r.Failing, name)
+			case m.Kind == command.Replicated:
+				r.Uncalled = append(r.Uncalled, name)
+			default:
+				r.Unlogged = append(r.Unlogged, name)
 			}
 		}
 	}
-	return names
 }
 
 // unreached returns the given scripts for which no compared call went to an object that the

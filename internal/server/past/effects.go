@@ -1,0 +1,80 @@
+package past
+
+import (
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// effects summarises timers and events, which a comparison of objects leaves out. Its keys
+// describe a group, such as the timers of one method.
+type effects map[string]effect
+
+type effect struct {
+	count int
+	hash  uint64 // of the details, in any order
+}
+
+var effectSeed = maphash.MakeSeed()
+
+func (e effects) add(group, details string) {
+	e[group] = effect{e[group].count + 1, e[group].hash + maphash.String(effectSeed, details)}
+}
+
+// timerCounts returns the number of pending timers for each method of the given objects.
+func timerCounts(m *luafsm.Machine, objects []string) effects {
+	wanted, e := map[string]bool{}, effects{}
+	for _, name := range objects {
+		wanted[name] = true
+	}
+	for _, id := range m.TimerIDs() {
+		if t, _ := m.Timer(id); wanted[t.Object] {
+			e.add("timers of "+t.Object+":"+t.Method, "")
+		}
+	}
+	return e
+}
+
+// effectsOf returns the pending timers of m, and its events after a sequence number.
+func effectsOf(m *luafsm.Machine, lastEvent uint64) effects {
+	e := effects{}
+	for _, id := range m.TimerIDs() {
+		t, _ := m.Timer(id)
+		e.add("timers of "+t.Object+":"+t.Method, fmt.Sprint(t.Due, t.Args))
+	}
+	v := m.Publish()
+	defer v.Release()
+	events, _ := v.EventsAfter(lastEvent, math.MaxInt)
+	for _, event := range events {
+		e.add(fmt.Sprintf("events %q from %s", event.Topic, event.Object), string(event.Values))
+	}
+	if evicted := int(v.LastEvent()-lastEvent) - len(events); evicted > 0 {
+		e["events that are no longer retained"] = effect{count: evicted}
+	}
+	return e
+}
+
+// effectsShown limits the groups that differences describes.
+const effectsShown = 10
+
+// differences describes how other differs from e, as lines like those of luafsm.Summarize.
+func (e effects) differences(other effects) (lines []string) {
+	groups := maps.Clone(e)
+	maps.Copy(groups, other)
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		switch was, is := e[group], other[group]; {
+		case was.count != is.count:
+			lines = append(lines, fmt.Sprintf("  %s: %d -> %d", group, was.count, is.count))
+		case was.hash != is.hash:
+			lines = append(lines, fmt.Sprintf("  %s: other times or values", group))
+		}
+	}
+	if more := len(lines) - effectsShown; more > 0 {
+		lines = append(lines[:effectsShown], fmt.Sprintf("  and %d more kinds of timers and events", more))
+	}
+	return lines
+}
