@@ -56,9 +56,8 @@ func Others(paths []string, read []command.Script) (others []command.Script, err
 
 // Skipped returns what a check of the directories among paths does not look at: the
 // subdirectories with Lua files other than specs, type definitions and the scripts that were
-// read, the files that end in .LUA or the like, and the disguised entries.
-// If a directory is too large to search, it
-// is listed as DIR/...
+// read, the files that end in .LUA or the like, and object scripts that are named like
+// specs. If a directory is too large to search, it is listed as DIR/...
 func Skipped(paths []string, read []command.Script) (skipped []string) {
 	given := func(path string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool { return filepath.Clean(p) == path })
@@ -68,9 +67,9 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 		for _, file := range files {
 			name := filepath.Dir(file) + string(filepath.Separator)
 			switch ext := filepath.Ext(file); {
-			case !strings.EqualFold(ext, ".lua") || isSpec(file) || given(file):
+			case !strings.EqualFold(ext, ".lua") || given(file) || isSpec(file) && !holdsObjects(file):
 				continue
-			case ext != ".lua":
+			case ext != ".lua" || isSpec(file):
 				name = file
 			case given(filepath.Dir(file)):
 				continue
@@ -79,7 +78,6 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 				skipped = append(skipped, name)
 			}
 		}
-		skipped = append(skipped, slices.DeleteFunc(disguised(dir), given)...)
 		if !complete {
 			skipped = append(skipped, filepath.Join(dir, "..."))
 		}
@@ -87,24 +85,11 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 	return skipped
 }
 
-// disguised returns the entries of dir that hold scripts, but are passed over for their name or
-// type: an object script such as ab_test.lua, and a symbolic link to a directory of Lua files.
-func disguised(dir string) (paths []string) {
-	entries, _ := os.ReadDir(dir) // none if it is not a directory
-	for _, e := range entries {
-		switch path := filepath.Join(dir, e.Name()); {
-		case strings.HasPrefix(e.Name(), "."):
-		case strings.HasSuffix(path, "_test.lua"):
-			if source, err := os.ReadFile(path); err == nil && DefinesObjects(string(source)) {
-				paths = append(paths, path)
-			}
-		case e.Type()&fs.ModeSymlink != 0:
-			if files, _ := luaFiles(path); len(files) > 0 {
-				paths = append(paths, path)
-			}
-		}
-	}
-	return paths
+// holdsObjects reports whether a file that is named like a spec is an object script instead.
+func holdsObjects(file string) bool {
+	source, _ := os.ReadFile(file)
+	words, _ := WordsOf(string(source))
+	return DefinesObjects(string(source)) && !words.Calls["test"]
 }
 
 // needsCheck reports whether a Lua file holds code that is not among the scripts that were read.
@@ -120,24 +105,45 @@ var definitionsOnly = regexp.MustCompile(`(?m)^---\s*@meta\b`)
 const searchedMax = 20_000
 
 // FilesBelow returns the paths of the regular files below dir, except for hidden ones and those
-// in node_modules. It returns none if dir is not a directory. complete is false if there were
-// too many to list.
+// in node_modules. It follows symbolic links, unless they lead to dir, into it or above it. It
+// returns none if dir is not a directory. complete is false if there were too many to list.
 func FilesBelow(dir string) (files []string, complete bool) {
 	searched := 0
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error { // the function returns no errors
-		switch searched++; {
-		case searched > searchedMax:
-			return fs.SkipAll
-		case err != nil || name == ".":
-		case strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules":
-			if e.IsDir() {
-				return fs.SkipDir
-			}
-		case e.Type().IsRegular():
-			files = append(files, filepath.Join(dir, name))
+	var roots []string // the resolved paths of dir and of the links that were followed
+	var search func(dir string)
+	search = func(dir string) {
+		root, err := filepath.Abs(dir)
+		if err == nil {
+			root, err = filepath.EvalSymlinks(root)
 		}
-		return nil
-	})
+		root = strings.TrimSuffix(root, string(filepath.Separator)) + string(filepath.Separator)
+		if err != nil || slices.ContainsFunc(roots, func(r string) bool { return strings.HasPrefix(root, r) || strings.HasPrefix(r, root) }) {
+			return
+		}
+		roots = append(roots, root)
+		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error { // the function returns no errors
+			path := filepath.Join(dir, name)
+			switch searched++; {
+			case searched > searchedMax:
+				return fs.SkipAll
+			case err != nil || name == ".":
+			case strings.HasPrefix(e.Name(), ".") || e.Name() == "node_modules":
+				if e.IsDir() {
+					return fs.SkipDir
+				}
+			case e.Type().IsRegular():
+				files = append(files, path)
+			case e.Type()&fs.ModeSymlink != 0:
+				if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+					files = append(files, path)
+				} else {
+					search(path)
+				}
+			}
+			return nil
+		})
+	}
+	search(dir)
 	return files, searched <= searchedMax
 }
 

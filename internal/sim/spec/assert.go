@@ -91,13 +91,22 @@ func same(a, b lua.LValue, depth int) bool {
 	return equal
 }
 
-// checkOperands warns if a comparison was written with only one value. A second argument that is a
-// call without results is fine, and counts as nil.
+// checkOperands warns if a comparison was written with only one value, or with a third. A second
+// argument that is a call without results is fine, and counts as nil.
 func (p *testRun) checkOperands(l *lua.LState, assertion string) {
 	const needed = 3 // t and two values
 	if written, _ := luacode.Written(l, 1); max(written, l.GetTop()) < needed {
 		p.session.Warn(l, assertion+": there is no value to compare with; write nil if that is meant")
 	}
+	if written, _ := luacode.Written(l, 1); written > needed && isFlagOrFraction(l.Get(needed+1)) {
+		p.session.Warn(l, assertion+": the third argument is only a message, but is a "+l.Get(needed+1).Type().String()+"; t:near takes a tolerance")
+	}
+}
+
+// isFlagOrFraction reports whether v is unlikely to be a message. An integer may be a loop's counter.
+func isFlagOrFraction(v lua.LValue) bool {
+	n, isNumber := v.(lua.LNumber)
+	return v.Type() == lua.LTBool || isNumber && float64(n) != math.Trunc(float64(n))
 }
 
 // checkResult warns if an assertion passes only because v is not the actual result yet.
@@ -124,6 +133,7 @@ func (p *testRun) differ(l *lua.LState) int {
 	p.checkOperands(l, "t:differ")
 	if l.Get(2).Type() != l.Get(3).Type() {
 		p.checkResult(l, "t:differ", l.Get(2))
+		p.checkResult(l, "t:differ", l.Get(3))
 	}
 	if got := l.Get(2); same(got, l.Get(3), 0) {
 		p.raise(l, 4, "got %s, want a different value", show(got))
@@ -151,6 +161,9 @@ func (p *testRun) checkMessage(l *lua.LState, name string) {
 
 // falsy implements t:falsy(v [, why]).
 func (p *testRun) falsy(l *lua.LState) int {
+	if written, known := luacode.Written(l, 1); known && written < 2 && l.GetTop() < 2 {
+		p.session.Warn(l, "t:falsy: there is no value to check")
+	}
 	p.checkMessage(l, "t:falsy")
 	if v := l.Get(2); lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want nil or false", show(v))
@@ -189,12 +202,14 @@ func (p *testRun) fails(l *lua.LState) int {
 	}
 	raised, text := api.Object, p.session.Text(api.Object)
 	switch assertion := p.asserted != "" && strings.HasSuffix(text, p.asserted); {
-	case assertion && want != "" && strings.Contains(notMet, want): // the test asserts that something never happens
+	case assertion && want != "" && strings.Contains(notMet, want) && strings.Contains(text, notMet): // the test asserts that something never happens
 		p.asserted = earlier
 	case assertion || text == skipping:
 		l.Error(raised, 0)
 	case !p.fits(raised, want):
 		p.raise(l, 0, "got error %s%s", text, wanted(want))
+	case want != "" && onlyByName(text, want):
+		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
 	case want == "" && mistake.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	}
@@ -206,7 +221,17 @@ var (
 	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
 	// mistake matches the errors that a misspelt name causes in client code.
 	mistake = regexp.MustCompile(`^not_found: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
+	// misnamed matches those of them that are about a name, and names the names in them.
+	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to \w+ a nil value`)
+	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)
+	isWord   = regexp.MustCompile(`^\w+$`)
 )
+
+// onlyByName reports whether an error is about a misspelt or misused name, and want is only a part
+// of that name, as when a test for "denied" uses the unknown variable denied_client.
+func onlyByName(text, want string) bool {
+	return misnamed.MatchString(text) && isWord.MatchString(want) && !strings.Contains(names.ReplaceAllString(text, ""), want)
+}
 
 // fits reports whether an error has the wanted code or contains the wanted string. The file name is
 // searched only if want is a position. Otherwise "lock" would match every error from lock.lua.

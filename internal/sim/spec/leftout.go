@@ -13,8 +13,8 @@ import (
 )
 
 // LeftOut returns the files under the directories in paths that may hold tests but are not in
-// files. notRun lists the specs among them. unrecognized lists other files in a spec directory that
-// have no apparent purpose.
+// files. notRun lists the specs among them. unrecognized lists misnamed specs, and other files in a spec
+// directory that have no apparent purpose. If a directory is too large to search, notRun has DIR/...
 func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	known := map[string]bool{}
 	isNew := func(path string) bool {
@@ -27,15 +27,19 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 		isNew(f.Path)
 	}
 	for _, dir := range paths {
-		below, _ := deploy.FilesBelow(dir)
+		below, complete := deploy.FilesBelow(dir)
 		for _, path := range below {
 			switch {
 			case !isNew(path):
 			case holdsTests(path):
 				notRun = append(notRun, path)
-			case inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) && !supports(path, files):
+			case misnamedSpec.MatchString(filepath.Base(path)),
+				inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) && !supports(path, files):
 				unrecognized = append(unrecognized, path)
 			}
+		}
+		if !complete {
+			notRun = append(notRun, filepath.Join(dir, "..."))
 		}
 	}
 	return notRun, unrecognized
@@ -44,6 +48,10 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 // specLike matches the names of Lua files, and of specs whose extension is missing or mistyped. It
 // does not match test data, such as orders.csv.
 var specLike = regexp.MustCompile(`(?i)\.lua\b|_(spec|test)(\.lu\w*|\.txt)?$`)
+
+// misnamedSpec matches the names that suggest a spec in any directory, such as a_spec.lua.txt and
+// a-spec.lua. It does not match an editor's backup.
+var misnamedSpec = regexp.MustCompile(`(?i)[-_.]specs?\.lua?(\.txt)?$|_test\.lua?(\.txt)?$`)
 
 // inSpecDir reports whether dir, or a directory between it and path, is a spec directory.
 func inSpecDir(dir, path string) bool {
