@@ -351,8 +351,8 @@ func (u *upgrade) migrate(o *object) error {
 			u.line("%s: to change it, write object(\"%s\", {%s}) and a function migrate; to start over, drop %s and deploy again",
 				o.name, o.name, options, o.name)
 		}
-		if old := u.m.prog.class(o); u.m.current.dry && o.name == d.name && old != nil && d.migrate != nil && !sameInit(old.migrate, d.migrate) {
-			u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
+		if u.m.current.dry && o.name == d.name {
+			u.noteNotRun(o, d)
 		}
 		return nil
 	}

@@ -530,7 +530,7 @@ func (x *exec) pushArgs(d *codec.Decoder, c *contract) (int, error) {
 		}
 		x.L.Push(v)
 	}
-	for i := n; c != nil && i < len(c.Params); i++ {
+	for i := n; c != nil && i < len(c.Params) && c.Params[i].Name != "..."; i++ {
 		if err := c.check(x, i, lua.LNil); err != nil {
 			return 0, err
 		}

@@ -4,8 +4,78 @@ import (
 	"fmt"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
+
+// noteNotRun adds to a dry run's report which new code of an object does not run, because the
+// object keeps its version.
+func (u *upgrade) noteNotRun(o *object, d *definition) {
+	old := u.m.prog.class(o)
+	if old == nil {
+		if d.init != nil {
+			u.line("%s: defined again with the state that it had, so init does not run; to start over, drop %s and deploy again", o.name, o.name)
+		}
+		return
+	}
+	if sameInit(old.init, d.init) && !sameHelpers(old.init, d.init) {
+		u.line("%s: a variable, function or module that init uses has changed, but init runs for new objects only", o.name)
+	}
+	switch {
+	case d.migrate == nil:
+	case !sameInit(old.migrate, d.migrate):
+		u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
+	case !sameHelpers(old.migrate, d.migrate):
+		u.line("%s: a variable, function or module that migrate uses has changed, but the version is still %d", o.name, d.version)
+	}
+}
+
+// sameHelpers reports whether two methods with the same code use equal variables of their scripts.
+// Loading has created these within its budget, which therefore bounds the work.
+func sameHelpers(a, b *method) bool {
+	if a == nil {
+		return true
+	}
+	type pair struct{ a, b lua.LValue }
+	seen := map[lua.LValue]bool{}
+	for todo := []pair{{a.fn, b.fn}}; len(todo) > 0; todo = todo[1:] {
+		v, w := todo[0].a, todo[0].b
+		f, isFunction := v.(*lua.LFunction)
+		t, isTable := state.TableOf(v)
+		switch {
+		case v.Type() != w.Type():
+			return false
+		case seen[v]:
+		case isFunction:
+			seen[v] = true
+			g := w.(*lua.LFunction)
+			if f.IsG || g.IsG {
+				continue
+			}
+			if !sameCode(f.Proto, g.Proto) || len(f.Upvalues) != len(g.Upvalues) {
+				return false
+			}
+			for i := range f.Upvalues {
+				todo = append(todo, pair{f.Upvalues[i].Value(), g.Upvalues[i].Value()})
+			}
+		case isTable:
+			seen[v] = true
+			other, ok := state.TableOf(w)
+			if !ok || t.Count(nil) != other.Count(nil) {
+				return false
+			}
+			t.Each(nil, func(key, value lua.LValue) bool {
+				if key.Type() != lua.LTUserData && key.Type() != lua.LTFunction { // these differ between programs
+					todo = append(todo, pair{value, other.Get(nil, key)})
+				}
+				return true
+			})
+		case v.Type() != lua.LTUserData && v.String() != w.String():
+			return false
+		}
+	}
+	return true
+}
 
 // migrateAtOnce runs the migrate method of an object that is not migrated in steps.
 //

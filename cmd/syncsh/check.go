@@ -54,6 +54,7 @@ with --json. In the JSON, a warning has "warning": true.`,
 				return err
 			}
 			findings = append(findings, unparsed...)
+			writeUnchecked(given)
 			if json {
 				out := make([]map[string]any, 0, len(findings)+len(warnings))
 				for i, f := range slices.Concat(findings, warnings) {
@@ -76,6 +77,17 @@ with --json. In the JSON, a warning has "warning": true.`,
 	}
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
 	return cmd
+}
+
+// writeUnchecked names the code of the scripts that a check does not cover.
+func writeUnchecked(given []command.Script) {
+	for _, note := range lint.Unchecked(given) {
+		fmt.Fprintln(tty.Stderr, note)
+	}
+	own := slices.DeleteFunc(slices.Clone(given), func(s command.Script) bool { return slices.Contains(scripts.All(), s) })
+	if objects := lint.Migrating(own); len(objects) > 0 {
+		fmt.Fprintln(tty.Stderr, "not run: migrate of "+strings.Join(objects, ", ")+"; 'syncsh deploy --dry-run' and 'syncsh rehearse' run it on the cluster's state")
+	}
 }
 
 // checkOthers returns the syntax errors in the Lua files that a check of directories leaves

@@ -83,14 +83,14 @@ func nameModules(given []command.Script, files, deployed []string) (dirs []strin
 	known := slices.Clone(deployed)
 	for i, s := range given {
 		dirs = append(dirs, filepath.Dir(files[i]))
-		if !onlyModule(s) {
+		if !OnlyModule(s) {
 			required, _ := WithModules(nil, s, dirs[i]) // the caller reads them again, and reports errors
 			known = append(known, ScriptNames(required)...)
 		}
 	}
 	for i, s := range given {
 		dir, err := filepath.Abs(dirs[i])
-		if err != nil || !onlyModule(s) {
+		if err != nil || !OnlyModule(s) {
 			continue
 		}
 		for name := s.Name; dir != filepath.Dir(dir); {
@@ -102,12 +102,13 @@ func nameModules(given []command.Script, files, deployed []string) (dirs []strin
 	return dirs
 }
 
-func onlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObjects(s.Source) }
+// OnlyModule reports whether s is a module that defines no object.
+func OnlyModule(s command.Script) bool { return lint.IsModule(s) && !DefinesObjects(s.Source) }
 
 // AsDeployed renames any modules among the given scripts to match their deployed names. The
 // scripts must be the result of ReadScripts(files).
 func AsDeployed(ctx context.Context, c Describer, files []string, given []command.Script) ([]command.Script, error) {
-	if !slices.ContainsFunc(given[:len(files)], onlyModule) {
+	if !slices.ContainsFunc(given[:len(files)], OnlyModule) {
 		return given, nil
 	}
 	d, err := c.Describe(ctx)

@@ -100,7 +100,15 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 	if err != nil {
 		return &shell.LuaError{Text: err.Error()}
 	}
+	for _, text := range deploy.Shadowed([]string{arg}) {
+		fmt.Fprintln(c.err, command.Warning+text)
+	}
 	if s := read[0]; !deploy.DefinesObjects(s.Source) {
+		if deploy.OnlyModule(s) && c.Session.Refresh(ctx) == nil { // client code can run without a cluster
+			if _, deployed := deploy.Deployed(c.Session.Description(), s.Name); deployed {
+				fmt.Fprintf(c.err, "warning: %s is a module, so it runs here and is not deployed; use 'syncsh deploy', or load a script that requires it\n", s.Name)
+			}
+		}
 		return c.Session.Run(ctx, s.Name, s.Source, nil)
 	}
 	c.CameFrom(arg)

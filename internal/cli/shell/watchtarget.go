@@ -67,6 +67,11 @@ func watchKeys(object lua.LValue, keys *lua.LTable) (o client.WatchOptions, err 
 	for i := 1; i <= keys.Len(); i++ {
 		path = append(path, keys.RawGetInt(i))
 	}
+	entries := 0
+	keys.ForEach(func(lua.LValue, lua.LValue) { entries++ })
+	if entries != len(path) { // ignoring the others would watch another path
+		return o, errors.New("'path' must be a list of keys, without names or gaps")
+	}
 	o.Path, err = GoValues(path)
 	return o, err
 }

@@ -1,7 +1,9 @@
 package lint
 
 import (
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -34,6 +36,25 @@ func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding)
 		out = append(out, luafsm.Finding{File: f.Script, Line: f.Line, Col: f.Col, Text: f.Text})
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+// Unchecked returns a note for each strict object whose local methods annotate their parameters.
+// That is no mistake, since help and editors show the types, but nothing enforces them.
+func Unchecked(scripts []command.Script) (notes []string) {
+	if !slices.ContainsFunc(scripts, func(s command.Script) bool { return strings.Contains(s.Source, "strict") }) {
+		return nil
+	}
+	all, _ := definitions(scripts)
+	methods := map[string][]string{}
+	for _, d := range all {
+		if d.object != nil && d.object.has("strict") && d.kind == command.Local && !d.special() && d.fn != nil && strings.Contains(d.src.Doc(d.fn.Line()), "@param") {
+			methods[d.object.name] = append(methods[d.object.name], d.name)
+		}
+	}
+	for _, object := range slices.Sorted(maps.Keys(methods)) {
+		notes = append(notes, object+": strict does not check the arguments of local methods: "+strings.Join(methods[object], ", "))
+	}
+	return notes
 }
 
 var strictComment = regexp.MustCompile(`^\s*--+\s*@strict\b`)

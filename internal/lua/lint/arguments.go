@@ -111,6 +111,9 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 	if library, field, ok := strings.Cut(name, "."); ok && c.inMachine() && !luafsm.IsGlobal(library) && luafsm.ModuleLacks("syncsh."+library, field) {
 		c.ignore(field, e.Line(), fmt.Sprintf("module syncsh.%s has no function '%s'", library, field))
 	}
+	if name == "pcall" || name == "xpcall" {
+		c.protectedMethod(e)
+	}
 	if name == "after" {
 		c.timerArguments(e)
 	}
@@ -125,6 +128,24 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 	}
 	for _, text := range texts {
 		c.ignore(name[strings.LastIndexByte(name, '.')+1:], e.Line(), text)
+	}
+}
+
+// protectedMethod reports pcall(self.m, self) if there is no method m, since pcall hides that error.
+func (c *checker) protectedMethod(e *ast.FuncCallExpr) {
+	if len(e.Args) == 0 {
+		return
+	}
+	field, ok := e.Args[0].(*ast.AttrGetExpr)
+	if !ok {
+		return
+	}
+	p := c.placeOf(field.Object)
+	k, named := field.Key.(*ast.StringExpr)
+	if d := c.class(p.object); named && p.root && d != nil && d.complete() && !c.fields[k.Value] {
+		if _, defined := d.methods[k.Value]; !defined {
+			c.ignore(k.Value, k.Line(), fmt.Sprintf("%s has no method '%s', and the protected call hides that error", p.object.name, k.Value))
+		}
 	}
 }
 

@@ -4,11 +4,9 @@ import (
 	"fmt"
 
 	"github.com/yuin/gopher-lua/ast"
-
-	"github.com/syncsh/syncsh/internal/command"
 )
 
-// This file warns of tables that Lua evaluates and then discards.
+// This file warns of values that Lua evaluates and then discards.
 
 // discardedOptions reports: local X = object "x", {strict = true}.
 func (c *checker) discardedOptions(s *ast.LocalAssignStmt) {
@@ -21,22 +19,28 @@ func (c *checker) discardedOptions(s *ast.LocalAssignStmt) {
 	}
 }
 
-// discardedSelf reports self = {...} in a method, which replaces only the variable.
+// discardedSelf reports self = {...} in a method, which replaces only the variable. It accepts a
+// variable that merely moves to a part of the state.
 func (c *checker) discardedSelf(id *ast.IdentExpr, l *local, value ast.Expr) {
-	if id.Value == "self" && l.fn.method != 0 && literalType(value) == "table" {
+	if id.Value == "self" && l.fn.method != 0 && value != nil && !(rootName(value) == "self" || c.placeOf(value).known()) {
 		c.ignore("self", id.Line(), "assigning to self does not change the object; assign to its fields")
 	}
 }
 
-// discardedResult reports an init or migrate that returns a new table as if it were the state.
+// discardedResult reports an init or migrate that returns a value as if it were the state, or as if
+// it could fail the deploy.
 func (c *checker) discardedResult(s *ast.ReturnStmt) {
 	f := c.fn
-	if f.method == 0 || f.object == nil || len(s.Exprs) == 0 || literalType(s.Exprs[0]) != "table" {
+	if f.method != kindInit && f.method != kindMigrate || len(s.Exprs) == 0 {
 		return
 	}
-	if f.name == "init" || f.name == "migrate" && !f.object.has("stepwise") { // a stepwise one returns its cursor
-		if f.object.methods[f.name] != command.Replicated && f.object.methods[f.name] != command.QueryOnly {
-			c.ignore("return", s.Line(), fmt.Sprintf("the result of %s is ignored; assign to the fields of self", f.name))
-		}
+	_, isFalse := s.Exprs[0].(*ast.FalseExpr)
+	variable, _ := s.Exprs[0].(*ast.IdentExpr)
+	switch {
+	case len(s.Exprs) > 1 && (isFalse || isNil(s.Exprs[0])), isFalse && !(f.method == kindMigrate && f.object.has("stepwise")):
+		c.ignore("return", s.Line(), fmt.Sprintf("this result does not make %s fail; call error instead", f.name))
+	case f.method == kindMigrate && f.object.has("stepwise"): // it returns its cursor
+	case literalType(s.Exprs[0]) == "table", f.method == kindInit && variable != nil && variable.Value != "self":
+		c.ignore("return", s.Line(), fmt.Sprintf("the result of %s is ignored; assign to the fields of self", f.name))
 	}
 }

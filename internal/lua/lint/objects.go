@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -70,14 +69,9 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 			c.report("object", call.Line(), "object %s: no script defines %s", o.name, a.Value)
 		}
 	case *ast.TableExpr:
-		given := map[string]bool{}
 		for _, f := range a.Fields {
 			k, ok := f.Key.(*ast.StringExpr)
 			if ok {
-				if given[k.Value] {
-					c.ignore("object", call.Line(), fmt.Sprintf("object %s: option '%s' is given twice; only the last value counts", o.name, k.Value))
-				}
-				given[k.Value] = true
 				o.options[k.Value] = f.Value
 			}
 			switch {

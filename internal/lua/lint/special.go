@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/yuin/gopher-lua/ast"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
@@ -22,6 +24,17 @@ func Cursors(scripts []command.Script) (out []luafsm.Finding) {
 		}
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+// Migrating returns the objects that have a migrate method.
+func Migrating(scripts []command.Script) (objects []string) {
+	all, _ := definitions(scripts)
+	for _, d := range all {
+		if d.object != nil && d.special() && d.name == "migrate" && !slices.Contains(objects, d.object.name) {
+			objects = append(objects, d.object.name)
+		}
+	}
+	return objects
 }
 
 // specialMethods reports methods that were probably meant to be init or migrate, and an init
@@ -44,6 +57,38 @@ func specialMethods(all []defined) (out []luafsm.Finding) {
 		}
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+// unusedDefinitions reports a migrate that can't run, and parameters that never get their argument.
+func unusedDefinitions(all []defined) (out []luafsm.Finding) {
+	for _, d := range all {
+		if d.object == nil || d.fn == nil {
+			continue
+		}
+		params := d.params()
+		for i, name := range params {
+			switch {
+			case name == "self" && d.colon:
+				out = append(out, d.finding("%s:%s: the colon already declares self, so the parameter self receives an argument instead of the object", d.object.name, d.name))
+			case name != "_" && slices.Contains(params[:i], name):
+				out = append(out, d.finding("%s:%s has two parameters named '%s', so the first can't be used", d.object.name, d.name, name))
+			}
+		}
+		switch {
+		case !d.special():
+		case d.name == "init" && len(params) > 0 && params[0] != "self":
+			out = append(out, d.finding("%s:init never gets arguments, so '%s' is always nil", d.object.name, params[0]))
+		case d.name == "migrate" && d.object.atFirstVersion():
+			out = append(out, d.finding("%s:migrate never runs, because the version is 1; raise it, as in {version = 2}", d.object.name))
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// atFirstVersion reports whether o's version is certainly 1.
+func (o *checked) atFirstVersion() bool {
+	n, literal := o.options["version"].(*ast.NumberExpr)
+	return literal && n.Value == "1" || o.options["version"] == nil
 }
 
 // resemblesSpecial returns "init" or "migrate" if a method's name is a misspelling or a

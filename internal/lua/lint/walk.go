@@ -1,6 +1,8 @@
 package lint
 
 import (
+	"fmt"
+
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -162,9 +164,14 @@ func (c *checker) expr(e ast.Expr) {
 		c.useModuleField(c.moduleFieldOf(e))
 		c.attr(e)
 	case *ast.TableExpr:
+		given := map[string]bool{}
 		for _, f := range e.Fields {
 			if k, ok := f.Key.(*ast.StringExpr); ok {
 				c.note(k.Value, k.Line())
+				if given[k.Value] {
+					c.ignore(k.Value, k.Line(), fmt.Sprintf("'%.64s' is given twice; only the last value counts", k.Value))
+				}
+				given[k.Value] = true
 			} else if f.Key != nil {
 				c.expr(f.Key)
 			}

@@ -12,11 +12,11 @@ import (
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts))
+	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts))
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
-// the scripts that it carries: their warnings, and the calls that it would break.
+// the scripts that it carries: their warnings, the calls that it would break, and what strict leaves unchecked.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := Warnings(withModules(scripts, t.After.Scripts()))
 	for _, s := range scripts {
@@ -37,7 +37,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	return append(lines, BrokenCalls(t)...)
+	return slices.Concat(lines, BrokenCalls(t), Unchecked(scripts))
 }
 
 // NoObject is the text of the finding for a script that has no effect.

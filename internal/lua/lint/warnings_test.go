@@ -71,7 +71,7 @@ func TestDiscardedValues(t *testing.T) {
 		timer + `after(1, "m", 1, 2) end`:                       "3:27: after: argument #4 is ignored; the usage is s:m(a)",
 		timer + `after(1, "m", 1) end`:                          "",
 	})
-	expectFindings(t, Warnings, "stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
+	expectFindings(t, Warnings, "version = 2, stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
 }
 
 func TestBuiltInModuleCalls(t *testing.T) {

@@ -37,18 +37,30 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 	for _, f := range functions {
 		byScript[f.Script] = append(byScript[f.Script], f)
 	}
-	for _, s := range c.scripts {
+	isStrict := func(f Method) bool { return f.Strict }
+	anyStrict := slices.ContainsFunc(functions, isStrict)
+	for i, s := range c.scripts {
 		from := len(c.faults)
+		own, private := byScript[s.name], map[string]bool{}
+		hasMethods, strict := slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }), slices.ContainsFunc(own, isStrict)
 		for _, r := range s.runs {
 			c.run(s, r, func(string) bool { return true })
 		}
-		own := byScript[s.name]
 		for _, f := range own {
-			c.function(f)
+			private[f.Name] = c.function(f).private || private[f.Name]
+		}
+		for _, r := range s.runs {
+			c.hiddenFields(s, r, private)
+			if strict || anyStrict && !hasMethods { // a module may declare a strict object's types
+				c.tails(s, r)
+			}
+		}
+		if strict {
+			c.inlineTypes(s, scripts[i], own)
 		}
 		// Only loading a script shows for certain which functions are methods. That decides
 		// for a strict object, so there is no need to guess.
-		if slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }) && !slices.ContainsFunc(own, func(f Method) bool { return f.Strict }) {
+		if hasMethods && !strict {
 			c.strays(s, own)
 		}
 		slices.SortStableFunc(c.faults[from:], func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })

@@ -26,6 +26,10 @@ type annotation struct {
 	parents  []Type
 	generics []Field // type parameters, each with its constraint
 	used     []use   // type names that the annotation refers to
+	tails    []tail
+
+	visibility string // of a @field, such as "private"
+	nilable    bool   // the type of a parameter allows nil; "..." is optional even if it doesn't
 
 	fault *Fault // the first error; anything parsed before it is kept
 	miss  bool   // only resembles an annotation; fault says why
@@ -90,14 +94,16 @@ func (p *parser) parse() {
 		if !p.take("...") {
 			name = p.wantName("the name of a parameter")
 		}
-		p.fields = []Field{p.field(Field{Name: name, Optional: name == "..."})}
+		p.parameter(name)
 	case "vararg":
 		p.nameAt = p.here()
-		p.fields = []Field{p.field(Field{Name: "...", Optional: true})}
+		p.parameter("...")
 	case "return":
 		p.returns()
 	case "field":
+		start := p.at
 		p.skipVisibility()
+		p.visibility = trimSpace(p.line()[start:p.at])
 		if f, key := p.key(); key == nil {
 			p.fields = []Field{p.field(f)}
 		} else {
@@ -108,6 +114,7 @@ func (p *parser) parse() {
 		for more := p.take(":"); more && p.fault == nil; more = p.take(",") {
 			p.parents = append(p.parents, p.union())
 		}
+		p.noteTail()
 	case "alias":
 		p.declares("the name of an alias")
 		p.typ, _ = p.choices(p.firstLine())
@@ -119,6 +126,14 @@ func (p *parser) parse() {
 	}
 	p.record()
 	p.text = p.recorded.String()
+}
+
+// parameter parses what follows the name of a parameter.
+func (p *parser) parameter(name string) {
+	f := p.field(Field{Name: name})
+	p.nilable = f.Optional
+	f.Optional = f.Optional || name == "..."
+	p.fields = []Field{f}
 }
 
 // declares parses the start of a declaration, such as "(exact) Page<T>".
@@ -226,6 +241,7 @@ func (p *parser) firstLine() []Type {
 func (p *parser) choices(of []Type) (t Type, remark string) {
 	if p.fault == nil {
 		p.record()
+		p.noteTail()
 		remark = trimSpace(strings.TrimLeft(p.rest(), "#@ "))
 	}
 	for row := p.nextChoice(); row >= 0; row = p.nextChoice() {
@@ -235,6 +251,7 @@ func (p *parser) choices(of []Type) (t Type, remark string) {
 		}
 		of = append(of, p.union())
 		p.record()
+		p.noteTail()
 	}
 	if p.fault != nil {
 		return Type{}, ""

@@ -17,7 +17,7 @@ type Strict struct {
 
 // A Contract is what a strict object's method requires of its callers.
 type Contract struct {
-	Params  []Field // in order, annotated or not
+	Params  []Field // in order, annotated or not; "..." is Optional only if its values may be nil
 	Private bool
 }
 
@@ -60,6 +60,7 @@ func (s *Strict) Contract(method Method) (Contract, error) {
 			bound = s.linker.constraints(in, claims.run)
 		}
 		c.Params[i] = a.fields[0]
+		c.Params[i].Optional = a.nilable
 		if c.Params[i].Type = s.linker.resolve(in, a.fields[0].Type, bound); s.linker.flaw != "" {
 			s.checker.report(script, a.typeAt, "@%s: %s", a.tag, s.linker.flaw)
 		}

@@ -1,0 +1,103 @@
+package signature
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// This file warns of text that a strict object accepts, although it probably means something
+// that is not enforced. These are guesses, so they never fail a deploy.
+
+// A tail is what follows a type, or the name of a class, on its line. It is only a remark.
+type tail struct {
+	text string
+	position
+	glued bool // no space precedes it
+}
+
+// noteTail records the rest of the line, unless it is marked as a remark.
+func (p *parser) noteTail() {
+	if p.fault == nil && !p.atEnd() && p.rest()[0] != '@' {
+		glued := p.at > 0 && !strings.Contains(spaces, p.line()[p.at-1:p.at])
+		p.tails = append(p.tails, tail{trimSpace(p.rest()), p.here(), glued})
+	}
+}
+
+var (
+	// punctuation matches the usual ways to start a remark directly after a type.
+	punctuation = regexp.MustCompile(`^[,;:.](\s|$)`)
+	// moreSyntax matches a tail that starts like a type or an operator.
+	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|(extends|implements)\s|or\s+["'])`)
+	// moreTypes matches a tail that ends with its first possible type name, as in "or string",
+	// "of Item", "(Parent)" and ", next integer".
+	moreTypes = regexp.MustCompile(`^(?:[,;]\s*(?:\w+\??\s+)?|(?:or|and|of)\s+|[(/]\s*)?([\w.]+)(?:\[\]|[?)])*\s*(?:#|--|$)`)
+)
+
+// continuesType reports whether a tail reads as more of the type rather than as prose.
+func (c *checker) continuesType(t tail) bool {
+	if t.glued && !punctuation.MatchString(t.text) || moreSyntax.MatchString(t.text) {
+		return true
+	}
+	m := moreTypes.FindStringSubmatch(t.text)
+	if m == nil {
+		return false
+	}
+	_, isBuiltin := builtin[m[1]]
+	return isBuiltin || len(c.declared[m[1]]) > 0
+}
+
+// tails reports the remarks in a run that seem to be part of a type.
+func (c *checker) tails(s *script, r *run) {
+	for _, a := range r.annotations {
+		if a.tag == "return" || a.fault != nil {
+			continue
+		}
+		advice := "join alternatives with |"
+		if a.tag == "class" {
+			advice = "write ---@class " + a.name + ": Parent to inherit"
+		}
+		for _, t := range a.tails {
+			if c.continuesType(t) {
+				c.report(s, t.position, "@%s: '%.40s' is only a remark, and is not checked; %s, or start the remark with #", a.tag, t.text, advice)
+			}
+		}
+	}
+}
+
+// hiddenFields reports "@field private" in the class that describes an object, except for the
+// methods that are private anyway.
+func (c *checker) hiddenFields(s *script, r *run, private map[string]bool) {
+	if !slices.Contains(words(s.codeAt(r.target)), "object") {
+		return
+	}
+	for _, a := range r.annotations {
+		if hides(a.visibility) && len(a.fields) == 1 && !private[a.fields[0].Name] {
+			c.report(s, a.position, "@field %s does not hide %s from clients; only ---@private above a strict object's method does", a.visibility, a.fields[0].Name)
+		}
+	}
+}
+
+// inlineType matches a comment that gives the type of the value beside it.
+var inlineType = regexp.MustCompile(`^[-\s]*@(type|as)\b`)
+
+// inlineTypes reports types that are written in the parameter lists of strict objects' methods.
+func (c *checker) inlineTypes(s *script, source command.Script, methods []Method) {
+	heads := map[int]bool{} // lines
+	for _, f := range methods {
+		for line := f.Line; f.Strict && line > 0 && line < len(s.code) && !heads[line]; line++ {
+			heads[line] = !strings.HasSuffix(s.code[line], " end") // the comment may be about the body
+			if strings.Contains(s.code[line], ")") {
+				break
+			}
+		}
+	}
+	_, comments := split(source.Source)
+	for _, comment := range comments {
+		if m := inlineType.FindStringSubmatch(comment.text); m != nil && heads[comment.line] {
+			c.report(s, position{comment.line, comment.col + 1}, "@%s: a strict object can't check it here; write ---@param above the method", m[1])
+		}
+	}
+}
