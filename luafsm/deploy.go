@@ -112,47 +112,6 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	return u.lines, nil
 }
 
-// removedBy lists, for each object, the methods that exist in p but not in next. It also lists
-// those that clients can no longer call, and the private ones that they now can, and warns of
-// an object that stops being strict.
-func (p *program) removedBy(next *program) (lines []string) {
-	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
-		o := &object{class: name}
-		old, d := p.class(o), next.class(o)
-		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
-			continue
-		}
-		if old.strict && !d.strict {
-			lines = append(lines, command.Warning+name+" loses strict = true: its arguments are no longer checked")
-		}
-		var removed, hidden, exposed []string
-		for _, was := range old.order {
-			switch now := d.methods[was.name]; {
-			case now == nil:
-				removed = append(removed, was.name)
-			case was.served() && now.private():
-				hidden = append(hidden, was.name+" (now private)")
-			case was.served() && !now.served():
-				hidden = append(hidden, was.name+" (now local)")
-			case was.private() && now.served():
-				exposed = append(exposed, was.name)
-			}
-		}
-		list := func(text string, methods []string) {
-			if len(methods) > 0 {
-				lines = append(lines, name+": "+text+strings.Join(methods, ", "))
-			}
-		}
-		list(command.RemovesMethods, removed)
-		list(command.RemovesMethods+"from its API: ", hidden)
-		list("lets clients call methods that were private: ", exposed)
-	}
-	return lines
-}
-
-// served reports whether a client can ask a node to run the method.
-func (m *method) served() bool { return m.kind != command.Local && !m.private() }
-
 // AlsoRequired is part of each line in a deploy's report that names the other users of a module.
 const AlsoRequired = " changes, and is also required by "
 

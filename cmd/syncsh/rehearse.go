@@ -55,11 +55,11 @@ Exits with 1 if a call or timer fails only with the new scripts, if migrate lose
 data, or if no call could be compared. Chunks of 'syncsh exec' never run again, so
 they are listed apart and may fail.
 
-Other differences are shown, but never change the exit code, since they may be the
+Other differences between calls never change the exit code, since they may be the
 point of the new scripts. In a pipeline, read them from --json.
 
-A warning, such as for a script that no call went to or a field that init sets but
-migrate does not, changes the exit code only with --strict.
+A warning, such as for a script that no call went to or a migrated state that
+differs from the copy, changes the exit code only with --strict.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -174,6 +174,9 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 		}
 		if more := len(g.Forgotten) - forgottenShown; more > 0 {
 			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))
+		}
+		if len(g.Differences) > 0 && len(g.Losses) == 0 {
+			warnings = append(warnings, "the state after the deploy differs from the one that the replay with the new scripts arrives at")
 		}
 		for _, l := range g.Shrunk[:min(len(g.Shrunk), lossesShown)] {
 			warnings = append(warnings, fmt.Sprintf("the deploy removes data from %s, which it does not migrate: %s before and %d after it", l.Object, tty.Count(l.Before, "value"), l.After))

@@ -47,7 +47,7 @@ func Unchecked(scripts []command.Script) (notes []string) {
 	all, _ := definitions(scripts)
 	methods := map[string][]string{}
 	for _, d := range all {
-		if d.object != nil && d.object.has("strict") && d.kind == command.Local && !d.special() && d.fn != nil && strings.Contains(d.src.Doc(d.fn.Line()), "@param") {
+		if d.object != nil && d.object.has("strict") && d.kind == command.Local && !d.special() && d.fn != nil && looksCheckable(d.src.Doc(d.fn.Line())) {
 			methods[d.object.name] = append(methods[d.object.name], d.name)
 		}
 	}
@@ -56,6 +56,14 @@ func Unchecked(scripts []command.Script) (notes []string) {
 	}
 	return notes
 }
+
+// looksCheckable reports whether a method's comment annotates parameters that could be sent to a node.
+// A method that takes a function is evidently meant for the client.
+func looksCheckable(doc string) bool {
+	return strings.Contains(doc, "@param") && !functionParam.MatchString(doc)
+}
+
+var functionParam = regexp.MustCompile(`@param\s+\S+\s+fun(ction)?\b`)
 
 var strictComment = regexp.MustCompile(`^\s*--+\s*@strict\b`)
 

@@ -1,0 +1,91 @@
+package luafsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+)
+
+// This file describes, for a dry run's report, how a deploy changes what clients can call.
+
+// removedBy lists, for each object, the methods that exist in p but not in next. It also lists
+// those that clients can no longer call, or not as before, and the private ones that they now can.
+// It warns of an object that stops being strict.
+func (p *program) removedBy(next *program) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+		o := &object{class: name}
+		old, d := p.class(o), next.class(o)
+		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
+			continue
+		}
+		if old.strict && !d.strict {
+			lines = append(lines, command.Warning+name+" loses strict = true: its arguments are no longer checked")
+		}
+		var removed, hidden, exposed, changed, unchecked []string
+		for _, was := range old.order {
+			switch now := d.methods[was.name]; {
+			case now == nil:
+				removed = append(removed, was.name)
+			case was.served() && now.private():
+				hidden = append(hidden, was.name+" (now private)")
+			case was.served() && !now.served():
+				hidden = append(hidden, was.name+" (now local)")
+			case was.private() && now.served():
+				exposed = append(exposed, was.name)
+			}
+			if now := d.methods[was.name]; now != nil && was.served() && now.served() {
+				changed, unchecked = append(changed, was.breaksCallers(now)...), append(unchecked, was.uncheckedIn(now)...)
+			}
+		}
+		list := func(text string, methods []string) {
+			if len(methods) > 0 {
+				lines = append(lines, name+": "+text+strings.Join(methods, ", "))
+			}
+		}
+		list(command.RemovesMethods, removed)
+		list(command.RemovesMethods+"from its API: ", hidden)
+		list("lets clients call methods that were private: ", exposed)
+		list("changes how methods are called: ", changed)
+		list("no longer checks arguments: ", unchecked)
+	}
+	return lines
+}
+
+// breaksCallers describes the differences in a method's next definition that existing callers would
+// notice: another kind, or a parameter that is dropped or moves. Added and renamed ones are harmless.
+func (m *method) breaksCallers(next *method) (changes []string) {
+	if m.kind != next.kind {
+		changes = append(changes, m.name+" (now "+next.kind.String()+")")
+	}
+	was, is := m.arguments(), next.arguments()
+	moved := len(is) < len(was) && !slices.Contains(is, "...")
+	for i, name := range was {
+		moved = moved || name != "..." && name != "_" && slices.Contains(is, name) && slices.Index(is, name) != i
+	}
+	if moved {
+		changes = append(changes, fmt.Sprintf("%s(%s) becomes %[1]s(%[3]s)", m.name, strings.Join(was, ", "), strings.Join(is, ", ")))
+	}
+	return changes
+}
+
+// uncheckedIn lists the parameters that have a type, but lose it in a method's next definition.
+func (m *method) uncheckedIn(next *method) (params []string) {
+	if m.contract == nil || next.contract == nil {
+		return nil
+	}
+	for _, was := range m.contract.Params {
+		for _, is := range next.contract.Params {
+			if is.Name == was.Name && was.Type.Kind != signature.Any && is.Type.Kind == signature.Any {
+				params = append(params, is.Name+" of "+m.name)
+			}
+		}
+	}
+	return params
+}
+
+// served reports whether a client can ask a node to run the method.
+func (m *method) served() bool { return m.kind != command.Local && !m.private() }
