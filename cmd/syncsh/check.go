@@ -154,6 +154,16 @@ func orCurrentDir(paths []string) []string {
 	return paths
 }
 
+// shadowedScripts returns a warning for each argument that names a built-in script, if the command
+// takes scripts and a file was probably meant.
+func shadowedScripts(cmd *cobra.Command, args []string) []string {
+	takesScripts := !cmd.HasParent() || cmd.Parent() == cmd.Root() && slices.Contains(strings.Fields("check deploy dev node play rehearse test"), cmd.Name())
+	if !takesScripts || flagValue(cmd, "previous") == "true" {
+		return nil
+	}
+	return deploy.Shadowed(args)
+}
+
 // readProject returns the scripts in the given files and directories, and their paths.
 func readProject(paths []string) (given []command.Script, files []string, err error) {
 	if files, err = deploy.Expand(paths); err == nil {

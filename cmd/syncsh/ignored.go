@@ -23,7 +23,7 @@ func warnOfIgnoredInput(cmd *cobra.Command) {
 				return err
 			}
 			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), unreadVariables(cmd),
-				overriddenFlags(cmd, args), emptyFlags(cmd), ignoredFlags(cmd, args))
+				overriddenFlags(cmd, args), emptyFlags(cmd), ignoredFlags(cmd, args), shadowedScripts(cmd, args))
 			for _, text := range warnings {
 				warn(cmd, text)
 			}
