@@ -156,6 +156,9 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 		}{file, meta.Bytes, momentOf(m, verified)})
 	}
 	_, err = fmt.Fprintf(tty.Stdout, "%s: the state after index %d, %s, digest %s, %d bytes\n", file, m.Index(), logTime(m.Clock()), m.Digest(), meta.Bytes)
+	if !verified {
+		fmt.Fprintln(tty.Stderr, "syncsh: "+unverified)
+	}
 	return err
 }
 

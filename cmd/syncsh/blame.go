@@ -123,9 +123,11 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	if !exists {
 		fmt.Fprintf(tty.Stderr, "syncsh: %s does not exist at index %d\n", place, upTo)
 	}
-	switch {
+	switch last, _ := p.Last(); {
 	case missing != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: earlier calls are unavailable: %v\n", missing)
+	case len(found) == 0 && upTo < last:
+		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s up to index %d\n", place, upTo)
 	case len(found) == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s\n", place)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,18 +26,31 @@ func DestinationWarning(location, data string) string {
 		return fmt.Sprintf("the backup destination %s is %s, because only a shell expands ~; write the full path", location, path)
 	case remotePath.MatchString(location) && !timedName.MatchString(location):
 		return fmt.Sprintf("the backup destination %s is the local path %s; to reach another host, use a mounted directory or s3://BUCKET/PREFIX", location, path)
+	case slices.Contains([]string{".gz", ".tgz", ".zip", ".zst", ".xz", ".bz2"}, filepath.Ext(location)):
+		return fmt.Sprintf("the backup destination %s is named like an archive, but backups are not compressed", location)
 	case data != "" && isWithin(path, data):
 		return fmt.Sprintf("the backup destination %s is inside the data directory, so the backups would be lost with it", location)
 	}
 	return ""
 }
 
-// isWithin reports whether the absolute path is dir or lies below it. It ignores symbolic links.
+// isWithin reports whether the absolute path is dir or lies below it.
 func isWithin(path, dir string) bool {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return false
 	}
-	rel, err := filepath.Rel(dir, path)
+	rel, err := filepath.Rel(resolve(dir), resolve(path))
 	return err == nil && filepath.IsLocal(rel)
+}
+
+// resolve follows the symbolic links in the part of an absolute path that exists.
+func resolve(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
 }
