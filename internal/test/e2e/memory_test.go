@@ -64,6 +64,8 @@ function H.replicated:announce() self.news[1] = ("n"):rep(500000 + index() % 100
 function H.replicated:tell() for i = 1, 10 do emit("t", ("e"):rep(60000)) end end
 function H.replicated:later() after(0, "fail", ("t"):rep(500000)) end
 function H.replicated:fail() error("always") end
+function H.replicated:resize(n) self.width = n end
+function H.query:banner(id) return ("b"):rep(self.width), id end
 function H.query:copy(n)
   local t = {}
   for i = 1, n do t[i] = ("q"):rep(100000) for _ = 1, 10000 do end end
@@ -221,6 +223,7 @@ func TestMemory(t *testing.T) {
 			s.awaitPressure(name)
 		})
 	}
+	phase("live", func() { s.overloadLiveQueries(overload * s.limits["watches"]) })
 	phase("together", func() {
 		lagging := s.follower()
 		installed := s.nextInstall(lagging)
@@ -273,6 +276,31 @@ func TestMemory(t *testing.T) {
 	}
 	if len(skipped) > 0 {
 		t.Logf("phases that PHASES=%s skipped: %s", *memoryPhases, strings.Join(skipped, " "))
+	}
+}
+
+// overloadLiveQueries opens live queries whose results add up to the given number of bytes on each
+// node, and never reads those results. Live queries use the holder "watches". The first half of the
+// queries are opened with small results, which then grow, so the node has to evict queries. The
+// second half have large results from the start, so the node has to refuse queries.
+func (s *memoryStress) overloadLiveQueries(bytes int64) {
+	const resultBytes = 500_000
+	var ids, refused atomic.Int64 // each query gets its own id as an argument, so that none share a result
+	open := func(addr string) {
+		args := codec.AppendInt(codec.AppendArrayLen(nil, 1), ids.Add(1))
+		res, _ := s.dialNative(addr).request(wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Object: "hog", Method: "banner", Args: args}))
+		if res.Code == command.CodeOverloaded && strings.Contains(res.Message, "memory for live queries") {
+			refused.Add(1)
+		}
+		fmt.Fprintf(s.dialSocket(addr), "GET /v1/live/hog/banner/%d HTTP/1.1\r\nHost: localhost\r\n\r\n", ids.Add(1))
+	}
+	for _, width := range []int{1, resultBytes} {
+		s.makeCalls(1, 1, "resize", width)
+		s.runOnEachNode(bytes/resultBytes/4, open) // two halves, and two queries per call of open
+	}
+	s.sample()
+	if refused.Load() == 0 {
+		s.t.Error("no live query was refused for lack of memory")
 	}
 }
 
