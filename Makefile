@@ -191,7 +191,7 @@ million: build ## examples/ledger on three nodes with ACCOUNTS=1000000: import, 
 
 storage: ## storage exhaustively: each byte cut, each bit flipped, each prefix of operations
 	@mkdir -p bin
-	@$(TEST) -count=1 -timeout 60m -v -run '^Test(Storage|SnapshotEveryDamage|FlipEveryBit|CutEveryByte)' ./persist -everything >bin/storage.txt; \
+	@$(TEST) -count=1 -timeout 60m -v -run '^Test(Storage|SnapshotEveryDamage|FlipEveryBit|CutEveryByte|CheckHistoryFindsEveryFlip)' ./persist -everything >bin/storage.txt; \
 	status=$$?; grep -v '^ *--- PASS: .*/' bin/storage.txt; exit $$status
 
 # The machine must give the same on every architecture: the generated programs that

@@ -13,8 +13,9 @@ import (
 )
 
 // CheckHistory must detect a flipped bit in any segment or snapshot in the history directory. The
-// test corrupts every seventh byte in turn. It also deletes one segment, to check that corruption
-// is detected in the segment before such a gap too.
+// test corrupts one byte at a time: every byte under `make storage`, and otherwise a sample (see
+// corruptionStep). The test also deletes one segment, to check that corruption is detected in the
+// segment before such a gap too.
 func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
@@ -48,7 +49,7 @@ func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for at := len(bytes.TrimRight(content, "\x00")) - 1; at >= 0; at -= 7 {
+		for at := len(bytes.TrimRight(content, "\x00")) - 1; at >= 0; at -= corruptionStep() {
 			f.WriteAt([]byte{content[at] ^ 0x10}, int64(at))
 			if h, err := c.CheckHistory(); err != nil || len(h.Damage) != 1 || h.Damage[0].(*DamageError).File != name {
 				t.Fatalf("%s@%d: %v, %v", name, at, h.Damage, err)
