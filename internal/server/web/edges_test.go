@@ -118,10 +118,26 @@ func startNodes(t *testing.T, confs ...node.Config) (nodes []*node.Node) {
 }
 
 // When the cluster has no leader, every kind of request must fail within the timeout that it
-// specifies. The exception is a watch from a browser's EventSource, which gets status 200 and is
-// told to reconnect later.
+// specifies. There are two exceptions. A watch from a browser's EventSource gets status 200 and is
+// told to reconnect later. A stale read needs no leader, so it must succeed.
 func TestTimeoutWithoutLeader(t *testing.T) {
 	nodes := startNodes(t, node.Config{}, node.Config{})
+	member, err := client.Dial(t.Context(), client.Config{Addrs: []string{nodes[0].Addr()}, Timeout: patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	const source = `local G = object "gauge" function G:init() self.n = 7 end function G.query:get() return self.n end`
+	if _, _, err := member.Deploy(t.Context(), []client.Script{{Name: "gauge.lua", Source: source}}); err != nil {
+		t.Fatal(err)
+	}
+	// This read makes sure that the surviving node has applied the deploy.
+	if err := member.Use(t.Context(), nodes[0].Addr()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := member.Query(t.Context(), "gauge", "get"); err != nil {
+		t.Fatal(err)
+	}
 	nodes[1].Kill()
 	server := OfNode(nodes[0], nil)
 	t.Cleanup(server.Close)
@@ -156,6 +172,13 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 			t.Errorf("%s: %s, %v", c.what, got, ctx.Err())
 		}
 		cancel()
+	}
+	for _, path := range []string{"/v1/call/gauge/get", "/v1/state/gauge/n"} {
+		w := httptest.NewRecorder()
+		server.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path+"?read=stale", nil))
+		if w.Code != http.StatusOK {
+			t.Errorf("a stale read of %s: %d %s", path, w.Code, w.Body)
+		}
 	}
 }
 

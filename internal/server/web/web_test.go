@@ -22,6 +22,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -647,8 +648,9 @@ func TestResponsesHaveDeadlines(t *testing.T) {
 }
 
 // The server rejects a request whose body exceeds the size limit, or whose decoded JSON values
-// would need too much memory. If the Content-Length is too large, it must respond without waiting
-// for the body. It also rejects oversized headers.
+// would need too much memory. If the Content-Length is too large, the server must respond without
+// waiting for the body. The server must not reserve memory for bytes that a client has announced
+// but not sent, or a few idle clients could use up the budget. Oversized headers are rejected too.
 func TestBodies(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
@@ -656,6 +658,14 @@ func TestBodies(t *testing.T) {
 	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1)))
 	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
 		t.Error("a body that is too long is taken")
+	}
+	const sent = 100_000
+	held := node.NewHolder(ownBytesMax)
+	partial := httptest.NewRequest("POST", "/", io.MultiReader(strings.NewReader(strings.Repeat(" ", sent)), iotest.ErrReader(io.ErrUnexpectedEOF)))
+	partial.ContentLength = bodyBytesMax
+	// The body's memory stays reserved after the error, because the test does not release it.
+	if _, _, err := (&bodies{held}).read(httptest.NewRecorder(), partial); err == nil || held.Load() == 0 || held.Load() > 2*sent {
+		t.Errorf("%d bytes are reserved after %d were sent: %v", held.Load(), sent, err)
 	}
 	values := int(s.node.Requests().Limit() / valueBytes)
 	s.expect(413, `/send fewer`, "POST /v1/call/kv/set", `["k",[0`+strings.Repeat(",0", values)+`]]`)
