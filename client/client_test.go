@@ -23,12 +23,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// retryIfHostSlow runs a test of what happens when a timeout expires. The test is the function try,
-// which receives the timeout to use. On a slow host, the timeout may expire too early, during the
-// test's setup. The function must then return false, and is run again with twice the timeout.
-func retryIfHostSlow(t *testing.T, try func(timeout time.Duration) bool) {
+// retryIfHostSlow runs a test of what happens when a timeout expires, by calling runTest with the
+// timeout to use. On a slow host, the timeout may expire too early, during the test's setup. In
+// that case runTest must return false, and it is called again with twice the timeout.
+func retryIfHostSlow(t *testing.T, runTest func(timeout time.Duration) bool) {
 	t.Helper()
-	for timeout := 50 * time.Millisecond; !try(timeout); timeout *= 2 {
+	for timeout := 50 * time.Millisecond; !runTest(timeout); timeout *= 2 {
 		if timeout > time.Minute {
 			t.Fatalf("not within %v either", timeout)
 		}
@@ -120,7 +120,8 @@ func wantCode(t *testing.T, err error, code Code, text string) {
 	}
 }
 
-// echo responds to a call with its object, method and arguments.
+// echo is a handler for a fake node. It responds to a call by returning the call's object name,
+// method name and arguments.
 func echo(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 	d := codec.NewDecoder(r.Payload)
 	if _, err := command.DecodeHead(&d); err != nil {
@@ -159,19 +160,19 @@ func TestScriptError(t *testing.T) {
 // Many goroutines make calls over one connection, and the node responds to each group of 50 calls
 // in reverse order. Every goroutine must still receive the response to its own call.
 func TestResponsesOutOfOrder(t *testing.T) {
-	var held []wire.Request // used only by the connection's goroutine
+	var unanswered []wire.Request // needs no lock, because only the connection's goroutine uses it
 	n := &wiretest.Node{}
 	addr := startFakeNode(t, n, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
-		held = append(held, r)
-		if len(held) < 50 {
+		unanswered = append(unanswered, r)
+		if len(unanswered) < 50 {
 			return b
 		}
-		for i := len(held) - 1; i >= 0; i-- {
-			if err := c.Send(echo(c, held[i], nil)); err != nil {
+		for i := len(unanswered) - 1; i >= 0; i-- {
+			if err := c.Send(echo(c, unanswered[i], nil)); err != nil {
 				t.Error(err)
 			}
 		}
-		held = nil
+		unanswered = nil
 		return b
 	})
 	c := dial(t, Config{Addrs: []string{addr}})
@@ -196,8 +197,8 @@ func TestPipelining(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, echo)}})
 	const total, inFlight = 5000, 64
 	payload := command.AppendCall(nil, 0, 0, "o", "m", nil)
-	// Once the first calls have been issued, only the client's reader goroutine uses these
-	// counters.
+	// The mutex below guards these two counters, because the client's reader goroutine runs the
+	// callbacks while the test is still issuing the first calls.
 	issued, answered := 0, 0
 	end := make(chan struct{})
 	var next func(command.Result, error)
@@ -227,7 +228,8 @@ func TestPipelining(t *testing.T) {
 	<-end
 }
 
-// A request that was sent outside a session and got no response is not retried.
+// If the connection is lost after a request was sent outside a session, the request's outcome is
+// unknown. The client must not retry it, because without a session it could be executed twice.
 func TestConnectionLostIsUnknown(t *testing.T) {
 	var calls atomic.Int32
 	addr := startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -244,7 +246,8 @@ func TestConnectionLostIsUnknown(t *testing.T) {
 	}
 }
 
-// A query is retried on another node.
+// If a node closes the connection instead of responding to a query, the client must retry the query
+// on another node.
 func TestQueryFailsOver(t *testing.T) {
 	a := startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		c.Close()
@@ -264,16 +267,16 @@ func TestQueryFailsOver(t *testing.T) {
 // failingWriteConn is a connection whose writes can be made to fail after some bytes.
 type failingWriteConn struct {
 	net.Conn
-	left *atomic.Int64 // number of bytes until writes fail
+	bytesLeft *atomic.Int64 // how many more bytes can be written before writes fail
 }
 
 func (b failingWriteConn) Write(p []byte) (int, error) {
-	if n := b.left.Load(); int64(len(p)) > n {
+	if n := b.bytesLeft.Load(); int64(len(p)) > n {
 		_, _ = b.Conn.Write(p[:n])
-		b.left.Store(0)
+		b.bytesLeft.Store(0)
 		return int(n), fmt.Errorf("cable cut")
 	}
-	b.left.Add(-int64(len(p)))
+	b.bytesLeft.Add(-int64(len(p)))
 	return b.Conn.Write(p)
 }
 
@@ -351,7 +354,8 @@ func TestCancel(t *testing.T) {
 	wantCode(t, err, CodeTimeout, "context canceled; outcome unknown")
 }
 
-// The late response to an abandoned call is not delivered to the next call.
+// A caller gives up on a call, and the node's response arrives later. The client must not mistake
+// it for the response to the next call.
 func TestLateResponse(t *testing.T) {
 	var first *wire.Request
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -425,14 +429,14 @@ func TestLearnedAddress(t *testing.T) {
 	}
 }
 
-// hangingConn is a connection to a node that never responds.
+// hangingConn is a connection to a node that never responds. It calls onClose when it is closed.
 type hangingConn struct {
 	net.Conn
-	closed func()
+	onClose func()
 }
 
 func (h hangingConn) Close() error {
-	h.closed()
+	h.onClose()
 	return h.Conn.Close()
 }
 
@@ -441,39 +445,39 @@ func (h hangingConn) Close() error {
 func TestFirstAddressHangs(t *testing.T) {
 	good := startFakeNode(t, &wiretest.Node{}, nil, echo)
 	var mu sync.Mutex
-	var seen []string
-	note := func(what string) {
+	var events []string
+	record := func(what string) {
 		mu.Lock()
 		defer mu.Unlock()
-		seen = append(seen, what)
+		events = append(events, what)
 	}
 	c := dial(t, Config{Addrs: []string{"hangs:1", good}, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		if addr == good {
-			note("good")
+			record("good")
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)
 		}
-		mine, theirs := net.Pipe()
-		go io.Copy(io.Discard, theirs) // discards the client's requests until the pipe is closed
-		return hangingConn{mine, sync.OnceFunc(func() { note("given up") })}, nil
+		clientEnd, nodeEnd := net.Pipe()
+		go io.Copy(io.Discard, nodeEnd) // discards the client's requests until the pipe is closed
+		return hangingConn{clientEnd, sync.OnceFunc(func() { record("given up") })}, nil
 	}})
 	if _, addr := c.connected(); addr != good {
 		t.Errorf("connected to %q", addr)
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if got := fmt.Sprint(seen); got != "[good given up]" {
+	if got := fmt.Sprint(events); got != "[good given up]" {
 		t.Error(got)
 	}
 }
 
 func TestUnreachable(t *testing.T) {
-	free := wiretest.Addrs(t, 2)
-	_, err := Dial(context.Background(), Config{Addrs: free})
+	unusedAddrs := wiretest.Addrs(t, 2)
+	_, err := Dial(context.Background(), Config{Addrs: unusedAddrs})
 	// The error lists the addresses in the order in which they failed, which varies.
-	if text := fmt.Sprint(err); strings.Index(text, free[0]) > strings.Index(text, free[1]) {
-		free[0], free[1] = free[1], free[0]
+	if text := fmt.Sprint(err); strings.Index(text, unusedAddrs[0]) > strings.Index(text, unusedAddrs[1]) {
+		unusedAddrs[0], unusedAddrs[1] = unusedAddrs[1], unusedAddrs[0]
 	}
-	wantCode(t, err, CodeNoLeader, fmt.Sprintf("no node reachable: %s: connection refused; %s: connection refused", free[0], free[1]))
+	wantCode(t, err, CodeNoLeader, fmt.Sprintf("no node reachable: %s: connection refused; %s: connection refused", unusedAddrs[0], unusedAddrs[1]))
 	_, err = Dial(context.Background(), Config{})
 	wantCode(t, err, CodeBadArgument, "0 addresses")
 }
@@ -831,9 +835,9 @@ func TestTimeoutReportsLastResponse(t *testing.T) {
 	// Repeat the test if necessary, because on a busy host even the first response may arrive after
 	// the timeout.
 	for range 10 {
-		asked := 0
+		attempts := 0
 		addr := startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-			if asked++; asked == 1 {
+			if attempts++; attempts == 1 {
 				return answerCode(b, r, CodeNoLeader, "the first answer")
 			}
 			return nil // later attempts get no response

@@ -16,32 +16,33 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A trap lets a test delay or drop one response. It is armed when the client sends a request that
-// contains the string in the field marker. When the client next receives data, the trap calls the
-// function spring. If that function returns an error, the data is dropped and the read fails.
-type trap struct {
-	marker string
-	spring func() error
-	sent   atomic.Bool
-	once   sync.Once
+// An interceptor lets a test delay or drop one response. It waits for the client to send a request
+// that contains requestMarker. When the client next receives data, the interceptor calls
+// onResponse, which can block to delay the data. If onResponse returns an error, the data is
+// dropped and the read fails.
+type interceptor struct {
+	requestMarker string
+	onResponse    func() error
+	requestSent   atomic.Bool
+	once          sync.Once
 }
 
-type trappedConn struct {
+type interceptedConn struct {
 	net.Conn
-	*trap
+	*interceptor
 }
 
-func (c trappedConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(c.marker)) {
-		c.sent.Store(true)
+func (c interceptedConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(c.requestMarker)) {
+		c.requestSent.Store(true)
 	}
 	return c.Conn.Write(b)
 }
 
-func (c trappedConn) Read(b []byte) (int, error) {
+func (c interceptedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if err == nil && c.sent.Load() {
-		c.once.Do(func() { err = c.spring() })
+	if err == nil && c.requestSent.Load() {
+		c.once.Do(func() { err = c.onResponse() })
 	}
 	if err != nil {
 		return 0, err
@@ -49,15 +50,16 @@ func (c trappedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// newTrappedClient returns a second client of the node that c is connected to. The new client's
-// connections share a trap with the given marker and spring function; see the type trap.
-func newTrappedClient(t *testing.T, c *client.Client, marker string, spring func() error) *client.Client {
+// newInterceptedClient returns a second client of the node that c is connected to. After the new
+// client has sent a request that contains requestMarker, it calls onResponse before it reads the
+// response. That function can block to delay the response, or return an error to drop it.
+func newInterceptedClient(t *testing.T, c *client.Client, requestMarker string, onResponse func() error) *client.Client {
 	status, err := c.NodeStatus(t.Context())
 	check(err)
-	tr := &trap{marker: marker, spring: spring}
+	shared := &interceptor{requestMarker: requestMarker, onResponse: onResponse}
 	other, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return trappedConn{nc, tr}, err
+		return interceptedConn{nc, shared}, err
 	}})
 	check(err)
 	t.Cleanup(func() { other.Close() })
@@ -75,61 +77,61 @@ func call(t *testing.T, c *client.Client, object, method string, args ...any) []
 
 // forEachQueue runs a test twice: with the built-in queue object, and with a queue that has only
 // the methods of earlier releases.
-func forEachQueue(t *testing.T, test func(t *testing.T, c *client.Client, old bool)) {
-	for _, old := range []bool{false, true} {
-		t.Run(fmt.Sprint("old=", old), func(t *testing.T) {
+func forEachQueue(t *testing.T, test func(t *testing.T, c *client.Client, legacyQueue bool)) {
+	for _, legacyQueue := range []bool{false, true} {
+		t.Run(fmt.Sprint("old=", legacyQueue), func(t *testing.T) {
 			c, stop := connect()
 			defer stop()
 			script, _ := scripts.Get("queue.lua")
-			if old {
+			if legacyQueue {
 				script.Source = strings.NewReplacer("replicated:reserve_once(", "replicated:x(", "replicated:release(", "replicated:y(").Replace(script.Source)
 			}
 			_, _, err := c.Deploy(t.Context(), []client.Script{script})
 			check(err)
-			test(t, c, old)
+			test(t, c, legacyQueue)
 		})
 	}
 }
 
 func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
-	forEachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+	forEachQueue(t, func(t *testing.T, c *client.Client, legacyQueue bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
-		marker, ttl, tries := "reserve_once", time.Hour, 1
+		requestMarker, ttl, wantDeliveries := "reserve_once", time.Hour, 1
 		// The queue of earlier releases has no method reserve_once, so the client can't recover a
 		// reservation whose response was lost. The job is delivered again only after that
 		// reservation has expired, so use a short TTL and expect a second delivery.
-		if old {
-			marker, ttl, tries = "\xa7reserve", time.Second, 2
+		if legacyQueue {
+			requestMarker, ttl, wantDeliveries = "\xa7reserve", time.Second, 2
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		consumer := newTrappedClient(t, c, marker, func() error { return errors.New("connection reset") })
+		consumer := newInterceptedClient(t, c, requestMarker, func() error { return errors.New("connection reset") })
 		got := 0
 		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: ttl}, func(_ context.Context, job client.Job) error {
 			got = job.Tries
 			cancel()
 			return nil
 		})
-		if !errors.Is(err, context.Canceled) || got < tries || !old && got != 1 {
-			t.Errorf("got %v and try %d, want try %d", err, got, tries)
+		if !errors.Is(err, context.Canceled) || got < wantDeliveries || !legacyQueue && got != 1 {
+			t.Errorf("got %v and try %d, want try %d", err, got, wantDeliveries)
 		}
 	})
 }
 
 func TestCancelledConsumerGivesJobBack(t *testing.T) {
-	forEachQueue(t, func(t *testing.T, c *client.Client, old bool) {
+	forEachQueue(t, func(t *testing.T, c *client.Client, legacyQueue bool) {
 		call(t, c, "queue", "configure", map[string]int{"tries": 1})
 		call(t, c, "queue", "put", "invoice")
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		consumer := newTrappedClient(t, c, "reserve", func() error { cancel(); return nil })
+		consumer := newInterceptedClient(t, c, "reserve", func() error { cancel(); return nil })
 		err := consumer.Consume(ctx, "queue", client.ConsumeOptions{TTL: time.Hour}, func(context.Context, client.Job) error {
 			t.Error("a job was started after the cancellation")
 			return nil
 		})
 		var job *client.Job
 		check(client.Scan(call(t, c, "queue", "reserve"), &job))
-		if !errors.Is(err, context.Canceled) || job == nil || job.Tries != 1 || !old && job.Receipt != 3 {
+		if !errors.Is(err, context.Canceled) || job == nil || job.Tries != 1 || !legacyQueue && job.Receipt != 3 {
 			t.Errorf("got %v, then the job %+v", err, job)
 		}
 	})

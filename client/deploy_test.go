@@ -12,17 +12,16 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// overtakenConn is a connection that calls the function overtake just before it sends a request
-// containing the word "overtaken". A test can use that function to make another client's request
-// arrive first.
-type overtakenConn struct {
+// hookedConn is a connection that calls beforeSend just before it sends a request containing the
+// word "overtaken". A test can use that hook to make another client's request arrive first.
+type hookedConn struct {
 	net.Conn
-	overtake func()
+	beforeSend func()
 }
 
-func (c overtakenConn) Write(b []byte) (int, error) {
+func (c hookedConn) Write(b []byte) (int, error) {
 	if bytes.Contains(b, []byte("overtaken")) {
-		c.overtake()
+		c.beforeSend()
 	}
 	return c.Conn.Write(b)
 }
@@ -46,7 +45,7 @@ func TestDeployOverDetectsLateConflict(t *testing.T) {
 	})
 	slow, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return overtakenConn{conn, overtake}, err
+		return hookedConn{conn, overtake}, err
 	}})
 	check(err)
 	defer slow.Close()

@@ -75,8 +75,9 @@ func TestReturnToNearNode(t *testing.T) {
 				return addr
 			}
 			c.mu.Lock()
-			// A client of a distant node periodically searches for a nearer node. If such a search
-			// is scheduled, start it now. (A nearerAt of 0 means that none is scheduled.)
+			// A client that is connected to a distant node periodically searches for a nearer one.
+			// The field nearerAt is the time of the next search, or 0 if none is scheduled. Move a
+			// scheduled search into the past, and wake the client so that the search starts now.
 			c.nearerAt = min(c.nearerAt, 1)
 			c.kick()
 			c.mu.Unlock()
@@ -98,13 +99,13 @@ func TestReturnToNearNode(t *testing.T) {
 // by a request to open the session. Version 1 of the state machine does not support this, so there
 // the client must wait for the session as usual.
 func TestOneShot(t *testing.T) {
-	for machine, want := range map[int]string{
+	for machineVersion, want := range map[int]string{
 		1: "describe open(0) call",
 		2: "describe open(40) call open(40) call",
 	} {
 		var mu sync.Mutex
 		var seen []string
-		ids := map[uint64]bool{}
+		sessionIDs := map[uint64]bool{}
 		n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			mu.Lock()
 			defer mu.Unlock()
@@ -112,7 +113,7 @@ func TestOneShot(t *testing.T) {
 			h, _ := command.DecodeHead(&d)
 			switch {
 			case r.Op == wire.OpStatus:
-				return answerStatus(b, r, &NodeStatus{Machine: machine, Applied: 40})
+				return answerStatus(b, r, &NodeStatus{Machine: machineVersion, Applied: 40})
 			case r.Op == wire.OpQuery:
 				seen = append(seen, "describe")
 				return answerCode(b, r, CodeDenied, "no")
@@ -121,11 +122,11 @@ func TestOneShot(t *testing.T) {
 				if h.Session == 0 {
 					return answerOK(b, r, 1)
 				}
-				ids[h.Session] = true
+				sessionIDs[h.Session] = true
 				return b // sends no response, as if the request were not committed yet
 			}
-			ids[h.Session] = true
-			if seen = append(seen, "call"); machine == 2 && len(seen) == 3 {
+			sessionIDs[h.Session] = true
+			if seen = append(seen, "call"); machineVersion == 2 && len(seen) == 3 {
 				return answerCode(b, r, CodeTimeout, "the leader changed")
 			}
 			return answerOK(b, r)
@@ -142,8 +143,8 @@ func TestOneShot(t *testing.T) {
 			t.Fatal(err)
 		}
 		mu.Lock()
-		if got := strings.Join(seen, " "); got != want || len(ids) != 1 {
-			t.Errorf("machine %d: %s in %d sessions, want %s in one", machine, got, len(ids), want)
+		if got := strings.Join(seen, " "); got != want || len(sessionIDs) != 1 {
+			t.Errorf("machine %d: %s in %d sessions, want %s in one", machineVersion, got, len(sessionIDs), want)
 		}
 		mu.Unlock()
 	}

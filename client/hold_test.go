@@ -37,7 +37,7 @@ func TestLostLockIsReportedOnce(t *testing.T) {
 func TestHoldNeverStartsWithExpiredLock(t *testing.T) {
 	c, stop := connect("lock")
 	defer stop()
-	slow := newTrappedClient(t, c, "try_acquire", func() error { // delay the response until another owner has the lock
+	slow := newInterceptedClient(t, c, "try_acquire", func() error { // delay the response until another owner has the lock
 		for {
 			if values, err := c.Call(t.Context(), "lock", "try_acquire", "a", "bob", 3600); err != nil || values[0] != nil {
 				return err
@@ -59,7 +59,7 @@ func TestCancelledHoldLeavesLockFree(t *testing.T) {
 	defer stop()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	other := newTrappedClient(t, c, "try_acquire", func() error { cancel(); return errors.New("connection reset") })
+	other := newInterceptedClient(t, c, "try_acquire", func() error { cancel(); return errors.New("connection reset") })
 	other.Hold(ctx, "lock", "a", client.HoldOptions{TTL: time.Hour, Wait: client.NoWait}, func(context.Context, int64) error { return nil })
 	if holder, err := c.Get(t.Context(), "lock", "held", "a"); err != nil || holder != nil {
 		t.Errorf("the lock is held by %v (%v)", holder, err)

@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// Status counts a voter only if it can help to commit. A voter that is partitioned from the others
-// is not counted, although it still responds to status requests.
+// The number of voters in the cluster's status must include only those that can help to commit. A
+// voter that is partitioned from the others is not counted, although it still responds to status
+// requests.
 func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 	node := func(name, role string, term uint64, leader string) *NodeStatus {
 		return &NodeStatus{Name: name, Role: role, Term: term, Leader: leader}
@@ -75,15 +76,15 @@ func TestStatusCountsWhoFollowsTheLeader(t *testing.T) {
 // cluster. A node that is still joining knows no members, and a removed node has an outdated list
 // of members.
 func TestStatusThroughANonMember(t *testing.T) {
-	serve := func(name, role, leader string) (*NodeStatus, Member) {
+	startMember := func(name, role, leader string) (*NodeStatus, Member) {
 		s := &NodeStatus{Cluster: "c1", Name: name, ID: "id-" + name, Role: role, Term: 7, Leader: leader}
 		s.Addr = startFakeNode(t, &wiretest.Node{}, s, echo)
 		return s, Member{Name: name, ID: s.ID, Addr: s.Addr, Role: "voter"}
 	}
-	leader, n1 := serve("n1", "leader", "n1")
-	removed, n2 := serve("n2", "removed", "")
-	removedLater, n3 := serve("n3", "removed", "")
-	joining, n4 := serve("n4", "joining", "")
+	leader, n1 := startMember("n1", "leader", "n1")
+	removed, n2 := startMember("n2", "removed", "")
+	removedLater, n3 := startMember("n3", "removed", "")
+	joining, n4 := startMember("n4", "joining", "")
 	leader.Members, removed.Members, removedLater.Members = []Member{n1}, []Member{n3, n2, n1}, []Member{n1, n3}
 	joining.Term = 0
 	for _, k := range []struct {
@@ -109,14 +110,14 @@ func TestStatusThroughANonMember(t *testing.T) {
 // When too many voters have lost their data directories, the leader refuses writes as if their
 // disks were full. The status must not suggest freeing space, which would not help.
 func TestStatusOfAQuorumWithoutData(t *testing.T) {
-	first := &NodeStatus{Cluster: "c1", Name: "n1", Role: "leader", Leader: "n1", DiskFull: "the disks of n2, n3 have no space"}
-	answers := []*timed{{NodeStatus: first}}
-	first.Members = []Member{{Name: "n1", Role: "voter"}}
+	leaderStatus := &NodeStatus{Cluster: "c1", Name: "n1", Role: "leader", Leader: "n1", DiskFull: "the disks of n2, n3 have no space"}
+	answers := []*timed{{NodeStatus: leaderStatus}}
+	leaderStatus.Members = []Member{{Name: "n1", Role: "voter"}}
 	for _, name := range []string{"n2", "n3"} {
-		first.Members = append(first.Members, Member{Name: name, Role: "voter"})
+		leaderStatus.Members = append(leaderStatus.Members, Member{Name: name, Role: "voter"})
 		answers = append(answers, &timed{NodeStatus: &NodeStatus{Name: name, Role: "follower", Leader: "n1", LogMissing: "gone"}})
 	}
-	s := aggregate(first, answers)
+	s := aggregate(leaderStatus, answers)
 	if s.Health != Unhealthy || !strings.Contains(s.Why, "'syncsh backup' before any node stops") || strings.Contains(s.Why, "space") {
 		t.Errorf("%s: %s", s.Health, s.Why)
 	}

@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// model is a simple reference implementation of a Lua table. It stores lists and maps in the same
-// way.
-type model map[any]any
+// referenceTable is a simple model of a Lua table, against which the tests compare the real
+// implementation. It stores a list as a map from indexes to values.
+type referenceTable map[any]any
 
-func (m model) decoded() any {
+func (m referenceTable) decoded() any {
 	all, named, list := map[any]any{}, map[string]any{}, make([]any, len(m))
 	positions := 0
 	for k, v := range m {
-		if table, ok := v.(model); ok {
+		if table, ok := v.(referenceTable); ok {
 			v = table.decoded()
 		}
 		all[k] = v
@@ -55,11 +55,11 @@ func TestTree(t *testing.T) {
 	keys := []any{int64(1), int64(2), int64(3), int64(1), int64(2), "a", true}
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		want, got := model{}, tree{root: map[string]any{}}
+		want, got := referenceTable{}, tree{root: map[string]any{}}
 		returned := map[*any]string{}
 		for step := range int64(60) {
 			table, path := want, []any{keys[r.IntN(len(keys))]}
-			for inner, ok := table[path[0]].(model); ok && r.IntN(4) > 0; inner, ok = table[path[len(path)-1]].(model) {
+			for inner, ok := table[path[0]].(referenceTable); ok && r.IntN(4) > 0; inner, ok = table[path[len(path)-1]].(referenceTable) {
 				table, path = inner, append(path, keys[r.IntN(len(keys))])
 			}
 			switch k := path[len(path)-1]; r.IntN(3) {
@@ -70,7 +70,7 @@ func TestTree(t *testing.T) {
 				table[k] = step
 				got.set(path, step)
 			default:
-				table[k] = model{}
+				table[k] = referenceTable{}
 				got.set(path, map[string]any{})
 			}
 			if !sameTables(got.root, want.decoded()) {

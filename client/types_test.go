@@ -20,9 +20,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the definitions in the comments of types.go")
 
-// alias matches a type alias in types.go that refers to an internal type. The doc comment of such
-// an alias ends with a copy of the internal type's definition, and the match includes that copy.
-var alias = regexp.MustCompile(`(?m)(?:^//(?:\t.*)?\n)*^type (\w+) = (command|wire)\.(\w+)$`)
+// aliasPattern matches a type alias in types.go that refers to an internal type. The doc comment of
+// such an alias ends with a copy of the internal type's definition, and the match includes that
+// copy.
+var aliasPattern = regexp.MustCompile(`(?m)(?:^//(?:\t.*)?\n)*^type (\w+) = (command|wire)\.(\w+)$`)
 
 func TestAliasesShowTheirDefinitions(t *testing.T) {
 	source, err := os.ReadFile("types.go")
@@ -30,13 +31,13 @@ func TestAliasesShowTheirDefinitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	packages := map[string]*definitions{"command": readDefinitions(t, "command"), "wire": readDefinitions(t, "wire")}
-	for _, m := range alias.FindAllStringSubmatch(string(source), -1) {
-		packages[m[2]].public[m[3]] = m[1]
+	for _, m := range aliasPattern.FindAllStringSubmatch(string(source), -1) {
+		packages[m[2]].aliasNames[m[3]] = m[1]
 	}
-	want := alias.ReplaceAllStringFunc(string(source), func(old string) string {
-		m := alias.FindStringSubmatch(old)
+	want := aliasPattern.ReplaceAllStringFunc(string(source), func(old string) string {
+		m := aliasPattern.FindStringSubmatch(old)
 		comment := "//\n"
-		for line := range strings.Lines(packages[m[2]].listing(t, m[3])) {
+		for line := range strings.Lines(packages[m[2]].typeSource(t, m[3])) {
 			comment += strings.TrimSpace("//\t"+line) + "\n"
 		}
 		return fmt.Sprintf("%stype %s = %s.%s", comment, m[1], m[2], m[3])
@@ -51,17 +52,18 @@ func TestAliasesShowTheirDefinitions(t *testing.T) {
 
 	files, _ := filepath.Glob("*.go")
 	for _, name := range files {
-		if other, _ := os.ReadFile(name); name != "types.go" && !strings.HasSuffix(name, "_test.go") && alias.Match(other) {
+		if other, _ := os.ReadFile(name); name != "types.go" && !strings.HasSuffix(name, "_test.go") && aliasPattern.Match(other) {
 			t.Errorf("%s declares an alias of an internal type: move it to types.go", name)
 		}
 	}
 }
 
-// definitions holds the exported types of an internal package.
+// definitions holds the parsed source of the exported types of an internal package, from which the
+// test generates the doc comments of their aliases in types.go.
 type definitions struct {
-	fset   *token.FileSet
-	types  map[string]*doc.Type
-	public map[string]string // maps a type's internal name to its name in package client
+	fset       *token.FileSet
+	types      map[string]*doc.Type
+	aliasNames map[string]string // maps a type's internal name to its name in package client
 }
 
 func readDefinitions(t *testing.T, pkg string) *definitions {
@@ -85,10 +87,10 @@ func readDefinitions(t *testing.T, pkg string) *definitions {
 	return d
 }
 
-// listing returns the Go source of the named type, without field tags, followed by the declarations
-// of its methods. It also includes the internal types that the fields refer to, unless package
-// client has an alias for them.
-func (d *definitions) listing(t *testing.T, name string) string {
+// typeSource returns the Go source of the named type, without field tags, followed by the
+// declarations of its methods. It also includes the internal types that the fields refer to, unless
+// package client has an alias for them.
+func (d *definitions) typeSource(t *testing.T, name string) string {
 	var b bytes.Buffer
 	for queue, i := []string{name}, 0; i < len(queue); i++ {
 		spec := d.types[queue[i]].Decl.Specs[0].(*ast.TypeSpec)
@@ -96,7 +98,7 @@ func (d *definitions) listing(t *testing.T, name string) string {
 			if f, ok := n.(*ast.Field); ok {
 				f.Tag = nil
 				ast.Inspect(f.Type, func(n ast.Node) bool {
-					if id, ok := n.(*ast.Ident); ok && d.types[id.Name] != nil && d.public[id.Name] == "" && !slices.Contains(queue, id.Name) {
+					if id, ok := n.(*ast.Ident); ok && d.types[id.Name] != nil && d.aliasNames[id.Name] == "" && !slices.Contains(queue, id.Name) {
 						queue = append(queue, id.Name)
 					}
 					return true
@@ -115,7 +117,7 @@ func (d *definitions) listing(t *testing.T, name string) string {
 		}
 	}
 	text := b.String()
-	for internal, public := range d.public {
+	for internal, public := range d.aliasNames {
 		text = regexp.MustCompile(`\b`+internal+`\b`).ReplaceAllString(text, public)
 	}
 	formatted, err := format.Source([]byte(strings.TrimSpace(text)))

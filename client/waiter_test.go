@@ -40,8 +40,8 @@ func TestHoldWakesOnSignals(t *testing.T) {
 		id   uint64
 	}
 	var watcher atomic.Pointer[subscriber]
-	var checks, acquires atomic.Uint64
-	const others = 3 // how often the lock goes to another owner before this client gets it
+	var ownerQueries, acquires atomic.Uint64
+	const otherOwners = 3 // number of times that the lock goes to another owner first
 	c := dial(t, Config{Timeout: wiretest.Patience, Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(conn *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case r.Op == wire.OpWatch:
@@ -57,8 +57,8 @@ func TestHoldWakesOnSignals(t *testing.T) {
 			conn.Send(wire.AppendReply(nil, r.ID, command.AppendOK(nil, 7, wire.AppendReplay(nil, wire.Replay{Live: true}))))
 			return b
 		case r.Op == wire.OpQuery:
-			n := checks.Add(1)
-			if n > others {
+			n := ownerQueries.Add(1)
+			if n > otherOwners {
 				return answerOK(b, r, "me")
 			}
 			for watcher.Load() == nil {
@@ -77,7 +77,7 @@ func TestHoldWakesOnSignals(t *testing.T) {
 	if err := c.Hold(t.Context(), "lock", "door", HoldOptions{Owner: "me", TTL: time.Hour}, func(context.Context, int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if checks.Load() != others+1 || acquires.Load() != 2 {
-		t.Errorf("%d queries and %d attempts, want %d and 2", checks.Load(), acquires.Load(), others+1)
+	if ownerQueries.Load() != otherOwners+1 || acquires.Load() != 2 {
+		t.Errorf("%d queries and %d attempts, want %d and 2", ownerQueries.Load(), acquires.Load(), otherOwners+1)
 	}
 }

@@ -28,9 +28,9 @@ func TestWatchAtSilentNode(t *testing.T) {
 // responds with not_found, the client must end the watch instead, because every other node would
 // give the same error.
 func TestWatchRefused(t *testing.T) {
-	var asked atomic.Int32
+	var requests atomic.Int32
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-		switch asked.Add(1) {
+		switch requests.Add(1) {
 		case 1:
 			return wire.AppendRefuse(b, wire.Refusal{Text: "not now"})
 		case 2:
@@ -47,7 +47,7 @@ func TestWatchRefused(t *testing.T) {
 	for _, err := range c.Watch(context.Background(), WatchOptions{Object: "o"}) {
 		wantCode(t, err, CodeNotFound, "no such object")
 	}
-	if n := asked.Load(); n != 3 {
+	if n := requests.Load(); n != 3 {
 		t.Errorf("asked %d times, want 3", n)
 	}
 }
@@ -60,12 +60,12 @@ func TestWatchRefused(t *testing.T) {
 func TestSlowRequestIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// The field took is the time until the node responded to the watch request. The field lag
-		// is how old the progress report looks to the client, and the field run is the elapsed time
-		// stated in the report.
-		took, lag, run time.Duration
-		repeats        int // how often the request has been repeated before
-		want           bool
+		// responseDelay is the time that the node took to respond to the watch request. apparentAge
+		// is how old the progress report looks to the client. reportedElapsed is the time since the
+		// node received the request, as stated in the report.
+		responseDelay, apparentAge, reportedElapsed time.Duration
+		earlierRepeats                              int // how often the watch request has been repeated before
+		wantRepeat                                  bool
 	}{
 		{"a slow request", time.Hour, time.Hour, 0, 0, true},
 		{"a slow read", time.Hour, 0, time.Hour, 0, false},
@@ -75,17 +75,17 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 	} {
 		w := &watch{o: WatchOptions{OnProgress: func(Progress) {}}}
 		w.spec.HeartbeatMs = 60_000
-		request := func(took, lag, run time.Duration) bool {
-			w.current, w.elapsed, w.checked = time.Now().Add(-took), 0, time.Now()
+		request := func(responseDelay, apparentAge, reportedElapsed time.Duration) bool {
+			w.current, w.elapsed, w.checked = time.Now().Add(-responseDelay), 0, time.Now()
 			w.noteResponse()
-			w.current = time.Now().Add(-lag - run)
-			return w.progress(wire.AppendProgress(nil, wire.Progress{ElapsedMs: uint64(run.Milliseconds())})) != nil
+			w.current = time.Now().Add(-apparentAge - reportedElapsed)
+			return w.progress(wire.AppendProgress(nil, wire.Progress{ElapsedMs: uint64(reportedElapsed.Milliseconds())})) != nil
 		}
-		for range c.repeats {
+		for range c.earlierRepeats {
 			request(time.Hour, time.Hour, time.Minute)
 		}
-		if got := request(c.took, c.lag, c.run); got != c.want {
-			t.Errorf("%s: repeated is %v, want %v", c.name, got, c.want)
+		if got := request(c.responseDelay, c.apparentAge, c.reportedElapsed); got != c.wantRepeat {
+			t.Errorf("%s: repeated is %v, want %v", c.name, got, c.wantRepeat)
 		}
 	}
 }
@@ -93,9 +93,9 @@ func TestSlowRequestIsRepeated(t *testing.T) {
 // If no node accepts a watch, the client must back off between attempts. The test checks only an
 // upper bound on the number of attempts, so it also passes on a slow host.
 func TestWatchBacksOff(t *testing.T) {
-	var asked atomic.Int32
+	var attempts atomic.Int32
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-		asked.Add(1)
+		attempts.Add(1)
 		return answerCode(b, r, CodeNoLeader, "no leader is known")
 	})}})
 	for _, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Timeout: 30 * retryMin}) {
@@ -103,14 +103,15 @@ func TestWatchBacksOff(t *testing.T) {
 	}
 	// The client makes its first two attempts without a pause. At most six more fit within the
 	// timeout, even with the shortest pauses.
-	if n := asked.Load(); n > 8 {
+	if n := attempts.Load(); n > 8 {
 		t.Errorf("asked %d times", n)
 	}
 }
 
-// beforeSuspension returns a time that looks as if it was read just before the host was suspended
-// for d. Since that time, the wall clock has advanced by d and the monotonic clock has not.
-func beforeSuspension(t *testing.T, d time.Duration) time.Time {
+// timeBeforeSuspension returns a time that looks as if it was read just before the host was
+// suspended for the duration d. Since that time, the wall clock has advanced by d and the monotonic
+// clock has not.
+func timeBeforeSuspension(t *testing.T, d time.Duration) time.Time {
 	now := time.Now()
 	then := now.Add(-d)
 	type layout struct {
@@ -129,7 +130,7 @@ func beforeSuspension(t *testing.T, d time.Duration) time.Time {
 // from the node may have been buffered during the suspension, so the client must resubscribe
 // instead of trusting the report.
 func TestMirrorAfterSuspension(t *testing.T) {
-	m := &Mirror{c: &Client{core: &core{}}, maxAge: time.Minute, current: beforeSuspension(t, time.Hour)}
+	m := &Mirror{c: &Client{core: &core{}}, maxAge: time.Minute, current: timeBeforeSuspension(t, time.Hour)}
 	if _, err := m.Get(t.Context()); CodeOf(err) != CodeStale || m.Age() < time.Hour {
 		t.Errorf("after an hour: an age of %v, and %v", m.Age(), err)
 	}

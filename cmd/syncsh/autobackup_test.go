@@ -27,9 +27,9 @@ func TestAutomaticBackupToS3(t *testing.T) {
 }
 
 // backUpLoseRestore runs a node with automatic backups, destroys the node, and restores it from its
-// backup. The parameter "to" is the directory or S3 URL for the backups. The parameter "env" holds
-// extra environment variables, such as S3 credentials.
-func backUpLoseRestore(t *testing.T, to string, env []string) {
+// backup. The backups go to backupLocation, a directory or an S3 URL. Every command runs with the
+// extra environment variables in env, such as S3 credentials.
+func backUpLoseRestore(t *testing.T, backupLocation string, env []string) {
 	addr, data := wiretest.Addrs(t, 1)[0], filepath.Join(t.TempDir(), "n1")
 	command := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("syncsh", args...)
@@ -44,13 +44,13 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 		}
 		return out
 	}
-	at := regexp.QuoteMeta(to)
-	first := startNodeWith(t, env, "--name", "n1", "--addr", addr, "--expect", "1", "--backup-to", to, "--backup-every", "1s", "--backup-keep", "1")
+	locationPattern := regexp.QuoteMeta(backupLocation)
+	first := startNodeWith(t, env, "--name", "n1", "--addr", addr, "--expect", "1", "--backup-to", backupLocation, "--backup-every", "1s", "--backup-keep", "1")
 	first.AwaitLine(t, "backup verified")
 	expect(`deployed`, "deploy", "counter")
-	expect(at+`/syncsh-.*-manual\.snap: the state after`, "backup", to)
-	expect(at+`/named\.snap: the state after`, "backup", to+"/named.snap")
-	expect(`named\.snap already exists`, "backup", to+"/named.snap")
+	expect(locationPattern+`/syncsh-.*-manual\.snap: the state after`, "backup", backupLocation)
+	expect(locationPattern+`/named\.snap: the state after`, "backup", backupLocation+"/named.snap")
+	expect(`named\.snap already exists`, "backup", backupLocation+"/named.snap")
 	expect(`^42\n`, "call", "counter", "inc", "42")
 	first.AwaitLine(t, "expired backup deleted")
 	var status client.Status
@@ -63,9 +63,9 @@ func backUpLoseRestore(t *testing.T, to string, env []string) {
 	expect(`last backup: \w+ ago \(state unchanged \w+ ago\), `+newest, "status")
 	first.Kill()
 
-	expect(at+`/named\.snap: ok`, "verify", to+"/named.snap")
-	expect(newest+`: ok`, "verify", to)
-	expect(`restored `+newest, "restore", to, "--data", data, "--name", "n1", "--addr", addr)
+	expect(locationPattern+`/named\.snap: ok`, "verify", backupLocation+"/named.snap")
+	expect(newest+`: ok`, "verify", backupLocation)
+	expect(`restored `+newest, "restore", backupLocation, "--data", data, "--name", "n1", "--addr", addr)
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*")); len(left) != 1 {
 		t.Errorf("restore left %v", left)
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A backup is written to a temporary file, which nameNew then gives its final name. That step must
-// work even on a file system without hard links, and must never overwrite an existing file.
+// A backup is written to a temporary file, and the function nameNew then gives that file its final
+// name. That step must work even on a file system without hard links, and must never overwrite an
+// existing file.
 func TestBackupFileNaming(t *testing.T) {
 	for name, link := range map[string]func(string, string) error{
 		"links":    os.Link,

@@ -15,8 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A faultyCounter is a fake node with one counter. The fault field names the way in which the node
-// misbehaves.
+// A faultyCounter is a fake node that serves one counter object, and misbehaves as described by the
+// string in its fault field, such as "a call is lost".
 type faultyCounter struct {
 	fault        string
 	calls, value atomic.Int64

@@ -45,20 +45,20 @@ func codeCmds() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 	}
 }
 
-// requestsMax is the capacity of the channel on which the fake node reports each request (see
-// startMuteNode). It is large enough that the channel never fills during a test.
-const requestsMax = 1 << 12
+// requestChannelSize is the capacity of the channel on which startMuteNode reports each request
+// that its fake node receives. It is large enough that the channel never fills during a test.
+const requestChannelSize = 1 << 12
 
 // sessionID is the id that the fake node of startMuteNode assigns to every session.
 const sessionID = 2
 
-// startMuteNode starts a node that opens sessions but responds to nothing else. The
-// returned channel receives a value for each request.
+// startMuteNode starts a fake node that responds only to requests that open a session. The returned
+// channel receives a value for each request, whether or not the node responds to it.
 func startMuteNode(ts *testscript.TestScript) <-chan struct{} {
-	asked := make(chan struct{}, requestsMax)
+	received := make(chan struct{}, requestChannelSize)
 	n := &wiretest.Node{Welcome: wire.Welcome{Cluster: strings.Repeat("c", 32), NodeName: "mute", NodeID: 1, Build: "test"}}
 	n.Handle = func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-		asked <- struct{}{}
+		received <- struct{}{}
 		// Respond only to requests that open a session. Without a session the client would never
 		// send its call, and the test needs a call that was sent and has an unknown outcome.
 		if !bytes.Equal(r.Payload, command.AppendOpen(nil)) {
@@ -68,7 +68,7 @@ func startMuteNode(ts *testscript.TestScript) <-chan struct{} {
 		return wire.AppendReply(b, r.ID, command.AppendOK(nil, sessionID, id))
 	}
 	startFakeNode(ts, n)
-	return asked
+	return received
 }
 
 // startFakeNode starts a fake node and sets SYNCSH_CONNECT, so that the script's commands connect
@@ -88,11 +88,11 @@ func cmdSignals(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	// Use a new node, because the previous one may still have unread requests from
 	// an earlier command.
-	asked := startMuteNode(ts)
-	checkExitOnSignal(ts, args[0], args[1], args[3:], func(*output) bool {
+	received := startMuteNode(ts)
+	checkExitOnSignal(ts, args[0], args[1], args[3:], func(*outputBuffer) bool {
 		for range requests {
 			select {
-			case <-asked:
+			case <-received:
 			case <-time.After(patience):
 				return false
 			}
@@ -105,7 +105,7 @@ func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 4 {
 		ts.Fatalf("usage: until TEXT INT|TERM|HUP CODE COMMAND...")
 	}
-	checkExitOnSignal(ts, args[1], args[2], args[3:], func(out *output) bool {
+	checkExitOnSignal(ts, args[1], args[2], args[3:], func(out *outputBuffer) bool {
 		for deadline := time.After(patience); ; {
 			wrote := out.nextWriteIfMissing(args[0])
 			if wrote == nil {
@@ -120,16 +120,16 @@ func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// checkExitOnSignal runs a command, sends it the signal with the given name, and checks that it
-// exits with the given code. Before sending the signal, it calls the function "busy". That function
-// must block until the command is ready to be interrupted, and return false if it never is.
-func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []string, busy func(*output) bool) {
-	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[name]
-	want, err := strconv.Atoi(code)
+// checkExitOnSignal runs a command, sends it the named signal, and checks that it exits with
+// wantCode. Before sending the signal, it calls awaitBusy, which must block until the command is
+// ready to be interrupted, and return false if the command never gets that far.
+func checkExitOnSignal(ts *testscript.TestScript, signalName, wantCode string, command []string, awaitBusy func(*outputBuffer) bool) {
+	s, ok := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}[signalName]
+	want, err := strconv.Atoi(wantCode)
 	if !ok || err != nil {
-		ts.Fatalf("no signal %s or exit code %s", name, code)
+		ts.Fatalf("no signal %s or exit code %s", signalName, wantCode)
 	}
-	out := &output{wrote: make(chan struct{})}
+	out := &outputBuffer{written: make(chan struct{})}
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir = ts.MkAbs(".")
 	cmd.Env = append(os.Environ(), "SYNCSH_CONNECT="+ts.Getenv("SYNCSH_CONNECT"), "TMPDIR="+ts.Getenv("TMPDIR"))
@@ -138,7 +138,7 @@ func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []s
 	ts.Check(cmd.Start())
 	// Kill the command if it hangs. cmd.Wait then returns an error, which fails the test.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
-	if !busy(out) {
+	if !awaitBusy(out) {
 		cmd.Process.Kill()
 		cmd.Wait() // the error only says that the process was killed
 		ts.Fatalf("%v is not busy within %v: %s", command, patience, out)
@@ -149,7 +149,7 @@ func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []s
 		got = cmd.ProcessState.ExitCode()
 	}
 	if got != want {
-		ts.Fatalf("%s: exit code %d, want %d\n%s", name, got, want, out)
+		ts.Fatalf("%s: exit code %d, want %d\n%s", signalName, got, want, out)
 	}
 	// An interrupted command must not print an error. The one exception is the notice that a call
 	// was in flight, which appears only if the signal arrived after the call was sent.
@@ -159,35 +159,36 @@ func checkExitOnSignal(ts *testscript.TestScript, name, code string, command []s
 	}
 }
 
-// output is what a command has written so far.
-type output struct {
+// outputBuffer collects a command's output, and lets other goroutines wait for more of it.
+type outputBuffer struct {
 	mu  sync.Mutex
 	all []byte
-	// wrote wakes goroutines that wait for more output. Each write closes and replaces it.
-	wrote chan struct{}
+	// written wakes goroutines that wait for more output. Each write closes this channel and
+	// replaces it with a new one.
+	written chan struct{}
 }
 
-func (o *output) Write(b []byte) (int, error) {
+func (o *outputBuffer) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.all = append(o.all, b...)
-	close(o.wrote)
-	o.wrote = make(chan struct{})
+	close(o.written)
+	o.written = make(chan struct{})
 	return len(b), nil
 }
 
 // nextWriteIfMissing returns nil if the output already contains the given text. Otherwise it
 // returns a channel that is closed on the next write, so that the caller can wait and check again.
-func (o *output) nextWriteIfMissing(text string) <-chan struct{} {
+func (o *outputBuffer) nextWriteIfMissing(text string) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if bytes.Contains(o.all, []byte(text)) {
 		return nil
 	}
-	return o.wrote
+	return o.written
 }
 
-func (o *output) String() string {
+func (o *outputBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return string(o.all)

@@ -13,13 +13,13 @@ import (
 // Every SYNCSH_* variable that the files in contrib set must correspond to a flag of syncsh node,
 // and its value must be valid for that flag.
 func TestContrib(t *testing.T) {
-	set := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s,"}]*)`)
+	assignment := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s,"}]*)`)
 	for _, file := range []string{"systemd/syncsh.service", "docker/Dockerfile", "docker/compose.yaml", "kubernetes/syncsh.yaml", "README.md"} {
 		text, err := os.ReadFile("../../contrib/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := set.FindAllStringSubmatch(string(text), -1)
+		found := assignment.FindAllStringSubmatch(string(text), -1)
 		for _, m := range found {
 			name := strings.ToLower(strings.ReplaceAll(m[1], "_", "-"))
 			if err := newNode().Flags().Set(name, m[2]); err != nil && m[2] != "" {
@@ -61,14 +61,14 @@ func TestRolloutRequiresBudget(t *testing.T) {
 		`2,{"app.kubernetes.io/name":"syncsh"},`: false,
 		`1,{"app.kubernetes.io/name":"other"},`:  false,
 	} {
-		evicted := filepath.Join(t.TempDir(), "evicted")
+		evictedFile := filepath.Join(t.TempDir(), "evicted")
 		cmd := exec.Command("/bin/sh", "-c", rolloutWithFakes)
 		// PATH names no real directory, so that the script can never run the real kubectl.
-		cmd.Env = []string{"PATH=/nonexistent", "BUDGET=" + budget, "EVICTED=" + evicted}
+		cmd.Env = []string{"PATH=/nonexistent", "BUDGET=" + budget, "EVICTED=" + evictedFile}
 		out, err := cmd.CombinedOutput()
-		_, notEvicted := os.Stat(evicted)
-		if (err == nil) != safe || (notEvicted == nil) != safe || strings.Contains(string(out), "PodDisruptionBudget") == safe {
-			t.Errorf("budget %q: %v, evicted: %v\n%s", budget, err, notEvicted == nil, out)
+		_, statErr := os.Stat(evictedFile)
+		if (err == nil) != safe || (statErr == nil) != safe || strings.Contains(string(out), "PodDisruptionBudget") == safe {
+			t.Errorf("budget %q: %v, evicted: %v\n%s", budget, err, statErr == nil, out)
 		}
 	}
 }

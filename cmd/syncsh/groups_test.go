@@ -16,8 +16,8 @@ func TestHelpIsGroupedByTask(t *testing.T) {
 	}
 	for _, want := range []string{
 		`(?s)\nUse objects:\n  repl .*\nRun a cluster:\n  node .*\nExplore history:\n`,
-		// The help lists every command under a group heading, except for completion, version and
-		// help, which cobra puts under "Additional Commands".
+		// Every command must be listed under a group heading, except for the three commands
+		// "completion", "version" and "help". Cobra lists those under "Additional Commands".
 		`\nAdditional Commands:\n  completion .*\n  version .*\n  help .*\n\n`,
 	} {
 		if !regexp.MustCompile(want).MatchString(help.String()) {

@@ -68,27 +68,27 @@ func TestDefinitionsAreComplete(t *testing.T) {
 		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
 	})
 
-	offered := map[string]bool{}
-	for name := range strings.FieldsSeq(machineNames(t) + clientNames(t) + specNames(t)) {
-		offered[name] = true
+	available := map[string]bool{}
+	for name := range strings.FieldsSeq(stateMachineNames(t) + clientNames(t) + specNames(t)) {
+		available[name] = true
 	}
 	l := lua.NewState()
 	defer l.Close()
 	// The standalone Lua interpreter defines the global "arg", so count it as standard Lua.
 	l.SetGlobal("arg", l.NewTable())
 	l.G.Global.ForEach(func(k, v lua.LValue) {
-		delete(offered, k.String())
+		delete(available, k.String())
 		if lib, ok := v.(*lua.LTable); ok {
-			lib.ForEach(func(f, _ lua.LValue) { delete(offered, k.String()+"."+f.String()) })
+			lib.ForEach(func(f, _ lua.LValue) { delete(available, k.String()+"."+f.String()) })
 		}
 	})
-	for _, name := range slices.Sorted(maps.Keys(offered)) {
+	for _, name := range slices.Sorted(maps.Keys(available)) {
 		if !defined[name] {
 			t.Errorf("types/syncsh.lua lacks %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(defined)) {
-		if !offered[name] {
+		if !available[name] {
 			t.Errorf("types/syncsh.lua has %s, which no script can reach", name)
 		}
 	}
@@ -97,9 +97,9 @@ func TestDefinitionsAreComplete(t *testing.T) {
 	}
 }
 
-// machineNames returns the Lua globals and functions that methods can use inside the state machine.
-// It reads them from the list that luafsm's tests maintain.
-func machineNames(t *testing.T) string {
+// stateMachineNames returns the Lua globals and functions that methods can use inside the state
+// machine. It reads them from the list that luafsm's tests maintain.
+func stateMachineNames(t *testing.T) string {
 	list, err := os.ReadFile("../../luafsm/testdata/reachable.txt")
 	if err != nil {
 		t.Fatal(err)

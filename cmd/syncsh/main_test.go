@@ -233,8 +233,8 @@ func (c *testCluster) start() error {
 	// Retry while the directory lock or the port is still in use. A parallel test may be starting a
 	// child process, which holds copies of our file descriptors until it calls exec. Those copies
 	// can keep the killed node's lock and port in use for a moment.
-	held := func() bool { return errors.Is(err, persist.ErrLocked) || errors.Is(err, syscall.EADDRINUSE) }
-	for deadline := time.Now().Add(patience); held() && time.Now().Before(deadline); {
+	stillInUse := func() bool { return errors.Is(err, persist.ErrLocked) || errors.Is(err, syscall.EADDRINUSE) }
+	for deadline := time.Now().Add(patience); stillInUse() && time.Now().Before(deadline); {
 		runtime.Gosched()
 		n, err = node.Start(conf)
 	}

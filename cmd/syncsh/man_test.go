@@ -25,20 +25,20 @@ func TestManPages(t *testing.T) {
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "syncsh " + version, Manual: "syncsh"}, dir); err != nil {
 		t.Fatal(err)
 	}
-	var look func(cmd *cobra.Command)
-	look = func(cmd *cobra.Command) {
+	var checkPages func(cmd *cobra.Command)
+	checkPages = func(cmd *cobra.Command) {
 		name := strings.ReplaceAll(cmd.CommandPath(), " ", "-") + ".1"
 		page, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil || cmd.Example != "" && !strings.Contains(string(page), ".SH EXAMPLE") {
 			t.Errorf("%s: %v, %d bytes", name, err, len(page))
 		}
 		for _, c := range cmd.Commands() {
-			look(c)
+			checkPages(c)
 		}
 	}
 	// Walk a fresh command tree, because the man page generator has added help commands to root,
 	// and those have no page.
-	look(newRoot())
+	checkPages(newRoot())
 	if page, _ := os.ReadFile(filepath.Join(dir, "syncsh.1")); !strings.Contains(string(page), ".EX\n  0   ") {
 		t.Errorf("the table of exit codes is not preformatted:\n%s", page)
 	}
@@ -61,7 +61,7 @@ func prepareManText(cmd *cobra.Command) {
 
 // Every command whose output a program might read has --json.
 func TestJSONEverywhere(t *testing.T) {
-	without := map[string]string{
+	exempt := map[string]string{
 		"syncsh node":       "logs, with --log-format json",
 		"syncsh web":        "answers in JSON, over HTTP",
 		"syncsh completion": "prints a script",
@@ -74,7 +74,7 @@ func TestJSONEverywhere(t *testing.T) {
 	var look func(cmd *cobra.Command)
 	look = func(cmd *cobra.Command) {
 		has := cmd.Flags().Lookup("json") != nil
-		if _, none := without[cmd.CommandPath()]; has == none {
+		if _, none := exempt[cmd.CommandPath()]; has == none {
 			t.Errorf("%s: --json %v", cmd.CommandPath(), has)
 		}
 		for _, c := range cmd.Commands() {

@@ -12,15 +12,15 @@ import (
 // member's name. That works only if raft's messages format ids the same way as the member list
 // does, so the test uses a real error from raft.
 func TestMemberErrorNamesTheMember(t *testing.T) {
-	twice := raft.Member{ID: 0xabc, Role: raft.Voter}
-	_, err := raft.New(raft.Config{ID: twice.ID}, raft.Initial{
-		Snapshot: raft.SnapshotMeta{Index: 1, Term: 1, Config: raft.Configuration{Members: []raft.Member{twice, twice}}},
+	duplicate := raft.Member{ID: 0xabc, Role: raft.Voter}
+	_, err := raft.New(raft.Config{ID: duplicate.ID}, raft.Initial{
+		Snapshot: raft.SnapshotMeta{Index: 1, Term: 1, Config: raft.Configuration{Members: []raft.Member{duplicate, duplicate}}},
 	})
 	if err == nil {
 		t.Fatal("a member that is listed twice was accepted")
 	}
 	refused := &client.Error{Code: client.CodeBadArgument, Message: err.Error()}
-	got := memberError(refused, client.Member{ID: twice.ID.String(), Name: "n4"})
+	got := memberError(refused, client.Member{ID: duplicate.ID.String(), Name: "n4"})
 	if !strings.Contains(got.Error(), "members n4 and n4") {
 		t.Errorf("%q became %q", err, got)
 	}

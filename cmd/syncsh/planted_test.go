@@ -58,16 +58,16 @@ func checkFaultReported(code int, pattern string, args ...string) error {
 	return nil
 }
 
-// faultCluster is a cluster of in-process nodes into which the tests inject ("plant") faults. It
-// has the Lua objects of scripts.Default deployed.
+// faultCluster is a cluster of in-process nodes into which the tests inject faults. It has the
+// default objects, such as counter and kv, deployed.
 type faultCluster struct {
 	*testing.T
-	dir    string
-	addrs  []string
-	confs  []node.Config
-	nodes  []*node.Node
-	client *client.Client
-	skew   atomic.Int64 // offset that is added to the last node's clock
+	dir       string
+	addrs     []string
+	confs     []node.Config
+	nodes     []*node.Node
+	client    *client.Client
+	clockSkew atomic.Int64 // offset that is added to the last node's clock
 }
 
 func newFaultCluster(t *testing.T, size int, conf node.Config) *faultCluster {
@@ -76,7 +76,7 @@ func newFaultCluster(t *testing.T, size int, conf node.Config) *faultCluster {
 		conf.Name, conf.Addr, conf.Expect, conf.Join = fmt.Sprint("n", i+1), addr, size, c.addrs
 		conf.Data = filepath.Join(c.dir, conf.Name)
 		if i == size-1 {
-			conf.Now = func() time.Time { return time.Now().Add(time.Duration(c.skew.Load())) }
+			conf.Now = func() time.Time { return time.Now().Add(time.Duration(c.clockSkew.Load())) }
 		}
 		n, err := node.Start(conf)
 		c.check(err)
@@ -131,8 +131,9 @@ func (c *faultCluster) run(args ...string) {
 	}
 }
 
-// set writes a string of the given size to the kv object, always under the same key.
-func (c *faultCluster) set(size int) {
+// setKV stores a string of the given size in bytes in the key-value object "kv", always under the
+// same key. Tests use it to make the log grow.
+func (c *faultCluster) setKV(size int) {
 	c.Helper()
 	_, err := c.client.Call(c.Context(), "kv", "set", "k", strings.Repeat("x", size))
 	c.check(err)
@@ -166,7 +167,8 @@ func flipByte(b []byte, at int) []byte {
 // segment.
 func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
-// corruptInTurn applies each corruption to a file, calls check, and restores the file.
+// corruptInTurn corrupts a file in each of the ways listed in the map corruptions, and calls check
+// after each one. It then restores the file's original content.
 func (c *faultCluster) corruptInTurn(file string, check func() error) {
 	c.Helper()
 	content, err := os.ReadFile(file)
@@ -180,29 +182,30 @@ func (c *faultCluster) corruptInTurn(file string, check func() error) {
 	c.check(os.WriteFile(file, content, 0o600))
 }
 
-// The test corrupts each file of a data directory in turn. syncsh verify must either detect the
-// corruption or say that it did not check that file. The test finds the files by listing the
-// directory, so it will also cover new kinds of file.
+// The test corrupts one file of each kind in a data directory, one at a time. syncsh verify must
+// either detect the corruption or say that it did not check that file. The test finds the files by
+// listing the directory, so it will also cover new kinds of file.
 func TestPlantedFaultsVerify(t *testing.T) {
 	t.Parallel()
 	c := newFaultCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
 	// Write enough data to fill the first log segment.
 	for range 3 {
-		c.set(400 << 10)
+		c.setKV(400 << 10)
 	}
 	c.run("snapshot")
-	dir, sealed := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "sealed")
+	dir, earlyCopy := filepath.Join(c.dir, "n1"), filepath.Join(c.dir, "sealed")
 	c.nodes[0].Kill()
-	// Copy the data directory now, while the first segment is still part of the live log.
-	c.check(os.CopyFS(sealed, os.DirFS(dir)))
+	// Copy the data directory now, while the first log segment is full but has not been moved into
+	// the history directory yet.
+	c.check(os.CopyFS(earlyCopy, os.DirFS(dir)))
 	c.restart(0)
 	// The node has so little memory that these writes move the first log segment and the first
 	// snapshot into the history directory.
 	for range 5 {
-		c.set(400 << 10)
+		c.setKV(400 << 10)
 		c.run("snapshot")
 	}
-	c.set(1)
+	c.setKV(1)
 	c.nodes[0].Kill()
 	for _, stray := range []string{"notes.txt", "history/notes.txt"} {
 		c.check(os.WriteFile(filepath.Join(dir, stray), []byte("not ours"), 0o600))
@@ -235,8 +238,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		}
 	}
 
-	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", sealed))
-	c.corruptInTurn(filepath.Join(sealed, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", sealed) })
+	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", earlyCopy))
+	c.corruptInTurn(filepath.Join(earlyCopy, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", earlyCopy) })
 
 	c.check(os.Mkdir(filepath.Join(dir, "built"), 0o700))
 	c.check(os.Link(filepath.Join(dir, persist.IdentityFile), filepath.Join(dir, "built", persist.IdentityFile)))
@@ -261,7 +264,7 @@ func TestPlantedFaultsRestore(t *testing.T) {
 	c.check(refused(2, `no such file`, filepath.Join(backups, "absent.snap")))
 
 	c.run("backup", backups)
-	c.set(10)
+	c.setKV(10)
 	newest := filepath.Join(backups, "newest.snap")
 	c.run("backup", newest)
 	c.check(checkFaultReported(0, `newest\.snap`, "verify", backups))
@@ -269,7 +272,7 @@ func TestPlantedFaultsRestore(t *testing.T) {
 
 	c.check(checkFaultReported(2, `not empty`, "restore", newest, "--data", backups, "--name", "n1"))
 
-	c.set(15)
+	c.setKV(15)
 	c.run("backup", filepath.Join(backups, "nightly"))
 	c.check(checkFaultReported(0, `backups.nightly`, "verify", backups))
 	c.check(os.WriteFile(filepath.Join(backups, "later.snap.gz"), []byte("\x1f\x8b"), 0o600))
@@ -277,7 +280,7 @@ func TestPlantedFaultsRestore(t *testing.T) {
 	c.check(os.Mkdir(filepath.Join(backups, "2026"), 0o700))
 	c.check(checkFaultReported(0, `ignoring subdirectories: 2026`, "verify", backups))
 
-	c.set(20)
+	c.setKV(20)
 	c.run("backup", backups)
 	bootstrappedByMistake := newFaultCluster(t, 1, node.Config{})
 	bootstrappedByMistake.run("backup", filepath.Join(backups, "other.snap"))
@@ -293,13 +296,13 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 	}{
 		"a member is down":   {3, func(c *faultCluster) { c.nodes[2].Kill() }, `degraded.*n3 does not respond`},
 		"the quorum is lost": {2, func(c *faultCluster) { c.nodes[1].Kill() }, `unhealthy.*(no leader|no quorum)`},
-		"a clock is wrong":   {3, func(c *faultCluster) { c.skew.Store(int64(time.Hour)) }, `clock_skew`},
+		"a clock is wrong":   {3, func(c *faultCluster) { c.clockSkew.Store(int64(time.Hour)) }, `clock_skew`},
 		"the log was deleted": {1, func(c *faultCluster) {
 			c.check(os.Remove(filepath.Join(c.dir, "n1", "000001.wal")))
 		}, `log_missing`},
 		"the state is near its quota": {1, func(c *faultCluster) {
 			c.run("settings", "state_bytes", fmt.Sprint(1<<20))
-			c.set(900 << 10)
+			c.setKV(900 << 10)
 		}, `state_quota`},
 		"backups can't be written": {1, func(c *faultCluster) {
 			c.scheduleBackups(filepath.Join(c.dir, "n1", persist.IdentityFile, "backups"))
@@ -334,7 +337,7 @@ func TestPlantedFaultsStatusAndDoctor(t *testing.T) {
 func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	t.Parallel()
 	c, other := newFaultCluster(t, 2, node.Config{}), newFaultCluster(t, 1, node.Config{})
-	warns := func(pattern string, addrs ...string) {
+	awaitWarning := func(pattern string, addrs ...string) {
 		t.Helper()
 		c.eventually(func() error {
 			return checkFaultReported(0, `(warning: |"warnings":\[")`+pattern, "status", "-c", strings.Join(addrs, ","))
@@ -344,13 +347,13 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	if out, _ := exec.Command("syncsh", "status", "-c", strings.Join(c.addrs, ",")).Output(); bytes.Contains(out, []byte("warning")) {
 		t.Errorf("a sound setup has warnings:\n%s", out)
 	}
-	warns(`address \S+: node n1 belongs to another cluster`, c.addrs[0], other.addrs[0])
+	awaitWarning(`address \S+: node n1 belongs to another cluster`, c.addrs[0], other.addrs[0])
 	other.nodes[0].Kill()
-	warns(`address \S+: .*can't fail over`, c.addrs[0], other.addrs[0])
+	awaitWarning(`address \S+: .*can't fail over`, c.addrs[0], other.addrs[0])
 	c.nodes[1].Kill()
 	c.confs[1].Durability = "async"
 	c.restart(1)
-	warns(`durability: async on n2, fsync on n1`, c.addrs[0])
+	awaitWarning(`durability: async on n2, fsync on n1`, c.addrs[0])
 }
 
 // A node without a data directory bootstraps a new cluster when it restarts. A client may still be

@@ -22,7 +22,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// startProcess starts a cluster of one node, which is killed when the test ends.
+// startProcess starts a one-node cluster in a child process, passing args to "syncsh node". The
+// process is killed when the test ends.
 func startProcess(t *testing.T, args ...string) *nodetest.Process {
 	t.Helper()
 	return startNodeWith(t, nil, append([]string{"--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1"}, args...)...)
@@ -44,14 +45,14 @@ func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process
 // takes a moment to release that lock.
 func TestStartWaitsForTheLock(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "d")
-	held, err := persist.Open(data, persist.Options{})
+	lockedDir, err := persist.Open(data, persist.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer held.Close() // this only releases a lock, so the error is ignored
+	defer lockedDir.Close() // this only releases a lock, so the error is ignored
 	p := startProcess(t, "--data", data, "--log-level", "debug")
 	p.AwaitLine(t, "waiting for the data directory")
-	if err := held.Close(); err != nil {
+	if err := lockedDir.Close(); err != nil {
 		t.Fatal(err)
 	}
 	p.AwaitLine(t, "msg=ready")
@@ -59,11 +60,11 @@ func TestStartWaitsForTheLock(t *testing.T) {
 
 func TestStartUnlocked(t *testing.T) {
 	for name, k := range map[string]struct {
-		fails    int // number of attempts that fail with ErrLocked
-		then     error
-		patience time.Duration
-		want     error
-		waits    int
+		lockedAttempts int // number of attempts to start that fail with ErrLocked
+		laterErr       error
+		maxWait        time.Duration
+		want           error
+		waits          int
 	}{
 		"free":          {0, nil, time.Hour, nil, 0},
 		"another error": {0, persist.ErrDamage, time.Hour, persist.ErrDamage, 0},
@@ -72,11 +73,11 @@ func TestStartUnlocked(t *testing.T) {
 		"stays locked":  {1 << 30, nil, time.Millisecond, persist.ErrLocked, 1},
 	} {
 		tries, waits := 0, 0
-		err := startUnlocked(context.Background(), k.patience, func() error {
-			if tries++; tries <= k.fails {
+		err := startUnlocked(context.Background(), k.maxWait, func() error {
+			if tries++; tries <= k.lockedAttempts {
 				return persist.ErrLocked
 			}
-			return k.then
+			return k.laterErr
 		}, func(error) { waits++ })
 		if !errors.Is(err, k.want) || waits != k.waits {
 			t.Errorf("%s: %v after %d waits; want %v, %d", name, err, waits, k.want, k.waits)
@@ -91,8 +92,9 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump: exitUsage,
 		syscall.ENOSPC:    exitFailed,
 		persist.ErrDead:   exitFailed,
-		// damageError leaves a permission error unchanged, so the exit code is exitFailed. Only
-		// startError, which is tested below, turns it into a usage error.
+		// The function under test, damageError, leaves a permission error unchanged, so the exit
+		// code is exitFailed. Such an error becomes a usage error only in startError, which is
+		// tested below.
 		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
@@ -143,15 +145,15 @@ func TestFailedTimerIsLogged(t *testing.T) {
 	startProcess(t, "--log-level", "warn", script).AwaitLine(t, `level=WARN msg="timer failed" node=n1 object=bell method=ring err="bell.lua:3: cracked" times=1`)
 }
 
-// A call to a paused node times out with an unknown outcome.
+// If the node's process is paused by a signal, a call must time out with an unknown outcome, and
+// syncsh must exit with the exit code for a timeout.
 func TestExitTimeout(t *testing.T) { retryWithLongerTimeout(t, time.Second, exitsWithTimeout) }
 
-// retryWithLongerTimeout runs a test of what happens when a timeout expires. The test is the
-// function "try", which receives the timeout to use. On a slow host, the timeout may expire too
-// early, during the test's setup. The function must then return false, and is run again with a
-// longer timeout.
-func retryWithLongerTimeout(t *testing.T, timeout time.Duration, try func(t *testing.T, timeout string) bool) {
-	for ; !try(t, timeout.String()); timeout *= 3 {
+// retryWithLongerTimeout runs a test of what happens when a timeout expires, by calling runTest
+// with the timeout to use. On a slow host, the timeout may expire too early, during the test's
+// setup. In that case runTest must return false, and it is called again with a longer timeout.
+func retryWithLongerTimeout(t *testing.T, timeout time.Duration, runTest func(t *testing.T, timeout string) bool) {
+	for ; !runTest(t, timeout.String()); timeout *= 3 {
 		if timeout > patience {
 			t.Fatalf("not within %v either", timeout)
 		}

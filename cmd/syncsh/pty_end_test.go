@@ -50,9 +50,9 @@ func (p *terminalUser) checkExit(cmd *exec.Cmd, code int) {
 // the terminal's settings and remove its temporary directories.
 func TestTerminalOnSignal(t *testing.T) {
 	for _, k := range []struct {
-		name, keys, seen string
-		signal           syscall.Signal
-		args             []string
+		name, keys, wantOutput string
+		signal                 syscall.Signal
+		args                   []string
 	}{
 		{"at the prompt", "counter:inc(", "counter:inc(", syscall.SIGTERM, nil},
 		{"while it runs", "print('be' .. 'gun') sleep(1000)\r", "begun", syscall.SIGTERM, nil},
@@ -64,7 +64,7 @@ func TestTerminalOnSignal(t *testing.T) {
 			p, cmd := startREPL(t, k.args...)
 			p.awaitText("> ")
 			p.typeKeys(k.keys)
-			p.awaitText(k.seen)
+			p.awaitText(k.wantOutput)
 			if err := cmd.Process.Signal(k.signal); err != nil {
 				t.Fatal(err)
 			}
@@ -82,10 +82,10 @@ func TestLoginAtTerminal(t *testing.T) {
 	p, cmd := startREPL(t, "login")
 	p.awaitText("connection string: ")
 	p.typeKeys("syncsh://anna:" + secret + "@nowhere\r")
-	p.await(func() bool { return bytes.Contains(p.seen, []byte("nowhere: expected host:port")) }, func() string { return string(p.seen) })
+	p.await(func() bool { return bytes.Contains(p.unmatched, []byte("nowhere: expected host:port")) }, func() string { return string(p.unmatched) })
 	p.checkExit(cmd, exitUsage)
-	if bytes.Contains(p.seen, []byte(secret)) {
-		t.Errorf("the secret is shown: %s", p.seen)
+	if bytes.Contains(p.unmatched, []byte(secret)) {
+		t.Errorf("the secret is shown: %s", p.unmatched)
 	}
 	p, cmd = startREPL(t, "login")
 	p.awaitText("connection string: ")

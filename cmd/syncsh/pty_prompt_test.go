@@ -142,10 +142,10 @@ func TestPromptEditsBlocks(t *testing.T) {
 // .edit has it open. The REPL must then not overwrite that deploy without asking.
 func TestPromptOnCluster(t *testing.T) {
 	dir, addr := t.TempDir(), wiretest.Addrs(t, 1)[0]
-	price := func(n string) {
+	writePriceScript := func(n string) {
 		writeFile(t, dir+"/price.lua", "local P = object 'price'\nfunction P.query:get() return "+n+" end\nfunction P.replicated:set(n) self.n = n end\n")
 	}
-	price("1")
+	writePriceScript("1")
 	start := func() *exec.Cmd {
 		node, cmd := startREPL(t, "node", "--addr", addr, "--expect", "1", "--name", "n1", "--data", dir+"/data", dir+"/price.lua")
 		node.awaitText("msg=ready")
@@ -164,12 +164,12 @@ func TestPromptOnCluster(t *testing.T) {
 	start()
 	// The watch and the prompt reconnect independently, so accept their output in either order.
 	p.await(func() bool {
-		plain := escapes.ReplaceAll(p.seen, nil)
+		plain := controlSequences.ReplaceAll(p.unmatched, nil)
 		return bytes.Contains(plain, []byte("n is\tnil\n")) && bytes.Contains(plain, []byte("reconnected"))
-	}, func() string { return "did not reconnect: " + string(p.seen) })
+	}, func() string { return "did not reconnect: " + string(p.unmatched) })
 	p.enterLine("price:set(7)", "n is\t7\n")
 
-	price("2")
+	writePriceScript("2")
 	p.enterLine(".edit price", "to resume editing\n", "your text is saved in ")
 	p.enterLine("price:get()", "\n2\n")
 	if saved, _ := filepath.Glob(os.TempDir() + "/syncsh-edit-*/price.lua"); len(saved) != 1 {

@@ -20,17 +20,17 @@ import (
 
 // terminalUser simulates a user at a terminal.
 type terminalUser struct {
-	t    *testing.T
-	tty  *os.File
-	mu   sync.Mutex
-	cond *sync.Cond
-	seen []byte
-	gone bool
-	all  []byte // the complete output; the field seen holds only the part that is not yet matched
+	t           *testing.T
+	tty         *os.File
+	mu          sync.Mutex
+	cond        *sync.Cond
+	unmatched   []byte
+	outputEnded bool
+	all         []byte // the complete output, including the parts that a test has already matched
 }
 
-// escapes matches the control sequences that readline uses to redraw the input line.
-var escapes = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
+// controlSequences matches the terminal codes that readline uses to redraw the input line.
+var controlSequences = regexp.MustCompile(`\x1b\[\??[0-9;]*[A-Za-z]| ?\x08|[\x07\r]`)
 
 // startREPL starts a REPL in an 80-column pseudo-terminal, and returns a simulated user at that
 // terminal. If args is empty, the REPL runs its own in-process node.
@@ -71,9 +71,9 @@ func (p *terminalUser) readOutput() {
 	for {
 		n, err := p.tty.Read(b)
 		p.mu.Lock()
-		p.seen = append(p.seen, b[:n]...)
+		p.unmatched = append(p.unmatched, b[:n]...)
 		p.all = append(p.all, b[:n]...)
-		p.gone = err != nil
+		p.outputEnded = err != nil
 		p.cond.Broadcast()
 		p.mu.Unlock()
 		if err != nil {
@@ -91,23 +91,23 @@ func (p *terminalUser) outputLen() int {
 
 var patience = wiretest.Patience
 
-// await blocks until the function "ok" returns true. That function is called with p.mu held, each
+// await blocks until the condition returns true. The condition is checked, with p.mu held, each
 // time more output arrives. On a timeout or at the end of the output, await fails the test with the
-// message returned by the function "complaint".
-func (p *terminalUser) await(ok func() bool, complaint func() string) {
+// result of failureMessage.
+func (p *terminalUser) await(condition func() bool, failureMessage func() string) {
 	p.t.Helper()
 	timer := time.AfterFunc(patience, func() {
 		p.mu.Lock()
-		p.gone = true
+		p.outputEnded = true
 		p.cond.Broadcast()
 		p.mu.Unlock()
 	})
 	defer timer.Stop()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for !ok() {
-		if p.gone {
-			p.t.Fatal(complaint())
+	for !condition() {
+		if p.outputEnded {
+			p.t.Fatal(failureMessage())
 		}
 		p.cond.Wait()
 	}
@@ -124,21 +124,21 @@ func (p *terminalUser) awaitText(text string) {
 func (p *terminalUser) awaitAnyText(texts ...string) string {
 	p.t.Helper()
 	var plain []byte
-	seen := ""
+	matched := ""
 	p.await(func() bool {
-		plain = escapes.ReplaceAll(p.seen, nil)
+		plain = controlSequences.ReplaceAll(p.unmatched, nil)
 		for _, text := range texts {
 			if _, after, found := bytes.Cut(plain, []byte(text)); found {
-				p.seen, seen = bytes.Clone(after), text
+				p.unmatched, matched = bytes.Clone(after), text
 				return true
 			}
 		}
 		// Keep only the last 8 KiB. Searching all of a long output after every read would take
 		// quadratic time.
-		p.seen = p.seen[max(len(p.seen)-8<<10, 0):]
+		p.unmatched = p.unmatched[max(len(p.unmatched)-8<<10, 0):]
 		return false
 	}, func() string { return fmt.Sprintf("did not see %q but %q", texts, plain) })
-	return seen
+	return matched
 }
 
 func (p *terminalUser) typeKeys(keys string) {
@@ -214,11 +214,11 @@ func TestTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// An error does not end the REPL, and a timer's output appears above the line being typed. On a
-	// busy host, the SIGINT sent above may arrive late and interrupt this input instead, so repeat
-	// the input if that happens.
-	const wrong, late = "no object or variable 'countr'; did you mean 'counter'?\n", "interrupted\n"
-	for p.typeKeys("countr\r"); p.awaitAnyText(wrong, late) == late; p.typeKeys("countr\r") {
+	// A misspelt name must give an error without ending the REPL. On a busy host, the SIGINT sent
+	// above may arrive late and interrupt this input instead, so repeat the input if that happens.
+	// After that, check that a timer's output appears above the line being typed.
+	const typoError, lateInterrupt = "no object or variable 'countr'; did you mean 'counter'?\n", "interrupted\n"
+	for p.typeKeys("countr\r"); p.awaitAnyText(typoError, lateInterrupt) == lateInterrupt; p.typeKeys("countr\r") {
 		p.awaitText(prompt)
 	}
 	p.typeKeys("after(0, function() print('from the timer') end)\r")
@@ -338,11 +338,13 @@ func TestTerminalShows(t *testing.T) {
 	p.awaitText("... ")
 	p.typeKeys("'hunter4'}\r")
 	p.awaitText(prompt)
-	// Up recalls both lines as one history entry. Append a statement to it.
+	// The Up key recalls the two lines typed above as one history entry. Append a statement to that
+	// entry.
 	p.typeKeys("\x1b[A; t.n = 1\r")
 	p.awaitText(prompt)
 
-	// In a narrower terminal the hint is truncated, but the input line is not.
+	// In a narrower terminal the hint that shows a method's signature is truncated, but the input
+	// line is not.
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 24, Cols: 40}); err != nil {
 		t.Fatal(err)
 	}
@@ -492,7 +494,7 @@ func TestTerminalDefines(t *testing.T) {
 
 // Pressing Up repeatedly stops at the oldest input, even if there is no history from an earlier
 // session.
-func TestTerminalRecallsFirst(t *testing.T) {
+func TestTerminalUpStopsAtOldestInput(t *testing.T) {
 	p, cmd := startREPL(t)
 	p.awaitText(prompt)
 	p.typeKeys("\rcounter:inc()\r")
@@ -512,8 +514,9 @@ func TestTerminalRecallsFirst(t *testing.T) {
 	p.exitREPL(cmd)
 }
 
-// .edit deploys what the editor saves, and keeps the edited text if the deploy fails. The fake
-// editor below introduces an error on its first run, and fixes it on its second.
+// The REPL command .edit opens a script in an editor. It deploys what the editor saves, and keeps
+// the edited text if the deploy fails. The fake editor below introduces an error on its first run,
+// and fixes it on its second.
 func TestTerminalEdits(t *testing.T) {
 	editor := t.TempDir() + "/editor"
 	script := "#!/bin/sh\nif grep -q 'x = = 1' \"$1\"; then sed -e '/x = = 1/d' -e 's/by or 1/by or 10/' \"$1\" >\"$1.new\" && mv \"$1.new\" \"$1\"\n" +
@@ -682,39 +685,39 @@ func TestTerminalQuotesText(t *testing.T) {
 	}
 }
 
-// NO_COLOR turns colours off.
+// Setting the environment variable NO_COLOR must turn off the REPL's colours.
 func TestTerminalColours(t *testing.T) {
-	for _, none := range []string{"", "1"} {
-		t.Setenv("NO_COLOR", none)
+	for _, noColor := range []string{"", "1"} {
+		t.Setenv("NO_COLOR", noColor)
 		p, cmd := startREPL(t)
 		p.awaitText(prompt)
 		p.typeKeys("counter:inc(5)\r")
 		// Unless NO_COLOR is set, both the echoed input line and its result are coloured.
-		p.checkRawOutput(none == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n")
+		p.checkRawOutput(noColor == "", "5\x1b[0m)\r\n", "5\x1b[0m\r\n")
 		p.awaitText(prompt)
 		p.exitREPL(cmd)
 	}
 }
 
-// checkRawOutput waits until the terminal shows the call inc(5) and its result, 5. If the argument
-// "want" is true, the raw output must contain all of the given escape sequences. Otherwise it must
-// contain none of them.
-func (p *terminalUser) checkRawOutput(want bool, sequences ...string) {
+// checkRawOutput waits until the terminal shows the call inc(5) and its result, 5. If wantPresent
+// is true, the raw output must contain all of the given escape sequences. Otherwise it must contain
+// none of them.
+func (p *terminalUser) checkRawOutput(wantPresent bool, sequences ...string) {
 	p.t.Helper()
 	result := regexp.MustCompile(`inc\((\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\)\r\n(?:\x1b\[\?2004l)?(\x1b\[[0-9;]*m)*5(\x1b\[[0-9;]*m)*\r\n`)
 	p.await(func() bool {
-		at := result.FindIndex(p.seen)
+		at := result.FindIndex(p.unmatched)
 		if at == nil {
 			return false
 		}
 		for _, s := range sequences {
-			if bytes.Contains(p.seen, []byte(s)) != want {
-				p.t.Fatalf("%q: want %v in %q", s, want, p.seen)
+			if bytes.Contains(p.unmatched, []byte(s)) != wantPresent {
+				p.t.Fatalf("%q: want %v in %q", s, wantPresent, p.unmatched)
 			}
 		}
-		p.seen = p.seen[at[1]:]
+		p.unmatched = p.unmatched[at[1]:]
 		return true
-	}, func() string { return fmt.Sprintf("no result in %q", p.seen) })
+	}, func() string { return fmt.Sprintf("no result in %q", p.unmatched) })
 }
 
 // The amount of output that the REPL writes for pasted text grows linearly with the text's length,

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// tmuxWindow is the REPL running in a real terminal, tmux. Tests check the contents of
-// its screen, not the bytes written to it.
+// tmuxWindow is a REPL that runs in tmux, a real terminal emulator. Tests use it to check what the
+// screen shows, rather than the bytes that the REPL writes.
 type tmuxWindow struct {
 	t      *testing.T
 	socket string
 }
 
 // openWindow starts the REPL, with an embedded node, in a tmux window of the given width. The REPL
-// keeps its history file under the directory "home".
-func openWindow(t *testing.T, columns, home string) *tmuxWindow {
+// keeps its history file under homeDir.
+func openWindow(t *testing.T, columns, homeDir string) *tmuxWindow {
 	t.Helper()
 	if _, err := exec.LookPath("tmux"); err != nil {
 		t.Skip("tmux is not installed")
@@ -29,11 +29,11 @@ func openWindow(t *testing.T, columns, home string) *tmuxWindow {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(exe, filepath.Join(home, "syncsh")); err != nil && !os.IsExist(err) {
+	if err := os.Symlink(exe, filepath.Join(homeDir, "syncsh")); err != nil && !os.IsExist(err) {
 		t.Fatal(err)
 	}
 	w := &tmuxWindow{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
-	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(home, "state"), filepath.Join(home, "syncsh"))
+	w.tmux("-f", "/dev/null", "new-session", "-d", "-x", columns, "-y", "24", "-e", "XDG_STATE_HOME="+filepath.Join(homeDir, "state"), filepath.Join(homeDir, "syncsh"))
 	// The error is ignored, because the tmux server may have exited already.
 	t.Cleanup(func() { exec.Command("tmux", "-S", w.socket, "kill-server").Run() })
 	w.awaitScreen(prompt)

@@ -18,24 +18,26 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// awaitFrame waits until `syncsh top` has drawn a complete screen whose lines satisfy the predicate
-// "ok", and discards the output up to that point. The parameter "what" describes the expected
-// screen for the failure message.
-func (p *terminalUser) awaitFrame(what string, ok func(lines []string) bool) {
+// awaitFrame waits until "syncsh top" has drawn a frame (a complete screen) whose lines satisfy the
+// condition, and discards the output up to that point. If that takes too long, the test fails with
+// a message that includes the description.
+func (p *terminalUser) awaitFrame(description string, condition func(lines []string) bool) {
 	p.t.Helper()
 	p.await(func() bool {
 		for {
-			begin, end := bytes.Index(p.seen, []byte("\x1b[H")), bytes.Index(p.seen, []byte("\x1b[J"))
+			begin, end := bytes.Index(p.unmatched, []byte("\x1b[H")), bytes.Index(p.unmatched, []byte("\x1b[J"))
 			if begin < 0 || end < 0 {
 				return false
 			}
-			picture := p.seen[begin:max(begin, end)]
-			p.seen = p.seen[end+len("\x1b[J"):]
-			if ok(strings.Split(string(escapes.ReplaceAll(picture, nil)), "\n")) {
+			picture := p.unmatched[begin:max(begin, end)]
+			p.unmatched = p.unmatched[end+len("\x1b[J"):]
+			if condition(strings.Split(string(controlSequences.ReplaceAll(picture, nil)), "\n")) {
 				return true
 			}
 		}
-	}, func() string { return fmt.Sprintf("did not see %s; after the last picture %q", what, p.seen) })
+	}, func() string {
+		return fmt.Sprintf("did not see %s; after the last picture %q", description, p.unmatched)
+	})
 }
 
 // hasLineWith returns a predicate that reports whether any line of the screen contains all the given
@@ -71,24 +73,24 @@ func (p *terminalUser) awaitExit(cmd *exec.Cmd) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// The command has exited, but its last output may not have been read from the terminal yet.
-	for !p.gone {
+	for !p.outputEnded {
 		p.cond.Wait()
 	}
-	return string(p.seen)
+	return string(p.unmatched)
 }
 
 // startInProcessNodes starts a cluster of n in-memory nodes inside the test process, and deploys
-// the default objects, such as counter and kv. If the function "change" is not nil, it can modify
-// each node's configuration first.
-func startInProcessNodes(t *testing.T, n int, change func(*node.Config)) (nodes []*node.Node) {
+// the default objects, such as counter and kv. The optional function configure can modify each
+// node's configuration first.
+func startInProcessNodes(t *testing.T, n int, configure func(*node.Config)) (nodes []*node.Node) {
 	t.Helper()
 	for i := range n {
 		conf := node.Config{Name: fmt.Sprintf("n%d", i+1), Addr: "127.0.0.1:0", Expect: n, Build: "test"}
 		if i > 0 {
 			conf.Join = []string{nodes[0].Addr()}
 		}
-		if change != nil {
-			change(&conf)
+		if configure != nil {
+			configure(&conf)
 		}
 		k, err := node.Start(conf)
 		if err != nil {
@@ -130,10 +132,10 @@ func TestTop(t *testing.T) {
 	t.Parallel()
 	nodes := startInProcessNodes(t, 3, nil)
 	cl := dialNode(t, nodes[0])
-	// The function "call" returns a predicate for awaitFrame. The predicate reports whether the
-	// screen lists the given method of the counter. It also calls that method each time it runs, so
-	// the calls continue until they appear on the screen.
-	call := func(method string) func([]string) bool {
+	// callUntilListed returns a condition for awaitFrame, which reports whether the screen lists
+	// the given method of the counter. The condition also calls that method each time it is
+	// checked, so the calls continue until they appear on the screen.
+	callUntilListed := func(method string) func([]string) bool {
 		return func(lines []string) bool {
 			cl.Call(context.Background(), "counter", method) // the error is ignored: some calls are meant to fail
 			return hasLineWith("counter  "+method, " 1")(lines)
@@ -145,7 +147,7 @@ func TestTop(t *testing.T) {
 		return hasLineWith("healthy: leader n")(lines) && hasLineWith("n1 ", " ok")(lines) && hasLineWith("n2 ", " ok")(lines) && hasLineWith("n3 ", " ok")(lines) &&
 			len(lines) == 24 && lines[23] == "q to quit"
 	})
-	p.awaitFrame("calls of inc", call("inc"))
+	p.awaitFrame("calls of inc", callUntilListed("inc"))
 	if _, err := cl.Call(context.Background(), "counter", "inc", "much"); client.CodeOf(err) != client.CodeScript {
 		t.Fatal(err)
 	}
@@ -192,28 +194,28 @@ func (p *terminalUser) awaitFirstFrame() {
 // colours.
 func TestTopExits(t *testing.T) {
 	nodes := startInProcessNodes(t, 1, nil)
-	for _, way := range []struct {
-		name, none string
-		leave      func(p *terminalUser, cmd *exec.Cmd)
+	for _, tc := range []struct {
+		name, noColor string
+		quit          func(p *terminalUser, cmd *exec.Cmd)
 	}{
 		{"Ctrl-C", "", func(p *terminalUser, _ *exec.Cmd) { p.typeKeys("\x03") }},
 		{"SIGTERM", "1", func(p *terminalUser, cmd *exec.Cmd) { cmd.Process.Signal(syscall.SIGTERM) }},
 	} {
-		t.Run(way.name, func(t *testing.T) {
-			t.Setenv("NO_COLOR", way.none)
+		t.Run(tc.name, func(t *testing.T) {
+			t.Setenv("NO_COLOR", tc.noColor)
 			p, cmd := startREPL(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
-			var picture []byte
+			var frame []byte
 			p.awaitFrame("a node", func(lines []string) bool {
-				picture = append([]byte(nil), p.seen...)
+				frame = append([]byte(nil), p.unmatched...)
 				return hasLineWith("n1 ", " ok")(lines)
 			})
-			way.leave(p, cmd)
+			tc.quit(p, cmd)
 			rest := p.awaitExit(cmd)
 			if !strings.HasSuffix(rest, leftScreen) {
 				t.Errorf("the terminal is left with %q", rest)
 			}
-			if all := string(picture) + rest; strings.Contains(all, "\x1b[32m") != (way.none == "") && strings.Contains(all, "healthy") {
-				t.Errorf("NO_COLOR=%s: %q", way.none, all)
+			if all := string(frame) + rest; strings.Contains(all, "\x1b[32m") != (tc.noColor == "") && strings.Contains(all, "healthy") {
+				t.Errorf("NO_COLOR=%s: %q", tc.noColor, all)
 			}
 		})
 	}
@@ -240,5 +242,5 @@ func TestWatchedStatus(t *testing.T) {
 // awaitRawMatch waits until the raw output, with its escape sequences, matches the pattern.
 func (p *terminalUser) awaitRawMatch(want *regexp.Regexp) {
 	p.t.Helper()
-	p.await(func() bool { return want.Match(p.seen) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.seen) })
+	p.await(func() bool { return want.Match(p.unmatched) }, func() string { return fmt.Sprintf("nothing like %v in %q", want, p.unmatched) })
 }

@@ -94,8 +94,8 @@ func cmdDiffer(ts *testscript.TestScript, _ bool, args []string) {
 
 type threeKey struct{}
 
-// threeNodes is the three-node cluster of one test script. Each script has its own cluster, because
-// scripts run concurrently.
+// threeNodes is the three-node cluster that one testscript file runs against. Each script has its
+// own cluster, because scripts run concurrently.
 type threeNodes struct {
 	nodes []*node.Node
 }

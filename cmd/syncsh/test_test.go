@@ -21,87 +21,87 @@ func specWithOneTest(body string) string { return "test('a', function(t)\n" + bo
 
 type sources = map[string]string
 
-// plantedSpecFaults lists specs (Lua test files) for "syncsh test": faulty ones that must fail, and
-// correct ones that must pass. In each case, the text output must contain the string in the field
-// "want". The JSON output must contain the string in the field "json", which defaults to "want".
-var plantedSpecFaults = []struct {
-	name       string
-	body       string // body of the test in a_spec.lua
-	files      sources
-	args       string
-	code       int
-	want, json string
+// specCases lists test cases for "syncsh test". Each has a spec (a Lua test file) that is either
+// faulty and must fail, or correct and must pass. The text output must contain wantText. The output
+// with --json must contain wantJSON, or wantText if wantJSON is empty.
+var specCases = []struct {
+	name               string
+	body               string // body of the only test in the generated spec file, a_spec.lua
+	files              sources
+	args               string
+	wantCode           int
+	wantText, wantJSON string
 }{
-	{name: "a wrong result", body: `t:equal(counter:inc(), 2)`, code: 1, want: "got 1, want 2"},
+	{name: "a wrong result", body: `t:equal(counter:inc(), 2)`, wantCode: 1, wantText: "got 1, want 2"},
 
-	{name: "the project's broken namesake of a built-in object", code: 1, want: "got -1, want 1",
+	{name: "the project's broken namesake of a built-in object", wantCode: 1, wantText: "got -1, want 1",
 		files: sources{"mine.lua": brokenCounter, "spec/deep/b_spec.lua": specWithOneTest(`t:equal(counter:inc(), 1)`)}},
-	{name: "a namesake that doesn't parse", body: `counter:inc()`, files: sources{"counter.lua": "local C = = 1"}, code: 1, want: "counter.lua:1:"},
-	{name: "a namesake that only a script uses", body: `t:equal(a:m(), 1)`, code: 1, want: "got -1, want 1",
+	{name: "a namesake that doesn't parse", body: `counter:inc()`, files: sources{"counter.lua": "local C = = 1"}, wantCode: 1, wantText: "counter.lua:1:"},
+	{name: "a namesake that only a script uses", body: `t:equal(a:m(), 1)`, wantCode: 1, wantText: "got -1, want 1",
 		files: sources{"counter.lua": brokenCounter, "a.lua": `local A = object "a" function A.replicated:m() return counter:inc() end`}},
-	{name: "two namesakes", body: `counter:inc()`, files: sources{"x.lua": brokenCounter, "y.lua": brokenCounter}, code: 2, want: "both x.lua and y.lua define counter"},
-	{name: "a namesake out of reach", body: `counter:inc()`, files: sources{"src/counter.lua": brokenCounter}, want: "(with built-in counter)", json: `"built_in":["counter"]`},
-	{name: "a local variable named like a broken script", body: `local counter = 1 t:equal(counter, 1)`, files: sources{"counter.lua": "= 1"}, want: "passed"},
-	{name: "a built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object "a" object("outbox", "queue")`}, want: "queue"},
-	{name: "a given built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object("outbox", "queue")`}, args: "a.lua queue", want: "passed"},
+	{name: "two namesakes", body: `counter:inc()`, files: sources{"x.lua": brokenCounter, "y.lua": brokenCounter}, wantCode: 2, wantText: "both x.lua and y.lua define counter"},
+	{name: "a namesake out of reach", body: `counter:inc()`, files: sources{"src/counter.lua": brokenCounter}, wantText: "(with built-in counter)", wantJSON: `"built_in":["counter"]`},
+	{name: "a local variable named like a broken script", body: `local counter = 1 t:equal(counter, 1)`, files: sources{"counter.lua": "= 1"}, wantText: "passed"},
+	{name: "a built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object "a" object("outbox", "queue")`}, wantText: "queue"},
+	{name: "a given built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object("outbox", "queue")`}, args: "a.lua queue", wantText: "passed"},
 
-	{name: "a spec with another name", files: sources{"spec/test_limits.lua": specWithOneTest(`t:fail("found")`)}, code: 1, want: "found"},
-	{name: "such a spec that doesn't parse", files: sources{"limits.lua": specWithOneTest(`= 1`)}, code: 1, want: "limits.lua:2:"},
-	{name: "a script's second spec", files: sources{"a.lua": `object "a"`, "spec/a_test.lua": specWithOneTest(`t:fail("found")`)}, args: "a.lua", code: 1, want: "found"},
-	{name: "a directory named like a pattern", files: sources{"[a]/b_spec.lua": specWithOneTest(`t:fail("found")`)}, args: "[a]", code: 1, want: "found"},
-	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": specWithOneTest(`t:fail()`)}, want: "tests/b_spec.lua was not run", json: `"not_run":["tests/b_spec.lua"]`},
-	{name: "files that only look like specs", want: "1 test passed", json: `"counts":{"passed":1,"failed":0,"skipped":0}}`,
+	{name: "a spec with another name", files: sources{"spec/test_limits.lua": specWithOneTest(`t:fail("found")`)}, wantCode: 1, wantText: "found"},
+	{name: "such a spec that doesn't parse", files: sources{"limits.lua": specWithOneTest(`= 1`)}, wantCode: 1, wantText: "limits.lua:2:"},
+	{name: "a script's second spec", files: sources{"a.lua": `object "a"`, "spec/a_test.lua": specWithOneTest(`t:fail("found")`)}, args: "a.lua", wantCode: 1, wantText: "found"},
+	{name: "a directory named like a pattern", files: sources{"[a]/b_spec.lua": specWithOneTest(`t:fail("found")`)}, args: "[a]", wantCode: 1, wantText: "found"},
+	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": specWithOneTest(`t:fail()`)}, wantText: "tests/b_spec.lua was not run", wantJSON: `"not_run":["tests/b_spec.lua"]`},
+	{name: "files that only look like specs", wantText: "1 test passed", wantJSON: `"counts":{"passed":1,"failed":0,"skipped":0}}`,
 		files: sources{"tool.lua": "function test() error('ran') end\ntest()", "spec/shared.lua": `return function(name) test(name, print) end`}},
 	{name: "a spec for another test framework", files: sources{"spec/busted.lua": `describe("a", function() end)`},
-		want: "spec/busted.lua was not run", json: `"unrecognized":["spec/busted.lua"]`},
+		wantText: "spec/busted.lua was not run", wantJSON: `"unrecognized":["spec/busted.lua"]`},
 	{name: "specs with a wrong ending", files: sources{"spec/b_spec": specWithOneTest(""), "spec/deep/c_spec.lua.txt": specWithOneTest(""), "spec/d.LUA": specWithOneTest("")},
-		want: "spec/b_spec was not run", json: `"unrecognized":["spec/b_spec","spec/d.LUA","spec/deep/c_spec.lua.txt"]`},
-	{name: "files that support the specs", body: `if false then require("spec.setup") end`, want: "1 test passed", json: `"skipped":0}}`,
+		wantText: "spec/b_spec was not run", wantJSON: `"unrecognized":["spec/b_spec","spec/d.LUA","spec/deep/c_spec.lua.txt"]`},
+	{name: "files that support the specs", body: `if false then require("spec.setup") end`, wantText: "1 test passed", wantJSON: `"skipped":0}}`,
 		files: sources{"spec/setup.lua": `limit = 1`, "spec/fake.lua": `object "fake"`, "spec/rows_test.csv": "id"}},
-	{name: "a nested test", body: `test("b", function(t) t:fail() end)`, code: 1, want: "defined inside another test"},
+	{name: "a nested test", body: `test("b", function(t) t:fail() end)`, wantCode: 1, wantText: "defined inside another test"},
 
-	{name: "an assertion in a task that is not awaited", body: `t:client():start(function() t:equal(counter:inc(), 9) end)`, code: 1, want: "got 1, want 9"},
-	{name: "a task that still sleeps", body: `t:client():start(function() sleep(5) t:fail() end)`, want: "a_spec.lua:2: this task had not finished"},
-	{name: "a task that never ends", body: `t:client():start(function() while true do counter:inc() end end)`, want: "a_spec.lua:2: this task had not finished"},
-	{name: "a task that the cluster can't serve", want: "this task had not finished",
+	{name: "an assertion in a task that is not awaited", body: `t:client():start(function() t:equal(counter:inc(), 9) end)`, wantCode: 1, wantText: "got 1, want 9"},
+	{name: "a task that still sleeps", body: `t:client():start(function() sleep(5) t:fail() end)`, wantText: "a_spec.lua:2: this task had not finished"},
+	{name: "a task that never ends", body: `t:client():start(function() while true do counter:inc() end end)`, wantText: "a_spec.lua:2: this task had not finished"},
+	{name: "a task that the cluster can't serve", wantText: "this task had not finished",
 		body: `counter:inc() for _, n in ipairs(t:nodes()) do t:kill(n) end t:client():start(function() counter:inc() end)`},
-	{name: "a timer that never fires", body: `after(5, function() t:fail() end)`, want: "a_spec.lua:2: this timer or callback had not finished"},
-	{name: "an assertion in a late callback", body: `counter.async:inc(1, function(n) t:equal(n, 9) end)`, code: 1, want: "got 1, want 9"},
-	{name: "an error that nobody awaits", body: `counter.async:inc("five") t:sleep(30)`, code: 1, want: "1 asynchronous call failed"},
-	{name: "such an error after the test's end", body: `counter.async:inc("five")`, code: 1, want: "1 asynchronous call failed"},
-	{name: "an error that is awaited later", body: `local c = counter.async:inc("five") t:sleep(30) t:fails("script", await, c)`, want: "passed"},
-	{name: "a timer's error", body: `if t.seed == 1 then a:set() end t:sleep(30)`, args: "-v", want: "timer a:ring failed",
+	{name: "a timer that never fires", body: `after(5, function() t:fail() end)`, wantText: "a_spec.lua:2: this timer or callback had not finished"},
+	{name: "an assertion in a late callback", body: `counter.async:inc(1, function(n) t:equal(n, 9) end)`, wantCode: 1, wantText: "got 1, want 9"},
+	{name: "an error that nobody awaits", body: `counter.async:inc("five") t:sleep(30)`, wantCode: 1, wantText: "1 asynchronous call failed"},
+	{name: "such an error after the test's end", body: `counter.async:inc("five")`, wantCode: 1, wantText: "1 asynchronous call failed"},
+	{name: "an error that is awaited later", body: `local c = counter.async:inc("five") t:sleep(30) t:fails("script", await, c)`, wantText: "passed"},
+	{name: "a timer's error", body: `if t.seed == 1 then a:set() end t:sleep(30)`, args: "-v", wantText: "timer a:ring failed",
 		files: sources{"a.lua": `local A = object "a" function A.replicated:set() after(1, "ring") end function A.replicated:ring() error("x") end`}},
 
-	{name: "an assertion in t:fails", body: `t:fails(function() t:equal(counter:inc(), 0) end)`, code: 1, want: "got 1, want 0"},
-	{name: "an assertion that has the expected text", body: `t:fails("full", function() t:equal(1, "full") end)`, code: 1, want: "got 1, want"},
-	{name: "a misspelt assertion in t:fails", body: `t:fails(function() t:equals(1, 1) end)`, code: 1, want: "t has no 'equals'"},
-	{name: "a misspelt method in t:fails", body: `t:fails(function() counter:ink() end)`, want: "looks like a mistake"},
-	{name: "an error that fits only by its file's name", body: `t:fails("counter", function() counter:inc("x") end)`, code: 1, want: "want counter"},
-	{name: "the expected error in the wrong place", body: `t:fails(function() error("a") end, "b")`, want: "the expected error goes before the function"},
-	{name: "something that must never happen", body: `t:fails("not met", function() t:eventually(function() end, 1) end)`, want: "passed"},
-	{name: "an assertion in a worker's callback", body: `queue:put(1) queue:run(function(v) t:equal(v, 2) end) t:sleep(30)`, code: 1, want: "got 1, want 2"},
-	{name: "an assertion in pcall", body: `pcall(function() t:equal(1, 2) end)`, want: "got 1, want 2; this assertion failed"},
-	{name: "a comparison in place of an assertion", body: `return 1 == 2`, want: "the test returned false"},
-	{name: "a function in place of its result", body: `t:truthy(function() return false end)`, want: "t:truthy: got a function"},
-	{name: "a call that is not awaited", body: `t:truthy(counter.async:get())`, want: "t:truthy: got an asynchronous call"},
-	{name: "no expected value", body: `t:equal(kv:get("a"))`, want: "t:equal: there is no value to compare with"},
+	{name: "an assertion in t:fails", body: `t:fails(function() t:equal(counter:inc(), 0) end)`, wantCode: 1, wantText: "got 1, want 0"},
+	{name: "an assertion that has the expected text", body: `t:fails("full", function() t:equal(1, "full") end)`, wantCode: 1, wantText: "got 1, want"},
+	{name: "a misspelt assertion in t:fails", body: `t:fails(function() t:equals(1, 1) end)`, wantCode: 1, wantText: "t has no 'equals'"},
+	{name: "a misspelt method in t:fails", body: `t:fails(function() counter:ink() end)`, wantText: "looks like a mistake"},
+	{name: "an error that fits only by its file's name", body: `t:fails("counter", function() counter:inc("x") end)`, wantCode: 1, wantText: "want counter"},
+	{name: "the expected error in the wrong place", body: `t:fails(function() error("a") end, "b")`, wantText: "the expected error goes before the function"},
+	{name: "something that must never happen", body: `t:fails("not met", function() t:eventually(function() end, 1) end)`, wantText: "passed"},
+	{name: "an assertion in a worker's callback", body: `queue:put(1) queue:run(function(v) t:equal(v, 2) end) t:sleep(30)`, wantCode: 1, wantText: "got 1, want 2"},
+	{name: "an assertion in pcall", body: `pcall(function() t:equal(1, 2) end)`, wantText: "got 1, want 2; this assertion failed"},
+	{name: "a comparison in place of an assertion", body: `return 1 == 2`, wantText: "the test returned false"},
+	{name: "a function in place of its result", body: `t:truthy(function() return false end)`, wantText: "t:truthy: got a function"},
+	{name: "a call that is not awaited", body: `t:truthy(counter.async:get())`, wantText: "t:truthy: got an asynchronous call"},
+	{name: "no expected value", body: `t:equal(kv:get("a"))`, wantText: "t:equal: there is no value to compare with"},
 	{name: "a misspelt permission", body: `local a = t:user("a", "call:countr") t:fails("denied", a.run, a, function() counter:inc() end)`,
-		want: "a_spec.lua:2: t:user: call:countr allows nothing"},
-	{name: "a long sleep with a killed node", body: `t:kill("n1") t:sleep(86400)`, args: "--limit 1m", code: 1, want: "skipped while n1 is killed"},
-	{name: "a long poll", body: `t:eventually(function() end, 86400)`, args: "--limit 1m", code: 1, want: "skipped while a client polls"},
-	{name: "a long sleep with a frequent timer", body: `a:ring() t:sleep(86400)`, args: "--limit 1m", code: 1, want: "skipped while an object's timer",
+		wantText: "a_spec.lua:2: t:user: call:countr allows nothing"},
+	{name: "a long sleep with a killed node", body: `t:kill("n1") t:sleep(86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while n1 is killed"},
+	{name: "a long poll", body: `t:eventually(function() end, 86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while a client polls"},
+	{name: "a long sleep with a frequent timer", body: `a:ring() t:sleep(86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while an object's timer",
 		files: sources{"a.lua": `local A = object "a" function A.replicated:ring() after(30, "ring") end`}},
-	{name: "a surplus argument", body: `t:kill("n1", "n2")`, want: "t:kill: argument #2 is ignored"},
+	{name: "a surplus argument", body: `t:kill("n1", "n2")`, wantText: "t:kill: argument #2 is ignored"},
 
-	{name: "a skipped test", body: `t:skip("later")`, want: "0 tests passed, 1 skipped", json: `"counts":{"passed":0,"failed":0,"skipped":1}`},
-	{name: "a skipped seed", body: `if t.seed == 0 then t:skip() end`, want: "a: 1 of 2 seeds skipped", json: `"skipped_seeds":1`},
-	{name: "a failure after a skipped seed", body: `if t.seed == 0 then t:skip() end t:equal(1, 2)`, code: 1, want: "(seed 1): got 1, want 2", json: `"passed":false,"seeds":0,"skipped_seeds":1,"seed":1`},
-	{name: "a failure after a caught skip", body: `pcall(t.skip, t) t:equal(1, 2)`, code: 1, want: "got 1, want 2"},
+	{name: "a skipped test", body: `t:skip("later")`, wantText: "0 tests passed, 1 skipped", wantJSON: `"counts":{"passed":0,"failed":0,"skipped":1}`},
+	{name: "a skipped seed", body: `if t.seed == 0 then t:skip() end`, wantText: "a: 1 of 2 seeds skipped", wantJSON: `"skipped_seeds":1`},
+	{name: "a failure after a skipped seed", body: `if t.seed == 0 then t:skip() end t:equal(1, 2)`, wantCode: 1, wantText: "(seed 1): got 1, want 2", wantJSON: `"passed":false,"seeds":0,"skipped_seeds":1,"seed":1`},
+	{name: "a failure after a caught skip", body: `pcall(t.skip, t) t:equal(1, 2)`, wantCode: 1, wantText: "got 1, want 2"},
 }
 
 func TestPlantedSpecFaults(t *testing.T) {
-	for _, c := range plantedSpecFaults {
+	for _, c := range specCases {
 		dir := t.TempDir()
 		write := func(name, source string) {
 			path := filepath.Join(dir, name)
@@ -117,17 +117,17 @@ func TestPlantedSpecFaults(t *testing.T) {
 			write(name, source)
 		}
 		for _, asJSON := range []bool{false, true} {
-			cmd, want := exec.Command("syncsh", append([]string{"test", "--seeds", "1"}, strings.Fields(c.args)...)...), c.want
+			cmd, want := exec.Command("syncsh", append([]string{"test", "--seeds", "1"}, strings.Fields(c.args)...)...), c.wantText
 			if cmd.Dir = dir; asJSON {
 				cmd.Args = append(cmd.Args, "--json")
-				want = cmp.Or(c.json, want)
+				want = cmp.Or(c.wantJSON, want)
 			}
 			out, _ := cmd.CombinedOutput()
-			if code := cmd.ProcessState.ExitCode(); code != c.code || !strings.Contains(string(out), want) {
-				t.Errorf("%s: %v exits with %d, want %d and %q:\n%s", c.name, cmd.Args, code, c.code, want, out)
+			if code := cmd.ProcessState.ExitCode(); code != c.wantCode || !strings.Contains(string(out), want) {
+				t.Errorf("%s: %v exits with %d, want %d and %q:\n%s", c.name, cmd.Args, code, c.wantCode, want, out)
 			}
 			var report struct{ Passed bool }
-			if asJSON && json.Unmarshal(out, &report) == nil && report.Passed != (c.code == 0) {
+			if asJSON && json.Unmarshal(out, &report) == nil && report.Passed != (c.wantCode == 0) {
 				t.Errorf("%s: the JSON contradicts the exit code: %s", c.name, out)
 			}
 		}

@@ -22,12 +22,12 @@ var (
 )
 
 // nameArgCount gives, for each command, how many of its leading arguments are names of objects,
-// methods, files and the like; 9 stands for all of them. The remaining arguments are data, in which
-// a typo can't be detected.
+// methods, files and the like. The value 9 exceeds any real count, and so means all arguments. The
+// remaining arguments are data, in which a typo can't be detected.
 var nameArgCount = map[string]int{"call": 2, "deploy": 9, "run": 1, "test": 9, "generate": 2, "transfer": 1}
 
 // commandTypos returns copies of a command in which one name, long flag or option key is misspelt.
-func commandTypos(args []string) (mutants [][]string) {
+func commandTypos(args []string) (variants [][]string) {
 	for i, arg := range args {
 		var typos []string
 		if i <= nameArgCount[args[0]] || strings.HasPrefix(arg, "--") {
@@ -37,10 +37,10 @@ func commandTypos(args []string) (mutants [][]string) {
 			typos = append(typos, arg[:m[3]]+"x"+arg[m[3]:])
 		}
 		for _, typo := range typos {
-			mutants = append(mutants, slices.Concat(args[:i], []string{typo}, args[i+1:]))
+			variants = append(variants, slices.Concat(args[:i], []string{typo}, args[i+1:]))
 		}
 	}
-	return mutants
+	return variants
 }
 
 // This test takes each command from the examples' READMEs and misspells one word at a time. The

@@ -46,18 +46,18 @@ func watchOutage(t *testing.T, timeout string) bool {
 		t.Fatal(err)
 	}
 	defer cmd.Process.Kill() // stops the command if the test fails before it has exited
-	told, lines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
-	if !lines.Scan() || !told.Scan() {
+	stderrLines, stdoutLines := bufio.NewScanner(stderr), bufio.NewScanner(stdout)
+	if !stdoutLines.Scan() || !stderrLines.Scan() {
 		t.Log("nothing is watched:", cmd.Wait())
 		return false
 	}
 	p.Kill()
-	if !told.Scan() || !strings.HasPrefix(told.Text(), "no_leader: no node could serve the watch for "+timeout+": ") || !strings.HasSuffix(told.Text(), "; waiting for a node to respond") {
-		t.Fatalf("in the outage: %q", told.Text())
+	if !stderrLines.Scan() || !strings.HasPrefix(stderrLines.Text(), "no_leader: no node could serve the watch for "+timeout+": ") || !strings.HasSuffix(stderrLines.Text(), "; waiting for a node to respond") {
+		t.Fatalf("in the outage: %q", stderrLines.Text())
 	}
 	startProcess(t, "--data", data, "--addr", addr)
-	if !lines.Scan() || !strings.HasSuffix(lines.Text(), " counter.value = 0") {
-		t.Errorf("after it: %q", lines.Text())
+	if !stdoutLines.Scan() || !strings.HasSuffix(stdoutLines.Text(), " counter.value = 0") {
+		t.Errorf("after it: %q", stdoutLines.Text())
 	}
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
@@ -88,9 +88,8 @@ func TestWatch(t *testing.T) {
 	for _, k := range []struct {
 		args    []string
 		watches int
-		// The field want has a regular expression for each expected line of output. A command with
-		// several watches may print the lines in any order.
-		want []string
+		// Each line of output must match the corresponding regular expression in wantLines.
+		wantLines []string
 	}{
 		{[]string{"tally"}, 1, []string{
 			`\d+ tally = {data = {colour = "red"}, value = 0}`, `\d+ tally.value = 1`, `\d+ tally.data\["a b"\] = {x = 1}`, `\d+ tally.data\["a b"\] = nil`}},
@@ -127,10 +126,10 @@ func TestWatch(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer cmd.Process.Kill() // stops the command if the test fails before it has exited
-			began := bufio.NewScanner(stderr)
+			stderrLines := bufio.NewScanner(stderr)
 			for range k.watches {
-				if !began.Scan() || !strings.HasPrefix(began.Text(), "watching ") {
-					t.Fatalf("standard error: %q", began.Text())
+				if !stderrLines.Scan() || !strings.HasPrefix(stderrLines.Text(), "watching ") {
+					t.Fatalf("standard error: %q", stderrLines.Text())
 				}
 			}
 			if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -142,7 +141,7 @@ func TestWatch(t *testing.T) {
 				}
 			}
 			lines := bufio.NewScanner(stdout)
-			for _, want := range k.want {
+			for _, want := range k.wantLines {
 				if !lines.Scan() || !regexp.MustCompile("^"+want+"$").MatchString(lines.Text()) {
 					t.Fatalf("got  %s\nwant %s", lines.Text(), want)
 				}

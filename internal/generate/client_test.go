@@ -16,9 +16,9 @@ import (
 
 const tsc = "../../.ci/node_modules/.bin/tsc"
 
-// The Lua script in this constant has identifiers that are reserved or invalid in at least one of
+// awkwardNamesScript is a Lua script whose identifiers are reserved or invalid in at least one of
 // the languages that clients are generated for.
-const names = `
+const awkwardNamesScript = `
 ---@class class
 ---@field from integer
 ---@field ["a b"] string
@@ -64,7 +64,7 @@ function B:init() end
 // The clients generated for all built-in objects, and for objects with awkward names, must be valid
 // programs. They are only checked here; the tests in internal/test/e2e run them.
 func TestClients(t *testing.T) {
-	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names})
+	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript})
 	// A generated client contains fixed runtime code and a class for each object. To check that a
 	// class name never clashes with a name in the runtime code, add an object named after every
 	// capitalized word in the Python and TypeScript runtime code.
@@ -105,9 +105,9 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// shadows is a script whose methods have the names of Python's built-in types, so they hide those
-// types inside the generated class.
-const shadows = `
+// shadowingScript is a script whose methods have the names of Python's built-in types, so they hide
+// those types inside the generated class.
+const shadowingScript = `
 ---@class Order
 ---@field id? integer
 ---@field customer string
@@ -120,10 +120,10 @@ function Shop.query:list() end
 function Shop.query:search(kind, limit) end
 `
 
-// shadowsProgram is a Python program that uses the client generated from the script "shadows". Each
+// shadowingProgram is a Python program that uses the client generated from shadowingScript. Each
 // line marked "type: ignore" must have the named type error. If it doesn't, mypy --strict fails
 // because the comment is unused.
-const shadowsProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
+const shadowingProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
@@ -145,9 +145,9 @@ prices.tea = 3  # type: ignore[attr-defined]
 // The Python client generated for all built-in objects, and a program that uses it, must pass both
 // mypy and pyright.
 func TestPythonPassesTypeCheckers(t *testing.T) {
-	d := describe(t, command.Script{Name: "shop.lua", Source: shadows})
+	d := describe(t, command.Script{Name: "shop.lua", Source: shadowingScript})
 	dir := t.TempDir()
-	for name, text := range map[string][]byte{"syncsh.py": Python(d.Objects, signature.Read(&d)), "app.py": []byte(shadowsProgram)} {
+	for name, text := range map[string][]byte{"syncsh.py": Python(d.Objects, signature.Read(&d)), "app.py": []byte(shadowingProgram)} {
 		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}

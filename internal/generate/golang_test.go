@@ -33,7 +33,8 @@ local L = object "t_live"
 local N = object "new_t"
 `
 
-// goProgram is a Go program that checks how the generated Go client decodes results into variables.
+// goProgram is the source of a program that checks how the generated Go client decodes results into
+// variables.
 const goProgram = `package main
 
 import (
@@ -52,7 +53,7 @@ func main() {
 `
 
 func TestGoWrappers(t *testing.T) {
-	d := describe(t, command.Script{Name: "paint.lua", Source: paints}, command.Script{Name: "names.lua", Source: names}, command.Script{Name: "t.lua", Source: goTypes})
+	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript}, command.Script{Name: "t.lua", Source: goTypes})
 	text, err := Go(d.Objects, signature.Read(&d), "main")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 // The Python client takes a fast path when its connection is open and no other call is in flight.
 // Every kind of response must have the same outcome on the fast path as on the normal one, and a
 // retried call must keep its sequence number.
-func TestPythonLoneCaller(t *testing.T) {
+func TestPythonFastPath(t *testing.T) {
 	requirePrograms(t, "python3")
 	var mu sync.Mutex
 	var keys []string

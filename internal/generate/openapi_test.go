@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// paints is a script with type annotations that none of the built-in objects use.
-const paints = `
+// paintScript is a script with type annotations that none of the built-in objects use.
+const paintScript = `
 ---@alias Colour "red"|"blue"
 ---@class Wall
 ---@field colour Colour
@@ -58,7 +58,7 @@ func TestOpenAPIIsValid(t *testing.T) {
 	if _, found := os.Stat(filepath.Join(modules, "@seriousme")); err != nil || found != nil {
 		t.Skip("needs node and npm install --prefix .ci")
 	}
-	d := describe(t, command.Script{Name: "paint.lua", Source: paints})
+	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript})
 	text, err := OpenAPI(d.Objects, signature.Read(&d), "/", "test")
 	if err != nil {
 		t.Fatal(err)
@@ -78,53 +78,53 @@ func TestOpenAPIIsValid(t *testing.T) {
 	}
 	cmd := exec.Command(node, filepath.Join(dir, "validate.mjs"))
 	cmd.Env = append(os.Environ(), "DOCUMENT="+filepath.Join(dir, "openapi.json"))
-	cmd.Stdin = strings.NewReader(samples(t))
+	cmd.Stdin = strings.NewReader(validationCases(t))
 	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-// samples returns test cases for the script validate.mjs, as one line of JSON each. A case has the
-// location of a schema in the OpenAPI document, a request or response body, and whether the schema
-// must accept that body.
-func samples(t *testing.T) string {
-	const call, answer = "/post/requestBody/content/application~1json/schema", "/post/responses/200/content/application~1json/schema"
+// validationCases returns test cases for the script validate.mjs, as one line of JSON each. A case
+// has the location of a schema in the OpenAPI document, a request or response body, and whether the
+// schema must accept that body.
+func validationCases(t *testing.T) string {
+	const requestSchema, responseSchema = "/post/requestBody/content/application~1json/schema", "/post/responses/200/content/application~1json/schema"
 	var b strings.Builder
 	for _, c := range []struct {
 		method, part, value string
 		fits                bool
 	}{
-		{"counter/inc", call, `[5]`, true},
-		{"counter/inc", call, `{"by":5}`, true},
-		{"counter/inc", call, `{}`, true},
-		{"counter/inc", call, `[]`, true},
-		{"counter/inc", call, `[{"$number":"inf"}]`, true},
-		{"counter/inc", call, `["5"]`, false},
-		{"counter/inc", call, `{"bye":5}`, false},
-		{"counter/inc", call, `[5,6]`, false},
-		{"counter/add", call, `[]`, false},
-		{"counter/add", call, `{}`, false},
-		{"counter/inc", answer, `{"values":[5],"index":6}`, true},
-		{"counter/inc", answer, `{"values":["5"],"index":6}`, false},
-		{"lock/try_acquire", answer, `{"values":[null,"ann"],"index":6}`, true},
-		{"lock/try_acquire", answer, `{"values":[6],"index":6}`, true},
-		{"lock/try_acquire", call, `["door",{"$bytes":"AAH/"},30]`, true},
-		{"lock/try_acquire", call, `["door","ann"]`, false},
-		{"kv/get", call, `{"key":true}`, true},
-		{"kv/get", call, `{"key":["colour"]}`, false},
-		{"kv/keys", answer, `{"values":[["a",1,true]],"index":6}`, true},
-		{"kv/keys", answer, `{"values":[{}],"index":6}`, false},
-		{"queue/reserve", answer, `{"values":[{"id":2,"tries":1,"receipt":2,"value":"x"}],"index":6}`, true},
-		{"queue/reserve", answer, `{"values":[{"id":2,"tries":1,"value":"x"}],"index":6}`, false},
-		{"queue/reserve", answer, `{"values":[null],"index":6}`, true},
-		{"rwlock/try_acquire", call, `["a","b","read",1]`, true},
-		{"rwlock/try_acquire", call, `["a","b","both",1]`, false},
-		{"paint/all", call, `[{"colour":"red","next":{"colour":"blue","sizes":{"3":1}},"sizes":[1,2]},"x",null]`, true},
-		{"paint/all", call, `[{"colour":"red","next":{"colour":"green","sizes":[]},"sizes":[1,2]}]`, false},
-		{"paint/all", answer, `{"values":[[],1,2,3],"index":6}`, true},
-		{"paint/all", answer, `{"values":[[],1,"2"],"index":6}`, false},
-		{"paint/raw", call, `[{"anything":1}]`, true},
-		{"paint/raw", answer, `{"values":[1,2],"index":6}`, true},
+		{"counter/inc", requestSchema, `[5]`, true},
+		{"counter/inc", requestSchema, `{"by":5}`, true},
+		{"counter/inc", requestSchema, `{}`, true},
+		{"counter/inc", requestSchema, `[]`, true},
+		{"counter/inc", requestSchema, `[{"$number":"inf"}]`, true},
+		{"counter/inc", requestSchema, `["5"]`, false},
+		{"counter/inc", requestSchema, `{"bye":5}`, false},
+		{"counter/inc", requestSchema, `[5,6]`, false},
+		{"counter/add", requestSchema, `[]`, false},
+		{"counter/add", requestSchema, `{}`, false},
+		{"counter/inc", responseSchema, `{"values":[5],"index":6}`, true},
+		{"counter/inc", responseSchema, `{"values":["5"],"index":6}`, false},
+		{"lock/try_acquire", responseSchema, `{"values":[null,"ann"],"index":6}`, true},
+		{"lock/try_acquire", responseSchema, `{"values":[6],"index":6}`, true},
+		{"lock/try_acquire", requestSchema, `["door",{"$bytes":"AAH/"},30]`, true},
+		{"lock/try_acquire", requestSchema, `["door","ann"]`, false},
+		{"kv/get", requestSchema, `{"key":true}`, true},
+		{"kv/get", requestSchema, `{"key":["colour"]}`, false},
+		{"kv/keys", responseSchema, `{"values":[["a",1,true]],"index":6}`, true},
+		{"kv/keys", responseSchema, `{"values":[{}],"index":6}`, false},
+		{"queue/reserve", responseSchema, `{"values":[{"id":2,"tries":1,"receipt":2,"value":"x"}],"index":6}`, true},
+		{"queue/reserve", responseSchema, `{"values":[{"id":2,"tries":1,"value":"x"}],"index":6}`, false},
+		{"queue/reserve", responseSchema, `{"values":[null],"index":6}`, true},
+		{"rwlock/try_acquire", requestSchema, `["a","b","read",1]`, true},
+		{"rwlock/try_acquire", requestSchema, `["a","b","both",1]`, false},
+		{"paint/all", requestSchema, `[{"colour":"red","next":{"colour":"blue","sizes":{"3":1}},"sizes":[1,2]},"x",null]`, true},
+		{"paint/all", requestSchema, `[{"colour":"red","next":{"colour":"green","sizes":[]},"sizes":[1,2]}]`, false},
+		{"paint/all", responseSchema, `{"values":[[],1,2,3],"index":6}`, true},
+		{"paint/all", responseSchema, `{"values":[[],1,"2"],"index":6}`, false},
+		{"paint/raw", requestSchema, `[{"anything":1}]`, true},
+		{"paint/raw", responseSchema, `{"values":[1,2],"index":6}`, true},
 	} {
 		line, err := json.Marshal([]any{"/paths/~1v1~1call~1" + strings.ReplaceAll(c.method, "/", "~1") + c.part, json.RawMessage(c.value), c.fits})
 		if err != nil {

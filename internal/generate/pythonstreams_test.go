@@ -21,7 +21,7 @@ import (
 type sharingNode struct {
 	name     string
 	messages chan string
-	requests atomic.Int32 // lets a test case's intercept function count requests
+	requests atomic.Int32 // used by test cases that treat the first few requests specially
 }
 
 func (n *sharingNode) result(where string) string {

@@ -18,20 +18,20 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// mockNodes is a set of three mock nodes whose responses come from the test case. Each request gets
-// its own connection, as it would behind some proxies.
+// mockNodes is a set of three HTTP servers that act as nodes, and respond as the test case tells
+// them to. Each request gets its own connection, as it would behind some proxies.
 type mockNodes struct {
-	servers  [3]*httptest.Server
-	sessions atomic.Int32  // number of sessions opened
-	calls    atomic.Int32  // number of requests to /v1/calls
-	executed atomic.Int32  // number of batch lines executed
-	released chan struct{} // a handler can wait on this channel until release is called
-	release  func()
-	left     chan struct{} // receives a value when a watch has ended
+	servers    [3]*httptest.Server
+	sessions   atomic.Int32  // number of sessions opened
+	calls      atomic.Int32  // number of requests to /v1/calls
+	executed   atomic.Int32  // number of calls executed as part of batch requests
+	released   chan struct{} // a handler can wait on this channel until release is called
+	release    func()
+	watchEnded chan struct{} // receives a value when a client disconnects from a watch
 }
 
 func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)) (c *mockNodes, connect string) {
-	c = &mockNodes{left: make(chan struct{}, 1), released: make(chan struct{})}
+	c = &mockNodes{watchEnded: make(chan struct{}, 1), released: make(chan struct{})}
 	c.release = sync.OnceFunc(func() { close(c.released) })
 	var addrs []string
 	for i := range c.servers {
@@ -66,16 +66,17 @@ func (c *mockNodes) sendEvent(w http.ResponseWriter, r *http.Request, value any)
 	w.(http.Flusher).Flush()
 	<-r.Context().Done()
 	select {
-	case c.left <- struct{}{}:
+	case c.watchEnded <- struct{}{}:
 	default:
 	}
 }
 
-// execute responds to a batch request, which has one call per line. The result of each call is the
-// number of calls executed so far. A call is refused as overloaded if the function accept returns
-// false for its line, or if the line contains "rows" and the previous call was refused that way. A
-// line that starts with "null" gets a bad_argument error.
-func (c *mockNodes) execute(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
+// executeBatch responds to a batch request, which has one call per line. The result of each call is
+// the number of calls executed so far. A line that starts with "null" gets a bad_argument error.
+//
+// A call is refused as overloaded if the accept callback returns false for its line. Calls to the
+// object "rows" that directly follow a refused call are refused as well.
+func (c *mockNodes) executeBatch(w http.ResponseWriter, r *http.Request, accept func(line string) bool) {
 	body, _ := io.ReadAll(r.Body)
 	var out strings.Builder
 	refused := false
@@ -95,10 +96,10 @@ func refusal(code string, status int, happened string) string {
 	return fmt.Sprintf("{\"code\":%q,\"status\":%d,\"detail\":\"a text\",\"happened\":%s}\n", code, status, happened)
 }
 
-// runtimes lists test cases for the TypeScript and Python clients in situations that are rare with
-// real nodes. Each case gives the mock nodes' behaviour, a program in each language, and the
+// runtimeCases lists test cases for the TypeScript and Python clients in situations that are rare
+// with real nodes. Each case gives the mock nodes' behaviour, a program in each language, and the
 // expected output.
-var runtimes = []struct {
+var runtimeCases = []struct {
 	name, ts, py string
 	serve        func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)
 	want         string
@@ -251,7 +252,7 @@ print(waits.result(), cluster.call("o", "m"))`,
 				c.sendEvent(w, r, "")
 				return
 			}
-			<-c.left
+			<-c.watchEnded
 			fmt.Fprintf(w, "{\"values\":[%d]}\n", node)
 		},
 		want: "end 0",
@@ -292,7 +293,7 @@ rows = together([1], [2], object="rows")
 rows.append(cluster.submit("rows", "m", 3))
 print(cluster.submit("other", "m", 0).result(), *(r.result() for r in rows))`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
-			c.execute(w, r, func(line string) bool { return strings.Contains(line, "other") || c.executed.Load() > 0 })
+			c.executeBatch(w, r, func(line string) bool { return strings.Contains(line, "other") || c.executed.Load() > 0 })
 		},
 		want: "1 2 3 4",
 	},
@@ -310,7 +311,7 @@ print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
 				// batch. Delay the first batch for longer than that wait.
 				time.Sleep(300 * time.Millisecond)
 			}
-			c.execute(w, r, func(string) bool { return true })
+			c.executeBatch(w, r, func(string) bool { return true })
 		},
 		want: "true",
 	},
@@ -353,7 +354,7 @@ async def main():
 asyncio.run(main())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/calls" {
-				c.execute(w, r, func(string) bool { return true })
+				c.executeBatch(w, r, func(string) bool { return true })
 				return
 			}
 			time.Sleep(300 * time.Millisecond)
@@ -387,7 +388,7 @@ print(e.code, str(e.happened).lower())`,
 futures = together(*[()] * 3000)
 print([f.result() for f in futures] == list(range(1, 3001)))`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
-			c.execute(w, r, func(string) bool { return true })
+			c.executeBatch(w, r, func(string) bool { return true })
 		},
 		want: "True",
 	},
@@ -398,7 +399,7 @@ futures = together(*[()] * 400)
 print(futures[249].result(), futures[250].done())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if c.executed.Load() == 0 {
-				c.execute(w, r, func(string) bool { return true })
+				c.executeBatch(w, r, func(string) bool { return true })
 				return
 			}
 			io.Copy(io.Discard, r.Body)
@@ -472,7 +473,7 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 			case "ben":
 				defer c.release()
 			}
-			c.execute(w, r, func(string) bool { return true })
+			c.executeBatch(w, r, func(string) bool { return true })
 		},
 		want: "1 2",
 	},
@@ -548,7 +549,7 @@ func TestRuntimes(t *testing.T) {
 	if out, err := exec.Command("node", tsc, "--skipLibCheck", "--target", "es2022", "--module", "es2022", filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, c := range runtimes {
+	for _, c := range runtimeCases {
 		for command, program := range map[string]string{"node": c.ts, "python3": c.py} {
 			if program == "" {
 				continue

@@ -15,26 +15,26 @@ import (
 
 // runHandshake runs both sides of the handshake over a pipe. It calls Dial with the given
 // credentials, and Accept with the given keys and user lookup function. It returns the connection
-// and error from Dial (d, derr) and those from Accept (a, aerr).
-func runHandshake(t *testing.T, dial Credentials, keys Keys, find func(string, func(Verifier) bool) (Verifier, error)) (d, a *Conn, derr, aerr error) {
+// and the error of each side.
+func runHandshake(t *testing.T, creds Credentials, keys Keys, lookUpUser func(string, func(Verifier) bool) (Verifier, error)) (dialConn, acceptConn *Conn, dialErr, acceptErr error) {
 	t.Helper()
-	ours, theirs := net.Pipe()
-	t.Cleanup(func() { ours.Close(); theirs.Close() })
-	for _, c := range []net.Conn{ours, theirs} {
+	dialEnd, acceptEnd := net.Pipe()
+	t.Cleanup(func() { dialEnd.Close(); acceptEnd.Close() })
+	for _, c := range []net.Conn{dialEnd, acceptEnd} {
 		c.SetDeadline(time.Now().Add(time.Minute)) // the error is ignored, because a later read would fail too
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if a, aerr = Accept(theirs, keys, find); aerr != nil {
-			theirs.Close()
+		if acceptConn, acceptErr = Accept(acceptEnd, keys, lookUpUser); acceptErr != nil {
+			acceptEnd.Close()
 		}
 	}()
-	if d, derr = Dial(ours, &dial); derr != nil {
-		ours.Close()
+	if dialConn, dialErr = Dial(dialEnd, &creds); dialErr != nil {
+		dialEnd.Close()
 	}
 	<-done
-	return d, a, derr, aerr
+	return dialConn, acceptConn, dialErr, acceptErr
 }
 
 func TestKeys(t *testing.T) {
@@ -50,22 +50,22 @@ func TestKeys(t *testing.T) {
 		{"another key", Keys{one}, Keys{two}, WrongKey},
 		{"two others", Keys{one, three}, Keys{two}, WrongKey},
 	} {
-		d, a, derr, aerr := runHandshake(t, Credentials{Keys: c.dial}, c.accept, nil)
-		if !errors.Is(derr, c.err) || !errors.Is(aerr, c.err) {
-			t.Errorf("%s: dial %v, accept %v, want %v", c.what, derr, aerr, c.err)
+		dialConn, acceptConn, dialErr, acceptErr := runHandshake(t, Credentials{Keys: c.dial}, c.accept, nil)
+		if !errors.Is(dialErr, c.err) || !errors.Is(acceptErr, c.err) {
+			t.Errorf("%s: dial %v, accept %v, want %v", c.what, dialErr, acceptErr, c.err)
 		}
 		if c.err == nil {
-			go d.Write([]byte("hello")) // if this write fails, the read below fails too
+			go dialConn.Write([]byte("hello")) // if this write fails, the read below fails too
 			b := make([]byte, 5)
-			if _, err := io.ReadFull(a, b); err != nil || string(b) != "hello" || a.User != "" {
-				t.Errorf("%s: %q, %v from %q", c.what, b, err, a.User)
+			if _, err := io.ReadFull(acceptConn, b); err != nil || string(b) != "hello" || acceptConn.User != "" {
+				t.Errorf("%s: %q, %v from %q", c.what, b, err, acceptConn.User)
 			}
 		}
 	}
 	// Conn.Holds reports whether the peer proved that it has any of the given keys. When a cluster
 	// key is removed, nodes use Holds to find the connections that they must close.
-	d, a, _, _ := runHandshake(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
-	if !a.Holds(Keys{two}) || a.Holds(Keys{three}) || d.Holds(Keys{two}) || !d.Holds(Keys{one, two}) {
+	dialConn, acceptConn, _, _ := runHandshake(t, Credentials{Keys: Keys{one, two}}, Keys{one}, nil)
+	if !acceptConn.Holds(Keys{two}) || acceptConn.Holds(Keys{three}) || dialConn.Holds(Keys{two}) || !dialConn.Holds(Keys{one, two}) {
 		t.Error("which keys a connection has proven")
 	}
 }
@@ -79,29 +79,29 @@ func TestUsers(t *testing.T) {
 		}
 		return known, nil
 	}
-	d, a, derr, aerr := runHandshake(t, Credentials{User: "anna", Secret: secret}, Keys{NewKey()}, find)
-	if derr != nil || aerr != nil || a.User != "anna" || !d.Holds(nil) || !a.Holds(nil) {
-		t.Fatal(derr, aerr)
+	dialConn, acceptConn, dialErr, acceptErr := runHandshake(t, Credentials{User: "anna", Secret: secret}, Keys{NewKey()}, find)
+	if dialErr != nil || acceptErr != nil || acceptConn.User != "anna" || !dialConn.Holds(nil) || !acceptConn.Holds(nil) {
+		t.Fatal(dialErr, acceptErr)
 	}
 	for _, c := range []Credentials{{User: "anna", Secret: NewSecret()}, {User: "otto", Secret: secret}} {
-		if _, _, derr, aerr = runHandshake(t, c, Keys{NewKey()}, find); !errors.Is(derr, WrongLogin) || !errors.Is(aerr, WrongLogin) {
-			t.Error(derr, aerr)
+		if _, _, dialErr, acceptErr = runHandshake(t, c, Keys{NewKey()}, find); !errors.Is(dialErr, WrongLogin) || !errors.Is(acceptErr, WrongLogin) {
+			t.Error(dialErr, acceptErr)
 		}
 	}
 	// The client rejects a node that accepts the login but can't prove that it knows the user's
 	// secret.
-	_, _, derr, _ = runHandshake(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
-	if !errors.Is(derr, ErrNotProven) {
-		t.Error(derr)
+	_, _, dialErr, _ = runHandshake(t, Credentials{User: "anna", Secret: secret}, nil, func(string, func(Verifier) bool) (Verifier, error) { return Verifier{}, nil })
+	if !errors.Is(dialErr, ErrNotProven) {
+		t.Error(dialErr)
 	}
 }
 
 // Close writes nothing, so it can't block on a peer that does not read.
 func TestCloseDoesNotBlock(t *testing.T) {
 	key := NewKey()
-	d, a, _, _ := runHandshake(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
-	go d.Close()
-	if written, _ := io.ReadAll(a.NetConn()); len(written) > 0 {
+	dialConn, acceptConn, _, _ := runHandshake(t, Credentials{Keys: Keys{key}}, Keys{key}, nil)
+	go dialConn.Close()
+	if written, _ := io.ReadAll(acceptConn.NetConn()); len(written) > 0 {
 		t.Errorf("Close has written %x", written)
 	}
 }
@@ -111,11 +111,11 @@ func TestCloseDoesNotBlock(t *testing.T) {
 func TestRelay(t *testing.T) {
 	secret, key := NewSecret(), NewKey()
 	for _, c := range []Credentials{{Keys: Keys{key}}, {User: "anna", Secret: secret}} {
-		client, left := net.Pipe()
-		right, node := net.Pipe()
+		client, relayClientSide := net.Pipe()
+		relayNodeSide, node := net.Pipe()
 		go func() {
-			in := tls.Server(left, serverConfig())
-			out := tls.Client(right, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
+			in := tls.Server(relayClientSide, serverConfig())
+			out := tls.Client(relayNodeSide, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpn}})
 			go io.Copy(out, in) // relays data until either side closes its connection
 			io.Copy(in, out)
 			in.Close()

@@ -63,12 +63,12 @@ func randomFrameStream(seed uint64) (frames [][]byte, b []byte) {
 
 // shortReader is a reader that returns pieces of random size.
 type shortReader struct {
-	r    *rand.Rand
-	from io.Reader
+	rng *rand.Rand
+	src io.Reader
 }
 
 func (s shortReader) Read(p []byte) (int, error) {
-	return s.from.Read(p[:1+s.r.IntN(min(len(p), 1<<s.r.IntN(17)))])
+	return s.src.Read(p[:1+s.rng.IntN(min(len(p), 1<<s.rng.IntN(17)))])
 }
 
 // However the stream is split, the reader returns the same frames, and later reads do not modify them.

@@ -6,35 +6,35 @@ import (
 	"testing"
 )
 
-func FuzzDecodeReply(f *testing.F) { fuzzForms(f, "reply") }
+func FuzzDecodeReply(f *testing.F) { fuzzFrameKinds(f, "reply") }
 
 func FuzzDecodeWatch(f *testing.F) {
-	fuzzForms(f, "watch", "watch-options", "page", "progress", "change", "event", "replay", "watch-end", "alive")
+	fuzzFrameKinds(f, "watch", "watch-options", "page", "progress", "change", "event", "replay", "watch-end", "alive")
 }
 
 func FuzzDecodeHello(f *testing.F) {
-	fuzzForms(f, "hello", "welcome", "refuse", "peer-hello", "peer-welcome")
+	fuzzFrameKinds(f, "hello", "welcome", "refuse", "peer-hello", "peer-welcome")
 }
 
-// fuzzForms passes each fuzz input to the decoders for the named kinds of frame. No decoder may
-// panic or modify its input. If a decoder accepts the input, then encoding and decoding the
+// fuzzFrameKinds passes each fuzz input to the decoders for the named kinds of frame. No decoder
+// may panic or modify its input. If a decoder accepts the input, then encoding and decoding the
 // resulting value must give the same value again.
-func fuzzForms(f *testing.F, names ...string) {
-	chosen := slices.DeleteFunc(forms(), func(form form) bool { return !slices.Contains(names, form.name) })
+func fuzzFrameKinds(f *testing.F, names ...string) {
+	chosen := slices.DeleteFunc(frameKinds(), func(kind frameKind) bool { return !slices.Contains(names, kind.name) })
 	if len(chosen) != len(names) {
 		f.Fatalf("found only %d of the forms %q", len(chosen), names)
 	}
-	for _, form := range chosen {
+	for _, kind := range chosen {
 		for seed := range uint64(8) {
-			f.Add(form.append(nil, form.make(rand.New(rand.NewPCG(seed, 9)))))
+			f.Add(kind.append(nil, kind.generate(rand.New(rand.NewPCG(seed, 9)))))
 		}
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		for _, form := range chosen {
+		for _, kind := range chosen {
 			input := slices.Clone(frame)
-			v, err := form.decode(input)
+			v, err := kind.decode(input)
 			if !slices.Equal(input, frame) {
-				t.Fatalf("%s: the decoder modified its input", form.name)
+				t.Fatalf("%s: the decoder modified its input", kind.name)
 			}
 			if err != nil {
 				continue
@@ -49,8 +49,8 @@ func fuzzForms(f *testing.F, names ...string) {
 					t.Fatalf("%+v has no message", decoded)
 				}
 			}
-			if again, err := form.decode(form.append(nil, v)); err != nil || !deepEqual(again, v) {
-				t.Fatalf("%s: %+v came back as %+v, %v", form.name, v, again, err)
+			if roundTripped, err := kind.decode(kind.append(nil, v)); err != nil || !deepEqual(roundTripped, v) {
+				t.Fatalf("%s: %+v came back as %+v, %v", kind.name, v, roundTripped, err)
 			}
 		}
 	})

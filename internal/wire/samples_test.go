@@ -10,12 +10,13 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A form is one kind of frame, with functions that generate, encode and decode a random value of it.
-type form struct {
-	name   string
-	make   func(r *rand.Rand) any
-	append func(b []byte, v any) []byte
-	decode func(frame []byte) (any, error)
+// A frameKind describes one kind of protocol frame. Its functions generate a random value for such
+// a frame, encode the value, and decode it again.
+type frameKind struct {
+	name     string
+	generate func(r *rand.Rand) any
+	append   func(b []byte, v any) []byte
+	decode   func(frame []byte) (any, error)
 }
 
 type helloValue struct {
@@ -52,8 +53,8 @@ func randomArray(r *rand.Rand) []byte {
 	return b
 }
 
-func forms() []form {
-	return []form{
+func frameKinds() []frameKind {
+	return []frameKind{
 		{"hello",
 			func(r *rand.Rand) any { return helloValue{Spoken(), randomName(r)} },
 			func(b []byte, v any) []byte { return AppendHello(b, v.(helloValue).Name) },
@@ -210,8 +211,8 @@ func forms() []form {
 	}
 }
 
-func peerForm(name string, random func(*rand.Rand) PeerMessage) form {
-	return form{name,
+func peerForm(name string, random func(*rand.Rand) PeerMessage) frameKind {
+	return frameKind{name,
 		func(r *rand.Rand) any { return random(r) },
 		func(b []byte, v any) []byte { return AppendPeer(b, v.(PeerMessage)) },
 		func(f []byte) (any, error) { return asAny(DecodePeer(f)) },

@@ -17,7 +17,7 @@ func TestPick(t *testing.T) {
 		{"", Versions{4, 5}, 5},
 		{"", Versions{4, Version + 1}, Version},
 		{"x", Versions{4, Version + 1}, Version + 1},
-		{"xx", Versions{4, 4}, 4}, // a build two versions ahead must still support version 4, the oldest
+		{"xx", Versions{4, 4}, 4}, // a build two versions newer ("xx") must still support the oldest version, 4
 		{"", Versions{3, 3}, 0},
 		{"", Versions{9, 8}, 0},
 	} {

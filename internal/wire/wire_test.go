@@ -19,10 +19,10 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 const seeds = 300
 
 func TestRoundTrip(t *testing.T) {
-	for _, f := range forms() {
+	for _, f := range frameKinds() {
 		t.Run(f.name, func(t *testing.T) {
 			for seed := range uint64(seeds) {
-				v := f.make(rand.New(rand.NewPCG(seed, 1)))
+				v := f.generate(rand.New(rand.NewPCG(seed, 1)))
 				frame := f.append([]byte("before"), v)
 				got, err := f.decode(frame[len("before"):])
 				if err != nil {
@@ -38,10 +38,10 @@ func TestRoundTrip(t *testing.T) {
 
 // Every frame that is truncated or has trailing bytes is rejected.
 func TestTruncatedFrames(t *testing.T) {
-	for _, f := range forms() {
+	for _, f := range frameKinds() {
 		t.Run(f.name, func(t *testing.T) {
 			for seed := range uint64(20) {
-				frame := f.append(nil, f.make(rand.New(rand.NewPCG(seed, 2))))
+				frame := f.append(nil, f.generate(rand.New(rand.NewPCG(seed, 2))))
 				for n := range frame {
 					if _, err := f.decode(frame[:n:n]); err == nil {
 						t.Fatalf("seed %d: no error for %d of %d bytes", seed, n, len(frame))
@@ -55,14 +55,14 @@ func TestTruncatedFrames(t *testing.T) {
 	}
 }
 
-// A modified byte may yield another value or an error, but never a panic. Any accepted value can be
-// encoded again.
+// If one byte of a frame is changed, the decoder may return a different value or an error, but must
+// never panic. It must be possible to encode any value that the decoder returns.
 func TestChangedBytes(t *testing.T) {
-	for _, f := range forms() {
+	for _, f := range frameKinds() {
 		t.Run(f.name, func(t *testing.T) {
 			for seed := range uint64(seeds) {
 				r := rand.New(rand.NewPCG(seed, 3))
-				frame := f.append(nil, f.make(r))
+				frame := f.append(nil, f.generate(r))
 				for range 50 {
 					c := append([]byte(nil), frame...)
 					c[r.IntN(len(c))] = byte(r.Uint32())
@@ -77,9 +77,9 @@ func TestChangedBytes(t *testing.T) {
 	}
 }
 
-// formOf returns the kind of frame that the named test sample belongs to. Samples whose names end
-// in "-options" or "-query" are variants of the kind without that suffix.
-func formOf(sample string) string {
+// frameKindOf returns the kind of frame that the named test sample belongs to. Samples whose names
+// end in "-options" or "-query" are variants of the kind without that suffix.
+func frameKindOf(sample string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(sample, "-options"), "-query")
 }
 
@@ -87,10 +87,10 @@ func formOf(sample string) string {
 // and "member-change" are exempt, because they decode request payloads, which have no type field.
 func TestFrameTypes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
-	for _, f := range forms() {
-		frame := f.append(nil, f.make(r))
-		for _, other := range forms() {
-			sameForm := formOf(f.name) == formOf(other.name)
+	for _, f := range frameKinds() {
+		frame := f.append(nil, f.generate(r))
+		for _, other := range frameKinds() {
+			sameForm := frameKindOf(f.name) == frameKindOf(other.name)
 			if sameForm || isPeer(f.name) && isPeer(other.name) || other.name == "transfer" || other.name == "member-change" {
 				continue
 			}
@@ -105,12 +105,13 @@ func isPeer(name string) bool {
 	return name == "raft" || strings.HasPrefix(name, "join") || name == "digest" || name == "runs" || name == "report" || name == "clock" || name == "again" || name == "ping" || strings.HasPrefix(name, "forward")
 }
 
-// TestGolden pins the bytes of one frame of each form. Any change to the format must raise Version.
+// TestGolden compares the encoding of one frame of each kind with a golden file. Any change to the
+// format must increase the protocol version, Version.
 func TestGolden(t *testing.T) {
 	var b strings.Builder
-	for _, f := range forms() {
+	for _, f := range frameKinds() {
 		frame, mark := BeginFrame(nil)
-		frame = EndFrame(f.append(frame, f.make(rand.New(rand.NewPCG(11, 5)))), mark)
+		frame = EndFrame(f.append(frame, f.generate(rand.New(rand.NewPCG(11, 5)))), mark)
 		fmt.Fprintf(&b, "%s %x\n", f.name, frame)
 	}
 	for _, m := range []*raft.Message{
@@ -220,7 +221,7 @@ func TestRefusedEntries(t *testing.T) {
 	}
 }
 
-// Entries with a gap between them can't be encoded.
+// Encoding a message whose log entries do not have consecutive indexes must panic.
 func TestAppendEntriesGap(t *testing.T) {
 	defer func() {
 		if recover() == nil {
@@ -242,14 +243,14 @@ func allocatedBytes(f func()) uint64 {
 // A frame may declare millions of log entries without containing a single valid one. The decoder
 // must reject such a frame without first allocating memory for all those entries.
 func TestHostileLengths(t *testing.T) {
-	head := AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend}})
-	head = head[:len(head)-2] // remove the last two fields, which hold the entries and the snapshot
-	claim := append(append([]byte(nil), head...), 0xdd, 0x04, 0, 0, 0)
+	prefix := AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend}})
+	prefix = prefix[:len(prefix)-2] // remove the last two fields, which hold the entries and the snapshot
+	frame := append(append([]byte(nil), prefix...), 0xdd, 0x04, 0, 0, 0)
 	// The array header above declares 0x4000000 entries. Append one byte for each, so that the
 	// frame is long enough for that count, although none of the entries is valid.
-	claim = append(claim, make([]byte, 0x4000000)...)
+	frame = append(frame, make([]byte, 0x4000000)...)
 	got := allocatedBytes(func() {
-		if _, err := DecodePeer(claim); err == nil {
+		if _, err := DecodePeer(frame); err == nil {
 			t.Error("accepted")
 		}
 	})
@@ -281,7 +282,7 @@ func TestNodeStatus(t *testing.T) {
 	}
 }
 
-// Encoding and decoding the frames of a call allocates nothing.
+// Encoding and decoding the frames that every call uses must not allocate memory.
 func TestHotFramesAllocateNothing(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 6))
 	q := randomRequest(r)
@@ -306,9 +307,9 @@ func TestHotFramesAllocateNothing(t *testing.T) {
 var okResult = []byte{0x93, 5, 0, 0x91, 7}
 
 func FuzzDecodePeer(f *testing.F) {
-	for _, form := range forms() {
+	for _, form := range frameKinds() {
 		for seed := range uint64(8) {
-			f.Add(form.append(nil, form.make(rand.New(rand.NewPCG(seed, 7)))))
+			f.Add(form.append(nil, form.generate(rand.New(rand.NewPCG(seed, 7)))))
 		}
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {

@@ -155,15 +155,15 @@ func TestDisplayFits(t *testing.T) {
 	}
 }
 
-// fakeSource is a fake cluster that returns the prepared statuses, one per request.
-type fakeSource struct{ answers []*client.Status }
+// fakeSource stands in for a cluster. It returns the given statuses in order, one per request.
+type fakeSource struct{ statuses []*client.Status }
 
 func (s *fakeSource) StatusWithCalls(context.Context) (*client.Status, error) {
-	if len(s.answers) == 0 {
+	if len(s.statuses) == 0 {
 		return nil, errors.New("nobody answers")
 	}
-	a := s.answers[0]
-	s.answers = s.answers[1:]
+	a := s.statuses[0]
+	s.statuses = s.statuses[1:]
 	return a, nil
 }
 

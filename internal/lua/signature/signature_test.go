@@ -141,8 +141,8 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line string) {
 		s := Of(command.Method{Params: []string{"x"}, Doc: line})
 		// Formatting a type and parsing it again must give the same type.
-		again := Of(command.Method{Params: []string{"x"}, Doc: "@param x " + s.Params[0].Type.String()})
-		if a, b := s.Params[0].Type.String(), again.Params[0].Type.String(); a != b {
+		reparsed := Of(command.Method{Params: []string{"x"}, Doc: "@param x " + s.Params[0].Type.String()})
+		if a, b := s.Params[0].Type.String(), reparsed.Params[0].Type.String(); a != b {
 			t.Errorf("%q: %s, read again %s", line, a, b)
 		}
 		scripts := []command.Script{{Source: "---" + strings.ReplaceAll(line, "\n", "\n--") + "\nf()"}}

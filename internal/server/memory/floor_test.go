@@ -14,11 +14,11 @@ const (
 
 var allocated [][]byte
 
-// pausedFloor sets Go's memory limit, creates a Floor (which delays garbage collection while the
+// pauseCollector sets Go's memory limit, creates a Floor (which delays garbage collection while the
 // heap is small), and pauses collection with Floor.Pause. Unlike a Floor in production, this one
 // does not adjust GOGC after each collection. The collector's settings are restored when the test
 // ends.
-func pausedFloor(t *testing.T, limit int64) (resume func()) {
+func pauseCollector(t *testing.T, limit int64) (resume func()) {
 	percent, oldLimit := debug.SetGCPercent(100), debug.SetMemoryLimit(limit)
 	t.Cleanup(func() {
 		allocated = nil
@@ -32,7 +32,7 @@ func pausedFloor(t *testing.T, limit int64) (resume func()) {
 
 func TestPauseDefersCollectionUntilTheHeapDoubles(t *testing.T) {
 	const mib = 64
-	resume := pausedFloor(t, math.MaxInt64)
+	resume := pauseCollector(t, math.MaxInt64)
 	before := metric(collections)
 	for range mib {
 		allocated = append(allocated, make([]byte, 1<<20))
@@ -52,7 +52,7 @@ func TestMemoryLimitHoldsDuringAPause(t *testing.T) {
 	// host while the garbage collector's thread waits for a CPU, and the heap would overshoot the
 	// limit.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	pausedFloor(t, limit)
+	pauseCollector(t, limit)
 	for range 4 * limit >> 16 {
 		allocated = append(allocated[:0], make([]byte, 1<<16))
 		// The memory limit is soft, so give the garbage collector a chance to run.

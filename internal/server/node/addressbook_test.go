@@ -14,16 +14,16 @@ import (
 func TestOutgoingMemberIsReached(t *testing.T) {
 	n := startNode(t, Config{Name: "solo", Single: true})
 	await(t, n)
-	b := n.book
+	addrBook := n.book
 	one, three := raft.Member{ID: 1001, Addr: "a:1"}, raft.Member{ID: 1003, Addr: "c:1"}
-	set := func(c raft.Configuration) { b.setConfig(c, c) }
-	set(raft.Configuration{Members: []raft.Member{one, three}})
-	set(raft.Configuration{Members: []raft.Member{one}, Outgoing: []raft.ID{1001, 1003}, Removed: []raft.ID{1003}})
-	if b.wasRemoved(1003) || b.addr(1003) != "c:1" {
-		t.Errorf("joint: removed %v, address %q", b.wasRemoved(1003), b.addr(1003))
+	setConfig := func(c raft.Configuration) { addrBook.setConfig(c, c) }
+	setConfig(raft.Configuration{Members: []raft.Member{one, three}})
+	setConfig(raft.Configuration{Members: []raft.Member{one}, Outgoing: []raft.ID{1001, 1003}, Removed: []raft.ID{1003}})
+	if addrBook.wasRemoved(1003) || addrBook.addr(1003) != "c:1" {
+		t.Errorf("joint: removed %v, address %q", addrBook.wasRemoved(1003), addrBook.addr(1003))
 	}
-	set(raft.Configuration{Members: []raft.Member{one}, Removed: []raft.ID{1003}})
-	if !b.wasRemoved(1003) {
+	setConfig(raft.Configuration{Members: []raft.Member{one}, Removed: []raft.ID{1003}})
+	if !addrBook.wasRemoved(1003) {
 		t.Error("not removed afterwards")
 	}
 	stop(t, n)

@@ -22,31 +22,31 @@ function Hog.replicated:loop() while true do end end
 // exhausted. A cheap call from another client must not have to wait for all of those calls.
 func TestExpensiveCallsDelayTheirClient(t *testing.T) {
 	nodes, _ := startThree(t, nil)
-	via := nodes[0]
-	if via.leads.Load() {
-		via = nodes[1]
+	follower := nodes[0]
+	if follower.leads.Load() {
+		follower = nodes[1]
 	}
-	cl, flood := dial(t, via), dial(t, via)
+	cl, flood := dial(t, follower), dial(t, follower)
 	defer cl.Close()
 	defer flood.Close()
 	deploy(t, cl)
 	deployNamed(t, cl, "hog.lua", hog)
 	const calls = 1000
-	var ran atomic.Int64
+	var expensiveCallsRun atomic.Int64
 	for range calls {
 		flood.Do(wire.OpPropose, 0, patience, command.AppendCall(nil, 0, 0, "hog", "loop", nil), func(res command.Result, _ error) {
 			if res.Code == command.CodeBudget {
-				ran.Add(1)
+				expensiveCallsRun.Add(1)
 			}
 		})
 	}
-	for deadline := time.Now().Add(patience); ran.Load() == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(patience); expensiveCallsRun.Load() == 0 && time.Now().Before(deadline); {
 		time.Sleep(time.Millisecond)
 	}
 	if _, err := cl.Call(context.Background(), "counter", "inc"); err != nil {
 		t.Fatal(err)
 	}
-	if n := ran.Load(); n == 0 || n > calls/2 {
+	if n := expensiveCallsRun.Load(); n == 0 || n > calls/2 {
 		t.Errorf("%d of %d expensive calls ran before the cheap one", n, calls)
 	}
 }
@@ -81,7 +81,8 @@ func TestStaleReadPassesABusyApplier(t *testing.T) {
 		v, err := cl.Reading(client.Stale).Query(ctx, "counter", "get")
 		return mustSingleValue(t, v, err)
 	}
-	// While the applier is idle, a stale read sees every call that this node has acknowledged.
+	// As long as the applier (the goroutine that executes calls) is idle, a stale read must see
+	// every call that this node has acknowledged.
 	for i := range int64(100) {
 		if _, err := cl.Call(ctx, "counter", "inc"); err != nil {
 			t.Fatal(err)

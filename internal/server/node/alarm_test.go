@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// dialAs opens a peer connection to the node n, and impersonates the member given as the last
-// argument by sending that member's id, name and address in the hello.
-func dialAs(t *testing.T, n, as *Node) net.Conn {
+// dialAs opens a peer connection to the node n, pretending to be the given member. It does so by
+// sending that member's id, name and address in the hello, the connection's first message.
+func dialAs(t *testing.T, n, member *Node) net.Conn {
 	t.Helper()
 	conn, err := n.Dial(context.Background())
 	if err != nil {
@@ -25,7 +25,7 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 	conn.SetDeadline(time.Now().Add(patience)) // the error is ignored, because later I/O would fail too
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
-		Versions: wire.Spoken(), Cluster: n.Cluster(), From: as.ID(), To: n.ID(), Name: as.Name(), Addr: as.Addr(), Run: as.run,
+		Versions: wire.Spoken(), Cluster: n.Cluster(), From: member.ID(), To: n.ID(), Name: member.Name(), Addr: member.Addr(), Run: member.run,
 	}), mark)
 	if _, err := conn.Write(hello); err != nil {
 		t.Fatal(err)
@@ -40,9 +40,9 @@ func dialAs(t *testing.T, n, as *Node) net.Conn {
 	return conn
 }
 
-// A member that sends false messages can't stop a node. Its attempts to claim
-// leadership, truncate the log and replace the state are refused, calls continue,
-// and the status reports alarms.
+// A member that sends bogus Raft messages must not be able to stop another node. The node must
+// refuse the member's attempts to claim leadership, truncate the log and replace the state. It must
+// keep serving calls, and report alarms in its status.
 func TestAlarms(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
 	cl, err := client.Dial(context.Background(), client.Config{Addrs: addrs, Timeout: patience})

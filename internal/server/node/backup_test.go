@@ -26,13 +26,13 @@ func TestBackupUnderLoad(t *testing.T) {
 	defer cl.Close()
 	deploy(t, cl)
 
-	var asked, acknowledged atomic.Int64
+	var sent, acknowledged atomic.Int64
 	ctx, cancel := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	for range 4 {
 		writers.Go(func() {
 			for ctx.Err() == nil {
-				asked.Add(1)
+				sent.Add(1)
 				if _, err := cl.Call(context.Background(), "counter", "inc"); err != nil {
 					t.Error(err)
 					return
@@ -56,7 +56,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	info, err := cl.Backup(context.Background(), &slowFile{File: f, meanwhile: func() {
+	info, err := cl.Backup(context.Background(), &hookedFile{File: f, beforeFirstWrite: func() {
 		// Take more snapshots than the node keeps, so that it deletes the one being backed up.
 		for range 3 {
 			if _, err := cl.Snapshot(context.Background()); err != nil {
@@ -67,7 +67,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	after := asked.Load()
+	after := sent.Load()
 	cancel()
 	writers.Wait()
 	meta, err := persist.CheckSnapshotFile(file, nil)
@@ -97,16 +97,16 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 }
 
-// slowFile is a file that calls a hook function just before the first write, so that a test can act
-// in the middle of a download.
-type slowFile struct {
+// hookedFile is a file that calls beforeFirstWrite just before the first write to it, so that a
+// test can act in the middle of a download.
+type hookedFile struct {
 	*os.File
-	once      sync.Once
-	meanwhile func()
+	once             sync.Once
+	beforeFirstWrite func()
 }
 
-func (s *slowFile) WriteAt(p []byte, offset int64) (int, error) {
-	s.once.Do(s.meanwhile)
+func (s *hookedFile) WriteAt(p []byte, offset int64) (int, error) {
+	s.once.Do(s.beforeFirstWrite)
 	return s.File.WriteAt(p, offset)
 }
 
@@ -154,12 +154,12 @@ func TestBackupsInMemoryAreBounded(t *testing.T) {
 	// snapshot, the small backup must still be open, but the large one must have been dropped.
 	for _, value := range [][]byte{random[:10], random} {
 		_, err := cl.Call(t.Context(), "box", "put", value)
-		if _, failed := cl.Backup(t.Context(), failingFile{os.ErrClosed}, nil); err != nil || !errors.Is(failed, os.ErrClosed) {
-			t.Fatal(err, failed)
+		if _, requestErr := cl.Backup(t.Context(), failingFile{os.ErrClosed}, nil); err != nil || !errors.Is(requestErr, os.ErrClosed) {
+			t.Fatal(err, requestErr)
 		}
 		_, err = cl.Call(t.Context(), "box", "put", "")
-		if _, failed := cl.Snapshot(t.Context()); err != nil || failed != nil {
-			t.Fatal(err, failed)
+		if _, requestErr := cl.Snapshot(t.Context()); err != nil || requestErr != nil {
+			t.Fatal(err, requestErr)
 		}
 		n.backups.mu.Lock()
 		if len(n.backups.open) != 1 {

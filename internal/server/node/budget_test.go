@@ -53,15 +53,16 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			awaitQuota(t, n)
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
-				for _, h := range l.memory(0) {
-					// The "versions" limit, for old versions of the state that readers still use,
-					// includes memory borrowed from the state's own quota. Use the limit without
-					// the borrowed part, so that this memory is not counted twice.
-					if h.Name == "versions" {
-						h.Limit = l.budget.Versions
+				for _, pool := range l.memory(0) {
+					// The memory pool named "versions" holds old versions of the state that readers
+					// still use. Its reported limit includes memory borrowed from the state's own
+					// quota. Use the limit without the borrowed part, so that this memory is not
+					// counted twice.
+					if pool.Name == "versions" {
+						pool.Limit = l.budget.Versions
 					}
-					if sum += h.Limit; h.Limit <= 0 {
-						t.Errorf("%s has no limit", h.Name)
+					if sum += pool.Limit; pool.Limit <= 0 {
+						t.Errorf("%s has no limit", pool.Name)
 					}
 				}
 			})
@@ -72,7 +73,9 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 	}
 }
 
-// Abandoned cursors are evicted, oldest first, once they retain too much overwritten data.
+// A client that reads an object page by page holds a cursor, which keeps an old version of the
+// state in memory. Once abandoned cursors hold too many bytes that way, the node must evict them,
+// oldest first.
 func TestCursorsAreBoundedInBytes(t *testing.T) {
 	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	awaitQuota(t, n)
@@ -124,11 +127,11 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 func TestLongQueriesCountTheirScripts(t *testing.T) {
 	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
 	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
-	ended := make(chan error, 3)
-	for range cap(ended) {
-		cl.DoContext(t.Context(), client.OpQuery, client.Stale, time.Minute, command.AppendQuery(nil, "spin", "loop", nil), func(_ client.Result, err error) { ended <- err })
+	queryErrs := make(chan error, 3)
+	for range cap(queryErrs) {
+		cl.DoContext(t.Context(), client.OpQuery, client.Stale, time.Minute, command.AppendQuery(nil, "spin", "loop", nil), func(_ client.Result, err error) { queryErrs <- err })
 	}
-	if err := <-ended; client.CodeOf(err) != client.CodeOverloaded {
+	if err := <-queryErrs; client.CodeOf(err) != client.CodeOverloaded {
 		t.Fatalf("the third query: %v", err)
 	}
 	n.readers.long.await(t, 2)
@@ -140,7 +143,7 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	deployNamed(t, cl, "rows.lua", rows)
 	fillRows(t, cl, 10)
-	served := func(method string) bool {
+	servedInline := func(method string) bool {
 		_, ok := localConn{node: n, member: true}.ReadStale(command.AppendQuery(nil, "rows", method, codec.AppendArrayLen(nil, 0)))
 		return ok
 	}
@@ -148,10 +151,10 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 		if v, err := cl.Reading(client.Stale).Query(t.Context(), "rows", "copy"); err != nil || v[0] != int64(10) {
 			t.Fatal(v, err)
 		}
-		if served("copy") {
+		if servedInline("copy") {
 			t.Fatal("a large read bypassed the budget for queries")
 		}
-		return served("count")
+		return servedInline("count")
 	})
 }
 
@@ -159,11 +162,11 @@ func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
 // Before it installs a snapshot, the follower must therefore discard its old state and any cursors
 // that read from that state. Afterwards it must serve the new state.
 func TestInstallDiscardsALargeState(t *testing.T) {
-	var cut atomic.Uint64
+	var partitionedID atomic.Uint64
 	var discards discardCounter
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
 		cfg.Memory, cfg.Data, cfg.Logger = 64<<20, "", slog.New(slog.NewTextHandler(&discards, nil))
-		cfg.Link = func(peer raft.ID) bool { return uint64(peer) != cut.Load() }
+		cfg.Link = func(peer raft.ID) bool { return uint64(peer) != partitionedID.Load() }
 	})
 	var leader, follower *Node
 	awaitCondition(t, "a leader", func() bool {
@@ -179,20 +182,20 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 	defer local.Close()
 	deployNamed(t, cl, "rows.lua", rows)
 	fillRows(t, cl, 20)
-	count := func(want int64) {
+	awaitRowCount := func(want int64) {
 		t.Helper()
 		awaitCondition(t, fmt.Sprint(want, " rows"), func() bool {
 			v, err := local.Reading(client.Stale).Query(t.Context(), "rows", "count")
 			return err == nil && v[0] == want
 		})
 	}
-	count(20)
+	awaitRowCount(20)
 	cursor, page := sourceOf(local).Open("rows"), command.PageQuery{Path: command.Path{codec.AppendString(nil, "list")}, Entries: 1, Bytes: 100}
 	if _, err := cursor.Page(page); err != nil {
 		t.Fatal(err)
 	}
 
-	cut.Store(uint64(follower.ID()))
+	partitionedID.Store(uint64(follower.ID()))
 	// Write more data than the log retains, so that the follower will need a snapshot.
 	for range 12 {
 		if _, err := cl.Call(t.Context(), "rows", "fill", 21, strings.Repeat("y", 500_000)); err != nil {
@@ -210,8 +213,8 @@ func TestInstallDiscardsALargeState(t *testing.T) {
 		}
 		c.Close()
 	}
-	cut.Store(0)
-	count(22)
+	partitionedID.Store(0)
+	awaitRowCount(22)
 	if discards.Load() == 0 {
 		t.Error("no state was discarded")
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/replica"
 )
 
-// A single entry that would be slow to replay triggers a snapshot.
+// A node must take a snapshot after a single log entry that was slow to apply, so that it does not
+// have to replay that entry after a restart.
 func TestSnapshotAfterExpensiveEntry(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool

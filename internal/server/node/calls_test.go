@@ -12,11 +12,11 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// callCounts looks up a method in the call statistics r. It returns the total number of calls, the
+// callCounts looks up a method in the call statistics. It returns the total number of calls, the
 // number that failed, and the number whose latency was recorded.
-func callCounts(t *testing.T, r *wire.Calls, object, method string) (calls, failed, timed uint64) {
+func callCounts(t *testing.T, stats *wire.Calls, object, method string) (calls, failed, withLatency uint64) {
 	t.Helper()
-	for _, c := range r.Counts {
+	for _, c := range stats.Counts {
 		if c.Object != object || c.Method != method {
 			continue
 		}
@@ -25,9 +25,9 @@ func callCounts(t *testing.T, r *wire.Calls, object, method string) (calls, fail
 			t.Fatal(err)
 		}
 		for _, n := range buckets {
-			timed += n
+			withLatency += n
 		}
-		return c.Calls, c.Failed, timed
+		return c.Calls, c.Failed, withLatency
 	}
 	return 0, 0, 0
 }
@@ -100,25 +100,25 @@ func TestCallsAreCounted(t *testing.T) {
 	}
 }
 
-// singleCallRequest returns a batch of one request, which calls the given method. The request
-// belongs to no client connection.
+// singleCallRequest returns a slice with one request, which calls the given method. Unlike a real
+// request, it is not tied to a client connection.
 func singleCallRequest(id uint64, object, method string) []request {
 	return []request{{req: wire.Request{ID: id, Op: wire.OpPropose, Payload: command.AppendCall(nil, 1, id, object, method, nil)}}}
 }
 
-// recordCall records one complete call in the call statistics c. The last three parameters are the
-// call's start time, its duration and its encoded result.
-func recordCall(c *calls, object, method string, began, took time.Duration, result []byte) {
-	open := &openCalls{}
-	c.begin(open, c.arrive(nil, singleCallRequest(7, object, method), began))
-	call, _ := open.take(7)
-	c.end(&call, result, began+took)
+// recordCall adds one finished call to the call statistics c, as if the call had the given start
+// time, duration and encoded result.
+func recordCall(c *calls, object, method string, start, duration time.Duration, result []byte) {
+	inFlight := &openCalls{}
+	c.begin(inFlight, c.arrive(nil, singleCallRequest(7, object, method), start))
+	call, _ := inFlight.take(7)
+	c.end(&call, result, start+duration)
 }
 
 var (
-	fine  = command.AppendOK(nil, 9, nil)
-	wrong = command.AppendError(nil, 9, command.CodeScript, strings.Repeat("ä", 1000), "", nil)
-	none  = command.AppendError(nil, 9, command.CodeNotFound, "no such method", "", nil)
+	okResult          = command.AppendOK(nil, 9, nil)
+	scriptErrorResult = command.AppendError(nil, 9, command.CodeScript, strings.Repeat("ä", 1000), "", nil)
+	notFoundResult    = command.AppendError(nil, 9, command.CodeNotFound, "no such method", "", nil)
 )
 
 // The number of per-method counters is limited. To stay within the limit, a node creates no counter
@@ -126,13 +126,13 @@ var (
 func TestCallCountersAreBounded(t *testing.T) {
 	c := newCalls()
 	for i := range 2 * callKeysMax {
-		recordCall(c, "nobody", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, none)
+		recordCall(c, "nobody", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, notFoundResult)
 	}
 	if r := c.report(time.Second); len(r.Counts) != 1 || r.Counts[0].Calls != 2*callKeysMax {
 		t.Fatalf("names that are not there have %d counters", len(r.Counts))
 	}
 	for i := range callKeysMax + 10 {
-		recordCall(c, "o", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, fine)
+		recordCall(c, "o", fmt.Sprintf("m%d", i), time.Second, time.Millisecond, okResult)
 	}
 	r := c.report(time.Second)
 	if others, _, _ := callCounts(t, r, "", ""); len(r.Counts) != callKeysMax+1 || others != 2*callKeysMax+10 {
@@ -141,10 +141,10 @@ func TestCallCountersAreBounded(t *testing.T) {
 	// Advance the time through three sweeps, the periodic checks for idle methods. The first sweep
 	// only starts tracking which methods are idle. The second frees the counters of those methods,
 	// which makes room for the method "late".
-	for minute := range time.Duration(3) {
-		now := (minute + 2) * callSweep
-		recordCall(c, "o", "m0", now, time.Millisecond, fine)
-		recordCall(c, "o", "late", now, time.Millisecond, fine)
+	for sweep := range time.Duration(3) {
+		now := (sweep + 2) * callSweep
+		recordCall(c, "o", "m0", now, time.Millisecond, okResult)
+		recordCall(c, "o", "late", now, time.Millisecond, okResult)
 	}
 	r = c.report(5 * callSweep)
 	if late, _, _ := callCounts(t, r, "o", "late"); late != 2 {
@@ -169,12 +169,12 @@ func TestCallCountersAreBounded(t *testing.T) {
 	}
 }
 
-// The slowest calls are kept for one minute and no longer.
+// A node's list of its slowest calls must keep each call for one minute and no longer.
 func TestSlowestCalls(t *testing.T) {
 	c := newCalls()
 	for i := range 100 {
 		took := time.Duration(i*37%100) * time.Millisecond
-		recordCall(c, "o", "m", time.Duration(i)*time.Millisecond, took, fine)
+		recordCall(c, "o", "m", time.Duration(i)*time.Millisecond, took, okResult)
 	}
 	r := c.report(time.Second)
 	if len(r.Slowest) != slowKept {
@@ -185,7 +185,7 @@ func TestSlowestCalls(t *testing.T) {
 			t.Errorf("call %d: %+v", i, s)
 		}
 	}
-	recordCall(c, "o", "quick", 2*time.Minute, time.Microsecond, fine)
+	recordCall(c, "o", "quick", 2*time.Minute, time.Microsecond, okResult)
 	if r := c.report(2 * time.Minute); len(r.Slowest) != 1 || r.Slowest[0].Method != "quick" {
 		t.Errorf("after two minutes: %+v", r.Slowest)
 	}
@@ -197,14 +197,14 @@ func TestFailedCalls(t *testing.T) {
 	c := newCalls()
 	// Attach timings to an error result, as a node does for a call made after ".time on" in the
 	// REPL.
-	timed, err := command.AppendTimed(nil, wrong, command.Times{Queue: 1})
+	resultWithTimings, err := command.AppendTimed(nil, scriptErrorResult, command.Times{Queue: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range failedKept + 5 {
-		result := wrong
+		result := scriptErrorResult
 		if i%2 == 1 {
-			result = timed
+			result = resultWithTimings
 		}
 		recordCall(c, "o", fmt.Sprintf("m%d", i), time.Duration(i)*time.Second, time.Millisecond, result)
 	}
@@ -222,40 +222,40 @@ func TestFailedCalls(t *testing.T) {
 	}
 }
 
-// The calls of one connection may finish in any order. At most openCallsMax of them are timed at
-// once, and the others are counted without a latency.
+// The calls in flight on one connection may finish in any order. A node measures the latency of at
+// most openCallsMax of them at once. It must still count the others, but without a latency.
 func TestOpenCalls(t *testing.T) {
 	c := newCalls()
-	recordCall(c, "o", "m", 0, 0, fine)
-	open := &openCalls{}
+	recordCall(c, "o", "m", 0, 0, okResult)
+	inFlight := &openCalls{}
 	const n = openCallsMax + 100
 	for id := range uint64(n) {
-		c.begin(open, c.arrive(nil, singleCallRequest(id, "o", "m"), 0))
+		c.begin(inFlight, c.arrive(nil, singleCallRequest(id, "o", "m"), 0))
 	}
-	if len(*open) > openCallsMax {
-		t.Fatalf("%d calls are timed at once", len(*open))
+	if len(*inFlight) > openCallsMax {
+		t.Fatalf("%d calls are timed at once", len(*inFlight))
 	}
 	for i := range uint64(n) {
 		id := i * 577 % n // visits every id once, out of order, because 577 and n are coprime
-		if call, ok := open.take(id); ok {
+		if call, ok := inFlight.take(id); ok {
 			if call.id != id {
 				t.Fatalf("call %d is taken for %d", call.id, id)
 			}
-			c.end(&call, fine, time.Second)
+			c.end(&call, okResult, time.Second)
 		}
 	}
 	if calls, _, timed := callCounts(t, c.report(0), "o", "m"); calls != n+1 || timed != openCallsMax+1 {
 		t.Errorf("%d calls, %d timed", calls, timed)
 	}
-	if _, ok := open.take(n - 1); ok {
+	if _, ok := inFlight.take(n - 1); ok {
 		t.Error("a call ends twice")
 	}
 }
 
-// Counting a call allocates nothing.
+// Recording a call in the node's call statistics must not allocate memory.
 func TestCountingAllocatesNothing(t *testing.T) {
-	c, open, burst := newWarmCallStats()
-	if n := testing.AllocsPerRun(1000, func() { trackOneCall(c, open, burst) }); n != 0 {
+	stats, inFlight, requests := newWarmCallStats()
+	if n := testing.AllocsPerRun(1000, func() { trackOneCall(stats, inFlight, requests) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -266,7 +266,7 @@ func TestCountingAllocatesNothing(t *testing.T) {
 func newWarmCallStats() (*calls, *openCalls, []request) {
 	c := newCalls()
 	for range slowKept + 1 {
-		recordCall(c, "counter", "inc", 0, time.Hour, fine)
+		recordCall(c, "counter", "inc", 0, time.Hour, okResult)
 	}
 	return c, &openCalls{}, singleCallRequest(3, "counter", "inc")
 }
@@ -277,7 +277,7 @@ func trackOneCall(c *calls, open *openCalls, burst []request) {
 	arrived = c.arrive(arrived[:0], burst, c.now())
 	c.begin(open, arrived)
 	call, _ := open.take(3)
-	c.end(&call, fine, c.now())
+	c.end(&call, okResult, c.now())
 }
 
 func BenchmarkCountCall(b *testing.B) {

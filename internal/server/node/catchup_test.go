@@ -19,18 +19,18 @@ function Store.replicated:set(k, v) self.data[k] = v end
 function Store.query:get(k) return self.data[k] end
 `
 
-// awaitStatus polls the cluster's status until the given predicate returns true. The string
-// parameter describes the awaited condition in the failure message.
-func awaitStatus(t *testing.T, cl *client.Client, what string, ok func(*client.Status) bool) {
+// awaitStatus polls the cluster's status until the condition returns true for it. If that takes too
+// long, the test fails with a message that includes the description.
+func awaitStatus(t *testing.T, cl *client.Client, description string, condition func(*client.Status) bool) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
 	for {
 		s, err := cl.Status(context.Background())
-		if err == nil && ok(s) {
+		if err == nil && condition(s) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s: %+v %v", patience, what, s, err)
+			t.Fatalf("waited %v for %s: %+v %v", patience, description, s, err)
 		}
 		time.Sleep(TickInterval)
 	}

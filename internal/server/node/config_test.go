@@ -12,15 +12,15 @@ import (
 
 // A node accepts connections from other hosts only if it has a cluster key or is explicitly
 // configured to run without one.
-func TestOpenListener(t *testing.T) {
+func TestNonLoopbackAddressRequiresKey(t *testing.T) {
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")
 	if err := os.WriteFile(key, []byte("# of all nodes\n"+secure.NewKey().Line()+"\n"+secure.NewKey().Line()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, k := range []struct {
+	for _, tc := range []struct {
 		addr, advertise string
-		refused         string // text that the error must contain
+		wantErr         string // text that the error must contain, or "" if the addresses are allowed
 	}{
 		{"127.0.0.1:7400", "", ""},
 		{"127.1.2.3:7400", "", ""},
@@ -35,15 +35,15 @@ func TestOpenListener(t *testing.T) {
 		{"127.0.0.1.example:7400", "", "--addr 127.0.0.1.example:7400"},
 		{"127.0.0.1:7400", "10.0.0.1:7400", "--advertise 10.0.0.1:7400"},
 	} {
-		conf := Config{Name: "n1", Addr: k.addr, Advertise: k.advertise}
+		conf := Config{Name: "n1", Addr: tc.addr, Advertise: tc.advertise}
 		err := conf.complete()
-		if k.refused == "" && err != nil || k.refused != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), k.refused+" is reachable from other hosts")) {
-			t.Errorf("%s, %s: %v", k.addr, k.advertise, err)
+		if tc.wantErr == "" && err != nil || tc.wantErr != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), tc.wantErr+" is reachable from other hosts")) {
+			t.Errorf("%s, %s: %v", tc.addr, tc.advertise, err)
 		}
 		for _, conf := range []Config{{Insecure: true}, {KeyFile: key}} {
-			conf.Name, conf.Addr, conf.Advertise = "n1", k.addr, k.advertise
+			conf.Name, conf.Addr, conf.Advertise = "n1", tc.addr, tc.advertise
 			if err := conf.complete(); err != nil {
-				t.Errorf("%s, %s, insecure %v: %v", k.addr, k.advertise, conf.Insecure, err)
+				t.Errorf("%s, %s, insecure %v: %v", tc.addr, tc.advertise, conf.Insecure, err)
 			}
 		}
 	}

@@ -30,19 +30,20 @@ func newBudgetOnlyNode(memory int64) *Node {
 func TestUnreadResponsesOfOneClient(t *testing.T) {
 	n := newBudgetOnlyNode(0)
 	c := newPipeClientConn(t, n)
-	const writing = connBytesMax - 4<<20
-	c.out.writing = writing
-	n.unfetched.Store(writing)
+	const bytesBeingWritten = connBytesMax - 4<<20
+	c.out.writing = bytesBeingWritten
+	n.unfetched.Store(bytesBeingWritten)
 	for i := range 20 {
 		c.Reply(uint64(i), make([]byte, 1<<20))
 		if w := c.out.waiting(); w > connBytesMax || n.unfetched.Load() != int64(w) {
 			t.Fatalf("%d bytes wait, %d in all", w, n.unfetched.Load())
 		}
 	}
-	if !c.Gone() || n.unfetched.Load() != writing {
+	if !c.Gone() || n.unfetched.Load() != bytesBeingWritten {
 		t.Errorf("gone %v, %d bytes are left", c.Gone(), n.unfetched.Load())
 	}
-	// Consume the writer's wake-up signal, as if the writer were still busy with earlier bytes.
+	// Consume the signal that would wake the connection's writer for the queued responses. The
+	// writer then sees only that the connection is done, and must still release their memory.
 	<-c.out.wake
 	done := make(chan struct{})
 	close(done)
@@ -57,20 +58,20 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 // responses have been written, large responses are accepted again.
 func TestUnreadResponsesOfAllClients(t *testing.T) {
 	n := newBudgetOnlyNode(0)
-	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // simulates other clients' unread responses
+	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // as if other clients' unread responses left only 1 MiB free
 	c := newPipeClientConn(t, n)
-	answer := func(size int) int {
+	queueResponse := func(size int) int {
 		before := len(c.out.buf)
 		c.Reply(1, command.AppendOK(nil, 1, codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", size))))
 		return len(c.out.buf) - before
 	}
-	if got := answer(1 << 19); got < 1<<19 {
+	if got := queueResponse(1 << 19); got < 1<<19 {
 		t.Errorf("an answer that there is room for has %d bytes", got)
 	}
-	if got := answer(1 << 20); got > 1000 {
+	if got := queueResponse(1 << 20); got > 1000 {
 		t.Errorf("a large answer beyond the bound has %d bytes", got)
 	}
-	if got := answer(1000); got < 1000 {
+	if got := queueResponse(1000); got < 1000 {
 		t.Errorf("a small answer beyond the bound has %d bytes", got)
 	}
 	r := wire.NewReader(bytes.NewReader(c.out.buf), wire.FrameBytesMax)
@@ -90,14 +91,14 @@ func TestUnreadResponsesOfAllClients(t *testing.T) {
 	}
 	c.out.written()
 	n.unfetched.Add(-int64(taken))
-	if got := answer(1 << 19); got < 1<<19 {
+	if got := queueResponse(1 << 19); got < 1<<19 {
 		t.Errorf("after the writer has written an answer has %d bytes", got)
 	}
 }
 
-// The memory limit for unread responses also applies to small responses. When the node is over that
-// limit, it disconnects a client that holds more than its share. A client that keeps reading stays
-// connected.
+// A node limits the total memory for responses that clients have not read yet, and small responses
+// count too. When the node is over that limit, it disconnects a client that holds more than its
+// share. A client that keeps reading stays connected.
 func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
 	n := newBudgetOnlyNode(512 << 20)
 	small := make([]byte, largeBytes)

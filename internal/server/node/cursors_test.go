@@ -31,15 +31,15 @@ func TestCursors(t *testing.T) {
 	deployNamed(t, cl, "pair.lua", `local P = object "pair"
 		function P:init() self.a, self.b = 0, 0 end
 		function P.replicated:inc() self.a, self.b = self.a + 1, self.b + 1 end`)
-	open := func() int {
+	countOpen := func() int {
 		n.readers.cursors.mu.Lock()
 		defer n.readers.cursors.mu.Unlock()
 		return len(n.readers.cursors.open)
 	}
-	first := command.PageQuery{Entries: 1, Bytes: 100}
-	start := func() (*scan.Cursor, command.TablePage) {
+	firstPageQuery := command.PageQuery{Entries: 1, Bytes: 100}
+	openCursor := func() (*scan.Cursor, command.TablePage) {
 		c := sourceOf(cl).Open("pair")
-		page, err := c.Page(first)
+		page, err := c.Page(firstPageQuery)
 		if err == nil {
 			_, err = cl.Call(context.Background(), "pair", "inc")
 		}
@@ -48,50 +48,50 @@ func TestCursors(t *testing.T) {
 		}
 		return c, page
 	}
-	second := command.PageQuery{Key: codec.AppendString(nil, "a"), Entries: 1, Bytes: 100}
+	secondPageQuery := command.PageQuery{Key: codec.AppendString(nil, "a"), Entries: 1, Bytes: 100}
 
-	c, _ := start()
-	if page, err := c.Page(second); err != nil || string(page.Entries[0].Value) != "\x00" {
+	c, _ := openCursor()
+	if page, err := c.Page(secondPageQuery); err != nil || string(page.Entries[0].Value) != "\x00" {
 		t.Fatalf("the second page is not of the first one's version: %v, %v", page, err)
 	}
 	c.Source = sourceOf(other)
-	if _, err := c.Page(second); !errors.Is(err, scan.ErrLost) {
+	if _, err := c.Page(secondPageQuery); !errors.Is(err, scan.ErrLost) {
 		t.Errorf("another connection reads the cursor: %v", err)
 	}
 	c.Source = sourceOf(cl)
-	if c.Close(); open() != 0 {
-		t.Errorf("%d cursors after Close", open())
+	if c.Close(); countOpen() != 0 {
+		t.Errorf("%d cursors after Close", countOpen())
 	}
 
 	// Simulate nested loops over cursors, in which each inner loop exits early and abandons its
 	// cursor. When the client has too many cursors open, the node must evict the abandoned cursors
 	// and keep the outer loop's cursor, which is still in use.
-	abandoned, _ := start()
-	outer, page := start()
-	it := outer.Iterate(first, page)
+	abandoned, _ := openCursor()
+	outer, page := openCursor()
+	it := outer.Iterate(firstPageQuery, page)
 	for i := range 2 * clientCursorsMax {
-		if start(); i == clientCursorsMax/2 {
+		if openCursor(); i == clientCursorsMax/2 {
 			it.Next()
 		} else if i == clientCursorsMax+10 {
 			it.Next()
 		}
 	}
-	if _, err := outer.Page(second); err != nil {
+	if _, err := outer.Page(secondPageQuery); err != nil {
 		t.Errorf("the outer loop: %v", err)
 	}
-	if _, err := abandoned.Page(second); !errors.Is(err, scan.ErrLost) || open() != clientCursorsMax {
-		t.Errorf("%d cursors, the oldest: %v", open(), err)
+	if _, err := abandoned.Page(secondPageQuery); !errors.Is(err, scan.ErrLost) || countOpen() != clientCursorsMax {
+		t.Errorf("%d cursors, the oldest: %v", countOpen(), err)
 	}
 	cl.Close()
-	for end := time.Now().Add(patience); open() > 0; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); countOpen() > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d cursors after the client has left", open())
+			t.Fatalf("%d cursors after the client has left", countOpen())
 		}
 	}
 }
 
-// A value of any size can be read, as long as each of its strings fits in a
-// message.
+// A client can read a value that is too large for one protocol message, as long as each string
+// within the value fits in a message.
 func TestReadLargerThanMessage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Single: true})

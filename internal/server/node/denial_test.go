@@ -17,14 +17,14 @@ import (
 // would permanently end a live query.
 func TestLaggingNodeDoesNotDeny(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
-	var lagging atomic.Int32 // the 1-based number of the node whose applier is blocked; 0 for none
+	var laggingNode atomic.Int32 // the node (1 to 3) that must stop applying log entries, or 0 for none
 	resume := make(chan struct{})
 	release := sync.OnceFunc(func() { close(resume) })
 	defer release()
 	nodes, addrs := startThree(t, func(i int, cfg *Config) {
 		cfg.KeyFile = key
 		cfg.onWork = func(*replica.Work) {
-			if int(lagging.Load()) == i+1 {
+			if int(laggingNode.Load()) == i+1 {
 				<-resume
 			}
 		}
@@ -60,7 +60,7 @@ func TestLaggingNodeDoesNotDeny(t *testing.T) {
 		t.Fatalf("without the permission: %v", err)
 	}
 
-	lagging.Store(int32(follower + 1))
+	laggingNode.Store(int32(follower + 1))
 	if err := admin.SetPermissions(t.Context(), "anna", "read:tally"); err != nil {
 		t.Fatal(err)
 	}

@@ -19,22 +19,22 @@ import (
 // the next log entry with a call that adds 1000 to the counter. It also delays the repair of that
 // state: no snapshot can be installed until the release channel is closed.
 type corrupter struct {
-	armed   atomic.Bool
-	once    sync.Once
-	arrived chan struct{} // closed when a snapshot is waiting to be installed
-	release chan struct{}
+	armed          atomic.Bool
+	closeOnce      sync.Once
+	installBlocked chan struct{} // closed when a snapshot is waiting to be installed
+	release        chan struct{}
 }
 
 func newCorrupter() *corrupter {
-	return &corrupter{arrived: make(chan struct{}), release: make(chan struct{})}
+	return &corrupter{installBlocked: make(chan struct{}), release: make(chan struct{})}
 }
 
-func (s *corrupter) onWork(w *replica.Work) {
+func (c *corrupter) onWork(w *replica.Work) {
 	switch {
 	case w.Kind == replica.WorkInstall:
-		s.once.Do(func() { close(s.arrived) }) // a second snapshot must not close the channel again
-		<-s.release
-	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && s.armed.CompareAndSwap(true, false):
+		c.closeOnce.Do(func() { close(c.installBlocked) }) // a second snapshot must not close the channel again
+		<-c.release
+	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && c.armed.CompareAndSwap(true, false):
 		d := codec.NewDecoder(w.Entry.Data)
 		h, err := command.DecodeBatchHead(&d)
 		if err != nil {
@@ -97,34 +97,34 @@ func TestDivergence(t *testing.T) {
 func testDivergence(t *testing.T, role string) {
 	ctx := context.Background()
 	nodes, corrupters, cl := startWithCorrupters(t, "")
-	bad := 0
+	corrupted := 0
 	s, err := cl.Status(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range s.Nodes { // the status is sorted by name, so i is also an index into nodes
 		if n.Role == role {
-			bad = i
+			corrupted = i
 		}
 	}
-	direct := dial(t, nodes[bad])
+	direct := dial(t, nodes[corrupted])
 	defer direct.Close()
 
 	// Keep making calls through the two healthy nodes. If the corrupted node is the leader, some of
 	// these calls may time out.
-	var others []string
+	var healthyAddrs []string
 	for i, n := range nodes {
-		if i != bad {
-			others = append(others, n.cfg.Addr)
+		if i != corrupted {
+			healthyAddrs = append(healthyAddrs, n.cfg.Addr)
 		}
 	}
-	stop := keepCalling(t, others, role)
-	corrupters[bad].armed.Store(true)
+	stop := keepCalling(t, healthyAddrs, role)
+	corrupters[corrupted].armed.Store(true)
 	select {
-	case <-corrupters[bad].arrived:
+	case <-corrupters[corrupted].installBlocked:
 	case <-time.After(patience):
 		stop()
-		t.Fatalf("%s has not asked for a snapshot: %+v", nodes[bad].Name(), statusOf(t, direct))
+		t.Fatalf("%s has not asked for a snapshot: %+v", nodes[corrupted].Name(), statusOf(t, direct))
 	}
 	st := statusOf(t, direct)
 	if d := st.Divergence; !st.Diverged || d == nil || d.OwnDigest == d.MajorityDigest || d.HealedBy != 0 || d.After >= d.At || d.Count != 1 {
@@ -132,19 +132,19 @@ func testDivergence(t *testing.T, role string) {
 	}
 	// Use a raw connection to see the node's response directly. A normal client would retry until
 	// its timeout, and then report only the error of its last attempt.
-	once := rawDial(t, nodes[bad])
+	raw := rawDial(t, nodes[corrupted])
 	for _, r := range []wire.Request{
 		{Op: wire.OpQuery, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendQuery(nil, "counter", "get", nil)},
 		{Op: wire.OpPropose, TimeoutMs: replica.TimeoutMaxMs, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)},
 	} {
-		once.send(r)
-		if res := once.readResponse(); res.Code != command.CodeDiverged {
+		raw.send(r)
+		if res := raw.readResponse(); res.Code != command.CodeDiverged {
 			t.Errorf("operation %d of the diverged node: %v %s", r.Op, res.Code, res.Message)
 		}
 	}
-	close(corrupters[bad].release)
+	close(corrupters[corrupted].release)
 	awaitStatus(t, cl, "health", func(s *client.Status) bool {
-		n := s.Nodes[bad]
+		n := s.Nodes[corrupted]
 		return !n.Diverged && n.Divergence != nil && n.Divergence.HealedBy >= n.Divergence.At
 	})
 	calls := stop()
@@ -158,13 +158,13 @@ func testDivergence(t *testing.T, role string) {
 	}
 }
 
-// keepCalling increments the counter in the background, through the nodes at the given addresses.
-// Calling the returned function ends the loop, and yields the number of calls made. The last
-// parameter is the role of the node that will diverge. If that role is "leader", calls may time
-// out.
-func keepCalling(t *testing.T, addrs []string, diverges string) (stop func() int) {
+// keepCalling increments the counter in a background loop, through the nodes at the given
+// addresses. The returned function ends the loop and returns the number of calls made. Any failed
+// call fails the test, except that timeouts are allowed if divergingRole, the role of the node
+// whose state will be corrupted, is "leader".
+func keepCalling(t *testing.T, addrs []string, divergingRole string) (stop func() int) {
 	ctx := context.Background()
-	enough, calls := make(chan struct{}), 0
+	done, calls := make(chan struct{}), 0
 	var caller sync.WaitGroup
 	caller.Go(func() {
 		cl, err := client.Dial(ctx, client.Config{Addrs: addrs, Timeout: patience})
@@ -175,19 +175,19 @@ func keepCalling(t *testing.T, addrs []string, diverges string) (stop func() int
 		defer cl.Close()
 		for {
 			select {
-			case <-enough:
+			case <-done:
 				return
 			default:
 			}
 			calls++
-			if _, err := cl.Call(ctx, "counter", "inc"); err != nil && (diverges == "follower" || client.CodeOf(err) != client.CodeTimeout) {
+			if _, err := cl.Call(ctx, "counter", "inc"); err != nil && (divergingRole == "follower" || client.CodeOf(err) != client.CodeTimeout) {
 				t.Errorf("call %d: %v", calls, err)
 				return
 			}
 		}
 	})
 	return func() int {
-		close(enough)
+		close(done)
 		caller.Wait()
 		return calls
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// rawClient sends requests that our own clients never would.
+// rawClient is a client that writes protocol frames directly, so that a test can send requests that
+// the real client never would.
 type rawClient struct {
 	t    *testing.T
 	conn net.Conn
@@ -76,13 +77,13 @@ func onLoop(n *Node, f func(*loop)) {
 	<-done
 }
 
-// awaitCondition polls the given condition until it is true, and fails the test if that takes too
-// long. The string parameter describes the condition in the failure message.
-func awaitCondition(t *testing.T, what string, is func() bool) {
+// awaitCondition polls the condition until it returns true. If that takes too long, the test fails
+// with a message that includes the description.
+func awaitCondition(t *testing.T, description string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !is(); runtime.Gosched() {
+	for end := time.Now().Add(patience); !condition(); runtime.Gosched() {
 		if time.Now().After(end) {
-			t.Fatalf("waited for %s", what)
+			t.Fatalf("waited for %s", description)
 		}
 	}
 }
@@ -91,55 +92,56 @@ type resultRecorder struct{ results [][]byte }
 
 func (k *resultRecorder) Reply(_ uint64, result []byte) { k.results = append(k.results, result) }
 
-// A burst of status requests must cost little more than a single request. All status requests in
-// one batch of the main loop therefore share one response. Likewise, all requests for call
-// statistics that arrive while a report is being built share the next report.
+// A burst of status requests must cost little more than a single request. All status requests that
+// the main loop handles in one iteration therefore share one response. Likewise, all requests for
+// call statistics that arrive while a report is being built share the next report.
 func TestStatusIsBuiltOnce(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
-	var plain, counted, later resultRecorder
+	var plainResponses, statsResponses, laterResponses resultRecorder
 	n.calls.mu.Lock() // holding this lock blocks the building of call statistics
-	const asks = 100
+	const requests = 100
 	onLoop(n, func(l *loop) {
-		for range asks {
-			l.answerStatus(&plain, wire.Request{Op: wire.OpStatus})
-			l.answerStatus(&counted, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
+		for range requests {
+			l.answerStatus(&plainResponses, wire.Request{Op: wire.OpStatus})
+			l.answerStatus(&statsResponses, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
 		}
 	})
 	n.calls.mu.Unlock()
 	// Send one more request and wait for its response, which arrives after all the earlier ones.
-	reported := make(answered)
+	// The type answered is a channel that is closed when a response is sent to it.
+	lastResponse := make(answered)
 	onLoop(n, func(l *loop) {
-		l.answerStatus(reported, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
+		l.answerStatus(lastResponse, wire.Request{Op: wire.OpStatus, Payload: wire.AppendStatusAsk(nil, wire.AskCalls)})
 	})
-	<-reported
-	onLoop(n, func(l *loop) { l.answerStatus(&later, wire.Request{Op: wire.OpStatus}) })
-	different := func(k *resultRecorder) int {
+	<-lastResponse
+	onLoop(n, func(l *loop) { l.answerStatus(&laterResponses, wire.Request{Op: wire.OpStatus}) })
+	countDistinct := func(k *resultRecorder) int {
 		at := map[*byte]bool{}
 		for _, r := range k.results {
 			at[&r[0]] = true
 		}
 		return len(at)
 	}
-	if len(plain.results) != asks || different(&plain) != 1 {
-		t.Errorf("%d answers, made %d times", len(plain.results), different(&plain))
+	if len(plainResponses.results) != requests || countDistinct(&plainResponses) != 1 {
+		t.Errorf("%d answers, made %d times", len(plainResponses.results), countDistinct(&plainResponses))
 	}
-	if len(counted.results) != asks || different(&counted) > 2 {
-		t.Errorf("%d reports, made %d times", len(counted.results), different(&counted))
+	if len(statsResponses.results) != requests || countDistinct(&statsResponses) > 2 {
+		t.Errorf("%d reports, made %d times", len(statsResponses.results), countDistinct(&statsResponses))
 	}
-	if &later.results[0][0] == &plain.results[0][0] {
+	if &laterResponses.results[0][0] == &plainResponses.results[0][0] {
 		t.Error("a later drain is told what an earlier one was")
 	}
-	large, ask := &resultRecorder{}, codec.AppendArrayLen(nil, statusAskBytesMax)
+	oversizedResponse, payload := &resultRecorder{}, codec.AppendArrayLen(nil, statusAskBytesMax)
 	// Pad the request with extra fields until it exceeds the size limit. The size is the only thing
 	// wrong with it, because a node ignores unknown fields that a later version may add.
 	for range statusAskBytesMax {
-		ask = codec.AppendUint(ask, 0)
+		payload = codec.AppendUint(payload, 0)
 	}
 	onLoop(n, func(l *loop) {
-		l.answerStatus(large, wire.Request{Op: wire.OpStatus, Payload: ask})
+		l.answerStatus(oversizedResponse, wire.Request{Op: wire.OpStatus, Payload: payload})
 	})
-	if code := resultCode(large.results[0]); code != command.CodeBadArgument {
-		t.Errorf("a question of %d bytes: %v", len(ask), code)
+	if code := resultCode(oversizedResponse.results[0]); code != command.CodeBadArgument {
+		t.Errorf("a question of %d bytes: %v", len(payload), code)
 	}
 }
 
@@ -147,12 +149,12 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 // bytes. As an exception, an empty inbox accepts one request of any size.
 func TestInboxBytes(t *testing.T) {
 	budget := replica.NewBudget(512<<20, replica.Fsync)
-	half, all := request{}, request{}
-	half.req.Payload, all.req.Payload = make([]byte, budget.Queue()/2), make([]byte, budget.Queue()+1)
+	halfLimit, overLimit := request{}, request{}
+	halfLimit.req.Payload, overLimit.req.Payload = make([]byte, budget.Queue()/2), make([]byte, budget.Queue()+1)
 	for i, k := range []struct {
 		burst []request
 		want  int
-	}{{[]request{half, half, half}, 2}, {[]request{half, all}, 1}, {[]request{all, half}, 1}} {
+	}{{[]request{halfLimit, halfLimit, halfLimit}, 2}, {[]request{halfLimit, overLimit}, 1}, {[]request{overLimit, halfLimit}, 1}} {
 		b := newInbox(&budget)
 		if taken, _ := b.addRequests(k.burst, &ownInputs{}); taken != k.want {
 			t.Errorf("burst %d: %d of %d are taken, want %d", i, taken, len(k.burst), k.want)
@@ -222,12 +224,12 @@ func TestQueryBytesAreBounded(t *testing.T) {
 	}()
 	n.readers.mu.Lock() // holding this lock keeps the reader goroutines from dequeuing queries
 	for i := range uint64(queries) {
-		waited, answered := n.readers.bytes.Load(), refused.Load()
+		queuedBefore, refusedBefore := n.readers.bytes.Load(), refused.Load()
 		flood.send(wire.Request{ID: i, Op: wire.OpQuery, Mode: wire.Stale, TimeoutMs: replica.TimeoutMaxMs,
 			Payload: command.AppendQuery(nil, "tally", "none", args)})
 		// Wait until each query is queued or refused before sending the next. Otherwise several
 		// could arrive in one batch, and a batch may exceed the limit.
-		awaitCondition(t, "the query", func() bool { return n.readers.bytes.Load() > waited || refused.Load() > answered })
+		awaitCondition(t, "the query", func() bool { return n.readers.bytes.Load() > queuedBefore || refused.Load() > refusedBefore })
 		if b := n.readers.bytes.Load(); b > readBytesMax {
 			t.Errorf("%d bytes of queries wait", b)
 			break
@@ -245,17 +247,17 @@ func TestQueryBytesAreBounded(t *testing.T) {
 func TestWatchPathIsBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	c := rawDial(t, n)
-	path := func(append func([]byte) []byte) wire.Request {
-		keys := append(codec.AppendArrayLen(nil, 1))
+	watchRequest := func(appendKey func([]byte) []byte) wire.Request {
+		keys := appendKey(codec.AppendArrayLen(nil, 1))
 		return wire.Request{Op: wire.OpWatch, Payload: wire.AppendWatch(nil, wire.Watch{Object: "tally", Keys: keys})}
 	}
 	long := func(k int) wire.Request {
-		return path(func(b []byte) []byte { return codec.AppendString(b, strings.Repeat("k", k)) })
+		return watchRequest(func(b []byte) []byte { return codec.AppendString(b, strings.Repeat("k", k)) })
 	}
 	for _, r := range []wire.Request{
 		long(watch.PayloadBytesMax),
-		path(func(b []byte) []byte { return codec.AppendNumber(b, math.NaN()) }),
-		path(func(b []byte) []byte { return codec.AppendArrayLen(b, 0) }),
+		watchRequest(func(b []byte) []byte { return codec.AppendNumber(b, math.NaN()) }),
+		watchRequest(func(b []byte) []byte { return codec.AppendArrayLen(b, 0) }),
 	} {
 		c.send(r)
 		if res := c.readResponse(); res.Code != command.CodeBadArgument {
@@ -287,8 +289,9 @@ func TestWatchPathIsBounded(t *testing.T) {
 	})
 }
 
-// A node handles at most backupAsksMax backup requests at once, including requests for a backup's
-// chunks. It refuses the excess as "overloaded", without starting a goroutine for each of them.
+// A client downloads a backup with one request per chunk. A node handles at most backupAsksMax
+// backup requests at once. It refuses the excess as "overloaded", without starting a goroutine for
+// each of them.
 func TestBackupRequestsAreBounded(t *testing.T) {
 	n, _ := startTallyNode(t, Config{})
 	var first resultRecorder

@@ -23,7 +23,7 @@ import (
 // condition lasts until it is cleared, and setting it again does not increase its count.
 func TestAlarmLifetimes(t *testing.T) {
 	n := &Node{log: slog.New(slog.DiscardHandler)}
-	shown := func() []wire.Alarm {
+	reportedAlarms := func() []wire.Alarm {
 		var s wire.NodeStatus
 		n.addAlarms(&s)
 		return s.Alarms
@@ -34,23 +34,23 @@ func TestAlarmLifetimes(t *testing.T) {
 	for _, a := range n.alarms.kind {
 		a.last = a.last.Add(-alarmKept - time.Second)
 	}
-	if got, want := shown(), (wire.Alarm{Name: "condition", Text: "second", Count: 1}); len(got) != 1 || got[0] != want {
+	if got, want := reportedAlarms(), (wire.Alarm{Name: "condition", Text: "second", Count: 1}); len(got) != 1 || got[0] != want {
 		t.Errorf("alarms after an hour: %+v, want %+v", got, want)
 	}
 	n.clearAlarm("condition")
-	if got := shown(); len(got) != 0 {
+	if got := reportedAlarms(); len(got) != 0 {
 		t.Errorf("alarms after clearing: %+v", got)
 	}
 }
 
-// awaitAlarm waits until the client's node reports an alarm of the given kind. If the last argument
-// is false, it waits until that alarm is gone instead.
-func awaitAlarm(t *testing.T, cl *client.Client, kind string, raised bool) (s *client.NodeStatus) {
+// awaitAlarm waits until the client's node reports an alarm of the given kind, and returns the
+// node's status. If wantRaised is false, it waits until that alarm is gone instead.
+func awaitAlarm(t *testing.T, cl *client.Client, kind string, wantRaised bool) (s *client.NodeStatus) {
 	t.Helper()
 	awaitCondition(t, "the alarm "+kind+" to change", func() bool {
 		var err error
 		s, err = cl.NodeStatus(context.Background())
-		return err == nil && slices.ContainsFunc(s.Alarms, func(a client.Alarm) bool { return a.Name == kind }) == raised
+		return err == nil && slices.ContainsFunc(s.Alarms, func(a client.Alarm) bool { return a.Name == kind }) == wantRaised
 	})
 	return s
 }
@@ -137,7 +137,7 @@ func TestSnapshotDeleted(t *testing.T) {
 	await(t, again)
 }
 
-// snapshotFailingFS is a file system on which snapshots can be made to fail.
+// snapshotFailingFS is a file system on which writing a snapshot fails while the fail flag is set.
 type snapshotFailingFS struct {
 	persist.FS
 	fail *atomic.Bool
@@ -198,7 +198,8 @@ func TestReplayingVoter(t *testing.T) {
 	awaitStatus(t, all, "n3 to catch up", func(s *client.Status) bool { return s.Healthy && s.Tolerates == 1 })
 }
 
-// A client that reaches only one node, whichever it is, still sees the whole cluster.
+// A client that can reach only one node must still get the status of the whole cluster, whichever
+// node that is.
 func TestStatusThroughOneNode(t *testing.T) {
 	ctx := context.Background()
 	nodes, addrs := startThree(t, nil)

@@ -12,10 +12,10 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// lively is a script whose results depend on more than its state and arguments: it uses random
-// numbers, the clock, the caller's name, the log index, timers and events. A replay must reproduce
-// all of those.
-const lively = `local Lively = object "lively"
+// replayScript is a script whose results depend on more than its state and arguments: it uses
+// random numbers, the clock, the caller's name, the log index, timers and events. A replay must
+// reproduce all of those.
+const replayScript = `local Lively = object "lively"
 function Lively:init() self.sum, self.rung, self.at = 0, 0, {} end
 function Lively.replicated:step(name)
   self.sum = self.sum + random(1000) + random()
@@ -45,29 +45,29 @@ func TestReplayMatchesDigests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	deployNamed(t, cl, "lively.lua", lively)
-	seen, direct := make([]map[uint64]string, 3), make([]*client.Client, 3)
+	deployNamed(t, cl, "lively.lua", replayScript)
+	digests, direct := make([]map[uint64]string, 3), make([]*client.Client, 3)
 	for i, n := range nodes {
-		seen[i], direct[i] = map[uint64]string{}, dial(t, n)
+		digests[i], direct[i] = map[uint64]string{}, dial(t, n)
 		defer direct[i].Close()
 	}
-	look := func() {
+	collectDigests := func() {
 		for i := range nodes {
 			if s, err := direct[i].NodeStatus(ctx); err == nil && s.DigestIndex > 0 {
-				seen[i][s.DigestIndex] = s.Digest
+				digests[i][s.DigestIndex] = s.Digest
 			}
 		}
 	}
 	var calls sync.WaitGroup
-	for c := range 8 {
+	for worker := range 8 {
 		calls.Go(func() {
 			for i := range 400 {
 				// Collect the digests every few calls, not on a timer. With a timer, a slow host
 				// would collect more digests, and take even longer to verify them.
-				if c == 0 && i%8 == 0 {
-					look()
+				if worker == 0 && i%8 == 0 {
+					collectDigests()
 				}
-				_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(c, i%20))
+				_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(worker, i%20))
 				if err != nil && client.CodeOf(err) != client.CodeScript {
 					t.Error(err)
 					return
@@ -77,16 +77,16 @@ func TestReplayMatchesDigests(t *testing.T) {
 	}
 	calls.Wait()
 	awaitStatus(t, cl, "equal nodes", converged(3))
-	look()
+	collectDigests()
 	for i := range nodes {
 		p, err := past.Open(data[i], nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(seen[i]) < 3 {
-			t.Errorf("n%d: only %d digests", i+1, len(seen[i]))
+		if len(digests[i]) < 3 {
+			t.Errorf("n%d: only %d digests", i+1, len(digests[i]))
 		}
-		for index, want := range seen[i] {
+		for index, want := range digests[i] {
 			m, err := p.At(ctx, index)
 			if err != nil {
 				t.Fatalf("n%d at %d: %v", i+1, index, err)

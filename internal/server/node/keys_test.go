@@ -49,24 +49,25 @@ func dialWith(cfg client.Config) (*client.Client, error) {
 	return client.Dial(context.Background(), cfg)
 }
 
-// tap records the traffic on a client's connections.
-type tap struct {
+// trafficRecorder records the bytes that pass through a client's connections, so that a test can
+// check whether they are encrypted.
+type trafficRecorder struct {
 	mu  sync.Mutex
 	all []byte
 }
 
-func (t *tap) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (t *trafficRecorder) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	return tappedConn{conn, t}, err
 }
 
-func (t *tap) has(text string) bool {
+func (t *trafficRecorder) has(text string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return bytes.Contains(t.all, []byte(text))
 }
 
-func (t *tap) keep(b []byte) {
+func (t *trafficRecorder) keep(b []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.all = append(t.all, b...)
@@ -74,7 +75,7 @@ func (t *tap) keep(b []byte) {
 
 type tappedConn struct {
 	net.Conn
-	*tap
+	*trafficRecorder
 }
 
 func (c tappedConn) Write(b []byte) (int, error) {
@@ -93,14 +94,14 @@ func (c tappedConn) Read(b []byte) (int, error) {
 func TestClusterKey(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
-	var sent tap
-	cl, err := dialWith(client.Config{Addrs: addrs, KeyFile: key, Dial: sent.dial})
+	var traffic trafficRecorder
+	cl, err := dialWith(client.Config{Addrs: addrs, KeyFile: key, Dial: traffic.dial})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
 	deploy(t, cl)
-	if sent.has("counter") || !sent.has("\x16\x03") {
+	if traffic.has("counter") || !traffic.has("\x16\x03") {
 		t.Error("who listens learns what is called")
 	}
 	if v, err := cl.Call(context.Background(), "counter", "inc", 5); err != nil || v[0] != int64(5) {
@@ -235,8 +236,8 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 		if k == next {
 			return
 		}
-		// Read messages, skipping pings, until the node announces that it will reconnect with the
-		// new key.
+		// Read messages, skipping pings, until one has the flag Again set. With that flag, the node
+		// announces that it will reconnect, in this case with the new key.
 		for m := (wire.PeerMessage{}); !m.Again; {
 			frame, err := r.Next()
 			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
@@ -246,7 +247,8 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 	}
 }
 
-// An unreadable key file leaves the keys unchanged, and is reported once.
+// If a node's key file becomes unreadable, the node must keep its current keys, and must log the
+// problem only once.
 func TestUnreadableKeyFile(t *testing.T) {
 	var log logLines
 	key := secure.NewKey()
@@ -334,13 +336,13 @@ func TestCopyDoesNotStart(t *testing.T) {
 	hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: nodes[0].Cluster(), From: nodes[1].id, To: nodes[0].id, Name: "n2", Addr: copied.Addr, Run: 1}
 	// The first refusal raises no alarm, because that hello may come from a process that has since
 	// exited. The second refusal must raise one.
-	for again := range 2 {
-		if _, why := nodes[0].checkHello(hello); why.Reason != wire.RefusedDuplicate || !strings.Contains(why.Text, want) {
-			t.Errorf("%+v", why)
+	for attempt := range 2 {
+		if _, refusal := nodes[0].checkHello(hello); refusal.Reason != wire.RefusedDuplicate || !strings.Contains(refusal.Text, want) {
+			t.Errorf("%+v", refusal)
 		}
 		nodes[0].alarms.mu.Lock()
-		if alarm := nodes[0].alarms.kind["second_run"] != nil; alarm != (again == 1) {
-			t.Errorf("refused %d times: alarm %v", again+1, alarm)
+		if alarm := nodes[0].alarms.kind["second_run"] != nil; alarm != (attempt == 1) {
+			t.Errorf("refused %d times: alarm %v", attempt+1, alarm)
 		}
 		nodes[0].alarms.mu.Unlock()
 	}
@@ -357,8 +359,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 	}
 	copied.Advertise = ""
 	hello.Addr = addrs[1]
-	if _, why := nodes[0].checkHello(hello); why.Reason != wire.RefusedDuplicate {
-		t.Errorf("%+v", why)
+	if _, refusal := nodes[0].checkHello(hello); refusal.Reason != wire.RefusedDuplicate {
+		t.Errorf("%+v", refusal)
 	}
 	if hello.Run = nodes[1].run; nodes[0].duplicateOf(hello) != "" {
 		t.Error("the original is taken for a copy")
@@ -377,35 +379,35 @@ func TestCopyDoesNotStart(t *testing.T) {
 // refused node must survive a single such refusal, and shut down only if the refusals continue.
 func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
-	why := wire.Refusal{Reason: wire.RefusedDuplicate}
-	if n.unwanted(why); n.failed != nil {
+	refusal := wire.Refusal{Reason: wire.RefusedDuplicate}
+	if n.unwanted(refusal); n.failed != nil {
 		t.Error(n.failed)
 	}
 	n.duplicateSince = time.Now().Add(-2 * duplicatePatience)
-	if n.unwanted(why); n.failed == nil {
+	if n.unwanted(refusal); n.failed == nil {
 		t.Error("the copy goes on")
 	}
 }
 
-// renewingConn wraps the node's side of a connection. Just before the node writes its response to a
-// login, it calls a hook that the test uses to replace the user's secret.
-type renewingConn struct {
+// beforeLoginReplyConn wraps the node's side of a connection. It calls the hook just before the
+// node writes its response to a login, so that a test can replace the user's secret at that moment.
+type beforeLoginReplyConn struct {
 	net.Conn
-	renew func()
+	hook func()
 }
 
-func (c renewingConn) Write(b []byte) (int, error) {
+func (c beforeLoginReplyConn) Write(b []byte) (int, error) {
 	// A short write is the response to the login. The earlier handshake messages are longer,
 	// because they include a certificate.
 	if len(b) < 100 {
-		c.renew()
+		c.hook()
 	}
 	return c.Conn.Write(b)
 }
 
 // If a user's secret is replaced during authentication, the old secret is not
 // accepted.
-func TestLoginIsReplacedMeanwhile(t *testing.T) {
+func TestSecretReplacedDuringLogin(t *testing.T) {
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], KeyFile: keyFile(t, "", secure.NewKey())})
 	defer n.Kill()
 	users := func(s secure.Secret) access.Users {
@@ -415,13 +417,13 @@ func TestLoginIsReplacedMeanwhile(t *testing.T) {
 	old := secure.NewSecret()
 	for _, replaced := range []bool{false, true} {
 		n.setUsers(users(old))
-		ours, theirs := net.Pipe()
+		clientEnd, nodeEnd := net.Pipe()
 		go func() {
 			// Dial's result is ignored on purpose: the test checks only the node's side of the handshake.
-			secure.Dial(ours, &secure.Credentials{User: "anna", Secret: old})
-			ours.Close()
+			secure.Dial(clientEnd, &secure.Credentials{User: "anna", Secret: old})
+			clientEnd.Close()
 		}()
-		_, _, leave, err := n.prove(renewingConn{theirs, func() {
+		_, _, leave, err := n.prove(beforeLoginReplyConn{nodeEnd, func() {
 			if replaced {
 				n.setUsers(users(secure.NewSecret()))
 			}
@@ -450,14 +452,14 @@ func TestRemovedMemberIsNotified(t *testing.T) {
 }
 
 // A member's vote may still be needed while its removal is in the log but not committed. The leader
-// must therefore keep accepting that member's connections until the commit.
+// must therefore keep accepting that member's connections until the removal is committed.
 func TestRemovalThatIsNotCommitted(t *testing.T) {
-	var lost atomic.Uint64 // the id of a member whose messages are dropped
+	var partitionedID atomic.Uint64 // the id of a member whose messages are dropped
 	nodes, _ := startThree(t, func(_ int, cfg *Config) {
-		cfg.Link = func(id raft.ID) bool { return uint64(id) != lost.Load() }
+		cfg.Link = func(id raft.ID) bool { return uint64(id) != partitionedID.Load() }
 	})
 	var n, removed *Node
-	awaitCondition(t, "a leader with the removal in its log", func() (in bool) {
+	awaitCondition(t, "a leader with the removal in its log", func() (isMember bool) {
 		leader := slices.IndexFunc(nodes, func(n *Node) bool { return n.leads.Load() })
 		if leader < 0 {
 			return false
@@ -467,17 +469,17 @@ func TestRemovalThatIsNotCommitted(t *testing.T) {
 			// Check on the main loop that the node is still the leader. A follower would forward
 			// the removal request instead of appending it to its own log.
 			if l.replica.IsLeader() {
-				lost.Store(uint64(nodes[(leader+2)%3].id))
+				partitionedID.Store(uint64(nodes[(leader+2)%3].id))
 				l.replica.Submit(&resultRecorder{}, wire.Request{Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{removed.id})})
 			}
 		})
 		// A separate onLoop call ensures that the main loop has processed the removal request
 		// before the configuration is read.
-		onLoop(n, func(l *loop) { _, in = l.replica.Configuration().Member(removed.id) })
-		if in {
-			lost.Store(0)
+		onLoop(n, func(l *loop) { _, isMember = l.replica.Configuration().Member(removed.id) })
+		if isMember {
+			partitionedID.Store(0)
 		}
-		return !in
+		return !isMember
 	})
 	hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: n.Cluster(), From: removed.id, To: n.id, Name: removed.Name(), Addr: removed.Addr(), Run: removed.run}
 	if _, why := n.checkHello(hello); why.Text != "" {
@@ -545,17 +547,17 @@ func TestManyConnectionsAtOnce(t *testing.T) {
 			defer conn.Close()
 			conns = append(conns, conn)
 		}
-		first := conns[0] // if the node evicted any connection, it would be this oldest one
+		oldest := conns[0] // if the node evicted any connection, it would be this oldest one
 		if keys != nil {
-			proven, err := secure.Dial(first, &secure.Credentials{Keys: keys})
+			authenticated, err := secure.Dial(oldest, &secure.Credentials{Keys: keys})
 			if err != nil {
 				t.Fatal(err)
 			}
-			first = proven
+			oldest = authenticated
 		}
 		hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-		first.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // error ignored: the next read would fail too
-		if _, err := wire.NewReader(first, wire.FrameBytesMax).Next(); err != nil {
+		oldest.Write(wire.EndFrame(wire.AppendHello(hello, "test"), mark)) // error ignored: the next read would fail too
+		if _, err := wire.NewReader(oldest, wire.FrameBytesMax).Next(); err != nil {
 			t.Errorf("with %d keys: %v", len(keys), err)
 		}
 	}
@@ -578,8 +580,8 @@ func authenticatedConn(t *testing.T, addr string, c *secure.Credentials) *secure
 	return conn
 }
 
-// A connection is closed when the only key that it authenticated with is
-// removed.
+// When a key is removed from a node's key file, the node must close any connection that was
+// authenticated with that key alone.
 func TestConnectionEndsWithItsKey(t *testing.T) {
 	old, addr := secure.NewKey(), wiretest.Addrs(t, 1)[0]
 	file := keyFile(t, "", old)

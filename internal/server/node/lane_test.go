@@ -13,7 +13,8 @@ import (
 )
 
 // laneFrame is a message that a fake peer has received. A node has up to two connections, or lanes,
-// to each peer. The field "bulk" is true if the message arrived on the lane for bulk data.
+// to each peer. The bulk flag is true if the message arrived on the lane that carries large
+// transfers.
 type laneFrame struct {
 	wire.PeerMessage
 	bulk bool

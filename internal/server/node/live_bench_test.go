@@ -21,18 +21,18 @@ import (
 )
 
 const (
-	boxUsers = 10_000
-	// boxAddrVariable names an environment variable that the benchmark sets for its child process.
+	benchUsers = 10_000
+	// nodeAddrEnvVar names an environment variable that the benchmark sets for its child process.
 	// It holds the node's address, and makes the child act as that node's client.
-	boxAddrVariable = "LIVE_BENCHMARK_NODE"
+	nodeAddrEnvVar = "LIVE_BENCHMARK_NODE"
 )
 
 // BenchmarkLiveQueries measures a node with durable storage that serves 10,000 live queries, each
 // of which returns five rows. The client runs in a separate process, so the CPU time and memory of
 // this process are those of the node alone. Run it with -benchtime 1x.
 func BenchmarkLiveQueries(b *testing.B) {
-	if addr := os.Getenv(boxAddrVariable); addr != "" {
-		serveBoxCommands(b, addr)
+	if addr := os.Getenv(nodeAddrEnvVar); addr != "" {
+		serveBenchCommands(b, addr)
 		return
 	}
 	n, err := Start(Config{Name: "box", Addr: "127.0.0.1:0", Expect: 1, Data: b.TempDir(), Logger: slog.New(slog.DiscardHandler)})
@@ -40,7 +40,7 @@ func BenchmarkLiveQueries(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer n.Kill()
-	do := startBoxClient(b, n.Addr())
+	do := startBenchClient(b, n.Addr())
 	runsOf := func(command string) (runs, result float64) {
 		_, before := n.watches.LiveQueries()
 		result = do(command)
@@ -60,7 +60,7 @@ func BenchmarkLiveQueries(b *testing.B) {
 		oneWithout, manyWithout := measureCPU(func() { do("unrelated-1") }), measureCPU(func() { do("unrelated-64") })
 		before := liveMemory()
 		do("subscribe")
-		memory = append(memory, (liveMemory()-before)/boxUsers)
+		memory = append(memory, (liveMemory()-before)/benchUsers)
 		_, runs := n.watches.LiveQueries()
 		one = append(one, measureCPU(func() { do("unrelated-1") })/oneWithout)
 		many = append(many, measureCPU(func() { do("unrelated-64") })/manyWithout)
@@ -106,16 +106,16 @@ func liveMemory() float64 {
 	return float64(samples[0].Value.Uint64() + samples[1].Value.Uint64())
 }
 
-// startBoxClient starts the benchmark's client in a child process. The returned function sends a
+// startBenchClient starts the benchmark's client in a child process. The returned function sends a
 // command to that process, and returns the number that the process reports as the result.
-func startBoxClient(b *testing.B, addr string) (do func(command string) float64) {
+func startBenchClient(b *testing.B, addr string) (runCommand func(command string) float64) {
 	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkLiveQueries$", "-test.benchtime=1x")
 	results, resultsOut, err := os.Pipe()
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer resultsOut.Close()
-	cmd.Env, cmd.ExtraFiles, cmd.Stderr = append(os.Environ(), boxAddrVariable+"="+addr), []*os.File{resultsOut}, os.Stderr
+	cmd.Env, cmd.ExtraFiles, cmd.Stderr = append(os.Environ(), nodeAddrEnvVar+"="+addr), []*os.File{resultsOut}, os.Stderr
 	commands, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -137,15 +137,15 @@ func startBoxClient(b *testing.B, addr string) (do func(command string) float64)
 	}
 }
 
-// boxClient is the client process of BenchmarkLiveQueries.
-type boxClient struct {
+// benchClient is the client side of BenchmarkLiveQueries. It runs in a child process.
+type benchClient struct {
 	b              *testing.B
 	writer, reader *client.Client
-	lives          []*client.Live
+	liveQueries    []*client.Live
 }
 
-func serveBoxCommands(b *testing.B, addr string) {
-	c := &boxClient{b: b}
+func serveBenchCommands(b *testing.B, addr string) {
+	c := &benchClient{b: b}
 	var err error
 	c.writer, err = client.Dial(b.Context(), client.Config{Addrs: []string{addr}, Timeout: patience})
 	c.check(err)
@@ -157,37 +157,37 @@ func serveBoxCommands(b *testing.B, addr string) {
 	}
 }
 
-func (c *boxClient) check(err error) {
+func (c *benchClient) check(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "the benchmark's client:", err)
 		os.Exit(1)
 	}
 }
 
-// boxUser returns a user name made from the number i and a final digit, the suffix. Users with the
-// suffix 0 each have a live query. Users with the suffix 1 have none, but their names sort between
-// those of the first group.
-func boxUser(i, suffix int) string { return fmt.Sprintf("user%05d%d", i*7919%boxUsers, suffix) }
+// benchUserName returns a user name that consists of a number derived from i, followed by the digit
+// suffix. The benchmark opens a live query for each user whose name ends in 0. Users whose names
+// end in 1 have no live query, but sort between the others.
+func benchUserName(i, suffix int) string { return fmt.Sprintf("user%05d%d", i*7919%benchUsers, suffix) }
 
-func (c *boxClient) call(user, method string, args ...any) {
+func (c *benchClient) call(user, method string, args ...any) {
 	_, err := c.writer.As(user).Call(c.b.Context(), "box", method, args...)
 	c.check(err)
 }
 
-func (c *boxClient) hold(i, suffix int) {
-	c.call(boxUser(i, suffix), "hold", fmt.Sprint("show", i%100), 1+i%4)
+func (c *benchClient) hold(i, suffix int) {
+	c.call(benchUserName(i, suffix), "hold", fmt.Sprint("show", i%100), 1+i%4)
 }
 
-func (c *boxClient) subscribe(method string, users int) {
-	c.lives = make([]*client.Live, users)
+func (c *benchClient) subscribe(method string, users int) {
+	c.liveQueries = make([]*client.Live, users)
 	inParallel(users, 64, func(i int) {
 		var err error
-		c.lives[i], err = c.reader.As(boxUser(i, 0)).Live(c.b.Context(), client.LiveOptions{Object: "box", Method: method})
+		c.liveQueries[i], err = c.reader.As(benchUserName(i, 0)).Live(c.b.Context(), client.LiveOptions{Object: "box", Method: method})
 		c.check(err)
 	})
 }
 
-func (c *boxClient) do(command string) (result float64) {
+func (c *benchClient) do(command string) (result float64) {
 	switch command {
 	case "load":
 		source, err := os.ReadFile("testdata/box.lua")
@@ -195,21 +195,21 @@ func (c *boxClient) do(command string) (result float64) {
 		_, _, err = c.writer.Deploy(c.b.Context(), []client.Script{{Name: "box.lua", Source: string(source)}})
 		c.check(err)
 		inParallel(100, 64, func(i int) { c.call("admin", "add_show", fmt.Sprint("show", i), 1e9) })
-		inParallel(5*boxUsers, 256, func(i int) { c.hold(i, 0) })
+		inParallel(5*benchUsers, 256, func(i int) { c.hold(i, 0) })
 	case "unrelated-1":
 		inParallel(2000, 1, func(i int) { c.hold(i, 1) })
 	case "unrelated-64":
 		inParallel(20_000, 64, func(i int) { c.hold(i, 1) })
 	case "subscribe":
-		c.subscribe("mine", boxUsers)
+		c.subscribe("mine", benchUsers)
 	case "subscribe-top":
 		c.subscribe("top", 1000)
 	case "unsubscribe":
-		inParallel(len(c.lives), 64, func(i int) { c.lives[i].Close() })
+		inParallel(len(c.liveQueries), 64, func(i int) { c.liveQueries[i].Close() })
 	case "related":
 		return c.relatedLatency()
 	case "sell":
-		changed := c.lives[0].Changed()
+		changed := c.liveQueries[0].Changed()
 		c.call("admin", "sell", "show50", 1)
 		<-changed
 	}
@@ -218,26 +218,27 @@ func (c *boxClient) do(command string) (result float64) {
 
 const relatedWrites = 5000
 
-// relatedLatency makes 500 writes a second, each of which changes a different user's live query.
-// For each write, it measures the time from the scheduled start of the write until the live query
-// reports the change, which includes the commit. It returns the 99th percentile in milliseconds.
-func (c *boxClient) relatedLatency() float64 {
-	took := make([]time.Duration, relatedWrites)
+// relatedLatency measures the latency of "related" writes, which are those that change the result
+// of a live query. It makes 500 of them a second, each for a different user. For each write, it
+// measures the time from the scheduled start of the write until the live query reports the change,
+// which includes the commit. It returns the 99th percentile in milliseconds.
+func (c *benchClient) relatedLatency() float64 {
+	latencies := make([]time.Duration, relatedWrites)
 	var group sync.WaitGroup
-	began := time.Now()
-	for i := range took {
-		due := began.Add(time.Duration(i) * time.Second / 500)
+	start := time.Now()
+	for i := range latencies {
+		due := start.Add(time.Duration(i) * time.Second / 500)
 		time.Sleep(time.Until(due))
-		changed := c.lives[i].Changed()
+		changed := c.liveQueries[i].Changed()
 		group.Go(func() { c.hold(i, 0) })
 		group.Go(func() {
 			<-changed
-			took[i] = time.Since(due)
+			latencies[i] = time.Since(due)
 		})
 	}
 	group.Wait()
-	slices.Sort(took)
-	return took[len(took)*99/100].Seconds() * 1000
+	slices.Sort(latencies)
+	return latencies[len(latencies)*99/100].Seconds() * 1000
 }
 
 // inParallel calls work(i) for each i from 0 to n-1, using the given number of worker goroutines.

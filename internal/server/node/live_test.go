@@ -38,8 +38,8 @@ func liveOf(t *testing.T, cl *client.Client, method string) *client.Live {
 	return l
 }
 
-// checkLiveValue reads a live query's result and compares it with the expected string. A value must
-// match that string exactly when formatted with fmt.Sprint, and an error must contain it.
+// checkLiveValue reads the result of the live query l. If the result is a value, it must equal want
+// when formatted with fmt.Sprint. If it is an error, its message must contain want.
 func checkLiveValue(t *testing.T, l *client.Live, want string) {
 	t.Helper()
 	value, err := l.Get(t.Context())

@@ -13,13 +13,13 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	var b bytes.Buffer
 	h := limitLines(slog.New(slog.NewTextHandler(&b, nil))).With("node", "n1").Handler()
 	now := time.Now()
-	say := func(text string, after time.Duration) {
+	logWarning := func(text string, after time.Duration) {
 		h.Handle(t.Context(), slog.NewRecord(now.Add(after), slog.LevelWarn, text, 0)) // writing to a buffer can't fail
 	}
 	for range 3 * linesMax {
-		say("go away", 0)
+		logWarning("go away", 0)
 	}
-	say("something else", 0)
+	logWarning("something else", 0)
 	if n := strings.Count(b.String(), "go away"); n != linesMax || !strings.Contains(b.String(), "something else") {
 		t.Errorf("%d lines of one text:\n%s", n, b.String())
 	}
@@ -30,7 +30,7 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 		t.Errorf("a line of another kind is left out:\n%s", b.String())
 	}
 	b.Reset()
-	say("go away", 2*linesWindow)
+	logWarning("go away", 2*linesWindow)
 	if !strings.Contains(b.String(), "node=n1 left_out_before=40") {
 		t.Error(b.String())
 	}

@@ -50,14 +50,14 @@ func mirrorOf(t testing.TB, cl *client.Client, o client.MirrorOptions) *client.M
 	return m
 }
 
-// lateRequestConn is a connection that delays a mirror's watch request. It recognizes that request
-// as the first write that contains "bank", the name of the mirrored object.
-type lateRequestConn struct {
+// delayedWatchConn is a connection that delays a client's request to watch the object "bank". It
+// recognizes that request as the first write that contains the object's name.
+type delayedWatchConn struct {
 	net.Conn
 	delay *atomic.Int64
 }
 
-func (c lateRequestConn) Write(p []byte) (int, error) {
+func (c delayedWatchConn) Write(p []byte) (int, error) {
 	if strings.Contains(string(p), "bank") {
 		time.Sleep(time.Duration(c.delay.Swap(0)))
 	}
@@ -71,7 +71,7 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	var delay atomic.Int64
 	cl, err := client.Dial(t.Context(), client.Config{Addrs: addrs, Timeout: patience, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return lateRequestConn{conn, &delay}, err
+		return delayedWatchConn{conn, &delay}, err
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -79,10 +79,10 @@ func TestMirrorAfterSlowRequest(t *testing.T) {
 	defer cl.Close()
 	deployBank(t, cl)
 	delay.Store(int64(1500 * time.Millisecond))
-	// The delay makes the mirror look 1.5 s old, which is 0.5 s above its limit, so the client must
-	// send the request again. Otherwise that age would shrink by only 1% of the elapsed time (the
-	// allowance for clock drift), and reach the limit after 50 s. The timeout here is shorter than
-	// that.
+	// The client counts this delay towards the mirror's age, which then exceeds MaxStaleness by
+	// 0.5 s. The client must fix that by sending a new watch request. Without one, the age would
+	// fall by only 10 ms per second (the allowance for clock drift), and opening the mirror would
+	// take 50 s. The timeout of 30 s makes the test fail in that case.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	m, err := cl.Mirror(ctx, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second})
@@ -187,15 +187,15 @@ func TestMirrorMissesADrop(t *testing.T) {
 // A node that is partitioned from its peers still responds to clients, but can't keep their mirrors
 // current. Reading such a mirror must fail as stale until the partition heals.
 func TestMirrorGoesStale(t *testing.T) {
-	var cut atomic.Bool
+	var partitioned atomic.Bool
 	nodes, _ := startThree(t, func(i int, cfg *Config) {
-		cfg.Data, cfg.Durability, cfg.Link = "", "memory", func(raft.ID) bool { return i != 0 || !cut.Load() }
+		cfg.Data, cfg.Durability, cfg.Link = "", "memory", func(raft.ID) bool { return i != 0 || !partitioned.Load() }
 	})
 	cl := dial(t, nodes[0])
 	defer cl.Close()
 	deployBank(t, cl)
 	m := mirrorOf(t, cl, client.MirrorOptions{Object: "bank", MaxStaleness: time.Second / 2})
-	is := func(code client.Code) func() bool {
+	readReturns := func(code client.Code) func() bool {
 		return func() bool {
 			time.Sleep(TickInterval)
 			_, err := m.Get(t.Context(), "pair", "a")
@@ -203,15 +203,15 @@ func TestMirrorGoesStale(t *testing.T) {
 		}
 	}
 	loaded := time.Now()
-	awaitCondition(t, "heartbeats", func() bool { return is(client.CodeOK)() && time.Since(loaded) > time.Second })
-	cut.Store(true)
-	cutAt := time.Now()
-	awaitCondition(t, "staleness", is(client.CodeStale))
-	if since, age := time.Since(cutAt), m.Age(); age < since-TickInterval {
+	awaitCondition(t, "heartbeats", func() bool { return readReturns(client.CodeOK)() && time.Since(loaded) > time.Second })
+	partitioned.Store(true)
+	partitionedAt := time.Now()
+	awaitCondition(t, "staleness", readReturns(client.CodeStale))
+	if since, age := time.Since(partitionedAt), m.Age(); age < since-TickInterval {
 		t.Errorf("an age of %v, %v after the partition", age, since)
 	}
-	cut.Store(false)
-	awaitCondition(t, "recovery", is(client.CodeOK))
+	partitioned.Store(false)
+	awaitCondition(t, "recovery", readReturns(client.CodeOK))
 }
 
 // A watch receives a large initial value in pages, and the assembled value must equal the state.
@@ -241,9 +241,9 @@ func TestWatchLargeValue(t *testing.T) {
 	}
 }
 
-// The node keeps a single copy of each update, which all watches share. When the memory for updates
-// runs out, the watches that are not being read must lose their updates and restart with a new
-// initial value. A watch that keeps up must lose nothing.
+// A node sends changes to watches as updates, and keeps a single copy of each update for all
+// watches. When the memory for updates runs out, the watches that are not being read must lose
+// their updates and restart with a new initial value. A watch that keeps up must lose nothing.
 func TestWatchBudget(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	const limit, size = 1 << 20, 40_000
@@ -279,13 +279,13 @@ func TestWatchQuietTopic(t *testing.T) {
 	if err := cl.SetSetting(t.Context(), "events", 10); err != nil {
 		t.Fatal(err)
 	}
-	const noise = 30
+	const unrelatedEvents = 30
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	moved := false
+	stateReplaced := false
 	events := cl.Watch(ctx, client.WatchOptions{Topic: "shout", Heartbeat: watch.HeartbeatMin, OnProgress: func(p client.Progress) {
-		if p.Seq > noise && !moved {
-			moved = true
+		if p.Seq > unrelatedEvents && !stateReplaced {
+			stateReplaced = true
 			// Pretend that a snapshot has replaced the node's state. This forces the watch to
 			// resume from the last position in the event sequence that it knows.
 			n.watches.Replaced(raft.Index(p.Index))
@@ -297,13 +297,13 @@ func TestWatchQuietTopic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if moved {
+		if stateReplaced {
 			if e.Event.Values[0] != int64(2) {
 				t.Errorf("after resuming: %+v", e)
 			}
 			return
 		}
-		for range noise {
+		for range unrelatedEvents {
 			mustCall(t, cl, "tally", "inc")
 		}
 	}

@@ -233,11 +233,12 @@ func TestThree(t *testing.T) {
 	}
 }
 
-// roleRecorder records the roles that nodes have logged.
+// roleRecorder is a log handler that records the Raft roles, such as "leader", that a node logs as
+// its role changes.
 type roleRecorder struct {
 	slog.Handler
-	mu   sync.Mutex
-	seen []string
+	mu    sync.Mutex
+	roles []string
 }
 
 func (r *roleRecorder) Handle(_ context.Context, record slog.Record) error {
@@ -247,7 +248,7 @@ func (r *roleRecorder) Handle(_ context.Context, record slog.Record) error {
 	record.Attrs(func(a slog.Attr) bool {
 		if a.Key == "role" {
 			r.mu.Lock()
-			r.seen = append(r.seen, a.Value.String())
+			r.roles = append(r.roles, a.Value.String())
 			r.mu.Unlock()
 		}
 		return true
@@ -258,10 +259,10 @@ func (r *roleRecorder) Handle(_ context.Context, record slog.Record) error {
 func (r *roleRecorder) last() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.seen) == 0 {
+	if len(r.roles) == 0 {
 		return ""
 	}
-	return r.seen[len(r.seen)-1]
+	return r.roles[len(r.roles)-1]
 }
 
 func (r *roleRecorder) Enabled(context.Context, slog.Level) bool { return true }
@@ -402,9 +403,9 @@ func TestRestartAtNewIPAddress(t *testing.T) {
 func TestStoppedObserverLeaves(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
-	lead := startNode(t, Config{Name: "n1", Addr: addrs[0], Expect: 1})
-	t.Cleanup(lead.Kill)
-	await(t, lead)
+	leader := startNode(t, Config{Name: "n1", Addr: addrs[0], Expect: 1})
+	t.Cleanup(leader.Kill)
+	await(t, leader)
 	for i, data := range []string{"", t.TempDir()} {
 		o := startNode(t, Config{Name: fmt.Sprintf("o%d", i+1), Addr: addrs[i+1], Data: data, Observer: true, Join: addrs[:1]})
 		await(t, o)
@@ -412,7 +413,7 @@ func TestStoppedObserverLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	members, err := dial(t, lead).Members(t.Context())
+	members, err := dial(t, leader).Members(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// The main loop writes directly to a peer's connection. If the peer does not read and the kernel's
-// buffer fills up, such a write must return without blocking, and no data may be lost.
+// To save time, a node's main loop may write to a peer's connection itself, using directWrite. If
+// the peer does not read and the kernel's buffer fills up, such a write must return without
+// blocking, and no data may be lost.
 func TestWriteNow(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -41,26 +42,26 @@ func TestWriteNow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	other := <-accepted
-	defer other.Close()
+	peerEnd := <-accepted
+	defer peerEnd.Close()
 	conn.SetDeadline(time.Now().Add(patience)) // error ignored: the next read would fail too
-	other.SetDeadline(time.Now().Add(patience))
+	peerEnd.SetDeadline(time.Now().Add(patience))
 	write := directWrite(conn)
-	part := make([]byte, directBytesMax)
+	chunk := make([]byte, directBytesMax)
 	var sent []byte
 	// Write until the kernel's buffer is full.
 	for i := 0; ; i++ {
-		for j := range part {
-			part[j] = byte(i + j)
+		for j := range chunk {
+			chunk[j] = byte(i + j)
 		}
-		if write(part) == 0 {
+		if write(chunk) == 0 {
 			break
 		}
-		sent = append(sent, part...)
+		sent = append(sent, chunk...)
 	}
-	got := make([]byte, len(sent)+len(part))
-	go conn.Write(part) // error ignored: the next read would fail too
-	if _, err := io.ReadFull(other, got); err != nil || !bytes.Equal(got, append(sent, part...)) {
+	got := make([]byte, len(sent)+len(chunk))
+	go conn.Write(chunk) // error ignored: the next read would fail too
+	if _, err := io.ReadFull(peerEnd, got); err != nil || !bytes.Equal(got, append(sent, chunk...)) {
 		t.Errorf("%d bytes were sent, what came is another text; %v", len(sent), err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// brokenFS is a real file system on which one file can't be made durable.
+// brokenFS wraps a real file system, and makes Sync fail for the file with the given name.
 type brokenFS struct {
 	persist.FS
 	name string

@@ -23,31 +23,31 @@ func TestOutboxOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	other, err := l.Accept()
+	receiver, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer other.Close()
+	defer receiver.Close()
 
 	o := newOutbox()
-	var direct, sent atomic.Int64
+	var directBytes, sent atomic.Int64
 	o.sent = func(n int) { sent.Add(int64(n)) }
-	done, ended := make(chan struct{}), make(chan error, 1)
+	done, writerErr := make(chan struct{}), make(chan error, 1)
 	o.wake.set()
-	go func() { ended <- o.write(conn, done) }()
-	for { // wait until the writer goroutine has set up direct writes to the connection
+	go func() { writerErr <- o.write(conn, done) }()
+	for { // wait until the writer goroutine has set o.direct, the function for direct writes
 		o.mu.Lock()
-		f := o.direct
-		if f != nil {
+		writeDirect := o.direct
+		if writeDirect != nil {
 			// Accept at most 1000 bytes per write, like a nearly full kernel buffer.
 			o.direct = func(b []byte) int {
-				n := f(b[:min(len(b), 1000)])
-				direct.Add(int64(n))
+				n := writeDirect(b[:min(len(b), 1000)])
+				directBytes.Add(int64(n))
 				return n
 			}
 		}
 		o.mu.Unlock()
-		if f != nil {
+		if writeDirect != nil {
 			break
 		}
 	}
@@ -66,11 +66,11 @@ func TestOutboxOrder(t *testing.T) {
 		}
 		o.flush(true)
 	}()
-	if err := other.SetReadDeadline(time.Now().Add(patience)); err != nil { // lost bytes would otherwise block the read forever
+	if err := receiver.SetReadDeadline(time.Now().Add(patience)); err != nil { // lost bytes would otherwise block the read forever
 		t.Fatal(err)
 	}
 	got := make([]byte, 8*count)
-	if _, err := io.ReadFull(other, got); err != nil {
+	if _, err := io.ReadFull(receiver, got); err != nil {
 		t.Fatal(err)
 	}
 	for i := range uint64(count) {
@@ -79,10 +79,10 @@ func TestOutboxOrder(t *testing.T) {
 		}
 	}
 	close(done)
-	if err := <-ended; err != nil {
+	if err := <-writerErr; err != nil {
 		t.Fatal(err)
 	}
-	if n := direct.Load(); n == 0 || n == 8*count {
+	if n := directBytes.Load(); n == 0 || n == 8*count {
 		t.Errorf("%d of %d bytes left directly: the test shows one way only", n, 8*count)
 	}
 	if n := sent.Load(); n != 8*count {

@@ -22,8 +22,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Users can log in at any node, can do what their permissions allow, and lose access
-// as soon as they are removed.
+// Users can log in at any node, can do only what their permissions allow, and lose access as soon
+// as they are removed.
 func TestClusterUsers(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	_, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -51,8 +51,8 @@ func TestClusterUsers(t *testing.T) {
 		return cl
 	}
 	anna, root := login(addrs[1], "anna", "read", "call:count*"), login(addrs[2], "root", "admin")
-	shy := login(addrs[0], "shy", "read:other")
-	denied := func(what string, err error, want string) {
+	restricted := login(addrs[0], "shy", "read:other")
+	checkDenied := func(what string, err error, want string) {
 		t.Helper()
 		if client.CodeOf(err) != client.CodeDenied || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", what, err, want)
@@ -65,39 +65,39 @@ func TestClusterUsers(t *testing.T) {
 		t.Error(err)
 	}
 	_, err = anna.Call(ctx, "other", "inc")
-	denied("a call", err, "anna may not call other")
-	denied("a drop", anna.Drop(ctx, "counter"), "anna may not deploy")
+	checkDenied("a call", err, "anna may not call other")
+	checkDenied("a drop", anna.Drop(ctx, "counter"), "anna may not deploy")
 	_, err = anna.AddUser(ctx, "eve", "admin")
-	denied("a user", err, "anna does not have the admin permission")
-	_, err = shy.Query(ctx, "counter", "get")
-	denied("a query", err, "shy may not read counter")
-	_, err = shy.Call(ctx, "other", "inc")
-	denied("a call without the right for any", err, "shy may not call")
-	d, err := shy.Describe(ctx)
+	checkDenied("a user", err, "anna does not have the admin permission")
+	_, err = restricted.Query(ctx, "counter", "get")
+	checkDenied("a query", err, "shy may not read counter")
+	_, err = restricted.Call(ctx, "other", "inc")
+	checkDenied("a call without the right for any", err, "shy may not call")
+	d, err := restricted.Describe(ctx)
 	if names := d.ObjectNames(); err != nil || fmt.Sprint(names) != "[other]" || len(d.Scripts) != 1 {
 		t.Errorf("shy sees %v and %d scripts, %v", names, len(d.Scripts), err)
 	}
 	// Send the describe request in other valid binary encodings. The node must still hide the
 	// objects that this user may not read.
 	for _, describe := range []string{"\x91\xcc\x03", "\xdc\x00\x01\x03"} {
-		res, err := shy.Exec(ctx, wire.OpQuery, client.Stale, []byte(describe))
+		res, err := restricted.Exec(ctx, wire.OpQuery, client.Stale, []byte(describe))
 		if err != nil || strings.Contains(string(res.Values), "counter") {
 			t.Errorf("described as %x shy sees %q, %v", describe, res.Values, err)
 		}
 	}
-	for _, err := range shy.Watch(ctx, client.WatchOptions{Object: "counter"}) {
-		denied("a watch", err, "shy may not read counter")
+	for _, err := range restricted.Watch(ctx, client.WatchOptions{Object: "counter"}) {
+		checkDenied("a watch", err, "shy may not read counter")
 	}
 	users, err := root.Users(ctx)
 	if want := "[{anna [read call:count*]} {root [admin]} {shy [read:other]}]"; err != nil || fmt.Sprint(users) != want {
 		t.Errorf("%v %v, want %s", users, err, want)
 	}
 	began := make(chan struct{})
-	ended := make(chan error, 1)
+	watchErr := make(chan error, 1)
 	go func() {
 		for _, err := range anna.Watch(ctx, client.WatchOptions{Object: "counter", OnStart: func(uint64, uint64) { close(began) }}) {
 			if err != nil {
-				ended <- err
+				watchErr <- err
 			}
 		}
 	}()
@@ -107,7 +107,7 @@ func TestClusterUsers(t *testing.T) {
 	}
 	// Check only the error code. The message depends on when the node that serves the watch learns
 	// that the user was removed.
-	denied("the watch of a removed user", <-ended, "")
+	checkDenied("the watch of a removed user", <-watchErr, "")
 	if _, err := anna.Query(ctx, "counter", "get"); err == nil {
 		t.Error("a removed user still reads")
 	}
@@ -132,8 +132,8 @@ func TestReplacedLoginHasNoPermissions(t *testing.T) {
 	}
 }
 
-// A lagging node forwards a request from a user whose secret has been replaced. The
-// leader rejects it.
+// A lagging node may forward a request from a user who logged in with a secret that has since been
+// replaced. The leader must reject that request.
 func TestForwardedWithOldLogin(t *testing.T) {
 	key := keyFile(t, "", secure.NewKey())
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.KeyFile = key })
@@ -147,7 +147,7 @@ func TestForwardedWithOldLogin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stays, goes := nodes[0].id, nodes[1].id
+	keptID, removedID := nodes[0].id, nodes[1].id
 	var members []raft.Member
 	// Forward three requests to remove a member: one with an outdated login, one from an unknown
 	// user and one with a valid login. Only the last may take effect. Repeat until it has, because
@@ -159,9 +159,9 @@ func TestForwardedWithOldLogin(t *testing.T) {
 					return
 				}
 				members = l.replica.Committed().Members
-				done = !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == goes })
+				done = !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == removedID })
 			})
-			for login, id := range map[string]raft.ID{"root:0011223344556677": stays, "eve:": stays, n.users()["root"].Login(): goes} {
+			for login, id := range map[string]raft.ID{"root:0011223344556677": keptID, "eve:": keptID, n.users()["root"].Login(): removedID} {
 				n.inbox.addPeers([]peerInput{{msg: wire.PeerMessage{From: nodes[(i+1)%3].id, Forward: &wire.Request{
 					ID: 1 << 40, Login: login, Op: wire.OpMember, TimeoutMs: 60_000, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{id}),
 				}}}}, 0, new(ownInputs))
@@ -173,7 +173,7 @@ func TestForwardedWithOldLogin(t *testing.T) {
 		time.Sleep(TickInterval)
 		return done
 	})
-	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == stays }) {
+	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == keptID }) {
 		t.Errorf("members are %v", members)
 	}
 }
@@ -182,27 +182,27 @@ func TestForwardedWithOldLogin(t *testing.T) {
 // For an unknown user, it must therefore return a retryable error until it has caught up, and only
 // then "denied".
 func TestUnknownUserWhileApplying(t *testing.T) {
-	applying, goOn := make(chan struct{}), make(chan struct{})
-	n := startNode(t, Config{Name: "solo", Single: true, Print: func(_, _ string) { close(applying); <-goOn }})
+	applying, resume := make(chan struct{}), make(chan struct{})
+	n := startNode(t, Config{Name: "solo", Single: true, Print: func(_, _ string) { close(applying); <-resume }})
 	defer n.Kill()
 	await(t, n)
 	cl := dial(t, n)
 	defer cl.Close()
 	deployNamed(t, cl, "slow.lua", `local S = object "slow" function S.replicated:run() print() end`)
-	answer := func() (code command.Code) {
+	unknownUserCode := func() (code command.Code) {
 		onLoop(n, func(l *loop) { code, _ = l.denied(&wire.Request{Login: "eve:", Op: wire.OpTransfer}) })
 		return code
 	}
 	cl.Do(wire.OpPropose, wire.Linearizable, 0, command.AppendCall(nil, 0, 0, "slow", "run", nil), func(command.Result, error) {})
 	<-applying
-	if code := answer(); code != command.CodeOverloaded {
+	if code := unknownUserCode(); code != command.CodeOverloaded {
 		t.Errorf("while a call is applied: %v", code)
 	}
-	close(goOn)
-	awaitCondition(t, "the user to be denied", func() bool { return answer() == command.CodeDenied })
+	close(resume)
+	awaitCondition(t, "the user to be denied", func() bool { return unknownUserCode() == command.CodeDenied })
 }
 
-// An administrator can still connect to a node that is full of user
+// An administrator must still be able to connect to a node that has reached its limit for user
 // connections.
 func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	key, addr := keyFile(t, "", secure.NewKey()), wiretest.Addrs(t, 1)[0]
@@ -238,7 +238,7 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	}
 }
 
-// logLines collects a node's log output.
+// logLines is an io.Writer that collects a node's log output. It is safe for concurrent use.
 type logLines struct {
 	mu  sync.Mutex
 	all strings.Builder
@@ -303,7 +303,8 @@ func TestAdminActionsAreLogged(t *testing.T) {
 	}
 }
 
-// A user who connects as a peer gets no response, but a holder of the cluster key does.
+// Only a holder of the cluster key may connect to a node as a peer (another node). A user who logs
+// in and then sends a peer's hello must get no response.
 func TestUserCannotConnectAsPeer(t *testing.T) {
 	key, addr := secure.NewKey(), wiretest.Addrs(t, 1)[0]
 	file := keyFile(t, "", key)

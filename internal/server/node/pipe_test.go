@@ -41,7 +41,7 @@ func TestPipeIsBounded(t *testing.T) {
 
 func TestPipeWakesBlockedCallers(t *testing.T) {
 	for name, c := range map[string]struct {
-		act         func(own, other pipeEnd) error
+		unblock     func(own, other pipeEnd) error
 		read, write error
 	}{
 		"own end closes":   {func(own, _ pipeEnd) error { return own.Close() }, io.ErrClosedPipe, io.ErrClosedPipe},
@@ -53,7 +53,7 @@ func TestPipeWakesBlockedCallers(t *testing.T) {
 		go func() { _, err := own.Read(make([]byte, 1)); read <- err }()
 		go func() { _, err := own.Write(make([]byte, 3*pipeBytesMax)); write <- err }()
 		other.Read(make([]byte, 1)) // returns once the Write above has begun
-		c.act(own, other)
+		c.unblock(own, other)
 		if r, w := <-read, <-write; r != c.read || w != c.write {
 			t.Errorf("%s: Read: %v, Write: %v", name, r, w)
 		}

@@ -114,7 +114,8 @@ func TestChosenPort(t *testing.T) {
 		}
 		defer p.Close()
 	}
-	// With that many UDP ports in use, about one in fifty of these listeners hits a conflict.
+	// With 500 UDP ports in use, about one in fifty of the nodes below first gets a TCP port whose
+	// UDP counterpart is taken.
 	for range 500 {
 		n := &Node{cfg: Config{Addr: "127.0.0.1:0"}}
 		if err := n.listen(); err != nil {
@@ -173,24 +174,24 @@ func TestAnotherClusterRefused(t *testing.T) {
 // start only if some response names a foreign cluster and none names the node's own, regardless of
 // the order of the responses.
 func TestForeignClusterResponses(t *testing.T) {
-	own, other := answer{welcome: wire.Welcome{Cluster: "a"}}, answer{welcome: wire.Welcome{Cluster: "b"}}
-	fresh := answer{}
+	own, foreign := answer{welcome: wire.Welcome{Cluster: "a"}}, answer{welcome: wire.Welcome{Cluster: "b"}}
+	noCluster := answer{}
 	for name, k := range map[string]struct {
-		cluster string
-		answers []answer
-		refused bool
+		cluster     string
+		answers     []answer
+		wantRefused bool
 	}{
 		"nobody":            {"a", nil, false},
 		"own":               {"a", []answer{own}, false},
-		"other":             {"a", []answer{other}, true},
-		"other, then own":   {"a", []answer{other, own}, false},
-		"own, then other":   {"a", []answer{own, other}, false},
-		"without a cluster": {"a", []answer{fresh}, false},
-		"new here":          {"", []answer{other}, false},
+		"other":             {"a", []answer{foreign}, true},
+		"other, then own":   {"a", []answer{foreign, own}, false},
+		"own, then other":   {"a", []answer{own, foreign}, false},
+		"without a cluster": {"a", []answer{noCluster}, false},
+		"new here":          {"", []answer{foreign}, false},
 	} {
 		n := &Node{cfg: Config{Names: FlagNames}}
 		n.cluster.Store(&k.cluster)
-		if err := n.foreign(k.answers); errors.Is(err, ErrRefused) != k.refused {
+		if err := n.foreign(k.answers); errors.Is(err, ErrRefused) != k.wantRefused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -223,17 +224,17 @@ func TestDuplicateMemberName(t *testing.T) {
 
 	// The new node has no address to join, so it can't check at startup whether its name is taken.
 	// The leader refuses it once the cluster discovers it.
-	late := startNode(t, Config{Name: "n2", Addr: addrs[3], Data: t.TempDir(), Logger: quiet})
+	duplicate := startNode(t, Config{Name: "n2", Addr: addrs[3], Data: t.TempDir(), Logger: quiet})
 	select {
-	case <-late.Done():
-		if err := late.Err(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), addrs[1]) {
+	case <-duplicate.Done():
+		if err := duplicate.Err(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), addrs[1]) {
 			t.Errorf("the second n2 ended with %v", err)
 		}
-	case <-late.Ready():
-		late.Kill()
+	case <-duplicate.Ready():
+		duplicate.Kill()
 		t.Error("a second n2 was let in")
 	case <-time.After(patience):
-		late.Kill()
+		duplicate.Kill()
 		t.Fatal("the second n2 waits for ever")
 	}
 	if m, err := cl.Members(context.Background()); err != nil || len(m) != 2 {
@@ -241,11 +242,11 @@ func TestDuplicateMemberName(t *testing.T) {
 	}
 
 	n2.Kill() // simulate data loss: n2 restarts below with an empty data directory
-	again := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})
-	defer again.Kill()
-	await(t, again)
+	restarted := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})
+	defer restarted.Kill()
+	await(t, restarted)
 	awaitStatus(t, cl, "the new n2 in the place of the old", func(s *client.Status) bool {
-		return len(s.Nodes) == 2 && s.Nodes[1].ID == again.ID().String() && s.Nodes[1].Alive
+		return len(s.Nodes) == 2 && s.Nodes[1].ID == restarted.ID().String() && s.Nodes[1].Alive
 	})
 }
 
@@ -259,17 +260,17 @@ func TestNameOfALostVoter(t *testing.T) {
 	if err := cl.SetSetting(ctx, "autopilot", 0); err != nil {
 		t.Fatal(err)
 	}
-	old := nodes[2].ID().String()
+	oldID := nodes[2].ID().String()
 	nodes[2].Kill()
-	again := startNode(t, Config{Name: "n3", Addr: addrs[2], Expect: 3, Join: addrs[:1]})
-	defer again.Kill()
-	await(t, again)
+	restarted := startNode(t, Config{Name: "n3", Addr: addrs[2], Expect: 3, Join: addrs[:1]})
+	defer restarted.Kill()
+	await(t, restarted)
 	count := func(s *client.Status) (voters, alive int) {
 		for _, n := range s.Nodes {
-			if n.Name == "n3" && n.ID == old && !n.Alive {
+			if n.Name == "n3" && n.ID == oldID && !n.Alive {
 				voters++
 			}
-			if n.Name == "n3" && n.ID == again.ID().String() && n.Alive && n.Role == "learner" {
+			if n.Name == "n3" && n.ID == restarted.ID().String() && n.Alive && n.Role == "learner" {
 				alive++
 			}
 		}
@@ -285,7 +286,7 @@ func TestNameOfALostVoter(t *testing.T) {
 		return err == nil && strings.Contains(own.NotReady, "has not been promoted yet")
 	})
 	// Retry the replacement until the new node has caught up.
-	for err := cl.ReplaceMember(ctx, old, again.ID().String()); err != nil; err = cl.ReplaceMember(ctx, old, again.ID().String()) {
+	for err := cl.ReplaceMember(ctx, oldID, restarted.ID().String()); err != nil; err = cl.ReplaceMember(ctx, oldID, restarted.ID().String()) {
 		if !strings.Contains(err.Error(), "has not caught up") {
 			t.Fatal(err)
 		}

@@ -18,48 +18,48 @@ import (
 func TestProgress(t *testing.T) {
 	var log bytes.Buffer
 	n := &loop{Node: &Node{log: slog.New(slog.NewTextHandler(&log, nil))}}
-	chunk := func(offset uint64) {
-		chunk := raft.SnapshotChunk{Meta: raft.SnapshotMeta{Index: 9, Bytes: 1000}, Offset: offset, Length: 100}
-		n.received(&replica.Output{Output: raft.Output{Chunks: []raft.SnapshotChunk{chunk}}})
+	noteChunk := func(offset uint64) {
+		noteChunk := raft.SnapshotChunk{Meta: raft.SnapshotMeta{Index: 9, Bytes: 1000}, Offset: offset, Length: 100}
+		n.received(&replica.Output{Output: raft.Output{Chunks: []raft.SnapshotChunk{noteChunk}}})
 	}
-	chunk(0)
+	noteChunk(0)
 	n.ticks = behindTicks - 1
-	chunk(100)
+	noteChunk(100)
 	if log.Len() > 0 {
 		t.Errorf("logged at once: %s", log.String())
 	}
 	n.ticks++
-	chunk(400)
-	chunk(500)
+	noteChunk(400)
+	noteChunk(500)
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "index=9 bytes=500 of=1000") {
 		t.Errorf("logged: %s", got)
 	}
 }
 
-// lateFS is a file system on which reads finish out of order. A read at offset 0 blocks until a
-// number of reads at other offsets have finished. That number is the capacity of the channel.
-type lateFS struct {
+// outOfOrderFS is a file system on which reads finish out of order. A read at offset 0 blocks until
+// cap(laterReads) reads at other offsets have finished.
+type outOfOrderFS struct {
 	persist.FS
-	others chan struct{}
+	laterReads chan struct{}
 }
 
-type lateFile struct {
+type outOfOrderFile struct {
 	persist.File
-	others chan struct{}
+	laterReads chan struct{}
 }
 
-func (f lateFS) Open(path string) (persist.File, error) {
+func (f outOfOrderFS) Open(path string) (persist.File, error) {
 	file, err := f.FS.Open(path)
-	return lateFile{file, f.others}, err
+	return outOfOrderFile{file, f.laterReads}, err
 }
 
-func (f lateFile) ReadAt(b []byte, offset int64) (int, error) {
-	if f.others != nil && offset == 0 {
-		for range cap(f.others) {
-			<-f.others
+func (f outOfOrderFile) ReadAt(b []byte, offset int64) (int, error) {
+	if f.laterReads != nil && offset == 0 {
+		for range cap(f.laterReads) {
+			<-f.laterReads
 		}
-	} else if f.others != nil {
-		defer func() { f.others <- struct{}{} }()
+	} else if f.laterReads != nil {
+		defer func() { f.laterReads <- struct{}{} }()
 	}
 	return f.File.ReadAt(b, offset)
 }
@@ -74,7 +74,7 @@ func TestChunksLeaveInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fs := &lateFS{FS: persist.NewMemFS()}
+	fs := &outOfOrderFS{FS: persist.NewMemFS()}
 	dir, err := persist.Open("data", persist.Options{FS: fs})
 	must(err)
 	defer dir.Close()
@@ -85,7 +85,7 @@ func TestChunksLeaveInOrder(t *testing.T) {
 	n := &Node{store: replica.NewStore(dir, replica.Fsync, luafsm.Options{})}
 	p := &peer{node: n, id: 2}
 	p.control = lane{peer: p, out: newOutbox(), version: wire.Version}
-	fs.others = make(chan struct{}, parts-1)
+	fs.laterReads = make(chan struct{}, parts-1)
 	for offset := range uint64(parts) {
 		n.sendChunk(p, raft.Message{Kind: raft.MsgSnapshot, To: 2, Snapshot: &raft.SnapshotChunk{Meta: meta, Offset: offset, Length: 1}})
 	}

@@ -32,12 +32,12 @@ func nextEntry(m *luafsm.Machine, cmds ...[]byte) *replica.Work {
 	return &replica.Work{Kind: replica.WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Span: span, Kind: raft.EntryBatch, Data: data}}
 }
 
-// The applier goroutine, which executes calls, also runs short queries itself instead of passing
-// them to the pool of reader goroutines. To leave time for calls, it pays for these queries with
-// credit that it earns by applying calls. To keep each client's queries in order, it never runs a
-// query while the same client has an earlier one waiting in the pool.
+// The applier goroutine, which executes calls, also runs short queries ("quick reads") itself
+// instead of passing them to the pool of reader goroutines. To leave time for calls, it limits
+// these queries with a budget, which each applied call refills. To keep each client's queries in
+// order, it never runs a query while the same client has an earlier one waiting in the pool.
 func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
-	n, m := steppedNode()
+	n, m := newUnstartedNode()
 	n.setBudget(replica.NewBudget(0, replica.Fsync))
 	m.Apply(nextEntry(m, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: quickScript}})).Entry, new(luafsm.Results))
 	v, c := m.Publish(), &clientConn{node: n}

@@ -11,29 +11,29 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// pacedFS is a real file system with slow syncs.
-type pacedFS struct {
+// slowSyncFS wraps a real file system, and delays each call to Sync on its files.
+type slowSyncFS struct {
 	persist.FS
-	wait *atomic.Int64 // the delay of each sync, in nanoseconds
+	syncDelay *atomic.Int64 // the delay of each sync, in nanoseconds
 }
 
-type pacedFile struct {
+type slowSyncFile struct {
 	persist.File
-	wait *atomic.Int64
+	syncDelay *atomic.Int64
 }
 
-func (f pacedFS) Create(path string) (persist.File, error) { return f.slow(f.FS.Create(path)) }
-func (f pacedFS) Open(path string) (persist.File, error)   { return f.slow(f.FS.Open(path)) }
+func (f slowSyncFS) Create(path string) (persist.File, error) { return f.slow(f.FS.Create(path)) }
+func (f slowSyncFS) Open(path string) (persist.File, error)   { return f.slow(f.FS.Open(path)) }
 
-func (f pacedFS) slow(file persist.File, err error) (persist.File, error) {
+func (f slowSyncFS) slow(file persist.File, err error) (persist.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pacedFile{file, f.wait}, nil
+	return slowSyncFile{file, f.syncDelay}, nil
 }
 
-func (f pacedFile) Sync() error {
-	time.Sleep(time.Duration(f.wait.Load()))
+func (f slowSyncFile) Sync() error {
+	time.Sleep(time.Duration(f.syncDelay.Load()))
 	return f.File.Sync()
 }
 
@@ -44,7 +44,7 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	disks := make([]*atomic.Int64, 3)
 	nodes, _ := startThree(t, func(i int, cfg *Config) {
 		disks[i] = &atomic.Int64{}
-		cfg.FS, cfg.Logger = pacedFS{persist.OSFS(), disks[i]}, slog.New(slog.DiscardHandler)
+		cfg.FS, cfg.Logger = slowSyncFS{persist.OSFS(), disks[i]}, slog.New(slog.DiscardHandler)
 	})
 	for _, n := range nodes {
 		cl := dial(t, n)
@@ -55,7 +55,7 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	c := &fillableCluster{clients: clients}
 	slow := -1
 	awaitCondition(t, "a leader", func() bool { slow = c.leader(t); return slow >= 0 })
-	// A leader steps down if its disk is paceFactor times slower than the other voters' disks.
+	// A leader steps down if its disk is paceFactor (8) times slower than the other voters' disks.
 	// Choose a delay that far exceeds that threshold, even on a busy host.
 	disks[slow].Store(int64(400 * time.Millisecond))
 	calls := int64(0)
@@ -78,31 +78,31 @@ func TestTooSlow(t *testing.T) {
 		return d
 	}
 	for _, c := range []struct {
-		own    int
+		ownMs  int
 		others []int
 		want   bool
 	}{
-		{own: 128, others: []int{1, 16}, want: true},
-		{own: 128, others: []int{1, 32}},                      // only one peer is 8 times faster, and a majority needs two
-		{own: 128, others: []int{1, 1, 16, 1000}, want: true}, // three peers are 8 times faster, which is a majority
-		{own: 128, others: []int{1, 1, 32, 1000}},
-		{own: 8, others: []int{0, 0}}, // a latency below paceFloor never counts as too slow
-		{own: 16, others: []int{0, 0}, want: true},
-		{own: 1000, others: []int{0}}, // with two members, every majority includes the slow node
-		{own: 1000},
+		{ownMs: 128, others: []int{1, 16}, want: true},
+		{ownMs: 128, others: []int{1, 32}},                      // a new majority needs two peers that are 8 times faster, but only one is
+		{ownMs: 128, others: []int{1, 1, 16, 1000}, want: true}, // three of the five nodes are 8 times faster, which is a majority
+		{ownMs: 128, others: []int{1, 1, 32, 1000}},
+		{ownMs: 8, others: []int{0, 0}}, // a latency below the minimum, paceFloor, is never too slow
+		{ownMs: 16, others: []int{0, 0}, want: true},
+		{ownMs: 1000, others: []int{0}}, // with two members, every majority includes the slow node
+		{ownMs: 1000},
 	} {
 		others := ms(c.others...)
 		slices.Reverse(others)
-		if got := tooSlow(ms(c.own)[0], others); got != c.want {
-			t.Errorf("own %d ms, others %v: %v", c.own, c.others, got)
+		if got := tooSlow(ms(c.ownMs)[0], others); got != c.want {
+			t.Errorf("own %d ms, others %v: %v", c.ownMs, c.others, got)
 		}
 	}
 }
 
 func TestPaceLook(t *testing.T) {
 	var p pace
-	// Add 40 normal samples and 20 outliers. The outliers are a minority, so they don't affect the
-	// median.
+	// Record the latencies of 40 normal disk writes and 20 very slow ones. The slow writes are a
+	// minority, so they must not affect the median latency, which pace.look returns.
 	for range 40 {
 		p.add(3 * time.Millisecond)
 	}

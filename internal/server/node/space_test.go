@@ -15,12 +15,12 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// fillableFS is a real file system on which no file can be created or extended
-// while full is set.
+// fillableFS is a real file system on which no file can be created or extended while the flag
+// "full" is true.
 type fillableFS struct {
 	persist.FS
-	full atomic.Bool
-	late time.Duration // delay before the out-of-space error is returned
+	full       atomic.Bool
+	errorDelay time.Duration // delay before the out-of-space error is returned
 }
 
 func newFillableFS() *fillableFS { return &fillableFS{FS: persist.OSFS()} }
@@ -34,13 +34,14 @@ func (f *fillableFS) Create(path string) (persist.File, error) {
 
 func (f *fillableFS) Free(path string) (int64, error) {
 	if f.full.Load() {
-		time.Sleep(f.late)
+		time.Sleep(f.errorDelay)
 		return 0, nil
 	}
 	return f.FS.Free(path)
 }
 
-// diskFull returns what a node's status reports about a full disk.
+// diskFull returns the message about a full disk from the status of the client's node, or "" if the
+// node reports none.
 func diskFull(t *testing.T, cl *client.Client) string {
 	t.Helper()
 	s, err := cl.NodeStatus(context.Background())
@@ -56,9 +57,10 @@ function Pad.replicated:add(text) self.calls = self.calls + 1 return self.calls 
 function Pad.query:get() return self.calls end
 `
 
-// addOnce calls the method "add" of the object "pad", and returns the object's new call count.
-// Unlike Client.Call, it does not retry a refused call. It can still block until the timeout,
-// because a call that has already entered the log waits for disk space.
+// addOnce stores text in the test object "pad" by calling its method "add". It returns the number
+// of calls that the object has executed so far. Unlike Client.Call, it does not retry a refused
+// call. It can still block until the timeout, because a call that has already entered the log waits
+// for disk space.
 func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration) (int64, error) {
 	t.Helper()
 	args, err := client.EncodeArgs(text)
@@ -84,10 +86,11 @@ func addOnce(t *testing.T, cl *client.Client, text string, timeout time.Duration
 	return a.calls, a.err
 }
 
-// heldTimeout is the timeout for calls that may have to wait for disk space.
-const heldTimeout = 3 * time.Second
+// diskWaitTimeout is the timeout for calls that may have to wait for disk space.
+const diskWaitTimeout = 3 * time.Second
 
-// callTally counts the calls that were acknowledged, and those whose outcome is unknown.
+// callTally counts a test's calls that were acknowledged, and those that timed out and so may or
+// may not have been executed.
 type callTally struct{ acked, unknown int64 }
 
 // check compares the tally with the number of calls that the object reports having executed. That
@@ -104,7 +107,7 @@ func (c *callTally) check(t *testing.T, calls any) {
 // executed calls.
 func (c *callTally) add(t *testing.T, cl *client.Client, text string) error {
 	t.Helper()
-	calls, err := addOnce(t, cl, text, heldTimeout)
+	calls, err := addOnce(t, cl, text, diskWaitTimeout)
 	switch {
 	case err == nil:
 		c.acked++
@@ -117,7 +120,7 @@ func (c *callTally) add(t *testing.T, cl *client.Client, text string) error {
 	return err
 }
 
-// fillUp makes calls until one is refused for lack of space.
+// fillUp makes calls with large arguments until the node refuses one for lack of disk space.
 func (c *callTally) fillUp(t *testing.T, cl *client.Client) {
 	t.Helper()
 	text := strings.Repeat("x", 60<<10)
@@ -143,7 +146,7 @@ func TestFullDiskAlone(t *testing.T) {
 			// With async durability, delay the out-of-space error, so that some calls enter the log
 			// before the node notices that the disk is full.
 			if durability == "async" {
-				disk.late = time.Second
+				disk.errorDelay = time.Second
 			}
 			cfg := Config{Name: "solo", Single: true, Data: t.TempDir(), Durability: durability, FS: disk, Logger: slog.New(slog.DiscardHandler)}
 			n := startNode(t, cfg)
@@ -187,7 +190,7 @@ func TestFullDiskAlone(t *testing.T) {
 	}
 }
 
-// fillableCluster is three nodes whose disks can be filled.
+// fillableCluster is a cluster of three nodes, on each of which a test can simulate a full disk.
 type fillableCluster struct {
 	nodes   []*Node
 	disks   []*fillableFS
@@ -241,14 +244,15 @@ func (c *fillableCluster) awaitSameApplied(t *testing.T) {
 	})
 }
 
-// add calls the "pad" object through the node with the given index, and returns the object's new
-// call count. It retries while the call is refused, as can happen during a leadership transfer.
-func (c *fillableCluster) add(t *testing.T, via int, text string) int64 {
+// add stores text in the test object "pad" through the node with the given index, and returns the
+// number of calls that the object has executed so far. It retries while the call is refused, as can
+// happen during a leadership transfer.
+func (c *fillableCluster) add(t *testing.T, nodeIndex int, text string) int64 {
 	t.Helper()
 	var got int64
 	awaitCondition(t, "a call to be taken", func() bool {
 		var err error
-		got, err = addOnce(t, c.clients[via], text, patience)
+		got, err = addOnce(t, c.clients[nodeIndex], text, patience)
 		switch client.CodeOf(err) {
 		case client.CodeOverloaded, client.CodeNoLeader:
 			return false
@@ -266,33 +270,33 @@ func (c *fillableCluster) add(t *testing.T, via int, text string) int64 {
 // docs/EVIDENCE.md).
 func TestFullDiskOfLeader(t *testing.T) {
 	c := startFillableCluster(t)
-	full := c.leader(t)
-	c.disks[full].full.Store(true)
+	fullNode := c.leader(t)
+	c.disks[fullNode].full.Store(true)
 	text := strings.Repeat("x", 60<<10)
 	calls := int64(0)
 	awaitCondition(t, "leadership to be handed over", func() bool {
-		calls = c.add(t, (full+1)%3, text)
+		calls = c.add(t, (fullNode+1)%3, text)
 		l := c.leader(t)
-		return l >= 0 && l != full
+		return l >= 0 && l != fullNode
 	})
-	if text := diskFull(t, c.clients[full]); text == "" {
+	if text := diskFull(t, c.clients[fullNode]); text == "" {
 		t.Fatal("the status of the full node says nothing")
 	}
 	// The node with the full disk can still append to its current log segment. Write more data than
 	// fits there, so that this node falls behind.
 	for range 20 {
-		for via := range c.nodes {
+		for nodeIndex := range c.nodes {
 			calls++
-			if got := c.add(t, via, text); got != calls {
+			if got := c.add(t, nodeIndex, text); got != calls {
 				t.Fatalf("call %d gave %d", calls, got)
 			}
 		}
 	}
-	if c.leader(t) == full {
+	if c.leader(t) == fullNode {
 		t.Fatal("the full node leads again")
 	}
-	c.disks[full].full.Store(false)
-	awaitCondition(t, "space", func() bool { return diskFull(t, c.clients[full]) == "" })
+	c.disks[fullNode].full.Store(false)
+	awaitCondition(t, "space", func() bool { return diskFull(t, c.clients[fullNode]) == "" })
 	c.awaitSameApplied(t)
 }
 
@@ -324,17 +328,17 @@ func TestWatchAtFullFollower(t *testing.T) {
 
 // A node's main loop is blocked, as if by a hanging disk. A client that watches through that node
 // must treat the node as failed, and move its watch to another node.
-func TestWatchAtStoppedNode(t *testing.T) {
+func TestWatchAtBlockedNode(t *testing.T) {
 	nodes, addrs := startThree(t, nil)
 	cl := dialAddrs(t, addrs[1], addrs[2])
 	defer cl.Close()
 	deploy(t, cl)
 	w := watchAt(t, cl, client.WatchOptions{Object: "counter"})
 	w.nextValue()
-	goOn := make(chan struct{})
-	defer close(goOn)
-	nodes[1].inbox.do(func(l *loop) { <-goOn })
-	other := dial(t, nodes[0]) // not nodes[1], where the call would hang for a third of its timeout
+	resume := make(chan struct{})
+	defer close(resume)
+	nodes[1].inbox.do(func(l *loop) { <-resume })
+	other := dial(t, nodes[0]) // avoid the blocked nodes[1], where the call would hang before failing over
 	defer other.Close()
 	if _, err := other.Call(t.Context(), "counter", "inc"); err != nil {
 		t.Fatal(err)
@@ -359,30 +363,30 @@ func TestFullDiskOfMajority(t *testing.T) {
 		default:
 			t.Fatal(err)
 		}
-		l := c.leader(t)
-		return l >= 0 && diskFull(t, c.clients[l]) != ""
+		leader := c.leader(t)
+		return leader >= 0 && diskFull(t, c.clients[leader]) != ""
 	})
 	// Read through the leader, because a follower with a full disk may be unable to catch up and
 	// would block the read. Retry, because the leader may change in the meantime.
-	l := -1
+	leader := -1
 	awaitCondition(t, "a read", func() bool {
-		if l = c.leader(t); l < 0 {
+		if leader = c.leader(t); leader < 0 {
 			return false
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		v, err := c.clients[l].Query(ctx, "pad", "get")
+		v, err := c.clients[leader].Query(ctx, "pad", "get")
 		if err != nil {
 			return false
 		}
 		calls.check(t, mustSingleValue(t, v, nil))
 		return true
 	})
-	c.disks[l].full.Store(false)
-	c.disks[(l+1)%3].full.Store(false)
+	c.disks[leader].full.Store(false)
+	c.disks[(leader+1)%3].full.Store(false)
 	got := c.add(t, 0, "x")
 	calls.acked++
 	calls.check(t, got)
-	c.disks[(l+2)%3].full.Store(false)
+	c.disks[(leader+2)%3].full.Store(false)
 	c.awaitSameApplied(t)
 }

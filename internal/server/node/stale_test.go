@@ -15,9 +15,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// steppedNode returns a node that runs no goroutines, so that a test can drive it step by step. It
-// also returns a state machine to use with that node.
-func steppedNode() (*Node, *luafsm.Machine) {
+// newUnstartedNode returns a node that runs no goroutines, so that a test can drive it step by
+// step. It also returns a state machine to use with that node.
+func newUnstartedNode() (*Node, *luafsm.Machine) {
 	n := &Node{}
 	n.readers = newReaders(n)
 	return n, luafsm.New(luafsm.Options{})
@@ -30,37 +30,37 @@ func TestEntriesPublishOnlyWhenNeeded(t *testing.T) {
 		name  string
 		cmd   []byte
 		count int
-		// These two fields are the expected results. Each says whether the applier publishes a
-		// read-only version of the state, for stale reads, before it applies the entry. The field
-		// "alone" is for a node that has had no stale reads, and "beside" for a node that has just
-		// received one.
-		alone, beside bool
+		// The last two fields are the expected results. Each says whether the node must publish a
+		// read-only version of the state, for stale reads, before it applies the entry. The first
+		// is for a node that has had no stale reads, and the second for a node that has just had
+		// one.
+		wantWithoutReads, wantAfterRead bool
 	}{
 		{"a call", call, 1, false, true},
 		{"pipelined calls", call, batchedCalls, false, false},
 		{"a deploy", deploy, 1, true, true},
 		{"pipelined deploys", deploy, batchedCalls, false, true},
 	} {
-		n, m := steppedNode()
+		n, m := newUnstartedNode()
 		publishes := func() bool {
 			n.stale.before(nextEntry(m, slices.Repeat([][]byte{c.cmd}, c.count)...), m)
 			return n.stale.version != nil
 		}
-		if got := publishes(); got != c.alone {
+		if got := publishes(); got != c.wantWithoutReads {
 			t.Errorf("%s without a stale reader: published is %v", c.name, got)
 		}
 		n.readStale(replica.Query{})
 		n.serveStale(m, nil)
-		if got := publishes(); got != c.beside {
+		if got := publishes(); got != c.wantAfterRead {
 			t.Errorf("%s just after a stale read: published is %v", c.name, got)
 		}
 	}
 }
 
-// stalledNode starts a node that has never served a stale read, and blocks its applier just before
-// a call to counter:inc. The returned function unblocks the applier. The last parameter sets the
-// maximum number of Lua instructions per call.
-func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client, resume func()) {
+// startStalledNode starts a node that has never served a stale read, and blocks its applier (the
+// goroutine that executes calls) just before a call to counter:inc. The returned function unblocks
+// the applier. Each call may run at most maxInstructions Lua instructions.
+func startStalledNode(t *testing.T, maxInstructions float64) (n *Node, cl *client.Client, resume func()) {
 	var stall atomic.Bool
 	stalled, resumed := make(chan struct{}), make(chan struct{})
 	n = startNode(t, Config{Name: "solo", Single: true, onWork: func(w *replica.Work) {
@@ -76,7 +76,7 @@ func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client
 	cl = dial(t, n)
 	t.Cleanup(func() { cl.Close() })
 	deploy(t, cl)
-	if err := cl.SetSetting(t.Context(), "instructions", instructions); err != nil {
+	if err := cl.SetSetting(t.Context(), "instructions", maxInstructions); err != nil {
 		t.Fatal(err)
 	}
 	stall.Store(true)
@@ -89,7 +89,7 @@ func stalledNode(t *testing.T, instructions float64) (n *Node, cl *client.Client
 // without waiting. That holds even for a node's first stale read, which the node had no reason to
 // expect.
 func TestFirstStaleReadPassesALongCall(t *testing.T) {
-	_, cl, _ := stalledNode(t, 1e9)
+	_, cl, _ := startStalledNode(t, 1e9)
 	if v, err := cl.Reading(client.Stale).Query(t.Context(), "counter", "get"); mustSingleValue(t, v, err) != int64(0) {
 		t.Errorf("read %v beside a stalled applier", v)
 	}
@@ -99,7 +99,7 @@ func TestFirstStaleReadPassesALongCall(t *testing.T) {
 // read then has to wait for the applier. Once the read has waited longer than staleWait, the
 // applier must serve it right after the current call, before finishing its batch of work.
 func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
-	n, cl, resume := stalledNode(t, 1e6)
+	n, cl, resume := startStalledNode(t, 1e6)
 	got := make(chan []any, 1)
 	go func() {
 		v, _ := cl.Reading(client.Stale).Query(t.Context(), "counter", "get")
@@ -127,7 +127,7 @@ func TestOverdueStaleReadFollowsTheCurrentCall(t *testing.T) {
 }
 
 func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
-	n, a := steppedNode()
+	n, a := newUnstartedNode()
 	read := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{}}}}
 	watching := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{Ticket: replica.Ticket{To: &watch.Watch{}}}}}}
 	bypasses := func(works []replica.Work) bool {

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// timedCall makes a call that requests its timings.
+// timedCall makes a call that asks the node to report how long each stage of the call took, and
+// returns the result.
 func timedCall(t *testing.T, cl *client.Client) command.Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -25,7 +26,7 @@ func timedCall(t *testing.T, cl *client.Client) command.Result {
 // A client can ask how long each stage of a call took. The result must then include those timings,
 // whether the client is connected to the leader or to a follower. A call that does not ask for
 // timings must not get any.
-func TestTimes(t *testing.T) {
+func TestCallTimings(t *testing.T) {
 	nodes, _ := startThree(t, nil)
 	cl := dial(t, nodes[0])
 	deploy(t, cl)

@@ -51,19 +51,19 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 	deployNamed(t, cl, "alarms.lua", alarms)
 	cl.Close()
 
-	set := func(at, from, to int, seconds float64) {
+	setTimers := func(nodeIndex, from, to int, seconds float64) {
 		t.Helper()
-		cl := dial(t, nodes[at])
+		cl := dial(t, nodes[nodeIndex])
 		defer cl.Close()
 		if _, err := cl.Call(ctx, "alarms", "set", from, to, seconds); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// fired queries the node with the given index until it reports that the timers numbered 1
+	// awaitFired queries the node with the given index until it reports that the timers numbered 1
 	// through upTo have fired, in that order.
-	fired := func(at, upTo int) {
+	awaitFired := func(nodeIndex, upTo int) {
 		t.Helper()
-		cl := dial(t, nodes[at])
+		cl := dial(t, nodes[nodeIndex])
 		defer cl.Close()
 		var want []any
 		for i := range upTo {
@@ -86,19 +86,19 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 	if leader < 0 {
 		t.Fatal("nobody leads")
 	}
-	other := (leader + 1) % 3
+	follower := (leader + 1) % 3
 	// These timers become due after the leader is killed and before the next one is elected.
-	set(other, 1, 5, 0.4)
+	setTimers(follower, 1, 5, 0.4)
 	nodes[leader].Kill()
-	fired(other, 5)
+	awaitFired(follower, 5)
 	// Set one more timer and wait for it. If an earlier timer had fired twice, the duplicate would
 	// show up in the list before the new timer.
-	set(other, 6, 6, 0)
-	fired(other, 6)
+	setTimers(follower, 6, 6, 0)
+	awaitFired(follower, 6)
 
 	start(leader)
 	await(t, nodes[leader])
-	set(other, 7, 11, 0.2)
+	setTimers(follower, 7, 11, 0.2)
 	for _, n := range nodes {
 		n.Kill()
 	}
@@ -108,9 +108,9 @@ func TestTimersOutliveTheirLeader(t *testing.T) {
 	for _, n := range nodes {
 		await(t, n)
 	}
-	fired(other, 11)
-	set(other, 12, 12, 0)
+	awaitFired(follower, 11)
+	setTimers(follower, 12, 12, 0)
 	for i := range nodes {
-		fired(i, 12)
+		awaitFired(i, 12)
 	}
 }

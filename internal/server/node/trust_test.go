@@ -67,7 +67,7 @@ func TestAsyncMark(t *testing.T) {
 // With async durability, a marker file records that a node's log may have lost entries in a crash.
 // In a cluster of several voters, the node must keep that marker until it has caught up with the
 // leader. Until then, even a clean stop must not remove the marker.
-func TestDistrustKeepsMark(t *testing.T) {
+func TestAsyncMarkerIsKeptUntilCaughtUp(t *testing.T) {
 	t.Parallel()
 	addrs := wiretest.Addrs(t, 3)
 	quiet := slog.New(slog.DiscardHandler)

@@ -25,23 +25,24 @@ function T.replicated:fail() self.value = -1; emit("inc", -1); error("no") end
 function T.replicated:shout(n, text) emit("shout", n, text) end
 `
 
-// watcher collects the events of a client's watch.
+// watcher runs a client's watch in the background, and lets a test read the watch's events one at a
+// time.
 type watcher struct {
 	t      *testing.T
 	events chan client.WatchEvent
-	failed chan error // the error that ended the watch
+	errs   chan error // the error that ended the watch
 	cancel context.CancelFunc
-	ended  chan struct{}
+	done   chan struct{}
 }
 
 func watchAt(t *testing.T, cl *client.Client, o client.WatchOptions) *watcher {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watcher{t, make(chan client.WatchEvent), make(chan error, 1), cancel, make(chan struct{})}
 	go func() {
-		defer close(w.ended)
+		defer close(w.done)
 		for e, err := range cl.Watch(ctx, o) {
 			if err != nil {
-				w.failed <- err
+				w.errs <- err
 				return
 			}
 			select {
@@ -55,14 +56,14 @@ func watchAt(t *testing.T, cl *client.Client, o client.WatchOptions) *watcher {
 	return w
 }
 
-func (w *watcher) stop() { w.cancel(); <-w.ended }
+func (w *watcher) stop() { w.cancel(); <-w.done }
 
 func (w *watcher) next() client.WatchEvent {
 	w.t.Helper()
 	select {
 	case e := <-w.events:
 		return e
-	case err := <-w.failed:
+	case err := <-w.errs:
 		w.t.Fatalf("the watch ended: %v", err)
 	case <-time.After(patience):
 		w.t.Fatalf("nothing told for %v", patience)
@@ -85,7 +86,7 @@ func (w *watcher) failure() error {
 	select {
 	case e := <-w.events:
 		w.t.Fatalf("%v at %d, want an error", e.Kind, e.Index)
-	case err := <-w.failed:
+	case err := <-w.errs:
 		return err
 	case <-time.After(patience):
 		w.t.Fatalf("nothing told for %v", patience)
@@ -113,11 +114,11 @@ func startTallyNode(t *testing.T, cfg Config) (*Node, *client.Client) {
 	return n, cl
 }
 
-// checkCounts reads updates from a watch of the counter or of its "inc" events. It checks that the
-// updates carry the consecutive values from+1, from+2, ..., n.
-func (w *watcher) checkCounts(from, n int64) {
+// checkCounts reads updates from a watch of the test counter, or of the "inc" events that the
+// counter emits. The updates must carry the consecutive values from+1, from+2, ..., to.
+func (w *watcher) checkCounts(from, to int64) {
 	index, lagged := uint64(0), 0
-	for v := from; v < n; {
+	for v := from; v < to; {
 		e := w.next()
 		var got any
 		switch e.Kind {
@@ -156,7 +157,7 @@ func hasValue(e client.WatchEvent, want int64) bool {
 // A watch of the counter on the leader must get a new initial value from another node, and never go
 // back to an older value.
 func TestWatchCluster(t *testing.T) {
-	const clients, each = 4, 60
+	const clients, callsPerClient = 4, 60
 	ctx := context.Background()
 	nodes, addrs := startThree(t, func(_ int, cfg *Config) { cfg.Data, cfg.Durability = "", "memory" })
 	cl, err := client.Dial(ctx, client.Config{Addrs: addrs, Timeout: patience})
@@ -178,9 +179,9 @@ func TestWatchCluster(t *testing.T) {
 		}
 	}
 	killed := make(chan struct{})
-	at := func(i int) *client.Client { // returns a client that uses node i until the leader is killed
+	dialNode := func(i int) *client.Client { // returns a client that uses node i until the leader is killed
 		dial := func(ctx context.Context, addr string) (net.Conn, error) {
-			if addr != addrs[i] { // make sure that the connection to node i is the first
+			if addr != addrs[i] { // block dials to the other nodes until the leader is killed
 				select {
 				case <-killed:
 				case <-ctx.Done():
@@ -196,26 +197,26 @@ func TestWatchCluster(t *testing.T) {
 		return cl
 	}
 	value := client.WatchOptions{Object: "tally", Path: []any{"value"}}
-	onFollower := watchAt(t, at(follower), value)
-	onLeader := watchAt(t, at(leader), value)
-	events := watchAt(t, at(leader), client.WatchOptions{Topic: "inc", Resume: true})
+	onFollower := watchAt(t, dialNode(follower), value)
+	onLeader := watchAt(t, dialNode(leader), value)
+	events := watchAt(t, dialNode(leader), client.WatchOptions{Topic: "inc", Resume: true})
 	if e := onFollower.nextValue(); e.Value != int64(0) || e.Index == 0 {
 		t.Fatalf("picture %v at %d", e.Value, e.Index)
 	}
 	onLeader.nextValue()
 
 	var load, watching sync.WaitGroup
-	half := make(chan struct{}, clients)
+	halfway := make(chan struct{}, clients)
 	for range clients {
 		load.Go(func() {
-			cl := at(follower)
-			for i := range each {
-				if i == each/2 {
-					half <- struct{}{}
+			cl := dialNode(follower)
+			for i := range callsPerClient {
+				if i == callsPerClient/2 {
+					halfway <- struct{}{}
 				}
 				// Hold back the last call until the leader is killed, so that the watches see a
 				// change after the failover.
-				if i == each-1 {
+				if i == callsPerClient-1 {
 					<-killed
 				}
 				if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
@@ -227,15 +228,15 @@ func TestWatchCluster(t *testing.T) {
 			}
 		})
 	}
-	watching.Go(func() { onFollower.checkCounts(0, clients*each) })
-	watching.Go(func() { events.checkCounts(0, clients*each) })
+	watching.Go(func() { onFollower.checkCounts(0, clients*callsPerClient) })
+	watching.Go(func() { events.checkCounts(0, clients*callsPerClient) })
 	watching.Go(func() {
-		last, pictures := int64(0), 0
-		for last < clients*each {
+		last, initialValues := int64(0), 0
+		for last < clients*callsPerClient {
 			e := onLeader.next()
 			switch {
 			case e.Kind == client.WatchValue && e.Value.(int64) >= last:
-				pictures++
+				initialValues++
 				last = e.Value.(int64)
 			case e.Kind == client.WatchChanged && hasValue(e, last+1):
 				last++
@@ -244,20 +245,20 @@ func TestWatchCluster(t *testing.T) {
 				return
 			}
 		}
-		if pictures == 0 {
+		if initialValues == 0 {
 			t.Error("no picture at another node")
 		}
 	})
 	for range clients {
-		<-half
+		<-halfway
 	}
 	nodes[leader].Kill()
 	close(killed)
 	load.Wait()
 	watching.Wait()
-	// Another node still has all events, so a watch can replay them from the start.
-	again := watchAt(t, at(follower), client.WatchOptions{Topic: client.TopicAll, Resume: true})
-	again.checkCounts(0, clients*each)
+	// The surviving nodes still retain all events, so a new watch can replay them from the start.
+	replay := watchAt(t, dialNode(follower), client.WatchOptions{Topic: client.TopicAll, Resume: true})
+	replay.checkCounts(0, clients*callsPerClient)
 }
 
 // TestWatchPaths watches a whole object, a path within it, and a path that does not exist. It
@@ -324,15 +325,15 @@ func TestWatchPaths(t *testing.T) {
 func TestWatchLagged(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
-	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
-	topic := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
-	place.nextValue()
+	pathWatch := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
+	topicWatch := watchAt(t, cl, client.WatchOptions{Topic: "shout", Resume: true})
+	pathWatch.nextValue()
 	// Wait for a first event, to be sure that the topic watch has started. A watch that started
 	// after the calls below would fetch their events at its own pace, and never lag.
 	if _, err := cl.Call(ctx, "tally", "shout", -1, ""); err != nil {
 		t.Fatal(err)
 	}
-	topic.next()
+	topicWatch.next()
 	const calls, size = 200, 60_000
 	text := strings.Repeat("x", size)
 	for i := range calls {
@@ -348,7 +349,7 @@ func TestWatchLagged(t *testing.T) {
 	}
 	next, lagged := 0, false
 	for want := func() string { return fmt.Sprint(next, text) }; ; next++ {
-		e := place.next()
+		e := pathWatch.next()
 		if lagged = e.Kind == client.WatchLagged; lagged {
 			break
 		}
@@ -359,12 +360,12 @@ func TestWatchLagged(t *testing.T) {
 	if next == 0 || next >= calls {
 		t.Errorf("lagged at change %d of %d", next, calls)
 	}
-	if e := place.nextValue(); e.Value != fmt.Sprint(calls-1, text) {
+	if e := pathWatch.nextValue(); e.Value != fmt.Sprint(calls-1, text) {
 		t.Errorf("another picture: %.10v", e.Value)
 	}
 	lagged = false
 	for i := int64(0); i < calls; {
-		e := topic.next()
+		e := topicWatch.next()
 		if e.Kind == client.WatchLagged {
 			lagged = true
 			continue
@@ -382,16 +383,16 @@ func TestWatchLagged(t *testing.T) {
 	if _, err := cl.Call(ctx, "tally", "put", "x", strings.Repeat("x", 2<<20)); err != nil {
 		t.Fatal(err)
 	}
-	if e := place.next(); e.Kind != client.WatchLagged {
+	if e := pathWatch.next(); e.Kind != client.WatchLagged {
 		t.Errorf("%v at %d, want lagged", e.Kind, e.Index)
 	}
-	if e := place.nextValue(); len(e.Value.(string)) != 2<<20 {
+	if e := pathWatch.nextValue(); len(e.Value.(string)) != 2<<20 {
 		t.Error("another picture")
 	}
 }
 
-// When the goroutine that distributes changes to watches falls behind, every watcher is notified
-// that it lagged.
+// If the node's goroutine that distributes changes to watches falls behind, every watch must report
+// that it lagged, which means that it has missed changes.
 func TestWatchDistributorLags(t *testing.T) {
 	hold := make(chan struct{})
 	n, cl := startTallyNode(t, Config{onWatchTasks: func() { <-hold }})
@@ -428,14 +429,14 @@ func TestWatchDistributorLags(t *testing.T) {
 func TestWatchEvents(t *testing.T) {
 	_, cl := startTallyNode(t, Config{})
 	ctx := context.Background()
-	const kept = 2500 // more events than fit in one response
-	if err := cl.SetSetting(ctx, "events", kept); err != nil {
+	const retainedEvents = 2500 // more events than fit in one response
+	if err := cl.SetSetting(ctx, "events", retainedEvents); err != nil {
 		t.Fatal(err)
 	}
 	var calls sync.WaitGroup
 	for range 8 {
 		calls.Go(func() {
-			for range (kept + 500) / 8 {
+			for range (retainedEvents + 500) / 8 {
 				if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
 					t.Error(err)
 				}
@@ -445,33 +446,33 @@ func TestWatchEvents(t *testing.T) {
 	calls.Wait()
 	w := watchAt(t, cl, client.WatchOptions{Topic: "inc", Resume: true})
 	err := w.failure()
-	var lost uint64
+	var oldestCursor uint64
 	_, text, _ := strings.Cut(err.Error(), "the oldest valid cursor is index ")
-	if _, serr := fmt.Sscan(text, &lost); serr != nil || client.CodeOf(err) != client.CodeNotFound {
+	if _, serr := fmt.Sscan(text, &oldestCursor); serr != nil || client.CodeOf(err) != client.CodeNotFound {
 		t.Fatalf("a watch that begins too early: %v", err)
 	}
-	w = watchAt(t, cl, client.WatchOptions{Topic: "inc", Resume: true, From: lost})
+	w = watchAt(t, cl, client.WatchOptions{Topic: "inc", Resume: true, From: oldestCursor})
 	first := w.next()
-	if first.Index <= lost {
-		t.Errorf("event at %d, asked for those behind %d", first.Index, lost)
+	if first.Index <= oldestCursor {
+		t.Errorf("event at %d, asked for those behind %d", first.Index, oldestCursor)
 	}
-	now := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
-	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: lost})
-	w.checkCounts(first.Event.Values[0].(int64), (kept+500)/8*8)
+	newEventsWatch := watchAt(t, cl, client.WatchOptions{Topic: "inc"})
+	other := watchAt(t, cl, client.WatchOptions{Topic: "other", Resume: true, From: oldestCursor})
+	w.checkCounts(first.Event.Values[0].(int64), (retainedEvents+500)/8*8)
 	// Unlike a watch of the state, a watch of events gets no initial value, so the test can't tell
 	// when the watch has started. Keep making calls until the first new event arrives.
 	var e client.WatchEvent
-	for told := false; !told; {
+	for received := false; !received; {
 		if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
 			t.Fatal(err)
 		}
 		select {
-		case e = <-now.events:
-			told = true
+		case e = <-newEventsWatch.events:
+			received = true
 		case <-time.After(TickInterval):
 		}
 	}
-	if v := e.Event.Values[0].(int64); v <= (kept+500)/8*8 || e.Event.Object != "tally" || e.Event.Topic != "inc" {
+	if v := e.Event.Values[0].(int64); v <= (retainedEvents+500)/8*8 || e.Event.Object != "tally" || e.Event.Topic != "inc" {
 		t.Errorf("first event from now on: %+v", e)
 	}
 	select {
@@ -484,7 +485,7 @@ func TestWatchEvents(t *testing.T) {
 // A watch that starts while calls are in flight gets its initial value first, and
 // then every change without a gap.
 func TestWatchStartsWithoutGap(t *testing.T) {
-	const opened = 150
+	const watchCount = 150
 	n, cl := startTallyNode(t, Config{})
 	var dials atomic.Int64
 	watching, err := client.Dial(context.Background(), client.Config{Addrs: []string{"solo"}, Timeout: patience,
@@ -510,7 +511,7 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 			}
 		})
 	}
-	for range opened {
+	for range watchCount {
 		w := watchAt(t, watching, client.WatchOptions{Object: "tally"})
 		e := w.nextValue()
 		last, ok := e.Value.(map[string]any)["value"].(int64)
@@ -526,14 +527,14 @@ func TestWatchStartsWithoutGap(t *testing.T) {
 	calls.Wait()
 	// Expect one connection for the client and one for each watch. Any more would mean that the
 	// client reconnected, which it does when a node violates the protocol.
-	if d := dials.Load(); d != 1+opened {
-		t.Errorf("%d connections for %d watches", d, opened)
+	if d := dials.Load(); d != 1+watchCount {
+		t.Errorf("%d connections for %d watches", d, watchCount)
 	}
 }
 
 // A follower's state is corrupted, and then repaired with a snapshot from the leader. A watch on
 // that follower must get a new initial value after the repair, and then see later changes.
-func TestWatchReplaced(t *testing.T) {
+func TestWatchAfterStateRepair(t *testing.T) {
 	ctx := context.Background()
 	nodes, corrupters, cl := startWithCorrupters(t, "memory")
 	s, err := cl.Status(ctx)
@@ -573,7 +574,8 @@ func TestWatchReplaced(t *testing.T) {
 	}
 }
 
-// A watch that ends leaks nothing, in the client or in the node.
+// Once a watch has ended, neither the client nor the node may keep any goroutine or other resource
+// for it.
 func TestWatchLeaks(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // ignore goroutines left by earlier tests
 	n := startNode(t, Config{Name: "solo", Single: true})

@@ -47,8 +47,8 @@ func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 	return r, b.String()
 }
 
-// TestLibrary runs the spec of each built-in object with a few seeds. "make specs" runs them with
-// 200 seeds.
+// TestLibrary tests the library of built-in objects. It runs each object's spec (its Lua test file)
+// with a few seeds. "make specs" runs them with 200 seeds.
 func TestLibrary(t *testing.T) {
 	seeds := effort.Pick[uint64](1, 2, 5)
 	if text := os.Getenv("SYNCSH_SPEC_SEEDS"); text != "" {
@@ -81,9 +81,9 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// bugs lists deliberate bugs to insert into the built-in objects. The object's spec must detect
-// each of them.
-var bugs = []struct{ name, script, right, wrong string }{
+// deliberateBugs lists bugs to insert into the built-in objects. The object's spec (its
+// Lua test file) must detect each of them.
+var deliberateBugs = []struct{ name, script, correctCode, buggyCode string }{
 	{"anybody releases a lock", "lock.lua", "if lock and lock.owner == owner then\n    emit(\"released\"", "if lock then\n    emit(\"released\""},
 	{"a lock's time is forgotten", "lock.lua", grants + " = owner, self.last_token, now() + ttl", "ttl = 86400 " + grants + " = owner, self.last_token, now() + ttl"},
 	{"a lock ends too early", "lock.lua", grants + " = owner, self.last_token, now() + ttl", grants + " = owner, self.last_token, now() + ttl / 100"},
@@ -98,25 +98,25 @@ var bugs = []struct{ name, script, right, wrong string }{
 const grants = "lock.owner, lock.token, lock.expires"
 
 func TestSpecsFindBugs(t *testing.T) {
-	for _, b := range effort.Sample(bugs, 8, 1) {
+	for _, b := range effort.Sample(deliberateBugs, 8, 1) {
 		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+endings[0]))
-		plantBug(t, files[0], b.script, b.right, b.wrong)
+		insertBug(t, files[0], b.script, b.correctCode, b.buggyCode)
 		if r, _ := defaultConfig(1).run(t, files); r.Passed {
 			t.Errorf("%s: the spec does not find it", b.name)
 		}
 	}
 }
 
-// plantBug inserts a bug into one of the scripts that a spec file uses. The parameter "right" is
-// the code to replace, which must occur exactly once, and "wrong" is its replacement.
-func plantBug(t *testing.T, f *File, script, right, wrong string) {
+// insertBug inserts a bug into the named script, which the spec file f uses. It replaces
+// correctCode, which must occur exactly once, with buggyCode.
+func insertBug(t *testing.T, f *File, script, correctCode, buggyCode string) {
 	t.Helper()
 	i := slices.IndexFunc(f.Scripts, func(x command.Script) bool { return x.Name == script })
 	source := &f.Scripts[i].Source
-	if n := strings.Count(*source, right); n != 1 {
-		t.Fatalf("%q is in %s %d times", right, script, n)
+	if n := strings.Count(*source, correctCode); n != 1 {
+		t.Fatalf("%q is in %s %d times", correctCode, script, n)
 	}
-	*source = strings.Replace(*source, right, wrong, 1)
+	*source = strings.Replace(*source, correctCode, buggyCode, 1)
 }
 
 // TestCampaignsResume covers the built-in election object. It patches the object so that a
@@ -137,7 +137,7 @@ end)
 	}
 	files := load(t, path)
 	const stand = "local office = settle(self, name)\n  if office and office.leader ~= candidate then\n    return nil"
-	plantBug(t, files[0], "election.lua", stand, `if now() % 600 < 300 then error("refused", 0) end `+stand)
+	insertBug(t, files[0], "election.lua", stand, `if now() % 600 < 300 then error("refused", 0) end `+stand)
 	if r, text := defaultConfig(effort.Pick[uint64](1, 3, 3)).run(t, files); !r.Passed {
 		t.Error(text)
 	}
@@ -171,28 +171,28 @@ end)
 // wait for a lock.
 func TestSameSeedSameRun(t *testing.T) {
 	f := load(t, filepath.Join(library, "lock_spec.lua"))[0]
-	tell := func(name string, seed uint64) string {
-		var story []string
-		p, err := defaultConfig(1).runTest(t.Context(), f, name, seed, func(line string) { story = append(story, line) })
+	runAndTrace := func(name string, seed uint64) string {
+		var events []string
+		p, err := defaultConfig(1).runTest(t.Context(), f, name, seed, func(line string) { events = append(events, line) })
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fmt.Sprintf("%s\n%v %v %v", strings.Join(story, "\n"), p.out.took, p.out.stats, p.out.failure)
+		return fmt.Sprintf("%s\n%v %v %v", strings.Join(events, "\n"), p.out.took, p.out.stats, p.out.failure)
 	}
-	stories, seeds := map[string]bool{}, effort.Pick(1, 2, 5)
+	traces, seeds := map[string]bool{}, effort.Pick(1, 2, 5)
 	for _, name := range []string{"a lock is freed when its holder dies", "of many that work under the lock one does at a time"} {
 		for seed := uint64(1); seed <= uint64(seeds); seed++ {
-			first := tell(name, seed)
-			stories[first] = true
+			first := runAndTrace(name, seed)
+			traces[first] = true
 			for range 3 {
-				if again := tell(name, seed); again != first {
+				if again := runAndTrace(name, seed); again != first {
 					t.Fatalf("%s, seed %d:\n%s\n\nand then\n%s", name, seed, first, again)
 				}
 			}
 		}
 	}
-	if len(stories) != 2*seeds {
-		t.Errorf("%d worlds have only %d stories", 2*seeds, len(stories))
+	if len(traces) != 2*seeds {
+		t.Errorf("%d worlds have only %d stories", 2*seeds, len(traces))
 	}
 }
 

@@ -29,7 +29,7 @@ var typoSites = []*regexp.Regexp{
 // describe the changes. Each name yields at most two copies: one for its first occurrence inside a
 // call of t:fails (which expects an error), and one for its first occurrence elsewhere.
 func misspeltVariants(source string) map[string]string {
-	mutants, seen := map[string]string{}, map[string]bool{}
+	variants, seen := map[string]string{}, map[string]bool{}
 	for _, site := range typoSites {
 		for _, m := range site.FindAllStringSubmatchIndex(source, -1) {
 			start := strings.LastIndexByte(source[:m[2]], '\n') + 1
@@ -37,11 +37,11 @@ func misspeltVariants(source string) map[string]string {
 			key := fmt.Sprint(name, strings.Contains(before, "t:fails"))
 			if !seen[key] && !strings.Contains(before, "--") && name != "function" {
 				seen[key] = true
-				mutants[before+name+"x"] = source[:m[3]] + "x" + source[m[3]:]
+				variants[before+name+"x"] = source[:m[3]] + "x" + source[m[3]:]
 			}
 		}
 	}
-	return mutants
+	return variants
 }
 
 // asSpec returns a Lua test that runs the setup code and then the given client script. The test

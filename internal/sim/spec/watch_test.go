@@ -2,7 +2,8 @@ package spec
 
 import "testing"
 
-// Live queries work in specs, with and without faults.
+// Live queries must work in specs (Lua tests that run on a simulated cluster), with and without
+// injected faults.
 func TestLiveQueries(t *testing.T) {
 	if r, text := defaultConfig(3).run(t, load(t, "testdata/watch/box_spec.lua")); !r.Passed {
 		t.Error(text)

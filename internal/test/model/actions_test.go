@@ -21,13 +21,13 @@ var (
 	objects    = append(prototypes[:2:2], instances...)
 )
 
-// An action is one kind of operation that the model test can pick at random. Its function "command"
-// generates the next command for the log. That function may read the state, but does not see the
-// effects of earlier commands in the same log entry.
+// An action is one kind of operation that the model test can pick at random. Its nextCommand
+// function generates the command to append to the log. That function may read the state, but does
+// not see the effects of earlier commands in the same log entry.
 type action struct {
-	name    string
-	weight  int
-	command func(g *generator) []byte
+	name        string
+	weight      int
+	nextCommand func(g *generator) []byte
 }
 
 var actions = []action{
@@ -63,7 +63,7 @@ var actions = []action{
 		versions, raise := versionsOf(g.m), g.IntN(3) > 0
 		var scripts []command.Script
 		for _, name := range pick(g, prototypes, prototypes[:1], prototypes[1:]) {
-			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, lean: g.IntN(6) == 0, payAt: g.IntN(5)}
+			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, omitOptional: g.IntN(6) == 0, payAtStep: g.IntN(5)}
 			if c.strict = g.m.Version() > 2 && g.IntN(2) == 0; raise {
 				c.version++
 			}
@@ -84,8 +84,8 @@ var actions = []action{
 type generator struct {
 	*rand.Rand
 	*recorder
-	serial uint64
-	sent   [][]byte // the commands sent so far in the generator's session
+	lastSeq uint64
+	sent    [][]byte // the commands sent so far in the generator's session
 }
 
 const session = 42
@@ -113,8 +113,8 @@ func (g *generator) call(method string, args ...any) []byte {
 // returns it unchanged.
 func (g *generator) maybeInSession(cmd []byte) []byte {
 	if g.IntN(2) == 0 {
-		g.serial++
-		cmd = command.AppendIn(nil, cmd, session, g.serial, max(g.serial, 5)-5)
+		g.lastSeq++
+		cmd = command.AppendIn(nil, cmd, session, g.lastSeq, max(g.lastSeq, 5)-5)
 		g.sent = append(g.sent, cmd)
 	}
 	return cmd
@@ -135,38 +135,39 @@ var (
 
 // config selects a variant of testdata/object.lua.
 type config struct {
-	name     string
-	version  int
-	stepwise bool
-	strict   bool
-	lean     bool // omits the method named "optional"
-	idle     bool // the migrate method changes nothing
-	payAt    int  // migration step at which "bonus" pays money into "accounts"; 0 means never
+	name          string
+	version       int
+	stepwise      bool
+	strict        bool
+	omitOptional  bool // omits the method named "optional"
+	noopMigration bool // the script's migrate method changes nothing
+	payAtStep     int  // migration step at which "bonus" pays money into "accounts"; 0 means never
 }
 
 func (c config) script() command.Script {
 	if c.name == "accounts" {
-		c.payAt = 0
+		c.payAtStep = 0
 	}
 	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d} %s",
-		c.name, c.version, c.stepwise, c.strict, c.lean, c.idle, c.payAt, objectSource)}
+		c.name, c.version, c.stepwise, c.strict, c.omitOptional, c.noopMigration, c.payAtStep, objectSource)}
 }
 
 // moneyModule returns the Lua module that migrations use to convert account balances. Paying into
 // an account before the conversion gives a different balance than paying after it, so the balances
-// reveal migrations that ran in the wrong order. If the parameter "bug" is true, the conversion
-// fails for some balances.
-func moneyModule(bug bool) command.Script {
+// reveal migrations that ran in the wrong order. If withBug is true, the conversion fails for some
+// balances.
+func moneyModule(withBug bool) command.Script {
 	return command.Script{Name: "money.lua", Source: fmt.Sprintf(
-		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, bug)}
+		`return {convert = function(n) assert(not %v or n %% 3 > 0, "a bug") return (n * 7 + 1) %% 1000003 end}`, withBug)}
 }
 
-// clock is an object that, after a call of spin(true), always has a timer that is due.
-var clock = command.Script{Name: "clock.lua", Source: `local C = object "clock"
+// clockScript defines the Lua object "clock". After a call to clock:spin(true), the object keeps
+// setting timers with no delay, so that one is always due.
+var clockScript = command.Script{Name: "clock.lua", Source: `local C = object "clock"
 function C.replicated:spin(on) self.on = on self:turn() end
 function C.replicated:turn() if self.on then after(0, "turn") end end`}
 
 func firstScripts() []command.Script {
-	return []command.Script{moneyModule(false), {Name: "junk.lua", Source: junkSource}, clock,
+	return []command.Script{moneyModule(false), {Name: "junk.lua", Source: junkSource}, clockScript,
 		config{name: "accounts", version: 1}.script(), config{name: "bonus", version: 1}.script()}
 }

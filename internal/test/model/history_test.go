@@ -20,7 +20,7 @@ import (
 func checkHistory(r *run) error {
 	p := writeDataDir(r)
 	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
-	if err == nil && len(p.Doubts) > 0 && r.since == 0 {
+	if err == nil && len(p.Doubts) > 0 && r.upgradeIndex == 0 {
 		err = errors.New(p.Doubts[0])
 	}
 	return err
@@ -36,7 +36,7 @@ func writeDataDir(r *run) *past.Past {
 	for _, e := range r.entries {
 		check(dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: m.Index()}, Entries: []raft.Entry{e.Entry}}))
 		check(dir.Flush())
-		if apply(m, e.Entry, nil); random.IntN(25) == 0 && e.Index >= r.since {
+		if apply(m, e.Entry, nil); random.IntN(25) == 0 && e.Index >= r.upgradeIndex {
 			s, v := must(dir.CreateSnapshot(m.Index(), 1, raft.Configuration{})), m.Publish()
 			check(v.Dump(s))
 			v.Release()
@@ -62,22 +62,22 @@ func checkAt(r *run, p *past.Past) error {
 // value visibly changed.
 func checkBlame(r *run, p *past.Past) error {
 	random := r.random()
-	where := objectPath{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
+	path := objectPath{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
 	var want, got []int
 	var last any
 	for i, s := range r.steps {
-		if value, available := where.valueAfter(s); available && value != last {
+		if value, available := path.valueAfter(s); available && value != last {
 			want, last = append(want, i), value
 		}
 	}
-	for _, c := range slices.Backward(must(p.Blame(context.Background(), where.object, where.keys(), uint64(len(r.steps)-1), len(r.steps)))) {
-		if value, _ := where.valueAfter(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
-			return fmt.Errorf("blame of %v: %v at %d; want %v", where, decode(c.Value), c.Index, value)
+	for _, c := range slices.Backward(must(p.Blame(context.Background(), path.object, path.keys(), uint64(len(r.steps)-1), len(r.steps)))) {
+		if value, _ := path.valueAfter(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
+			return fmt.Errorf("blame of %v: %v at %d; want %v", path, decode(c.Value), c.Index, value)
 		}
 		got = append(got, int(c.Index))
 	}
 	if !slices.Equal(got, want) {
-		return fmt.Errorf("blame of %v: indexes %v; want %v", where, got, want)
+		return fmt.Errorf("blame of %v: indexes %v; want %v", path, got, want)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func checkRehearse(r *run, p *past.Past) error {
 	if err := rehearse(r, p, describe(must(p.At(context.Background(), uint64(to)))).Scripts, from, to); err != nil || firstEnd == 0 {
 		return err
 	}
-	raised := []command.Script{config{name: "accounts", version: 2, stepwise: true, idle: true}.script()}
+	raised := []command.Script{config{name: "accounts", version: 2, stepwise: true, noopMigration: true}.script()}
 	return errors.Join(rehearse(r, p, raised, 0, firstEnd), rehearse(r, p, raised, r.entries[2].Index, firstEnd))
 }
 
@@ -117,7 +117,7 @@ func changesCode(s step) bool {
 func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Index) error {
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	if err != nil {
-		if end := r.steps[to]; end.running+end.halted > 0 || strings.Contains(err.Error(), "quota") {
+		if end := r.steps[to]; end.runningMigrations+end.haltedMigrations > 0 || strings.Contains(err.Error(), "quota") {
 			// Accept the error if a migration was in progress or the state quota was full, because
 			// a real deploy might also fail in those situations.
 			return nil

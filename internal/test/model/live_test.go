@@ -9,7 +9,8 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// liveQuery is a subscription and its last result.
+// liveQuery is a query whose result the state machine keeps up to date, together with the latest
+// result that it has delivered.
 type liveQuery struct {
 	*luafsm.Subscription
 	object, method string

@@ -31,11 +31,11 @@ var oracles = []oracle{
 	{"history", checkHistory},
 }
 
-// expected lists situations that must each occur in at least one of the random runs. If the runs
-// never produced these situations, passing the checks would prove little.
-var expected = map[string]func(s step) bool{
-	"several running migrations": func(s step) bool { return s.running > 2 },
-	"a halted migration":         func(s step) bool { return s.halted > 0 },
+// requiredSituations lists situations that must each occur in at least one of the random runs. If
+// the runs never produced these situations, passing the checks would prove little.
+var requiredSituations = map[string]func(s step) bool{
+	"several running migrations": func(s step) bool { return s.runningMigrations > 2 },
+	"a halted migration":         func(s step) bool { return s.haltedMigrations > 0 },
 	"failed timers":              func(s step) bool { return s.failedTimers > 1 },
 	"a postponed call":           func(s step) bool { return s.result.Code == command.CodeOverloaded },
 	"a full quota":               func(s step) bool { return strings.Contains(s.result.Message, "quota exceeded") },
@@ -44,7 +44,7 @@ var expected = map[string]func(s step) bool{
 	"a conflicting deploy":       func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
 	"a stack overflow":           func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {
-		return s.command.Kind == command.Upgrade && s.running > 0 || *version == 2
+		return s.command.Kind == command.Upgrade && s.runningMigrations > 0 || *version == 2
 	},
 }
 
@@ -62,13 +62,13 @@ func TestModel(t *testing.T) {
 			t.Log(r)
 		}
 		for _, o := range oracles {
-			if err := o.run(r); err != nil {
+			if err := o.runCheck(r); err != nil {
 				t.Errorf("%s: %v\nreplay: go test ./internal/test/model -run 'TestModel$' -v -version %d -seed %d", o.name, err, *version, seed)
 			}
 		}
 		for _, s := range r.steps {
 			reached[s.action] = reached[s.action] || s.result.Code == command.CodeOK
-			for name, holds := range expected {
+			for name, holds := range requiredSituations {
 				reached[name] = reached[name] || holds(s)
 			}
 		}
@@ -81,17 +81,17 @@ func TestModel(t *testing.T) {
 			t.Errorf("the action %q never succeeded", a.name)
 		}
 	}
-	for name := range expected {
+	for name := range requiredSituations {
 		if !reached[name] {
 			t.Errorf("no run had %s", name)
 		}
 	}
 }
 
-// run applies the oracle's check to the test run r. It turns a panic into an error, so that the
-// test can report the failing seed. If a single seed was selected with a flag, it lets the panic
-// through.
-func (o oracle) run(r *run) (err error) {
+// runCheck runs the oracle's check on the recorded test case r. It turns a panic into an error, so
+// that the test can report the failing seed. If a single seed was selected with a flag, it lets the
+// panic through.
+func (o oracle) runCheck(r *run) (err error) {
 	defer func() {
 		if p := recover(); p != nil && *seed == 0 {
 			err = fmt.Errorf("panic: %v", p)
@@ -107,24 +107,24 @@ func (o oracle) run(r *run) (err error) {
 // below.
 func TestModelFindsFaultsOfVersion2(t *testing.T) {
 	const seedsMax = 100
-	missing := []struct {
+	undetected := []struct {
 		check   func(*run) error
 		message string
 	}{
 		{checkRestore, "entry"},
-		{checkDraws, "UUID"},
+		{checkUniqueUUIDs, "UUID"},
 		{checkStepwise, "the rows of accounts"},
 		{checkBatching, "overtakes a timer"},
 	}
-	for seed := uint64(1); seed <= seedsMax && len(missing) > 0; seed++ {
+	for seed := uint64(1); seed <= seedsMax && len(undetected) > 0; seed++ {
 		r := generate(seed, 2)
-		for i, fault := range slices.Backward(missing) {
+		for i, fault := range slices.Backward(undetected) {
 			if err := fault.check(r); err != nil && strings.Contains(err.Error(), fault.message) {
-				missing = slices.Delete(missing, i, i+1)
+				undetected = slices.Delete(undetected, i, i+1)
 			}
 		}
 	}
-	for _, fault := range missing {
+	for _, fault := range undetected {
 		t.Errorf("no seed failed with %q", fault.message)
 	}
 }

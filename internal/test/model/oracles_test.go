@@ -22,7 +22,7 @@ func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
 		switch n := random.IntN(12); {
-		case n < 3 && m.Index() >= r.since:
+		case n < 3 && m.Index() >= r.upgradeIndex:
 			m = restored(m)
 		case n == 3:
 			m.DryRun(r.entries[random.IntN(len(r.entries))].commands[0], e.head.Clock, nil)
@@ -46,7 +46,7 @@ func checkBatching(r *run) error {
 	m, split := newMachine(), newRecorder(r.seed)
 	for _, e := range r.entries {
 		entries := [][][]byte{e.commands}
-		if !slices.ContainsFunc(r.steps[e.First()-1:e.Index+1], func(s step) bool { return s.running+s.halted > 0 }) {
+		if !slices.ContainsFunc(r.steps[e.First()-1:e.Index+1], func(s step) bool { return s.runningMigrations+s.haltedMigrations > 0 }) {
 			entries = slices.Collect(slices.Chunk(e.commands, 1))
 		}
 		var got summary
@@ -63,11 +63,11 @@ func checkBatching(r *run) error {
 			split.commit(cmd)
 		}
 	}
-	split.since = r.since
+	split.upgradeIndex = r.upgradeIndex
 	if _, err := checkTimers(r); err != nil {
 		return err
 	}
-	if err := cmp.Or(checkDraws(r), settle(split), checkDraws(split.run)); err != nil {
+	if err := cmp.Or(checkUniqueUUIDs(r), settle(split), checkUniqueUUIDs(split.run)); err != nil {
 		return err
 	}
 	waiting, err := checkTimers(split.run)
@@ -89,11 +89,11 @@ func settle(r *recorder) error {
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
 	// Deploy the version of money.lua without the deliberate bug. That is needed if the bug has
 	// halted a migration, or if a migration is still running and could yet hit the bug.
-	if last := r.steps[len(r.steps)-1]; last.halted+last.running > 0 {
+	if last := r.steps[len(r.steps)-1]; last.haltedMigrations+last.runningMigrations > 0 {
 		r.commit(deploy(moneyModule(false)))
 	}
 	r.commit(call("clock", "spin", true))
-	for n := 0; r.steps[len(r.steps)-1].running > 0; n++ {
+	for n := 0; r.steps[len(r.steps)-1].runningMigrations > 0; n++ {
 		if n == ticksMax {
 			return errors.New("a timer starves the migrations")
 		}
@@ -119,67 +119,67 @@ func settle(r *recorder) error {
 // It returns the pending timers that must eventually fire without help from an operator or a
 // deploy. The returned map's keys are the log indexes at which those timers were set, and its
 // values are the names of the timers' objects.
-func checkTimers(r *run) (waiting map[any]string, err error) {
-	waiting = map[any]string{}
-	rang, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
+func checkTimers(r *run) (pending map[any]string, err error) {
+	pending = map[any]string{}
+	fired, lastDue, lastStep := map[any]bool{}, map[string]float64{}, int64(0)
 	for i, s := range r.steps {
-		current := i > int(r.since)
+		upgraded := i > int(r.upgradeIndex)
 		if s.command.Kind == command.Drop && s.result.Code == command.CodeOK {
-			for token, owner := range waiting {
+			for setAt, owner := range pending {
 				if owner == s.command.Object {
-					delete(waiting, token)
+					delete(pending, setAt)
 				}
 			}
 		}
 		if s.command.Action == command.DiscardTimers && s.result.Code == command.CodeOK {
-			clear(waiting)
+			clear(pending)
 		}
 		for _, e := range s.events {
 			values := decode(e.Values)
-			token, method := valueAt(values, 1.0), valueAt(values, 2.0)
+			setAt, method := valueAt(values, 1.0), valueAt(values, 2.0)
 			switch {
-			case e.Topic == "armed" && (method == "ring" || method == "cross" || method == "grow" && current):
-				waiting[token] = e.Object
+			case e.Topic == "armed" && (method == "ring" || method == "cross" || method == "grow" && upgraded):
+				pending[setAt] = e.Object
 			case e.Topic == "disarmed":
-				delete(waiting, token)
-			case e.Topic == "rang" && rang[token]:
-				return nil, fmt.Errorf("index %d: the timer set at %v fires again", i, token)
+				delete(pending, setAt)
+			case e.Topic == "rang" && fired[setAt]:
+				return nil, fmt.Errorf("index %d: the timer set at %v fires again", i, setAt)
 			case e.Topic == "rang":
-				rang[token] = true
-				delete(waiting, token)
-				if due, ordered := valueAt(values, 3.0).(float64); ordered && current {
+				fired[setAt] = true
+				delete(pending, setAt)
+				if due, ordered := valueAt(values, 3.0).(float64); ordered && upgraded {
 					// Tolerate a difference of 1 ms, because the Lua function after() rounds a
 					// timer's due time up.
 					if due+1 < lastDue[e.Object] {
-						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, token)
+						return nil, fmt.Errorf("index %d: the timer of %s set at %v fires out of order", i, e.Object, setAt)
 					}
 					lastDue[e.Object] = due
 				}
 			}
 		}
-		if current && s.command.Kind == command.Tick && slices.ContainsFunc(s.events, func(e luafsm.Event) bool { return e.Topic == "step" }) {
+		if upgraded && s.command.Kind == command.Tick && slices.ContainsFunc(s.events, func(e luafsm.Event) bool { return e.Topic == "step" }) {
 			if due := s.nextTimer; due > 0 && due < lastStep && due == r.steps[i-1].nextTimer {
 				return nil, fmt.Errorf("index %d: a second migration step overtakes a timer that is due", i)
 			}
 			lastStep = s.clock
 		}
 	}
-	return waiting, nil
+	return pending, nil
 }
 
-// checkDraws checks the state machine's random numbers: no two calls or migration steps may
+// checkUniqueUUIDs checks the state machine's random numbers: no two calls or migration steps may
 // generate the same UUID.
-func checkDraws(r *run) error {
-	drawn := map[string]bool{}
-	for _, s := range r.steps[r.since:] {
+func checkUniqueUUIDs(r *run) error {
+	seen := map[string]bool{}
+	for _, s := range r.steps[r.upgradeIndex:] {
 		for _, e := range s.events {
 			if e.Topic != "step" && e.Topic != "draw" {
 				continue
 			}
-			if drawn[string(e.Values)] {
+			if seen[string(e.Values)] {
 				return fmt.Errorf("index %d: %s draws a UUID that was drawn before", e.Index, e.Object)
 			}
-			drawn[string(e.Values)] = true
+			seen[string(e.Values)] = true
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func checkStepwise(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries[:len(r.entries)-1] {
 		apply(m, e.Entry, nil)
-		if s := r.steps[e.Index]; e.Index < r.since || s.running+s.halted > 0 || !m.Has("accounts") || !m.Has("bonus") || random.IntN(12) > 0 {
+		if s := r.steps[e.Index]; e.Index < r.upgradeIndex || s.runningMigrations+s.haltedMigrations > 0 || !m.Has("accounts") || !m.Has("bonus") || random.IntN(12) > 0 {
 			continue
 		}
 		ordinary := restored(m)
@@ -204,14 +204,14 @@ func checkStepwise(r *run) error {
 		tickWhileDue(ordinary)
 		stepwise, versions := restored(ordinary), versionsOf(ordinary)
 		accounts := config{name: "accounts", version: versions["accounts"] + 1}
-		bonus := config{name: "bonus", version: versions["bonus"] + 1, payAt: random.IntN(5)}
+		bonus := config{name: "bonus", version: versions["bonus"] + 1, payAtStep: random.IntN(5)}
 		check(execute(ordinary, deploy(accounts.script())).Err())
 		check(execute(ordinary, deploy(bonus.script())).Err())
 		tickWhileDue(ordinary)
 
 		accounts.stepwise, bonus.stepwise = true, random.IntN(4) > 0
 		if err := execute(stepwise, deploy(accounts.script(), bonus.script())).Err(); err != nil {
-			if bonus.payAt == 0 || bonus.stepwise && bonus.payAt > 1 || client.CodeOf(err) != command.CodeBadArgument {
+			if bonus.payAtStep == 0 || bonus.stepwise && bonus.payAtStep > 1 || client.CodeOf(err) != command.CodeBadArgument {
 				return fmt.Errorf("after index %d, %+v is rejected: %w", e.Index, bonus, err)
 			}
 			continue
@@ -249,10 +249,10 @@ func (p objectPath) keys() (keys []lua.LValue) {
 	return must(luafsm.DecodePath(must(client.EncodeArgs(p.path...))))
 }
 
-// valueAfter returns the value that the path p had after the command s was applied. The second
-// result is false if the object could not be read then, because it was being migrated.
-func (p objectPath) valueAfter(s step) (value any, available bool) {
-	read := s.objects[p.object]
+// valueAfter returns the value at the path p after the given step (one command of the test run).
+// The second result is false if the object could not be read then, because it was being migrated.
+func (p objectPath) valueAfter(st step) (value any, available bool) {
+	read := st.objects[p.object]
 	return valueAt(valueAt(decode(read.Values), 1.0), p.path...), read.Code != command.CodeOverloaded
 }
 
@@ -260,36 +260,36 @@ func (p objectPath) valueAfter(s step) (value any, available bool) {
 // the value. The copy must match the real state.
 func checkWatch(r *run) error {
 	m, random := newMachine(), r.random()
-	// The map "mirrors" holds the local copy of each watched value. The copy is stored in a wrapper
-	// table, under the key nil. A change that replaces the whole value can then be applied in the
-	// same way as a change to one field.
-	places, mirrors := map[*luafsm.Watch]objectPath{}, map[*luafsm.Watch]table{}
+	// Keep the path and a local copy of each watched value. The copy is stored in a wrapper table,
+	// under the key nil. A change that replaces the whole value can then be applied in the same way
+	// as a change to one field.
+	paths, copies := map[*luafsm.Watch]objectPath{}, map[*luafsm.Watch]table{}
 	for _, e := range r.entries {
 		if random.IntN(10) == 0 {
 			p := objectPath{objects[random.IntN(len(objects))], [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}}[random.IntN(4)]}
 			if value, available := p.valueAfter(r.steps[m.Index()]); available {
-				if w := m.WatchPlace(p.object, p.keys()); mirrors[w] == nil {
-					places[w], mirrors[w] = p, table{nil: value}
+				if w := m.WatchPlace(p.object, p.keys()); copies[w] == nil {
+					paths[w], copies[w] = p, table{nil: value}
 				}
 			}
 		}
 		apply(m, e.Entry, nil)
 		for _, c := range m.Changes() {
-			parent, key := mirrors[c.Watch], any(nil)
+			parent, key := copies[c.Watch], any(nil)
 			for i, path := 1, decode(c.Path).(table); i <= len(path); i++ {
 				parent, _ = parent[key].(table)
 				key = path[float64(i)]
 			}
 			if parent == nil {
-				return fmt.Errorf("index %d: the watch of %v reports a change below a value that is no table", c.Index, places[c.Watch])
+				return fmt.Errorf("index %d: the watch of %v reports a change below a value that is no table", c.Index, paths[c.Watch])
 			}
 			if parent[key] = decode(c.Value); c.Value == nil {
 				delete(parent, key)
 			}
 		}
-		for w, p := range places {
-			if want, available := p.valueAfter(r.steps[e.Index]); available && !reflect.DeepEqual(mirrors[w][nil], want) {
-				return fmt.Errorf("index %d: the watch of %v has %v; want %v", e.Index, p, mirrors[w][nil], want)
+		for w, p := range paths {
+			if want, available := p.valueAfter(r.steps[e.Index]); available && !reflect.DeepEqual(copies[w][nil], want) {
+				return fmt.Errorf("index %d: the watch of %v has %v; want %v", e.Index, p, copies[w][nil], want)
 			}
 		}
 	}

@@ -17,11 +17,11 @@ import (
 type run struct {
 	seed    uint64
 	entries []entry
-	steps   []step // by log index; steps[0] is the empty state
-	// The field "since" is the log index at which the run upgrades to the state machine version
-	// under test, or 0 if the run starts with that version. Before that index, the checks ignore
-	// known bugs of earlier versions.
-	since raft.Index
+	steps   []step // one step per command, by log index; steps[0] is the empty state
+	// upgradeIndex is the log index at which the run upgrades to the state machine version under
+	// test, or 0 if the run starts with that version. Before that index, the checks ignore known
+	// bugs of earlier versions.
+	upgradeIndex raft.Index
 }
 
 // An entry is a Raft log entry, together with its commands and a summary of the state machine after
@@ -33,7 +33,7 @@ type entry struct {
 	after    summary
 }
 
-// step is one command of a run and the state after it.
+// A step records one command of a test run, the command's result, and the state after it.
 type step struct {
 	action  string
 	command command.Command
@@ -42,8 +42,8 @@ type step struct {
 	events  []luafsm.Event
 	objects map[string]command.Result // the result of reading each object
 
-	running, halted, failedTimers int
-	nextTimer                     int64 // when the next timer is due, or 0 if there is none
+	runningMigrations, haltedMigrations, failedTimers int
+	nextTimer                                         int64 // when the next timer is due, or 0 if there is none
 }
 
 // A summary describes a state machine after it has applied a log entry. Two state machines that
@@ -51,7 +51,7 @@ type step struct {
 type summary struct {
 	digest    luafsm.Digest
 	usage     luafsm.Usage
-	charged   luafsm.Charges // the cost of applying the entry, in execution steps and bytes
+	cost      luafsm.Charges // the cost of applying the entry, in execution steps and bytes
 	nextTimer int64
 	results   string
 }
@@ -73,13 +73,13 @@ func generate(seed uint64, version int) *run {
 	for i := range entries {
 		if running, _ := g.m.Migrations(); g.m.Version() < version && (i >= upgradeAt && running > 0 || i == entries/2) {
 			g.commit(command.AppendUpgrade(nil, version))
-			g.since = g.m.Index()
+			g.upgradeIndex = g.m.Index()
 		}
 		var names []string
 		var commands [][]byte
 		for range 1 + g.IntN(batchMax) {
 			a := g.next()
-			names, commands = append(names, a.name), append(commands, a.command(g))
+			names, commands = append(names, a.name), append(commands, a.nextCommand(g))
 		}
 		g.clock += int64(pick(g, 0, 20, 100, 400))
 		g.commit(commands...)
@@ -90,17 +90,19 @@ func generate(seed uint64, version int) *run {
 	return g.run
 }
 
-// recorder applies entries and records them as a run.
+// A recorder applies log entries to a state machine, and records each entry and its effects in a
+// run (a test case).
 type recorder struct {
 	*run
 	m     *luafsm.Machine
 	clock int64
 }
 
-// memo caches compiled scripts. All runs share it, so that each script is compiled only once.
-var memo = new(luafsm.Memo)
+// scriptCache caches compiled scripts. All test runs share it, so that each script is compiled only
+// once.
+var scriptCache = new(luafsm.Memo)
 
-func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: memo}) }
+func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: scriptCache}) }
 
 func newRecorder(seed uint64) *recorder {
 	r := &recorder{run: &run{seed: seed}, m: newMachine(), clock: 1_800_000_000_000}
@@ -125,7 +127,7 @@ func (r *recorder) commit(commands ...[]byte) {
 
 func (r *recorder) observe() step {
 	s := step{clock: r.m.Clock(), objects: readObjects(r.m), failedTimers: r.m.FailedTimers()}
-	s.running, s.halted = r.m.Migrations()
+	s.runningMigrations, s.haltedMigrations = r.m.Migrations()
 	s.nextTimer, _ = r.m.NextTimer()
 	return s
 }
@@ -141,7 +143,7 @@ func (r *run) String() string {
 		for _, e := range s.events {
 			fmt.Fprintf(&b, "; %s %s %v", e.Object, e.Topic, decode(e.Values))
 		}
-		fmt.Fprintf(&b, "; %d running, %d halted, %d failed timers\n", s.running, s.halted, s.failedTimers)
+		fmt.Fprintf(&b, "; %d running, %d halted, %d failed timers\n", s.runningMigrations, s.haltedMigrations, s.failedTimers)
 	}
 	return b.String()
 }
@@ -155,18 +157,18 @@ func nextEntry(m *luafsm.Machine, head command.BatchHead, commands ...[]byte) ra
 }
 
 // apply applies a log entry to m, and returns a summary of the outcome. The optional callback
-// receives the position and the result of every command in the entry.
-func apply(m *luafsm.Machine, e raft.Entry, each func(i int, result []byte)) summary {
+// onResult receives the position and the result of every command in the entry.
+func apply(m *luafsm.Machine, e raft.Entry, onResult func(i int, result []byte)) summary {
 	var results []byte
 	before := m.Charged()
 	m.Apply(e, &luafsm.Results{Each: func(i int, result []byte) {
-		if results = append(results, result...); each != nil {
-			each(i, result)
+		if results = append(results, result...); onResult != nil {
+			onResult(i, result)
 		}
 	}})
-	s := summary{digest: m.Digest(), usage: m.Usage(), charged: m.Charged(), results: string(results)}
-	s.charged.Steps -= before.Steps
-	s.charged.Bytes -= before.Bytes
+	s := summary{digest: m.Digest(), usage: m.Usage(), cost: m.Charged(), results: string(results)}
+	s.cost.Steps -= before.Steps
+	s.cost.Bytes -= before.Bytes
 	s.nextTimer, _ = m.NextTimer()
 	return s
 }
@@ -181,7 +183,7 @@ func restored(m *luafsm.Machine) *luafsm.Machine {
 	defer v.Release()
 	var dump bytes.Buffer
 	check(v.Dump(&dump))
-	return must(luafsm.Restore(&dump, luafsm.Options{Memo: memo}))
+	return must(luafsm.Restore(&dump, luafsm.Options{Memo: scriptCache}))
 }
 
 var querier = luafsm.NewQuerier()

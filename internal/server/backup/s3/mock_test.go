@@ -146,16 +146,16 @@ func TestBucketRegion(t *testing.T) {
 }
 
 // stallingWriter simulates a stalled download. Its Write method sends half of the data, blocks
-// until the channel is closed, and then fails.
+// until the release channel is closed, and then fails.
 type stallingWriter struct {
 	http.ResponseWriter
-	until chan struct{}
+	release chan struct{}
 }
 
 func (w stallingWriter) Write(p []byte) (int, error) {
 	w.ResponseWriter.Write(p[:len(p)/2])
 	http.NewResponseController(w.ResponseWriter).Flush()
-	<-w.until
+	<-w.release
 	return 0, io.ErrClosedPipe
 }
 

@@ -58,7 +58,7 @@ func TestStore(t *testing.T) {
 }
 
 func TestOpenRejects(t *testing.T) {
-	t.Setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:1") // Open must not connect to this endpoint
+	t.Setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:1") // a closed port, because Open must not make a connection
 	for _, location := range []string{"s3://", "s3:///prefix", "s3://a b/c", "s3://key:secret@bucket/prefix"} {
 		if _, err := Open(location); err == nil || strings.Contains(err.Error(), "secret@") {
 			t.Errorf("%s: %v", location, err)
