@@ -30,10 +30,7 @@ func RepeatedKey(text []byte, v any) (key string, found bool) {
 			}
 			last = text[start : i+1]
 		case ':':
-			if key = string(last[1 : len(last)-1]); bytes.IndexByte(last, '\\') >= 0 {
-				_ = json.Unmarshal(last, &key) // Parse has accepted the string
-			}
-			keys := open[len(open)-1]
+			key, keys := unquote(last), open[len(open)-1]
 			if keys[key] {
 				return key, true
 			}
@@ -41,6 +38,16 @@ func RepeatedKey(text []byte, v any) (key string, found bool) {
 		}
 	}
 	return "", false
+}
+
+// unquote returns the contents of a valid JSON string.
+func unquote(quoted []byte) string {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return string(quoted[1 : len(quoted)-1])
+	}
+	var text string
+	_ = json.Unmarshal(quoted, &text) // cannot fail
+	return text
 }
 
 // members returns a lower bound of the number of object members in the JSON that v came from.
