@@ -77,6 +77,9 @@ func newGenerateOpenAPI() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
+		if bytes.Contains(text, []byte(generate.InstancesOmitted)) {
+			fmt.Fprintln(tty.Stderr, "syncsh: warning: the instances have too many methods for one document, so they are omitted; name the objects to include")
+		}
 		var b bytes.Buffer
 		err = json.Indent(&b, text, "", "  ")
 		b.WriteByte('\n')
@@ -124,13 +127,24 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 	return catalog.Description, nil
 }
 
-// warnOfResults names the objects' methods that return more results than they declare.
-func warnOfResults(d command.Description, objects []command.Object) {
+// warnOfObjects reports what makes the generated code differ from what the scripts seem to say:
+// annotations that have no effect, and methods that return more results than they declare.
+func warnOfObjects(d command.Description, objects []command.Object) {
+	if len(objects) == 0 {
+		fmt.Fprintln(tty.Stderr, "syncsh: warning: there are no objects, so the output has no methods; deploy a script, or name its file")
+	}
 	var prototypes []string
 	for _, o := range objects {
 		prototypes = append(prototypes, cmp.Or(o.Prototype, o.Name))
 	}
-	for _, f := range lint.ResultsOf(d.Scripts, func(object string) bool { return slices.Contains(prototypes, object) }) {
+	wanted := func(object string) bool { return slices.Contains(prototypes, object) }
+	var used []command.Script // the objects' scripts and their modules
+	for _, s := range d.Scripts {
+		if slices.ContainsFunc(d.Objects, func(o command.Object) bool { return o.Script == s.Name && wanted(o.Name) }) {
+			used = deploy.WithRequired(used, s, func(name string) (command.Script, bool) { return deploy.Deployed(&d, name) })
+		}
+	}
+	for _, f := range append(lint.Annotations(used), lint.ResultsOf(d.Scripts, wanted)...) {
 		f.Text = "warning: " + f.Text
 		fmt.Fprintln(tty.Stderr, f)
 	}
@@ -139,7 +153,8 @@ func warnOfResults(d command.Description, objects []command.Object) {
 // fromFiles is the last part of every generator's help text.
 const fromFiles = `
 
-Warns about methods that return more results than their '---@return' lines declare.
+Warns about annotations that have no effect, and about methods that return more
+results than their '---@return' lines declare.
 
 If any argument ends in .lua, all arguments are treated as scripts, as in
 'syncsh deploy', and no cluster is needed.`
@@ -164,7 +179,7 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 		if err != nil {
 			return err
 		}
-		warnOfResults(d, objects)
+		warnOfObjects(d, objects)
 		if file != "" {
 			if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 				return err
@@ -177,6 +192,9 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 	cmd := &cobra.Command{Use: name + " [OBJECT... | FILE...]"}
 	f := addClientFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if strings.HasSuffix(file, ".lua") {
+			return usage("--output %s would overwrite a script; name the file to generate", file)
+		}
 		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".lua") }) {
 			d, err := describeFiles(cmd.Context(), args)
 			if err != nil {

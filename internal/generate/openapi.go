@@ -50,10 +50,17 @@ const methodsMax = 10_000
 // each method. The server argument is the base URL, and version is the program's version.
 // If there are too many methods, instances are omitted.
 func OpenAPI(objects []command.Object, signatures *signature.Signatures, server, version string) ([]byte, error) {
+	return openAPI(objects, signatures, server, map[string]string{"title": "Objects of a syncsh cluster", "version": version})
+}
+
+// InstancesOmitted is the description of a document that has no room for the instances.
+const InstancesOmitted = "Instances are omitted, because they have too many methods. Each has the methods of its prototype."
+
+func openAPI(objects []command.Object, signatures *signature.Signatures, server string, info map[string]string) ([]byte, error) {
 	types := signatures.Types
 	doc := document{
 		OpenAPI:  "3.1.0",
-		Info:     map[string]string{"title": "Objects of a syncsh cluster", "version": version},
+		Info:     info,
 		Servers:  []map[string]string{{"url": server}},
 		Security: []map[string][]any{{"login": {}}, {}},
 		Tags:     []tag{},
@@ -66,7 +73,8 @@ func OpenAPI(objects []command.Object, signatures *signature.Signatures, server,
 		for _, m := range methods(o) {
 			if len(doc.Paths)-fixed >= methodsMax {
 				if defined := prototypes(objects); len(defined) < len(objects) && len(defined) > 0 {
-					return OpenAPI(defined, signatures, server, version)
+					info["description"] = InstancesOmitted
+					return openAPI(defined, signatures, server, info)
 				}
 				return nil, &command.Error{Code: command.CodeBudget, Message: fmt.Sprintf("an OpenAPI document is limited to %d methods; name the objects to include", methodsMax)}
 			}

@@ -16,8 +16,8 @@ var sources embed.FS
 
 // The runtimes' modules, in dependency order.
 const (
-	pythonModules     = "values process threads link call lane order dispatcher backlog follow watch tree listener copy content control shared stream mirror live sender cluster containers child localnode"
-	typescriptModules = "values time nodes lane dispatcher messages link streams watch tree content mirror store pages cluster child localnode"
+	pythonModules     = "values notices process threads link call lane order dispatcher backlog follow watch tree listener copy content control shared stream mirror live sender cluster containers child localnode"
+	typescriptModules = "values warnings time nodes lane dispatcher messages link streams watch tree content mirror store pages cluster child localnode"
 )
 
 var (

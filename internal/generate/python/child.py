@@ -21,7 +21,7 @@ class _Child:
     def __init__(self, command: list[Any], read: typing.Callable[[str], bool], on_exit: typing.Callable[[str], object], quiet: bool):
         """read: gets each line of its output, and returns whether that shows it to be ready
         on_exit: gets the reason if it ends after that, without stop()
-        quiet: withhold its log until it is ready
+        quiet: withhold its log until it is ready, except for warnings
         """
         env = {name: value for name, value in os.environ.items() if not name.startswith("SYNCSH_")}
         pipe = subprocess.PIPE
@@ -76,7 +76,7 @@ class _Child:
                 self._reason = line
             if (log := self._log) is not None:
                 log.append(line)
-            else:
+            if log is None or "warning: " in line:
                 with contextlib.suppress(OSError, ValueError):  # this process's stderr is closed
                     print(line, file=sys.stderr)
 

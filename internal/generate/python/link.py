@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
+from .notices import _warn_of_headers
 from .process import _FORK_AWARE, _from_signal_handler, _in_uwsgi_master, _now
 from .threads import _in_thread, _spawn
 from .values import SyncshError, _problem
@@ -258,10 +259,13 @@ class _Link:
 
     def _read_headers(self) -> tuple[int, dict[bytes, bytes]]:
         while True:
-            text = self._read_until(b"\r\n\r\n").lower()
+            head = self._read_until(b"\r\n\r\n")
+            text = head.lower()
             if not text.startswith(b"http/1."):
                 raise ValueError("the response is not HTTP")
             if (status := int(text[9:12])) >= 200:
+                if status < 300:
+                    _warn_of_headers(head)
                 headers = {b"connection": b"close" if text.startswith(b"http/1.0") else b"", **dict(_HEADERS.findall(text))}
                 return status, {**headers, b"content-length": b"0"} if status == 204 else headers
 

@@ -14,6 +14,7 @@ import typing
 from typing import Any
 
 from .cluster import Cluster
+from .notices import _warn_of_refusal, _warn_once
 from .process import _now
 from .threads import _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
@@ -85,7 +86,17 @@ class _Lease:
         return lost
 
 
-class HeldLock(_Lease):
+class _MustBeUsed:
+    """Something that does nothing until a `with` block or a loop uses it."""
+
+    _if_unused = ""  # the warning; empty once it has been used
+
+    def __del__(self) -> None:
+        if self._if_unused:
+            _warn_once(self._if_unused)
+
+
+class HeldLock(_Lease, _MustBeUsed):
     """A lock that is held inside a `with` or `async with` block.
 
     token: the fencing token; pass it to what the lock protects
@@ -105,14 +116,16 @@ class HeldLock(_Lease):
     ):
         super().__init__(cluster, object, ttl)
         self.name, self.token, self.on_lost = name, 0, on_lost
-        self.owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
+        self.owner = owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
         self._wait, self._holder = wait, None
-        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, self.owner), "acquired")
+        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, owner), "acquired")
         self._interrupt: typing.Callable[[], Any] = lambda: None
         self._interrupted = False
         self._claimed = False  # the cluster may have granted the lock or a place in line
+        self._if_unused = "hold() took no lock: use it as `with lock.hold(name):`"
 
     def __enter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+        self._if_unused = ""
         if self.token:
             raise RuntimeError("call hold() again for each `with` block")
         try:
@@ -153,6 +166,7 @@ class HeldLock(_Lease):
             raise SyncshError("lock_lost", f"{self.name} could not be renewed in time", None, 409)
 
     async def __aenter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+        self._if_unused = ""
         await self._waiter.in_thread(self.__enter__, lambda _: self.__exit__(None))
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
 
@@ -177,10 +191,12 @@ class HeldLock(_Lease):
 
     def _release(self) -> Any:
         """Returns whether we held the lock, None if that is unknown: then it expires by itself."""
-        with contextlib.suppress(SyncshError):
+        try:
             line = [self._object, "release", self.name, self.owner, self.token or None]
             return self._cluster._run(line, "write", 1, min(self._cluster.timeout, self._ttl))
-        return None
+        except SyncshError as e:
+            _warn_of_refusal(f"{self._object}:release", e, "the lock stays taken until it expires")
+            return None
 
 
 class ReservedJob(_Lease):
@@ -250,6 +266,7 @@ class ReservedJob(_Lease):
                 self._lost = True  # the reservation expires by itself
                 if e.code == "script":  # an invalid delay
                     raise
+                _warn_of_refusal(f"{self._object}:{call[0]}", e, "the job is delivered again when its reservation expires")
 
     def _give_back(self) -> None:
         """Returns a job that no code has seen, without using up one of its tries."""
@@ -268,16 +285,19 @@ class ReservedJob(_Lease):
 _OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed script or the user's permissions lack
 
 
-class _Consumer:
+class _Consumer(_MustBeUsed):
     """Yields the jobs of a queue to `for` or `async for`, waiting for each."""
 
     def __init__(self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None):
         self._new_taker = functools.partial(_Taker, cluster, object, seconds, delay, timeout)
+        self._if_unused = "consume() took no jobs: use it as `for job in queue.consume():`"
 
     def __iter__(self) -> typing.Iterator[ReservedJob]:
+        self._if_unused = ""
         return _Jobs(self._new_taker)
 
     def __aiter__(self) -> typing.AsyncIterator[ReservedJob]:
+        self._if_unused = ""
         return _Jobs(self._new_taker)
 
 

@@ -13,7 +13,7 @@ export class _Child {
   #onLine: (line: string) => void = () => {};
   #log: string[] | undefined;
 
-  /** @param quiet withhold its log until it is ready */
+  /** @param quiet withhold its log until it is ready, except for warnings */
   constructor(program: string, args: string[], quiet = false) {
     const { process } = globalThis as _Value;
     if (!process?.getBuiltinModule) throw new Error("LocalNode requires Node.js 20.16 or later");
@@ -30,8 +30,8 @@ export class _Child {
     createInterface({ input: child.stdout }).on("line", (line: string) => this.#onLine(line));
     createInterface({ input: child.stderr }).on("line", (line: string) => {
       if (line.startsWith("syncsh: ")) reason = line;
-      if (this.#log) this.#log.push(line);
-      else process.stderr.write(line + "\n");
+      this.#log?.push(line);
+      if (!this.#log || line.includes("warning: ")) process.stderr.write(line + "\n");
     });
     this.ended = new Promise((resolve) => {
       child.on("close", (code: number, signal?: string) => resolve(this.#log?.join("\n") || reason || signal || `exit code ${code}`));

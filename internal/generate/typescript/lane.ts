@@ -2,6 +2,7 @@
 import type { _Nodes } from "./nodes.js";
 import { now, sleep } from "./time.js";
 import { type _Problem, type _Value, decode, lost } from "./values.js";
+import { _warnOnce } from "./warnings.js";
 
 /** A renewal may be repeated, so it needs no session. */
 export type _Kind = "write" | "query" | "renewal";
@@ -25,18 +26,6 @@ export interface _Call {
   /** Why the last attempt failed. */
   last?: _Problem;
   end(answer: _Answer): void;
-}
-
-const _WARNINGS_MAX = 100; // different warnings that a process logs
-const _WARNING_LENGTH = 1000; // characters of each
-const _warned: string[] = [];
-
-/** Logs a node's warning about a call, unless it has been logged before. */
-function _warnOnce(warning: string) {
-  const text = warning.slice(0, _WARNING_LENGTH);
-  if (_warned.includes(text) || _warned.length >= _WARNINGS_MAX) return;
-  _warned.push(text);
-  console.warn(`syncsh: ${text}${_warned.length === _WARNINGS_MAX ? "; further warnings are not shown" : ""}`);
 }
 
 /** An upper bound of a call's size in a batch, in UTF-8. */

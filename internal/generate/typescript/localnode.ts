@@ -98,5 +98,8 @@ export class _LocalNode extends Cluster {
 /** Turns options into flags of `syncsh node`, which rejects those that it doesn't know. */
 function nodeFlags(options: _NodeOptions): string[] {
   const given = Object.entries(options).filter(([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key));
+  for (const [key, value] of given) {
+    if (value === null) throw new globalThis.TypeError(`the option ${key} is null; leave it out, or pass undefined`); // it would be the text "null"
+  }
   return given.map(([key, value]) => `--${key.replace(/[A-Z]/g, (capital) => "-" + capital.toLowerCase())}=${value}`);
 }

@@ -1,6 +1,7 @@
 // The choice of a node, and HTTP requests to it.
 import { after, now, sleep } from "./time.js";
 import { type _Problem, type _Value, lost, problemOf } from "./values.js";
+import { _warnOnce } from "./warnings.js";
 
 export const _TRY = 3000; // milliseconds for one node to respond
 const SPEED = 500; // bytes of a request that need a millisecond more, at worst
@@ -113,6 +114,8 @@ export class _Nodes {
       const url = `${node}/v1/${request.path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
       const init = { method, headers: this.#headers(request), body, signal: end.signal };
       const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(url, init));
+      const warning = r.headers.get("Syncsh-Warning"); // a batch repeats them in its lines
+      if (warning && r.ok && !request.path.startsWith("calls")) _warnOnce(decodeURIComponent(warning));
       if (!r.ok) {
         problem = problemOf(r.status, await within(silence, r.text()));
         if (problem.detail.startsWith('unknown option "acting"')) problem.detail = "acting for a user requires a newer version of syncsh: upgrade the nodes";

@@ -3,6 +3,7 @@ import type { Cluster } from "./cluster.js";
 import { after, now, sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 import { type _Wait, until } from "./waiting.js";
+import { _checkOptions, _warnOfRefusal } from "./warnings.js";
 
 export interface HoldOptions {
   /** Default: a name that is unique to this call. */
@@ -105,6 +106,7 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, re
 
 /** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
 export async function holdLock<T>(cluster: Cluster, object: string, name: string, work: (lock: HeldLock) => T, options: HoldOptions = {}): Promise<Awaited<T>> {
+  _checkOptions("hold", options, ["owner", "ttl", "wait", "signal"]);
   const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
   const patience = Math.max(ttl, 5); // for how long a place in line is kept
   const promising = (value: unknown) => value === null || value === owner;
@@ -120,7 +122,8 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   };
   let sent = 0, holder: string | null = null, token: number | null = null;
   let claimed = false; // the cluster may have granted the lock or a place in line
-  const release = () => cluster._call("write", [object, "release", name, owner, token], 1, ttl * 1000).catch(() => null); // or it expires
+  const release = () => cluster._call("write", [object, "release", name, owner, token], 1, ttl * 1000)
+    .catch((e) => _warnOfRefusal(`${object}:release`, e, "the lock stays taken until it expires"));
 
   /** Returns a token that was confirmed recently, or null. Repeating the call renews the lock. */
   async function acquire(): Promise<number | null> {
@@ -247,6 +250,8 @@ class _Reserver<T> {
 
 /** Passes the jobs of a queue to `work`, one at a time. The generated class has it as a method, consume. */
 export async function consumeQueue<T>(cluster: Cluster, object: string, work: (job: ReservedJob<T>) => unknown, options: ConsumeOptions = {}): Promise<void> {
+  if (typeof work !== "function") throw new globalThis.TypeError("consume takes a function, then options"); // every job would fail
+  _checkOptions("consume", options, ["seconds", "delay", "signal", "onError"]);
   const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
   for (let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved; (reserved = await reserver.take()); ) {
     const { sent, ...fields } = reserved, { id, receipt } = fields, lost = new AbortController();
@@ -255,7 +260,8 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
     /** Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered again. */
     const settle = (method: string, ...args: number[]) => {
       lease.stop();
-      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(() => {}, () => {}));
+      const failed = (e: unknown) => _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
+      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(() => {}, failed));
     };
     const fail = async (after = delay) => {
       if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");

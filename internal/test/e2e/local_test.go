@@ -19,6 +19,11 @@ func TestClientsContainers(t *testing.T) {
 	runLocalPrograms(t, "containers", "../../../scripts/dict.lua", "list", "set")
 }
 
+// The generated clients warn of unknown options, and of a helper's calls that the cluster refused.
+func TestClientsReportIgnoredInput(t *testing.T) {
+	runLocalPrograms(t, "ignored", "../../../scripts/lock.lua", "queue")
+}
+
 // runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients
 // generated from the given scripts. Each version starts its own node. It must print "ok" and leave
 // no temporary files behind.
@@ -26,7 +31,9 @@ func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	needClients(t)
 	c := newCluster(t, 0)
 	dir, commands := c.writeClients(name, scripts...)
-	copyFile(t, "testdata/clients/local.lua", filepath.Join(dir, "local.lua"))
+	for _, script := range []string{"local.lua", "ignored.lua"} {
+		copyFile(t, "testdata/clients/"+script, filepath.Join(dir, script))
+	}
 	for _, command := range commands {
 		temp := t.TempDir()
 		p := c.startProgram(dir, command, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"), "TMPDIR="+temp)

@@ -1,0 +1,33 @@
+"""Warnings about what has had no effect."""
+
+from __future__ import annotations
+
+import logging
+import re
+from urllib.parse import unquote
+
+from .values import SyncshError
+
+_WARNINGS_MAX, _WARNING_LENGTH = 100, 1000  # different warnings that a process logs; characters of each
+_WARNED: set[str] = set()
+_WARNING_HEADER = re.compile(rb"\nsyncsh-warning:[ \t]*([^\r]*)", re.IGNORECASE)
+
+
+def _warn_once(text: str) -> None:
+    """Logs a warning, unless it has been logged before."""
+    text = text[:_WARNING_LENGTH]
+    if text not in _WARNED and len(_WARNED) < _WARNINGS_MAX:
+        _WARNED.add(text)
+        logging.getLogger("syncsh").warning("%s%s", text, "; further warnings are not shown" if len(_WARNED) == _WARNINGS_MAX else "")
+
+
+def _warn_of_headers(head: bytes) -> None:
+    """Logs the warnings in a response's headers."""
+    for warning in _WARNING_HEADER.findall(head):
+        _warn_once(unquote(warning))
+
+
+def _warn_of_refusal(call: str, error: SyncshError, consequence: str) -> None:
+    """Reports a helper's call that the cluster rejected. Leases are designed for outages, so those are not reported."""
+    if error.code in ("denied", "not_found", "script", "bad_argument", "budget"):
+        _warn_once(f"{call} failed, so {consequence}: {error}")

@@ -1,0 +1,30 @@
+// Warnings about what has had no effect.
+import { SyncshError } from "./values.js";
+
+const _WARNINGS_MAX = 100; // different warnings that a process logs
+const _WARNING_LENGTH = 1000; // characters of each
+const _warned: string[] = [];
+
+/** Logs a warning, unless it has been logged before. */
+export function _warnOnce(warning: string) {
+  const text = warning.slice(0, _WARNING_LENGTH);
+  if (_warned.includes(text) || _warned.length >= _WARNINGS_MAX) return;
+  _warned.push(text);
+  console.warn(`syncsh: ${text}${_warned.length === _WARNINGS_MAX ? "; further warnings are not shown" : ""}`);
+}
+
+/** Checks a function's options for callers without types. An unknown one is no error: the object may serve other purposes too. */
+export function _checkOptions(what: string, options: unknown, known: string[]) {
+  const takes = `it takes { ${known.join(", ")} }`;
+  if (typeof options !== "object" || Array.isArray(options)) return _warnOnce(`${what} ignores its last argument; ${takes}`);
+  for (const [name, value] of Object.entries(options ?? {})) {
+    if (value !== undefined && !known.includes(name)) _warnOnce(`${what} has no option "${name}"; ${takes}`);
+  }
+}
+
+/** Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages, so those are not reported. */
+export function _warnOfRefusal(call: string, error: unknown, consequence: string) {
+  if (error instanceof SyncshError && ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)) {
+    _warnOnce(`${call} failed, so ${consequence}: ${error.message}`);
+  }
+}

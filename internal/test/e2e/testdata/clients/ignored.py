@@ -1,0 +1,45 @@
+"""Checks that calls without effect are reported, and prints "ok"."""
+
+import contextlib
+import io
+import logging
+import queue
+import threading
+
+from syncsh import LocalNode, Lock, Queue
+
+logged = queue.SimpleQueue()
+logging.getLogger("syncsh").addFilter(lambda record: logged.put(record.getMessage()))
+warned = threading.Event()
+
+
+class Stderr(io.StringIO):
+    def write(self, text):
+        if "@private has no effect" in text:
+            warned.set()
+        return len(text)
+
+
+def expect(want):
+    got = logged.get()
+    assert want in got and logged.empty(), (got, want)
+
+
+with contextlib.redirect_stderr(Stderr()):
+    cluster = LocalNode("ignored.lua", "counter")
+    warned.wait()
+
+with cluster:
+    with cluster.live("counter", "get", 1):  # the first result may arrive before the response that has the warning
+        expect("counter:get: argument #1 has no parameter")
+    with Lock(cluster, "door").hold("front"):
+        pass
+    expect("door:release failed")
+    with next(iter(Queue(cluster, "jobs").consume())):
+        pass
+    expect("jobs:ack failed")
+    Lock(cluster, "door").hold("front")
+    expect("hold() took no lock")
+    Queue(cluster, "jobs").consume(print)
+    expect("consume() took no jobs")
+print("ok")

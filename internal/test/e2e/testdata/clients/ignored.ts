@@ -1,0 +1,45 @@
+// Checks that options and calls without effect are reported, and prints "ok".
+import assert from "node:assert/strict";
+import { LocalNode, Lock, Queue } from "./syncsh.js";
+
+const logged: string[] = [];
+const cluster = await (async () => {
+  const write = process.stderr.write;
+  const warned = new Promise((resolve) => (process.stderr.write = (text) => (`${text}`.includes("@private has no effect") && resolve(null), true)));
+  const [node] = await Promise.all([LocalNode.start("ignored.lua", "counter"), warned]);
+  process.stderr.write = write;
+  return node;
+})();
+let onWarning = () => {};
+console.warn = (text: string) => (logged.push(text), onWarning());
+
+function expect(...want: string[]) {
+  const got = logged.splice(0);
+  assert.ok(got.length === want.length && want.every((text, i) => got[i]!.includes(text)), `got ${got.join("; ")}, want ${want}`);
+}
+
+(await cluster.mirror("counter", "value", { maxStaleness: 5000 })).close();
+expect();
+(await cluster.mirror("counter", "value", { maxstaleness: 5000 } as never)).close();
+expect('mirror has no option "maxstaleness"');
+await assert.rejects(cluster.mirror("counter", ["value"] as never), TypeError);
+await cluster.events("t", { fromIndex: 0, signal: 1 } as never).return();
+expect('events has no option "signal"');
+// The first result may arrive before the response that has the warning.
+await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.live("counter", "get", [1])]);
+expect("counter:get: argument #1 has no parameter");
+
+assert.throws(() => cluster.call("counter", "inc", "12" as never), TypeError);
+await cluster.call("counter", "inc", [1], { timeout: 5 } as never);
+expect("must be the number of results");
+await assert.rejects(LocalNode.start({ data: null } as never), TypeError);
+
+await new Lock(cluster, "door").hold("front", () => {}, { timeout: 1 } as never);
+expect('hold has no option "timeout"', "door:release failed");
+const jobs = new Queue(cluster, "jobs"), done = new AbortController();
+await assert.rejects(jobs.consume({} as never, (() => {}) as never), TypeError);
+await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never);
+expect('consume has no option "ttl"', "jobs:ack failed");
+
+await cluster.close();
+console.log("ok");
