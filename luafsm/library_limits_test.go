@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// ints encodes a list of consecutive integers. Both bounds are inclusive.
-func ints(from, to int) []byte {
+// encodeIntRange encodes the integers in the closed range [from, to] as a MessagePack array.
+func encodeIntRange(from, to int) []byte {
 	b := codec.AppendArrayLen(nil, to-from+1)
 	for i := from; i <= to; i++ {
 		b = codec.AppendInt(b, int64(i))
@@ -19,14 +19,14 @@ func ints(from, to int) []byte {
 	return b
 }
 
-// callMany calls a method n times, with 1000 calls per log entry. The function arg returns the
-// arguments of call number i. All calls must succeed.
-func (r *rig) callMany(n int, object, method string, arg func(i int) []any) {
+// callMany calls a method n times, with 1000 calls per log entry. argsFor(i) returns the arguments
+// of call number i. All calls must succeed.
+func (r *rig) callMany(n int, object, method string, argsFor func(i int) []any) {
 	r.t.Helper()
-	for at := 0; at < n; at += 1000 {
+	for start := 0; start < n; start += 1000 {
 		var cmds [][]byte
-		for i := at; i < min(n, at+1000); i++ {
-			cmds = append(cmds, command.AppendCall(nil, 0, 0, object, method, args(arg(i)...)))
+		for i := start; i < min(n, start+1000); i++ {
+			cmds = append(cmds, command.AppendCall(nil, 0, 0, object, method, args(argsFor(i)...)))
 		}
 		for _, res := range r.apply(cmds...) {
 			if res.Code != command.CodeOK {
@@ -73,8 +73,8 @@ func TestLibraryAtItsLimits(t *testing.T) {
 		}
 	}
 	for i := range 10 {
-		r.call("list", "extend", ints(1+i*most/10, (i+1)*most/10))
-		r.call("set", "update", ints(1+i*most/10, (i+1)*most/10))
+		r.call("list", "extend", encodeIntRange(1+i*most/10, (i+1)*most/10))
+		r.call("set", "update", encodeIntRange(1+i*most/10, (i+1)*most/10))
 	}
 	refuses("list", "append", 1)
 	refuses("list", "insert", 1, 1)
@@ -86,9 +86,9 @@ func TestLibraryAtItsLimits(t *testing.T) {
 	cheaper(1000, "set", "discard", 1)
 	cheaper(1000, "set", "add", 1)
 	cheaper(1000, "set", "pop")
-	cheaper(1_000_000, "set", "reset", ints(1, most))
-	cheaper(1_000_000, "list", "reset", ints(1, most))
-	cheaper(1_000_000, "dict", "reset", ints(1, most))
+	cheaper(1_000_000, "set", "reset", encodeIntRange(1, most))
+	cheaper(1_000_000, "list", "reset", encodeIntRange(1, most))
+	cheaper(1_000_000, "dict", "reset", encodeIntRange(1, most))
 	cheaper(1000, "dict", "clear")
 	cheaper(1000, "set", "clear")
 	cheaper(1000, "list", "reset")
@@ -96,7 +96,7 @@ func TestLibraryAtItsLimits(t *testing.T) {
 	refuses("dict", "set", "more", 1)
 	cheaper(1000, "dict", "set", "k5", 1)
 	cheaper(1000, "dict", "clear")
-	r.call("list", "reset", ints(1, 20_000))
+	r.call("list", "reset", encodeIntRange(1, 20_000))
 	cheaper(950_000, "list", "sort", true)
 }
 

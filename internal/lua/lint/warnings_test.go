@@ -17,14 +17,14 @@ func formatFindings(findings []luafsm.Finding) string {
 	return strings.Join(lines, "\n")
 }
 
-// expectFindings runs the lint function "find" on each of the cases, which map Lua source to the
+// expectFindings runs the given lint function on each of the cases, which map Lua source to the
 // expected finding. The source is appended to the declaration of an object S with the given
 // options. If the expected text is empty, there must be no finding. Otherwise there must be exactly
 // one, and it must start with that text.
-func expectFindings(t *testing.T, find func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
+func expectFindings(t *testing.T, check func([]command.Script) []luafsm.Finding, options string, cases map[string]string) {
 	t.Helper()
 	for source, want := range cases {
-		got := formatFindings(find([]command.Script{{Name: "s.lua", Source: "local S = object('s', {" + options + "})\n" + source}}))
+		got := formatFindings(check([]command.Script{{Name: "s.lua", Source: "local S = object('s', {" + options + "})\n" + source}}))
 		if !strings.HasPrefix(got, want) || want == "" && got != "" || strings.Contains(got, "\n") {
 			t.Errorf("%s\n got %s\nwant %s", source, got, want)
 		}

@@ -28,13 +28,13 @@ func benchmark(b *testing.B, path string, body []byte, calls int) {
 			if i%calls != 0 {
 				continue
 			}
-			answer, err := s.http.Post(s.url+path, "", bytes.NewReader(body))
+			resp, err := s.http.Post(s.url+path, "", bytes.NewReader(body))
 			if err != nil {
 				b.Error(err)
 				return
 			}
-			io.Copy(io.Discard, answer.Body) // drain the body so that the connection is reused
-			answer.Body.Close()
+			io.Copy(io.Discard, resp.Body) // drain the body so that the connection is reused
+			resp.Body.Close()
 		}
 	})
 }

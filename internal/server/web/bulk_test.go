@@ -12,7 +12,7 @@ import (
 )
 
 // A long batch of expensive calls does not delay another request of the same user.
-func TestCallPassesALongBatch(t *testing.T) {
+func TestCallOvertakesALongBatch(t *testing.T) {
 	s := newSite(t, node.Config{})
 	if _, _, err := s.member.Deploy(t.Context(), []client.Script{{Name: "slow.lua", Source: `local S = object "slow"
 function S:init() end

@@ -46,9 +46,9 @@ func TestMalformedRequests(t *testing.T) {
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["","empty"]`)
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["x",{"":{"y":1}}]`)
 	for _, c := range []struct {
-		what, body string
-		status     int
-		want       string
+		methodAndPath, body string
+		status              int
+		want                string
 	}{
 		{"POST /v1/call/kv/set", "[\"k\",\"a\xffb\"]", 400, `/byte 7 is not UTF-8.*\$bytes`},
 		{"POST /v1/call/kv/set", `["k","\ud800"]`, 400, `/not UTF-8`},
@@ -72,27 +72,30 @@ func TestMalformedRequests(t *testing.T) {
 		{"GET /v1/members?color=red", ``, 400, `/unknown option`},
 		{"GET /metrics?color=red", ``, 400, `/unknown option`},
 	} {
-		s.expect(c.status, c.want, c.what, c.body)
+		s.expect(c.status, c.want, c.methodAndPath, c.body)
 	}
-	// Pipelined requests work, including HEAD.
-	answers := s.sendRaw("HEAD /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\nHEAD /v1/watch/counter HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n" +
+	// Send five requests on one connection without waiting for the responses (pipelining). Each
+	// must get its own response, in order, including the two HEAD requests, whose responses have no
+	// body.
+	responses := s.sendRaw("HEAD /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\nHEAD /v1/watch/counter HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\n\r\n" +
 		"POST /v1/call/counter/inc HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n[5]GET /v1/call/counter/get HTTP/1.1\r\nHost: x\r\n\r\n")
 	for i, want := range []string{"", "", "ok", `{"values":[5]`, `{"values":[5]`} {
 		method := "GET"
 		if want == "" {
 			method = "HEAD"
 		}
-		answer, err := http.ReadResponse(answers, &http.Request{Method: method})
+		resp, err := http.ReadResponse(responses, &http.Request{Method: method})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if text, err := io.ReadAll(answer.Body); err != nil || answer.StatusCode != 200 || !strings.HasPrefix(string(text), want) {
-			t.Errorf("answer %d: %d %s, %v", i+1, answer.StatusCode, text, err)
+		if text, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != 200 || !strings.HasPrefix(string(text), want) {
+			t.Errorf("answer %d: %d %s, %v", i+1, resp.StatusCode, text, err)
 		}
 	}
 }
 
-// startNodes starts a cluster.
+// startNodes starts a cluster with one node for each of the given configurations, and waits until
+// all nodes are ready.
 func startNodes(t *testing.T, confs ...node.Config) (nodes []*node.Node) {
 	t.Helper()
 	for i, conf := range confs {
@@ -141,13 +144,13 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 	nodes[1].Kill()
 	server := OfNode(nodes[0], nil)
 	t.Cleanup(server.Close)
-	for _, c := range []struct{ what, body string }{
+	for _, c := range []struct{ methodAndPath, body string }{
 		{"POST /v1/call/counter/inc", `[1]`}, {"POST /v1/call/counter/inc", `{"by":1}`}, {"POST /v1/calls", `["counter","inc"]`},
 		{"GET /v1/state/counter", ``}, {"GET /v1/watch/counter", ``}, {"GET /v1/watch/counter", `events`}, {"GET /v1/watch", `topic`},
 		{"GET /v1/objects", ``}, {"GET /v1/openapi.json", ``},
 		{"POST /v1/session", ``}, {"PUT /v1/scripts/a.lua", `object "a"`}, {"DELETE /v1/objects/a", ``},
 	} {
-		method, path, _ := strings.Cut(c.what, " ")
+		method, path, _ := strings.Cut(c.methodAndPath, " ")
 		if path += "?timeout=300ms"; c.body == "topic" {
 			path += "&topic=x"
 		}
@@ -169,7 +172,7 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 		}
 		server.http.Handler.ServeHTTP(w, r)
 		if got := fmt.Sprint(w.Code, " ", w.Body); !regexp.MustCompile(want).MatchString(got) || ctx.Err() != nil {
-			t.Errorf("%s: %s, %v", c.what, got, ctx.Err())
+			t.Errorf("%s: %s, %v", c.methodAndPath, got, ctx.Err())
 		}
 		cancel()
 	}
@@ -219,22 +222,22 @@ func TestUnreadResponses(t *testing.T) {
 // receives the first bytes of the response.
 type disconnectingWriter struct {
 	*httptest.ResponseRecorder
-	leave func()
+	disconnect func()
 }
 
-func (l disconnectingWriter) Write(b []byte) (int, error) { l.leave(); return len(b), nil }
+func (l disconnectingWriter) Write(b []byte) (int, error) { l.disconnect(); return len(b), nil }
 
-// Calls keep running after their client has disconnected, and count as in
-// flight until they finish.
+// Calls keep running after their client has disconnected. The server must include them in its count
+// of calls in flight until they finish.
 func TestDisconnectedClients(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end")
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", chunkBytes)+`"]`)
 	server := OfClient(s.member, nil)
-	ctx, leave := context.WithCancel(t.Context())
+	ctx, disconnect := context.WithCancel(t.Context())
 	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/calls", strings.NewReader("[\"kv\",\"get\",\"k\"]\n"+strings.Repeat("[\"spin\",\"loop\"]\n", 20)))
 	r.Host = "localhost"
-	server.http.Handler.ServeHTTP(disconnectingWriter{httptest.NewRecorder(), leave}, r)
+	server.http.Handler.ServeHTTP(disconnectingWriter{httptest.NewRecorder(), disconnect}, r)
 	if n := server.calls.Load(); n < 20 {
 		t.Errorf("%d calls count, 20 go on", n)
 	}
@@ -247,25 +250,25 @@ func TestDisconnectedClients(t *testing.T) {
 	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `"code":"timeout"`) || !strings.Contains(w.Body.String(), `"happened":null`) {
 		t.Errorf("a call that nobody waits for: %s", w.Body)
 	}
-	for by := time.Now().Add(patience); server.calls.Load() > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(by) {
+	for deadline := time.Now().Add(patience); server.calls.Load() > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatalf("%d calls still count", server.calls.Load())
 		}
 	}
 }
 
-// A request body that never arrives can't delay a response forever, even on a route
-// that ignores the body.
+// The server must set a read deadline for a request's body, even on a route that ignores the body.
+// Otherwise a body that never arrives could delay the response forever.
 func TestStalledRequestBodies(t *testing.T) {
 	s := newSite(t, node.Config{})
-	for _, head := range []string{"GET /livez", "POST /v1/nothing", "POST /v1/session", "POST /v1/call/counter/inc"} {
-		method, path, _ := strings.Cut(head, " ")
+	for _, methodAndPath := range []string{"GET /livez", "POST /v1/nothing", "POST /v1/session", "POST /v1/call/counter/inc"} {
+		method, path, _ := strings.Cut(methodAndPath, " ")
 		d := &deadlineCheckingWriter{ResponseRecorder: httptest.NewRecorder(), t: t}
 		r := httptest.NewRequest(method, path, strings.NewReader("{}"))
 		r.Host = "localhost"
 		OfClient(s.member, nil).http.Handler.ServeHTTP(d, r)
-		if !d.reads {
-			t.Errorf("%s: its body may take for ever", head)
+		if !d.hadReadDeadline {
+			t.Errorf("%s: its body may take for ever", methodAndPath)
 		}
 	}
 }
@@ -281,7 +284,7 @@ func TestHTTP2(t *testing.T) {
 	before := runtime.NumGoroutine()
 	const streams = 300 // more streams than one connection may have open at a time
 	ctx, cancel := context.WithCancel(t.Context())
-	begun, ended := make(chan error, streams), make(chan struct{}, streams)
+	started, ended := make(chan error, streams), make(chan struct{}, streams)
 	for i := range streams {
 		go func() {
 			defer func() { ended <- struct{}{} }()
@@ -292,19 +295,19 @@ func TestHTTP2(t *testing.T) {
 			method, path, _ := strings.Cut(what, " ")
 			r, _ := http.NewRequestWithContext(ctx, method, s.url+path, strings.NewReader(body))
 			r.SetBasicAuth(s.login.User, s.login.Secret)
-			answer, err := s.http.Do(r)
-			if err == nil && (answer.StatusCode != 200 || answer.ProtoMajor != 2) {
-				err = fmt.Errorf("%s: %s %s", what, answer.Proto, answer.Status)
+			resp, err := s.http.Do(r)
+			if err == nil && (resp.StatusCode != 200 || resp.ProtoMajor != 2) {
+				err = fmt.Errorf("%s: %s %s", what, resp.Proto, resp.Status)
 			}
-			begun <- err
+			started <- err
 			if err == nil {
-				io.Copy(io.Discard, answer.Body) // returns when ctx is cancelled
-				answer.Body.Close()
+				io.Copy(io.Discard, resp.Body) // returns when ctx is cancelled
+				resp.Body.Close()
 			}
 		}()
 	}
 	for range streams {
-		if err := <-begun; err != nil {
+		if err := <-started; err != nil {
 			t.Error(err)
 		}
 	}
@@ -343,12 +346,12 @@ func TestBurstOfConnections(t *testing.T) {
 	for i, conn := range slices.Backward(conns) {
 		r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/call/counter/get", nil)
 		r.SetBasicAuth(s.login.User, s.login.Secret)
-		answer, err := conn.RoundTrip(r)
-		if err != nil || answer.StatusCode != 200 {
-			t.Fatalf("connection %d: %v, %v", i, answer, err)
+		resp, err := conn.RoundTrip(r)
+		if err != nil || resp.StatusCode != 200 {
+			t.Fatalf("connection %d: %v, %v", i, resp, err)
 		}
-		answer.Body.Close()
-		byVersion[answer.ProtoMajor]++
+		resp.Body.Close()
+		byVersion[resp.ProtoMajor]++
 	}
 	if byVersion[2] != 64 {
 		t.Errorf("connections by version of HTTP: %v", byVersion)
@@ -396,8 +399,8 @@ func TestUnauthenticatedHTTP2(t *testing.T) {
 func TestOverload(t *testing.T) {
 	s := newSite(t, node.Config{})
 	server := OfClient(s.member, nil)
-	ask := func(what, body string) *httptest.ResponseRecorder {
-		method, path, _ := strings.Cut(what, " ")
+	serve := func(methodAndPath, body string) *httptest.ResponseRecorder {
+		method, path, _ := strings.Cut(methodAndPath, " ")
 		r := httptest.NewRequest(method, path, strings.NewReader(body))
 		r.Host = "localhost"
 		w := httptest.NewRecorder()
@@ -405,20 +408,20 @@ func TestOverload(t *testing.T) {
 		return w
 	}
 	server.calls.Store(callsMax)
-	for _, what := range []string{"POST /v1/call/counter/inc", "POST /v1/calls", "GET /v1/call/counter/get", "GET /v1/state/counter", "POST /v1/session"} {
+	for _, methodAndPath := range []string{"POST /v1/call/counter/inc", "POST /v1/calls", "GET /v1/call/counter/get", "GET /v1/state/counter", "POST /v1/session"} {
 		body := ""
-		if what == "POST /v1/calls" {
+		if methodAndPath == "POST /v1/calls" {
 			body = `["counter","inc"]`
 		}
-		if w := ask(what, body); w.Code != 503 || w.Header().Get("Retry-After") == "" || !strings.Contains(w.Body.String(), `"code":"overloaded"`) || !strings.Contains(w.Body.String(), `"happened":false`) {
-			t.Errorf("%s: %d %v %s", what, w.Code, w.Header(), w.Body)
+		if w := serve(methodAndPath, body); w.Code != 503 || w.Header().Get("Retry-After") == "" || !strings.Contains(w.Body.String(), `"code":"overloaded"`) || !strings.Contains(w.Body.String(), `"happened":false`) {
+			t.Errorf("%s: %d %v %s", methodAndPath, w.Code, w.Header(), w.Body)
 		}
 	}
 	if n := server.calls.Load(); n != callsMax {
 		t.Errorf("%d calls count after those that were refused", n-callsMax)
 	}
 	server.calls.Store(0)
-	if w := ask("GET /v1/call/counter/get", ""); !strings.Contains(w.Body.String(), `"values":[0]`) {
+	if w := serve("GET /v1/call/counter/get", ""); !strings.Contains(w.Body.String(), `"values":[0]`) {
 		t.Errorf("afterwards: %d %s", w.Code, w.Body)
 	}
 }
@@ -429,7 +432,7 @@ func TestOverload(t *testing.T) {
 func TestRenewedCertificate(t *testing.T) {
 	conf := node.Config{}
 	s := newSecuredSiteWith(t, &conf)
-	shown := func() string {
+	servedSerial := func() string {
 		// Skip verification, because the test only reads the certificate's serial number. Offer
 		// only http/1.0 in the TLS handshake, as "curl -0" does, to check that the server accepts
 		// that too.
@@ -440,17 +443,17 @@ func TestRenewedCertificate(t *testing.T) {
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
-	before := shown()
+	before := servedSerial()
 	writeCertificate(t, conf, 2)
-	for by := time.Now().Add(patience); shown() == before; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(by) {
+	for deadline := time.Now().Add(patience); servedSerial() == before; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatal("the old certificate is still shown")
 		}
 	}
 	if err := os.Remove(conf.CertKey); err != nil {
 		t.Fatal(err)
 	}
-	if got := shown(); got != "2" {
+	if got := servedSerial(); got != "2" {
 		t.Errorf("certificate %s is shown", got)
 	}
 }
@@ -459,9 +462,9 @@ func TestRenewedCertificate(t *testing.T) {
 // watchers reconnect as browsers do. The topic watcher must receive each event once, and the path
 // watcher must end with the current value.
 func TestWatchAndSnapshot(t *testing.T) {
-	var cut atomic.Bool
-	compacts := node.Config{SnapshotEntries: 10}
-	nodes := startNodes(t, compacts, compacts, node.Config{Link: func(raft.ID) bool { return !cut.Load() }})
+	var partitioned atomic.Bool
+	compacting := node.Config{SnapshotEntries: 10}
+	nodes := startNodes(t, compacting, compacting, node.Config{Link: func(raft.ID) bool { return !partitioned.Load() }})
 	cl, err := client.Dial(t.Context(), client.Config{Addrs: []string{nodes[0].Addr(), nodes[1].Addr()}, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
@@ -473,24 +476,25 @@ func TestWatchAndSnapshot(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
-	place, topic := s.events(ctx, "/v1/watch/kv/data/n"), s.events(ctx, "/v1/watch?topic=acquired")
-	place()
-	cut.Store(true)
+	pathWatch, topicWatch := s.events(ctx, "/v1/watch/kv/data/n"), s.events(ctx, "/v1/watch?topic=acquired")
+	pathWatch()
+	partitioned.Store(true)
 	text, calls := strings.Repeat("x", 1<<20), 0
-	// The function third reports on the partitioned node. It returns the index of that node's
-	// latest snapshot, and whether the other nodes have compacted log entries that it lacks.
-	third := func() (snapshot uint64, needs bool) {
+	// partitionedStatus returns the index of the partitioned node's latest snapshot. It also
+	// reports whether that node needs a snapshot, because the other nodes have compacted log
+	// entries that it lacks.
+	partitionedStatus := func() (snapshotIndex uint64, needsSnapshot bool) {
 		status, err := cl.Status(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		needs = true
+		needsSnapshot = true
 		for _, n := range status.Nodes[:2] {
-			needs = needs && n.LogFirst > status.Nodes[2].Commit+1
+			needsSnapshot = needsSnapshot && n.LogFirst > status.Nodes[2].Commit+1
 		}
-		return status.Nodes[2].SnapshotIndex, needs
+		return status.Nodes[2].SnapshotIndex, needsSnapshot
 	}
-	for needs := false; !needs; _, needs = third() {
+	for needsSnapshot := false; !needsSnapshot; _, needsSnapshot = partitionedStatus() {
 		calls++
 		for _, c := range [][]any{{"kv", "set", "text", text}, {"kv", "set", "n", calls}, {"lock", "try_acquire", fmt.Sprint("door", calls), "anna", 60}} {
 			if _, err := cl.Call(ctx, c[0].(string), c[1].(string), c[2:]...); err != nil {
@@ -498,12 +502,12 @@ func TestWatchAndSnapshot(t *testing.T) {
 			}
 		}
 	}
-	cut.Store(false)
-	for snapshot := uint64(0); snapshot == 0; snapshot, _ = third() {
+	partitioned.Store(false)
+	for snapshotIndex := uint64(0); snapshotIndex == 0; snapshotIndex, _ = partitionedStatus() {
 		time.Sleep(node.TickInterval)
 	}
 
-	again := func(next *func() (string, string), path string) (data string) {
+	nextWithReconnect := func(next *func() (string, string), path string) (data string) {
 		id, data := (*next)()
 		for data == "" {
 			if ctx.Err() != nil {
@@ -514,10 +518,10 @@ func TestWatchAndSnapshot(t *testing.T) {
 		}
 		return data
 	}
-	for end := fmt.Sprintf(`"value":%d}`, calls); !strings.Contains(again(&place, "/v1/watch/kv/data/n"), end); {
+	for end := fmt.Sprintf(`"value":%d}`, calls); !strings.Contains(nextWithReconnect(&pathWatch, "/v1/watch/kv/data/n"), end); {
 	}
 	for door := 1; door <= calls; {
-		for _, e := range regexp.MustCompile(`"door\d+"`).FindAllString(again(&topic, "/v1/watch?topic=acquired"), -1) {
+		for _, e := range regexp.MustCompile(`"door\d+"`).FindAllString(nextWithReconnect(&topicWatch, "/v1/watch?topic=acquired"), -1) {
 			if e != fmt.Sprintf(`"door%d"`, door) {
 				t.Fatalf("%s, want door %d", e, door)
 			}

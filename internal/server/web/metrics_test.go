@@ -15,11 +15,12 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// runPromtool runs Prometheus's own checks on the input.
-func runPromtool(t *testing.T, in string, args ...string) {
+// runPromtool runs promtool, the checker that comes with Prometheus, with the given standard input
+// and arguments. It fails the test if promtool reports a problem.
+func runPromtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)
-	cmd.Dir, cmd.Stdin = "../../../contrib/monitoring", strings.NewReader(in)
+	cmd.Dir, cmd.Stdin = "../../../contrib/monitoring", strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "lint error") {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -56,7 +57,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// Only a user who may read all objects sees the metrics of other users' calls.
+// The metrics describe the calls of all users, so GET /metrics requires permission to read all
+// objects.
 func TestMetricsPermission(t *testing.T) {
 	s := newSecuredSite(t)
 	s.expect(401, `/login`, "GET /metrics", "")
@@ -112,8 +114,9 @@ var (
 	used   = regexp.MustCompile(`\b(?:syncsh|go|process)_\w+`)
 )
 
-// The alerts and the dashboard use only metrics that a node serves, and
-// Prometheus accepts them.
+// The alerting rules and the Grafana dashboard in contrib/monitoring must use only metrics that a
+// node serves. Prometheus's checker, promtool, must accept the metrics, the rules and the
+// dashboard's queries.
 func TestMonitoring(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)

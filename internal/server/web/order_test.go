@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
-// With order=any, the response to a line of a batch is sent as soon as it is ready, even while an
-// earlier line is still running.
+// A batch request has one call per line. With the header "Prefer: order=any", the response to each
+// call must be sent as soon as it is ready, even while an earlier call is still running.
 func TestLineOvertakesASlowOne(t *testing.T) {
 	s := newSite(t, node.Config{})
 	source := `local S = object "slow"

@@ -13,10 +13,10 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// TestPage checks that docs/HTTP.md matches the server. The document must have an anchor for each
-// error code, because error responses link to it. It must also have an example command for each
-// route, and state the current limits.
-func TestPage(t *testing.T) {
+// docs/HTTP.md must match the server. The document must have an anchor for each error code, because
+// error responses link to it. It must also have an example command for each route, and state the
+// current limits.
+func TestHTTPDocMatchesServer(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/HTTP.md")
 	if err != nil {
 		t.Fatal(err)

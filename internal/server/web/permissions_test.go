@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// holders lists the test's users, one for each kind of permission. Each user's name is a single
-// letter, so the tables below can write a set of users as a string, such as "DA".
-var holders = []struct {
+// testUsers lists the users that the tests log in as, one for each kind of permission. Each user's
+// name is a single letter, so the tables below can write a set of users as a string, such as "DA".
+var testUsers = []struct {
 	letter     rune
 	permission string
 }{
@@ -47,8 +47,8 @@ var secrets = map[string]string{"hidden_tenant": allReaders, "SECRET STATE": boa
 
 var key32 = make([]byte, 32)
 
-// operations lists the requests of the native protocol, and the users who may send
-// each.
+// operations lists sample requests for the binary protocol. The field "allowed" is the set of users
+// who may send the request, written with one letter per user (see testUsers).
 var operations = []struct {
 	op      wire.Op
 	payload []byte
@@ -104,11 +104,11 @@ var operations = []struct {
 	{wire.OpBackup, nil, "A"},
 }
 
-// requests lists sample HTTP requests for every route. The fields "allowed" and "blind" are sets of
-// users, written with one letter per user (see holders). The users in "allowed" may send the
-// request. The users in "blind" can't see that the object exists, so they may get the error
+// requests lists sample HTTP requests for every route. The fields "allowed" and "unaware" are sets
+// of users, written with one letter per user (see testUsers). The users in "allowed" may send the
+// request. The users in "unaware" can't see that the object exists, so they may get the error
 // "not_found" instead of "denied".
-var requests = []struct{ route, path, body, allowed, blind string }{
+var requests = []struct{ route, path, body, allowed, unaware string }{
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
 	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
 	// The error for this misspelt name must not suggest hidden_tenant to users who may not see it.
@@ -178,9 +178,10 @@ function B.query:all() return self.note end`},
 	return s
 }
 
-// send sends a single request over the binary protocol, logged in as the site's user. It writes the
-// frames itself, because a client.Client would open a session and retry failed requests.
-func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, error) {
+// send sends a single request over the binary protocol, logged in as the site's user. If endUser is
+// not empty, the request acts on behalf of that end user. send writes the frames itself, because a
+// client.Client would open a session and retry failed requests.
+func (s *site) send(op wire.Op, payload []byte, endUser string) (command.Result, error) {
 	secret, _ := secure.ParseSecret(s.login.Secret)
 	user, err := s.node.Login(s.login.User, secret)
 	if err != nil {
@@ -193,7 +194,7 @@ func (s *site) send(op wire.Op, payload []byte, as string) (command.Result, erro
 	defer conn.Close()
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
 	b, mark = wire.BeginFrame(wire.EndFrame(wire.AppendHello(b, "test"), mark))
-	request := wire.Request{ID: 1, Op: op, TimeoutMs: uint32(patience.Milliseconds()), Payload: payload, As: as}
+	request := wire.Request{ID: 1, Op: op, TimeoutMs: uint32(patience.Milliseconds()), Payload: payload, As: endUser}
 	if _, err := conn.Write(wire.EndFrame(wire.AppendRequest(b, request), mark)); err != nil {
 		s.t.Fatal(err)
 	}
@@ -215,10 +216,10 @@ func TestPermissions(t *testing.T) { checkPermissions(t, "") }
 // login's permissions, even if the name ("A" here) is also that of an administrator.
 func TestPermissionsWhileActing(t *testing.T) { checkPermissions(t, "A") }
 
-func checkPermissions(t *testing.T, as string) {
+func checkPermissions(t *testing.T, endUser string) {
 	var also, headers []string
-	if as != "" {
-		also, headers = []string{"as:" + as}, []string{"Syncsh-As: " + as}
+	if endUser != "" {
+		also, headers = []string{"as:" + endUser}, []string{"Syncsh-As: " + endUser}
 	}
 	admin := boardSite(t)
 	// Wait until the status lists the objects' sizes, which it does only after a delay.
@@ -229,7 +230,7 @@ func checkPermissions(t *testing.T, as string) {
 		}
 	}
 	admin.newUserSite("A", "admin")
-	for _, h := range holders {
+	for _, h := range testUsers {
 		s := admin.newUserSite(string(h.letter), append(also, h.permission)...)
 		check := func(what, response string, denied bool, allowed string) {
 			if want := !strings.ContainsRune(allowed, h.letter); denied != want {
@@ -242,14 +243,14 @@ func checkPermissions(t *testing.T, as string) {
 			}
 		}
 		for _, o := range operations {
-			res, err := s.send(o.op, o.payload, as)
+			res, err := s.send(o.op, o.payload, endUser)
 			check(fmt.Sprintf("%v %q", o.op, o.payload), fmt.Sprint(string(res.Values), err), client.CodeOf(err) == client.CodeDenied, o.allowed)
 		}
 		shared := s.openSharedStream(t.Context())
 		for _, r := range requests {
 			method, _, _ := strings.Cut(r.route, " ")
 			response := s.finiteBody(method+" "+strings.Replace(r.path, "STREAM", shared.id, 1), r.body, headers...)
-			blind := strings.ContainsRune(r.blind, h.letter) && strings.Contains(response, `"code":"not_found"`)
+			blind := strings.ContainsRune(r.unaware, h.letter) && strings.Contains(response, `"code":"not_found"`)
 			check(method+" "+r.path, response, blind || strings.Contains(response, `"code":"denied"`), r.allowed)
 		}
 	}
@@ -257,17 +258,17 @@ func checkPermissions(t *testing.T, as string) {
 
 // finiteBody sends a request and returns the body of the response. If the response is a stream of
 // server-sent events, which would never end, it returns "".
-func (s *site) finiteBody(what, body string, headers ...string) string {
+func (s *site) finiteBody(methodAndPath, body string, headers ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	response := s.request(ctx, what, body, headers...)
+	response := s.request(ctx, methodAndPath, body, headers...)
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusOK && strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
 		return ""
 	}
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
-		s.t.Fatalf("%s: %v", what, err)
+		s.t.Fatalf("%s: %v", methodAndPath, err)
 	}
 	return string(text)
 }
@@ -350,7 +351,7 @@ func TestSingleMethods(t *testing.T) {
 // the existing objects as candidates for a "did you mean" hint. The second lookup is served from
 // the cache and returns no candidates. An HTTP request must still get the hint, because the server
 // bypasses the cache before it reports that an object does not exist.
-func TestUncachedObjectHasNoCandidates(t *testing.T) {
+func TestCachedLookupHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
 	a, o := newAccount(nil, s.member), &options{}
 	for _, want := range []bool{true, false} {

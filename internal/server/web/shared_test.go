@@ -16,32 +16,34 @@ import (
 )
 
 // sharedStreamClient is the client's side of a shared stream, which is one HTTP response that
-// carries several watches. Each of those watches is called an item.
+// carries several watches. Each of those watches is called an item, and has a number that the
+// client chooses. The response is a stream of server-sent events. Each event is named after the
+// number of an item, and holds a JSON array of records (updates) for that item.
 type sharedStreamClient struct {
 	*site
-	id    string
-	body  io.Closer
-	lines *bufio.Scanner
-	early map[string][]streamRecord // records that were read while waiting for another item's record
-	ids   map[string]string         // the id of each item's last message
+	id      string
+	body    io.Closer
+	lines   *bufio.Scanner
+	pending map[string][]streamRecord // for each watch on the stream, the updates not yet consumed
+	ids     map[string]string         // for each watch, the id of its last server-sent event
 }
 
 func (s *site) openSharedStream(ctx context.Context, heads ...string) *sharedStreamClient {
 	s.t.Helper()
 	response := s.request(ctx, "GET /v1/stream", "", heads...)
-	sh := &sharedStreamClient{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), early: map[string][]streamRecord{}, ids: map[string]string{}}
+	sh := &sharedStreamClient{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), pending: map[string][]streamRecord{}, ids: map[string]string{}}
 	sh.lines.Buffer(nil, 64<<20)
 	var first struct{ Stream string }
-	if event, data := sh.nextMessage(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
+	if event, data := sh.nextEvent(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
 		s.t.Fatalf("a shared stream starts with %q %q", event, data)
 	}
 	sh.id = first.Stream
 	return sh
 }
 
-// nextMessage returns the name and data of the next server-sent event, skipping events without
+// nextEvent returns the name and data of the next server-sent event, skipping events without
 // data.
-func (sh *sharedStreamClient) nextMessage() (event, data string) {
+func (sh *sharedStreamClient) nextEvent() (event, data string) {
 	sh.t.Helper()
 	for sh.lines.Scan() {
 		switch name, value, _ := strings.Cut(sh.lines.Text(), ": "); name {
@@ -59,42 +61,46 @@ func (sh *sharedStreamClient) nextMessage() (event, data string) {
 	return "", ""
 }
 
-// addItemRequest returns the request that adds an item.
-func (sh *sharedStreamClient) addItemRequest(n int, path string) string {
+// addItemRequest returns an HTTP request, in the form "METHOD PATH", that adds a watch to the
+// shared stream. path is the URL path of the watch. itemNumber is chosen by the caller, and
+// identifies the watch within the stream.
+func (sh *sharedStreamClient) addItemRequest(itemNumber int, path string) string {
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
-	return fmt.Sprintf("POST %s%sstream=%s&item=%d", path, separator, sh.id, n)
+	return fmt.Sprintf("POST %s%sstream=%s&item=%d", path, separator, sh.id, itemNumber)
 }
 
-// next returns item n's next record.
-func (sh *sharedStreamClient) next(n int) streamRecord {
+// next returns the next update for the watch with the given item number. Updates for the stream's
+// other watches that arrive in the meantime are saved for later.
+func (sh *sharedStreamClient) next(itemNumber int) streamRecord {
 	sh.t.Helper()
-	item := fmt.Sprint(n)
-	for len(sh.early[item]) == 0 {
+	eventName := fmt.Sprint(itemNumber)
+	for len(sh.pending[eventName]) == 0 {
 		var records []streamRecord
-		event, data := sh.nextMessage()
+		event, data := sh.nextEvent()
 		if err := json.Unmarshal([]byte(data), &records); err != nil {
 			sh.t.Fatalf("item %q: malformed message %.300q", event, data)
 		}
-		sh.early[event] = append(sh.early[event], records...)
+		sh.pending[event] = append(sh.pending[event], records...)
 	}
-	r := sh.early[item][0]
-	sh.early[item] = sh.early[item][1:]
+	r := sh.pending[eventName][0]
+	sh.pending[eventName] = sh.pending[eventName][1:]
 	return r
 }
 
-// expectNext returns item n's next record, and fails the test unless the record is of the given
-// kind. It skips progress records, unless that is the expected kind.
-func (sh *sharedStreamClient) expectNext(n int, kind string) streamRecord {
+// expectNext returns the next update for the watch with the given item number, and fails the test
+// unless the update is of the given kind. It skips progress reports, unless that is the expected
+// kind.
+func (sh *sharedStreamClient) expectNext(itemNumber int, kind string) streamRecord {
 	sh.t.Helper()
-	r := sh.next(n)
+	r := sh.next(itemNumber)
 	for r.Kind == "progress" && kind != "progress" {
-		r = sh.next(n)
+		r = sh.next(itemNumber)
 	}
 	if r.Kind != kind {
-		sh.t.Fatalf("item %d: got %+v, want %s", n, r, kind)
+		sh.t.Fatalf("item %d: got %+v, want %s", itemNumber, r, kind)
 	}
 	return r
 }
@@ -126,8 +132,9 @@ func TestSharedStream(t *testing.T) {
 			}
 		}
 
-		// Close item 3, then reopen its watch as item 4 with the last event id that item 3
-		// received. Item 4 must get the event that was emitted in between.
+		// Close the topic watch (item 3). Do so twice, to check that closing is idempotent. Then
+		// reopen it as item 4, resuming from the last event id that it received. The reopened watch
+		// must get the event that was emitted in between.
 		for range 2 {
 			s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/3", "")
 		}
@@ -142,7 +149,7 @@ func TestSharedStream(t *testing.T) {
 		s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
 		sh.expectNext(2, "change")
 
-		// Closing the stream closes its items.
+		// Closing the shared stream must also close the watches that it carries.
 		s.expect(204, ``, sh.addItemRequest(5, "/v1/mirror/counter"), "")
 		token := sh.expectNext(5, "load").Stream
 		sh.body.Close()
@@ -167,8 +174,8 @@ func TestItemErrors(t *testing.T) {
 		s.expect(421, `/"code":"closed"`, "POST /v1/mirror/kv?stream=other&item=4", "", "Accept: text/event-stream")
 		s.expect(421, `/"code":"closed"`, "DELETE /v1/stream/other/3", "")
 
-		// If the DELETE for an item arrives before the POST that adds it, the POST is refused.
-		// Otherwise it would leave an item that nobody reads.
+		// If the DELETE that removes a watch from the stream arrives before the POST that adds it,
+		// the POST must be refused. Otherwise it would leave a watch that nobody reads.
 		s.expect(204, ``, "DELETE /v1/stream/"+sh.id+"/5", "")
 		s.expect(400, `/already been used`, sh.addItemRequest(5, "/v1/mirror/kv"), "")
 	})
@@ -207,8 +214,8 @@ func TestStreamEndsBeforeFirstResult(t *testing.T) {
 	}
 }
 
-// A shared stream belongs to the user who opened it. Other users, even administrators, can't add or
-// delete its items. The stream must end when its owner's account is deleted.
+// A shared stream belongs to the user who opened it. Other users, even administrators, can't add
+// watches to it or delete them. The stream must end when its owner's account is deleted.
 func TestSharedStreamBelongsToLogin(t *testing.T) {
 	admin := boardSite(t)
 	root, anna := admin.newUserSite("root", "admin"), admin.newUserSite("anna", "read")
@@ -235,7 +242,7 @@ func TestSharedStreamBelongsToLogin(t *testing.T) {
 // and block the stream, so the server must tell its client to use a separate connection.
 func TestLargeItem(t *testing.T) {
 	s := newSite(t, node.Config{})
-	s.fill(1000, 20_000) // more data than the socket buffers can hold
+	s.fillKV(1000, 20_000) // more data than the socket buffers can hold
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	sh := s.openSharedStream(ctx)
@@ -245,7 +252,7 @@ func TestLargeItem(t *testing.T) {
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", "")
 	sh.expectNext(2, "picture")
 	sh.expectNext(2, "change")
-	before := len(sh.early["3"])
+	before := len(sh.pending["3"])
 	sh.expectNext(3, "load")
 	keys, pages := 0, 0
 	for r := sh.next(3); r.Kind == "page"; r = sh.next(3) {
@@ -256,8 +263,8 @@ func TestLargeItem(t *testing.T) {
 	}
 }
 
-// fill sets n keys of kv to strings of the given size.
-func (s *site) fill(n, size int) {
+// fillKV sets n keys of the built-in object "kv" to strings of the given size.
+func (s *site) fillKV(n, size int) {
 	s.t.Helper()
 	for i := range n {
 		if _, err := s.member.Call(s.t.Context(), "kv", "set", fmt.Sprint(i), strings.Repeat("x", size)); err != nil {
@@ -266,8 +273,8 @@ func (s *site) fill(n, size int) {
 	}
 }
 
-// If a client stops reading a shared stream, the updates buffered for its items stay within the
-// node's memory budget.
+// If a client stops reading a shared stream, the updates buffered for the stream's watches must
+// stay within the node's memory budget.
 func TestStalledSharedStream(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 64 << 20})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -276,15 +283,15 @@ func TestStalledSharedStream(t *testing.T) {
 	for n := 1; n <= 10; n++ {
 		s.expect(204, ``, sh.addItemRequest(n, "/v1/mirror/kv/data"), "")
 	}
-	held := s.node.WatchBuffers()
-	for written := int64(0); written < 4*held.Limit(); written += 100_000 {
+	buffers := s.node.WatchBuffers()
+	for written := int64(0); written < 4*buffers.Limit(); written += 100_000 {
 		if _, err := s.member.Call(ctx, "kv", "set", "k", fmt.Sprint(written, strings.Repeat("x", 100_000))); err != nil {
 			t.Fatal(err)
 		}
 		// Allow some excess, because an update is counted before older ones are dropped to make
 		// room for it.
-		if held.Load() > held.Limit()*5/4 {
-			t.Fatalf("the items hold %d bytes of %d", held.Load(), held.Limit())
+		if buffers.Load() > buffers.Limit()*5/4 {
+			t.Fatalf("the items hold %d bytes of %d", buffers.Load(), buffers.Limit())
 		}
 	}
 	if r, _ := s.records(ctx, "/v1/watch/kv/count")(); string(r.Value) != "1" {

@@ -28,12 +28,12 @@ func (s *site) expectLines(path string, pairs []string, headers ...string) {
 	}
 }
 
-// A query in a batch sees the writes of the lines before it, and none of the lines after it. That
-// also holds with an idempotency key.
+// A batch request has one call per line. A query in a batch must see the writes of all earlier
+// lines, and of no later line. That must also hold if the request has an idempotency key.
 func TestBatchRunsInOrder(t *testing.T) {
 	s := newSite(t, node.Config{})
 	value := 0
-	lines := func(rounds int) (pairs []string) {
+	makeLines := func(rounds int) (pairs []string) {
 		for range rounds {
 			value += 2
 			pairs = append(pairs,
@@ -45,10 +45,10 @@ func TestBatchRunsInOrder(t *testing.T) {
 		}
 		return pairs
 	}
-	s.expectLines("/v1/calls", lines(1))
+	s.expectLines("/v1/calls", makeLines(1))
 	// This batch has more lines than the server keeps in flight at once (linesMax).
-	s.expectLines("/v1/calls", lines(linesMax/4))
-	s.expectLines("/v1/calls", lines(20), "Idempotency-Key: "+s.session()+".1")
+	s.expectLines("/v1/calls", makeLines(linesMax/4))
+	s.expectLines("/v1/calls", makeLines(20), "Idempotency-Key: "+s.session()+".1")
 }
 
 // A call in a batch must see the objects that earlier lines of the batch created, and must not see
@@ -70,8 +70,8 @@ func TestBatchSeesItsOwnObjects(t *testing.T) {
 	s.expectLines("/v1/calls", pairs)
 }
 
-// Once a line of a batch has timed out, the lines that have not started yet fail without being
-// executed.
+// Once a call in a batch request has timed out, the calls that have not started yet must fail
+// without being executed.
 func TestBatchStopsAfterATimeout(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end\nfunction S.query:zero() return 0 end")

@@ -46,7 +46,8 @@ function S.replicated:move() self.small.a, self.small.b = self.small.a + 1, self
 function S.replicated:say(topic, n) for i = 1, n do emit(topic, i) end end
 `
 
-// forBothServers runs a test against a node's server, and against one that relays through a client.
+// forBothServers runs a test twice: against the HTTP server that is built into a node, and against
+// a standalone HTTP server that relays requests to the node through a client.
 func forBothServers(t *testing.T, test func(*testing.T, *site, context.Context)) {
 	for _, name := range []string{"node", "client"} {
 		t.Run(name, func(t *testing.T) {
@@ -65,6 +66,8 @@ func forBothServers(t *testing.T, test func(*testing.T, *site, context.Context))
 	}
 }
 
+// streamRecord is one update that the server sends for a watch, a mirror or a live query. Kind says
+// what it is, such as "change", "result" or "progress".
 type streamRecord struct {
 	Kind, Stream   string
 	Index, Elapsed uint64
@@ -75,17 +78,18 @@ type streamRecord struct {
 	Problem        problem
 }
 
-// records opens a stream of server-sent events, each of which holds a JSON array of records. It
-// returns a function that yields the next record, and the id of the event that contained it.
-func (s *site) records(ctx context.Context, path string, heads ...string) (next func() (streamRecord, string)) {
-	messages := s.events(ctx, path, heads...)
+// records opens a stream of server-sent events, each of which holds a JSON array of streamRecord
+// values. It returns a function that yields the next streamRecord, and the id of the event that
+// contained it.
+func (s *site) records(ctx context.Context, path string, headers ...string) (next func() (streamRecord, string)) {
+	nextEvent := s.events(ctx, path, headers...)
 	var rest []streamRecord
 	var id string
 	return func() (r streamRecord, _ string) {
 		s.t.Helper()
 		if len(rest) == 0 {
 			var data string
-			if id, data = messages(); json.Unmarshal([]byte(data), &rest) != nil {
+			if id, data = nextEvent(); json.Unmarshal([]byte(data), &rest) != nil {
 				s.t.Fatalf("%s: malformed message %.300q", path, data)
 			}
 		}
@@ -164,8 +168,9 @@ func TestMirrorLoads(t *testing.T) {
 
 func TestMirrorFollows(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
-		// Open a second watch on the same object, so that the two overlap. When one call makes
-		// several changes, the mirror must still receive them as one group.
+		// Besides the mirror under test, open a plain watch on the same object, so that the two
+		// overlap. When one call makes several changes, the mirror must still receive them as one
+		// group.
 		s.events(ctx, "/v1/watch/shapes")
 		next := s.records(ctx, "/v1/mirror/shapes/small?heartbeat=15s")
 		load, _ := next()
@@ -191,12 +196,12 @@ func TestMirrorFollows(t *testing.T) {
 
 		// Mirror a path that has no value. The mirror must still get progress reports, and must be
 		// notified when the object is dropped.
-		quiet := s.records(ctx, "/v1/mirror/shapes/none?heartbeat=100ms", "Last-Event-ID: "+id)
-		for r, _ := quiet(); r.Elapsed < 150; {
-			r, _ = quiet()
+		emptyMirror := s.records(ctx, "/v1/mirror/shapes/none?heartbeat=100ms", "Last-Event-ID: "+id)
+		for r, _ := emptyMirror(); r.Elapsed < 150; {
+			r, _ = emptyMirror()
 		}
 		s.expect(204, ``, "DELETE /v1/objects/shapes", "")
-		for _, next := range []func() (streamRecord, string){next, quiet} {
+		for _, next := range []func() (streamRecord, string){next, emptyMirror} {
 			r, _ := next()
 			for r.Kind == "progress" {
 				r, _ = next()
@@ -380,8 +385,9 @@ func TestEventsOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// A server that relays through a client tells its watchers about a restore, just as a node's own
-// server does.
+// A standalone HTTP server relays requests to the cluster through a client. If the cluster is
+// replaced by a restored one, that server must report the restore to its watchers, just as a node's
+// built-in server does.
 func TestRelayAfterRestore(t *testing.T) {
 	s, restored := newSite(t, node.Config{}), newSite(t, node.Config{})
 	var target atomic.Pointer[node.Node]

@@ -84,16 +84,16 @@ func (s *site) deploy(names ...string) {
 	}
 }
 
-// request sends a request given as "METHOD PATH", with headers given as "Name:
-// value".
-func (s *site) request(ctx context.Context, what, body string, heads ...string) *http.Response {
+// request sends an HTTP request and returns the response. methodAndPath has the form "METHOD PATH",
+// and each header has the form "Name: value".
+func (s *site) request(ctx context.Context, methodAndPath, body string, headers ...string) *http.Response {
 	s.t.Helper()
-	method, path, _ := strings.Cut(what, " ")
+	method, path, _ := strings.Cut(methodAndPath, " ")
 	r, err := http.NewRequestWithContext(ctx, method, s.url+path, strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	for _, h := range heads {
+	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		if r.Header.Set(name, value); name == "Host" {
 			r.Host = value
@@ -102,41 +102,41 @@ func (s *site) request(ctx context.Context, what, body string, heads ...string) 
 	if s.login != nil {
 		r.SetBasicAuth(s.login.User, s.login.Secret)
 	}
-	answer, err := s.http.Do(r)
+	resp, err := s.http.Do(r)
 	if err != nil {
-		s.t.Fatalf("%s: %v", what, err)
+		s.t.Fatalf("%s: %v", methodAndPath, err)
 	}
-	return answer
+	return resp
 }
 
-func (s *site) ask(what, body string, heads ...string) (status int, text string) {
+func (s *site) ask(methodAndPath, body string, headers ...string) (status int, text string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	answer := s.request(ctx, what, body, heads...)
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
+	resp := s.request(ctx, methodAndPath, body, headers...)
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
 	if err != nil {
-		s.t.Fatalf("%s: %v", what, err)
+		s.t.Fatalf("%s: %v", methodAndPath, err)
 	}
-	if kind := answer.Header.Get("Content-Type"); answer.StatusCode >= 400 && kind != "application/problem+json" && !strings.Contains(what, "z") {
-		s.t.Errorf("%s: an error as %s", what, kind)
+	if kind := resp.Header.Get("Content-Type"); resp.StatusCode >= 400 && kind != "application/problem+json" && !strings.Contains(methodAndPath, "z") {
+		s.t.Errorf("%s: an error as %s", methodAndPath, kind)
 	}
-	return answer.StatusCode, strings.TrimSuffix(string(b), "\n")
+	return resp.StatusCode, strings.TrimSuffix(string(b), "\n")
 }
 
-// expect sends a request and checks the response's status and body. The parameter "what" has the
-// form "METHOD PATH", and "heads" holds the request's headers. The parameter "want" is the exact
-// expected body, or a slash followed by a regular expression that the body must match.
-func (s *site) expect(status int, want, what, body string, heads ...string) {
+// expect sends a request and checks the status and body of the response. methodAndPath is, for
+// example, "GET /livez". want is either the exact expected body, or a slash followed by a regular
+// expression that the body must match.
+func (s *site) expect(status int, want, methodAndPath, body string, headers ...string) {
 	s.t.Helper()
-	got, text := s.ask(what, body, heads...)
+	got, text := s.ask(methodAndPath, body, headers...)
 	ok := text == want
 	if pattern, isPattern := strings.CutPrefix(want, "/"); isPattern {
 		ok = regexp.MustCompile(pattern).MatchString(text)
 	}
 	if got != status || !ok {
-		s.t.Errorf("%s %s: %d %s\nwant %d %s", what, body, got, text, status, want)
+		s.t.Errorf("%s %s: %d %s\nwant %d %s", methodAndPath, body, got, text, status, want)
 	}
 }
 
@@ -356,14 +356,14 @@ func TestBatch(t *testing.T) {
 
 // events opens a stream of server-sent events. It returns a function that yields the id and the
 // data of the next event. The data is "" once the stream has ended.
-func (s *site) events(ctx context.Context, path string, heads ...string) (next func() (id, data string)) {
+func (s *site) events(ctx context.Context, path string, headers ...string) (next func() (id, data string)) {
 	s.t.Helper()
-	answer := s.request(ctx, "GET "+path, "", heads...)
-	if answer.StatusCode != 200 {
-		b, _ := io.ReadAll(answer.Body)
+	resp := s.request(ctx, "GET "+path, "", headers...)
+	if resp.StatusCode != 200 {
+		b, _ := io.ReadAll(resp.Body)
 		s.t.Fatalf("%s: %s", path, b)
 	}
-	lines := bufio.NewScanner(answer.Body)
+	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, 64<<20)
 	id := ""
 	return func() (string, string) {
@@ -384,18 +384,18 @@ func TestWatchPath(t *testing.T) {
 	s.expect(200, `/null`, "POST /v1/call/kv/set", `["a",1]`)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	var all []func() (string, string)
+	var watchers []func() (string, string)
 	// Start three watchers, one after another. Each must get the same initial value.
 	for range 3 {
 		next := s.events(ctx, "/v1/watch/kv/data")
 		if _, data := next(); !strings.Contains(data, `"kind":"picture"`) || !strings.Contains(data, `"value":{"a":1`) {
 			t.Errorf("first: %s", data)
 		}
-		all = append(all, next)
+		watchers = append(watchers, next)
 	}
 	s.expect(200, `/1`, "POST /v1/call/kv/set", `["a",2]`)
 	s.expect(200, `/2`, "POST /v1/call/kv/pop", `["a"]`)
-	for _, next := range all {
+	for _, next := range watchers {
 		seen := ""
 		for !strings.Contains(seen, `"removed"`) {
 			_, data := next()
@@ -481,17 +481,17 @@ func TestSlowReader(t *testing.T) {
 // header has an unknown name, because another site could make its own name resolve to this host.
 func TestCrossOriginRequests(t *testing.T) {
 	s := newSite(t, node.Config{})
-	for _, what := range []string{"GET /v1/status", "POST /v1/call/counter/inc", "GET /livez"} {
-		s.expect(403, `/cross-origin`, what, "", "Sec-Fetch-Site: cross-site")
-		s.expect(403, `/cross-origin`, what, "", "Origin: http://evil.example")
-		s.expect(421, `/Host header`, what, "", "Host: evil.example:7400")
+	for _, methodAndPath := range []string{"GET /v1/status", "POST /v1/call/counter/inc", "GET /livez"} {
+		s.expect(403, `/cross-origin`, methodAndPath, "", "Sec-Fetch-Site: cross-site")
+		s.expect(403, `/cross-origin`, methodAndPath, "", "Origin: http://evil.example")
+		s.expect(421, `/Host header`, methodAndPath, "", "Host: evil.example:7400")
 	}
 	s.expect(200, `/healthy`, "GET /v1/status", "", "Sec-Fetch-Site: same-origin", "Origin: "+s.url)
 	s.expect(200, `/healthy`, "GET /v1/status", "", "Host: localhost:7400")
 	s.expect(200, `/\[0\]|nil|null`, "GET /v1/call/counter/get", "")
 }
 
-// newSecuredSite returns a site with a cluster key, a certificate and users.
+// newSecuredSite returns a single-node test cluster that serves HTTPS and requires users to log in.
 func newSecuredSite(t *testing.T) *site { return newSecuredSiteWith(t, &node.Config{}) }
 
 func newSecuredSiteWith(t *testing.T, conf *node.Config) *site {
@@ -511,15 +511,15 @@ func newSecuredSiteWith(t *testing.T, conf *node.Config) *site {
 	return s
 }
 
-// writeCertificate writes a certificate with the given serial number, and its private
-// key.
-func writeCertificate(t *testing.T, conf node.Config, number int64) (cert []byte) {
+// writeCertificate creates a self-signed certificate with the given serial number. It writes the
+// certificate and its private key to the files named in conf, and returns the certificate as PEM.
+func writeCertificate(t *testing.T, conf node.Config, serialNumber int64) (cert []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(number), NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	template := &x509.Certificate{SerialNumber: big.NewInt(serialNumber), NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		t.Fatal(err)
@@ -537,10 +537,10 @@ func writeCertificate(t *testing.T, conf node.Config, number int64) (cert []byte
 	return cert
 }
 
-// newUserSite creates a user and returns a site that logs in as that user.
-func (s *site) newUserSite(name string, rights ...string) *site {
+// newUserSite creates a user and returns a copy of s whose HTTP requests log in as that user.
+func (s *site) newUserSite(name string, permissions ...string) *site {
 	s.t.Helper()
-	secret, err := s.member.AddUser(s.t.Context(), name, rights...)
+	secret, err := s.member.AddUser(s.t.Context(), name, permissions...)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -606,26 +606,26 @@ func TestRemovedUser(t *testing.T) {
 // deadlineCheckingWriter is a ResponseWriter that checks that each write has a deadline.
 type deadlineCheckingWriter struct {
 	*httptest.ResponseRecorder
-	t     *testing.T
-	set   bool
-	reads bool // whether a read deadline was set
+	t                *testing.T
+	hasWriteDeadline bool
+	hadReadDeadline  bool // whether a read deadline was ever set
 }
 
 func (d *deadlineCheckingWriter) SetWriteDeadline(by time.Time) error {
-	d.set = !by.IsZero()
+	d.hasWriteDeadline = !by.IsZero()
 	return nil
 }
 
 func (d *deadlineCheckingWriter) SetReadDeadline(by time.Time) error {
-	d.reads = d.reads || !by.IsZero()
+	d.hadReadDeadline = d.hadReadDeadline || !by.IsZero()
 	return nil
 }
 
 func (d *deadlineCheckingWriter) Write(b []byte) (int, error) {
-	if !d.set || len(b) > sendBytes {
-		d.t.Errorf("%d bytes, with a deadline: %v", len(b), d.set)
+	if !d.hasWriteDeadline || len(b) > sendBytes {
+		d.t.Errorf("%d bytes, with a deadline: %v", len(b), d.hasWriteDeadline)
 	}
-	d.set = false
+	d.hasWriteDeadline = false
 	return d.ResponseRecorder.Write(b)
 }
 
@@ -655,8 +655,8 @@ func TestBodies(t *testing.T) {
 	s := newSite(t, node.Config{Memory: 512 << 20})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
 	// MultiReader hides the body's size, so the request has no Content-Length.
-	long := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1)))
-	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", long)); err == nil {
+	oversized := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1)))
+	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", oversized)); err == nil {
 		t.Error("a body that is too long is taken")
 	}
 	const sent = 100_000
@@ -678,22 +678,22 @@ func TestBodies(t *testing.T) {
 	defer conn.Close()
 	fmt.Fprintf(conn, "POST /v1/calls HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", int64(bodyBytesMax)+1)
 	conn.SetReadDeadline(time.Now().Add(patience)) // ignore the error: the read below would fail too
-	answer, err := bufio.NewReader(conn).ReadString('\n')
-	if err != nil || !strings.Contains(answer, "413") {
-		t.Errorf("%q, %v", answer, err)
+	statusLine, err := bufio.NewReader(conn).ReadString('\n')
+	if err != nil || !strings.Contains(statusLine, "413") {
+		t.Errorf("%q, %v", statusLine, err)
 	}
-	var heads bytes.Buffer
+	var headers bytes.Buffer
 	for i := range 2000 {
-		fmt.Fprintf(&heads, "X-Head-%d: %s\r\n", i, strings.Repeat("x", 100))
+		fmt.Fprintf(&headers, "X-Head-%d: %s\r\n", i, strings.Repeat("x", 100))
 	}
 	flood, err := net.Dial("tcp", s.node.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer flood.Close()
-	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", heads.String())
+	fmt.Fprintf(flood, "GET /livez HTTP/1.1\r\nHost: localhost\r\n%s\r\n", headers.String())
 	flood.SetReadDeadline(time.Now().Add(patience)) // ignore the error: the read below would fail too
-	if answer, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(answer, "431") {
-		t.Errorf("flood of heads: %q", answer)
+	if line, err := bufio.NewReader(flood).ReadString('\n'); err == nil && !strings.Contains(line, "431") {
+		t.Errorf("flood of heads: %q", line)
 	}
 }
