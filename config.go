@@ -74,7 +74,8 @@ type Config struct {
 	// quota is derived from the smallest Memory of any voter.
 	Memory int64
 
-	// Logger receives the node's log; by default it is discarded.
+	// Logger receives the node's log. By default it is discarded, except that warnings about
+	// this Config and its scripts go to slog.Default.
 	Logger *slog.Logger
 	// Print, if set, receives the output of Lua's print, which otherwise goes to Logger.
 	// Replicated methods print only on the leader. Print may be called concurrently.
@@ -98,8 +99,9 @@ func (c *Config) service() (service.Config, error) {
 	if err != nil {
 		return service.Config{}, err
 	}
+	c.warnOfIgnored()
 	scripts, err := c.scripts()
-	return service.Config{Scripts: scripts, Backups: backups, Config: node.Config{
+	return service.Config{Scripts: scripts, Backups: backups, Advice: c.advice(), Config: node.Config{
 		Name: c.Name, Data: c.Dir, Addr: c.Addr, Advertise: c.Advertise, Join: c.Join, Expect: c.Expect, Single: c.Addr == "",
 		KeyFile: c.KeyFile, Cert: c.Cert, CertKey: c.CertKey, Insecure: c.Insecure,
 		Observer: c.Observer, Priority: c.Priority, LeaseReads: c.LeaseReads, ElectionTimeout: c.ElectionTimeout,
@@ -122,6 +124,29 @@ func (c *Config) check() error {
 		return &node.ConfigError{Field: "Durability", Text: c.Durability + " requires Config.Dir"}
 	}
 	return nil
+}
+
+// advice returns the logger for warnings about c and its scripts.
+func (c *Config) advice() *slog.Logger { return cmp.Or(c.Logger, slog.Default()) }
+
+// warnOfIgnored logs the fields that have no effect.
+func (c *Config) warnOfIgnored() {
+	onDisk := c.Dir != "" && c.Durability != "memory"
+	for _, field := range []struct {
+		ignored      bool
+		name, reason string
+	}{
+		{c.Dir != "" && !onDisk && c.Logger == nil, "Dir", "with the durability memory"}, // Logger gets this from the node
+		{c.History != persist.History{} && !onDisk, "History", "without a data directory"},
+		{c.FlushInterval != 0 && c.Durability != "async", "FlushInterval", "unless Durability is async"},
+		{c.Priority != 0 && c.Observer, "Priority", "on an observer, which never leads"},
+		{c.Cert != "" && c.Addr == "", "Cert", "without Addr"},
+		{c.Insecure && c.Addr == "", "Insecure", "without Addr"},
+	} {
+		if field.ignored {
+			c.advice().Warn(fmt.Sprintf("syncsh: Config.%s has no effect %s", field.name, field.reason))
+		}
+	}
 }
 
 // backups returns the backup schedule. Its Store is nil if BackupTo is empty.

@@ -27,7 +27,9 @@ func (c *Config) scripts() (all []client.Script, err error) {
 	if c.Scripts == nil {
 		return all, nil
 	}
-	own, err := readScripts(c.Scripts)
+	own, err := readScripts(c.Scripts, func(name, why string) {
+		c.advice().Warn(fmt.Sprintf("syncsh: Config.Scripts: %s is not deployed: %s", name, why))
+	})
 	if err != nil {
 		return nil, &node.ConfigError{Field: "Scripts", Text: err.Error()}
 	}
@@ -44,8 +46,9 @@ func (c *Config) scripts() (all []client.Script, err error) {
 	return all, nil
 }
 
-// readScripts reads the scripts of a file system, in lexical order.
-func readScripts(files fs.FS) (found []client.Script, err error) {
+// readScripts reads the scripts of a file system, in lexical order. It calls skipped for what
+// looks like scripts, but is left out.
+func readScripts(files fs.FS, skipped func(name, why string)) (found []client.Script, err error) {
 	err = fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil && name == ".": // os.DirFS reports a missing directory as "."
@@ -54,7 +57,14 @@ func readScripts(files fs.FS) (found []client.Script, err error) {
 			return err
 		case d.IsDir() && name != "." && strings.HasPrefix(d.Name(), "."):
 			return fs.SkipDir
-		case d.IsDir() || path.Ext(name) != ".lua" || strings.HasSuffix(name, "_spec.lua") || strings.HasPrefix(d.Name(), "."):
+		case d.IsDir() || strings.HasSuffix(name, "_spec.lua") || strings.HasPrefix(d.Name(), "."):
+			return nil
+		case path.Ext(name) != ".lua":
+			if strings.EqualFold(path.Ext(name), ".lua") {
+				skipped(name, "the extension must be .lua, in lower case")
+			} else if info, err := fs.Stat(files, name); err == nil && info.IsDir() {
+				skipped(name, "symbolic links to directories are not followed")
+			}
 			return nil
 		}
 		source, err := fs.ReadFile(files, name)

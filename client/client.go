@@ -73,6 +73,10 @@ type Config struct {
 	// of the objects while it connects; see Client.Prefetched.
 	OneShot bool
 
+	// OnWarning receives each warning about an option that has no effect, or a failure that no
+	// caller sees, once. It may be called concurrently. By default, warnings go to slog.Default.
+	OnWarning func(text string)
+
 	// Dial opens a connection. If it is nil, the client uses TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -99,7 +103,8 @@ type core struct {
 	kicked  chan struct{}  // wakes the keep goroutine
 	running sync.WaitGroup // counts all of the client's goroutines
 	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
-	shared  sharing        // the connection of the mirrors and live queries
+	warned  warner
+	shared  sharing // the connection of the mirrors and live queries
 
 	// unreadable is the name of the object whose watch a waiter was denied last. Later waiters
 	// then ask for signals at once, instead of filling the node's log with refusals.
@@ -158,6 +163,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	cfg.Addrs = slices.Clone(cfg.Addrs)
 	c := &Client{core: &core{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}}
+	c.warnOfConfig()
 	var ahead []byte
 	if cfg.OneShot {
 		ahead = appendPrefetch(nil)
@@ -377,7 +383,8 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	}
 }
 
-// Call calls a replicated method of an object.
+// Call calls a replicated method of an object. As in Lua, the method ignores arguments for which
+// it has no parameter, unless its object is strict.
 func (c *Client) Call(ctx context.Context, object, method string, args ...any) ([]any, error) {
 	call, err := EncodeCall(object, method, args...)
 	if err != nil {
@@ -542,7 +549,8 @@ func (c *Client) Create(ctx context.Context, object, prototype string) error {
 	return err
 }
 
-// Drop removes an object and its state.
+// Drop removes an object and its state, even if scripts still use it. Package warnings finds
+// those.
 func (c *Client) Drop(ctx context.Context, object string) error {
 	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendDrop(nil, 0, 0, object))
 	return err
@@ -575,11 +583,30 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.members(ctx, nil, []string{id})
 }
 
-// ReplaceMember removes a member and promotes a learner in one atomic change, so the number
-// of voters stays the same throughout. If learner already votes and old does not, it assumes
-// that the autopilot has done that part, and only removes old. So mind the arguments' order.
+// ReplaceMember removes a member and promotes a learner in one atomic change, so replacing a
+// voter never changes the number of voters. If learner already votes and old is down and does
+// not, it assumes that the autopilot has done that part, and only removes old.
 func (c *Client) ReplaceMember(ctx context.Context, old, learner string) error {
+	members, err := c.Members(ctx)
+	if err != nil {
+		return err
+	}
+	leaves, joins := memberByID(members, old), memberByID(members, learner)
+	if leaves.Alive && leaves.Role != "voter" && joins.Role == "voter" { // the leader would only remove old
+		return badArgument("%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", joins.Name, leaves.Name)
+	}
 	return c.members(ctx, []string{learner}, []string{old})
+}
+
+// memberByID returns the zero Member if there is none with that id.
+func memberByID(members []Member, id string) Member {
+	want, err := memberID(id)
+	for _, m := range members {
+		if have, _ := memberID(m.ID); err == nil && have == want {
+			return m
+		}
+	}
+	return Member{}
 }
 
 func (c *Client) members(ctx context.Context, promote, remove []string) error {

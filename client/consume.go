@@ -58,6 +58,9 @@ const (
 // job that it has reserved but not started. This does not count as a delivery of the job.
 func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, work func(ctx context.Context, job Job) error) error {
 	q := &consumer{lease: lease{c: c, ttl: cmp.Or(o.TTL, 30*time.Second)}, object: object, delay: cmp.Or(o.Delay, time.Second)}
+	if q.ttl < time.Millisecond {
+		return badArgument("ConsumeOptions.TTL is %v; it must be at least 1ms, such as 30*time.Second", q.ttl)
+	}
 	ready := waiter{
 		c: c, interval: idlePoll, watch: WatchOptions{Object: object, Path: []any{"ready_count"}},
 		promising: func(count any) bool { return count != int64(0) },
@@ -173,12 +176,16 @@ func (q *consumer) process(ctx context.Context, work func(context.Context, Job) 
 			if r, ok := errors.AsType[*retryAfter](err); ok {
 				delay = r.delay
 			}
+			if delay > delayMax {
+				q.c.warn("%s: the delay of a failed job is limited to %v", q.object, delayMax)
+			}
 			method, args = "fail", append(args, min(max(delay, 0), delayMax).Seconds())
 		}
 		late, cancel := q.linger(ctx)
 		defer cancel()
 		for {
 			_, err := q.c.Call(late, q.object, method, args...)
+			q.c.warnOfRefusal(q.object, method, err, "the job is delivered again when its reservation expires")
 			if !q.c.outage(err) || valid.Err() != nil || !q.c.pause(late, min(q.ttl/20, retryMax)) {
 				return
 			}

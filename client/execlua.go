@@ -13,9 +13,10 @@ import (
 // returns its values. The chunk can read and write any object and call any method. It
 // receives args as "...", so data never has to be pasted into the source.
 //
-// ExecLua and its variants require the deploy permission.
+// ExecLua and its variants require the deploy permission. They don't check the chunk for
+// arguments and options that have no effect; package warnings does.
 func (c *Client) ExecLua(ctx context.Context, source string, args ...any) ([]any, error) {
-	encoded, err := EncodeArgs(args...)
+	encoded, err := appendCallArgs(nil, args)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (c *Client) ExecLuaDryRun(ctx context.Context, source string, args ...any) 
 }
 
 func (c *Client) execLuaQuery(ctx context.Context, kind command.QueryKind, source string, args []any) (Result, error) {
-	encoded, err := EncodeArgs(args...)
+	encoded, err := appendCallArgs(nil, args)
 	if err != nil {
 		return Result{}, err
 	}
@@ -66,6 +67,7 @@ type Preview struct {
 	Events          []PreviewEvent
 	Timers          []PreviewTimer
 	TimersCancelled uint64
+	Prints          []string // the output of print
 }
 
 // A PreviewChange is a value that a chunk would change. Old or New is nil if there is no
@@ -105,7 +107,7 @@ func previewOf(e command.Explanation, result Result) (p Preview, err error) {
 		}
 		return nil
 	}
-	p = Preview{Values: list(result.Values), ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled}
+	p = Preview{Values: list(result.Values), ChangesLeftOut: e.LeftOut, TimersCancelled: e.Cancelled, Prints: e.Prints}
 	for _, c := range e.Changes {
 		p.Changes = append(p.Changes, PreviewChange{list(c.Path), value(c.Old), value(c.New), c.Old.TooLarge || c.New.TooLarge})
 	}

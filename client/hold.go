@@ -115,5 +115,7 @@ func (c *Client) release(ctx context.Context, object, name string, o HoldOptions
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.TTL)
 	defer cancel()
 	var held bool
-	return c.callInto(ctx, object, "release", []any{name, o.Owner, token}, &held) == nil && !held
+	err := c.callInto(ctx, object, "release", []any{name, o.Owner, token}, &held)
+	c.warnOfRefusal(object, "release", err, "the lock stays taken until it expires")
+	return err == nil && !held
 }

@@ -79,7 +79,7 @@ func (w *watch) prepareQuery() (err error) {
 	if w.o.UntilDropped {
 		w.spec.Seen, w.spec.HasValue = w.o.From, w.o.HasValue
 	}
-	w.spec.Args, err = EncodeArgs(w.o.Args...)
+	w.spec.Args, err = appendCallArgs(nil, w.o.Args)
 	return err
 }
 

@@ -111,7 +111,7 @@ func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
 // AddUser creates a user with permissions such as "read", "call:counter,kv*", "as:shop:*",
 // "deploy" and "admin". It returns the user's new secret, which cannot be recovered later:
 // the cluster stores only a verifier. If the user exists, its permissions and secret are
-// replaced.
+// replaced. A permission may name an object that does not exist; package warnings finds those.
 func (c *Client) AddUser(ctx context.Context, name string, rights ...string) (secret string, err error) {
 	s := secure.NewSecret()
 	v := s.Verifier()

@@ -13,8 +13,8 @@ import (
 
 // Scan copies the results of a call into the variables that dst points to, in order.
 //
-// Numbers convert to any numeric type that holds them, strings to string or []byte, and
-// tables to slices, arrays, maps and structs. A nil or missing result sets the zero value;
+// Numbers convert to any numeric type that holds them (a float32 rounds), strings to string or
+// []byte, and tables to slices, arrays, maps and structs. A nil or missing result sets the zero value;
 // scan into a pointer to distinguish nil from zero. A nil in dst skips a result. Surplus
 // results, and table entries without a struct field, are ignored.
 func Scan(values []any, dst ...any) error {

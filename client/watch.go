@@ -141,6 +141,7 @@ var errStop = errors.New("stopped")
 // as during a migration, yields CodeOverloaded. Each watch has its own connection, so a
 // slow consumer delays no other request.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
+	c.warnOfWatch(o)
 	var start *Progress
 	var failed error
 	if o.Topic != "" && !o.Resume && o.AfterEvent == 0 {

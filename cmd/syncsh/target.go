@@ -55,6 +55,7 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 		if _, err := secure.ReadKeys(t.keyFile); err != nil {
 			return conf, usage("--key-file: %v", err)
 		}
+		to.User, to.Secret = "", "" // the key takes precedence
 	case !t.named:
 		if to, err = lastLogin(); err != nil {
 			return conf, err

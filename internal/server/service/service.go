@@ -34,6 +34,8 @@ type Config struct {
 	Scripts []client.Script
 	// Backups is the backup schedule. It is disabled if its Store is nil.
 	Backups backup.Schedule
+	// Advice receives the warnings about Scripts and Backups. The default is Logger.
+	Advice *slog.Logger
 }
 
 // defaultName returns the node's default name. It prefers the name in the data directory,
@@ -73,6 +75,7 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 		cfg.Name = cfg.defaultName()
 	}
 	cfg.Logger, cfg.Names = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Names, node.FlagNames)
+	cfg.Advice = cmp.Or(cfg.Advice, cfg.Logger)
 	cfg.Deploying = len(cfg.Scripts) > 0
 	n, err := node.StartContext(ctx, cfg.Config)
 	if err != nil {
@@ -80,7 +83,7 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	}
 	if dir, ok := cfg.Backups.Store.(backup.Dir); ok {
 		if text := backup.DestinationWarning(string(dir), cfg.Data); text != "" {
-			cfg.Logger.Warn(text)
+			cfg.Advice.Warn(text)
 		}
 	}
 	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), ready: make(chan struct{}), deployed: make(chan struct{})}

@@ -82,7 +82,7 @@ func (s *Service) offer(ctx context.Context, c *client.Client) error {
 	}
 	return c.DeployAtStart(ctx, s.node.Name(), s.cfg.Scripts, func(line string) {
 		if text, warns := command.WarningText(line); warns {
-			s.cfg.Logger.Warn(text)
+			s.cfg.Advice.Warn(text)
 		} else {
 			s.cfg.Logger.Info("deployed", "what", line)
 		}

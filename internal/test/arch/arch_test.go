@@ -32,6 +32,7 @@ var allowed = map[string][]string{
 	"luafsm":                  {"raft", "internal/access", "internal/codec", "internal/command", "internal/lua", "internal/lua/signature"},
 	"scripts":                 {"internal/command"},
 	"gossip":                  {"raft", "internal/codec", "internal/secure", "internal/wire"},
+	"client/warnings":         {"client", "internal/access", "internal/api", "internal/lua/lint"},
 	"client":                  {"raft", "internal/codec", "internal/command", "internal/secure", "internal/socket", "internal/wire"},
 	"internal/secure":         {"internal/textfile"},
 	"internal/textfile":       {},

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+)
+
+// warningsMax limits the different warnings that a client reports.
+const warningsMax = 100
+
+// A warner reports each of a client's warnings once.
+type warner struct {
+	mu   sync.Mutex
+	seen map[string]bool
+}
+
+// warn reports something that has had no effect. The caller must not hold c.mu.
+func (c *Client) warn(format string, args ...any) {
+	text, w := fmt.Sprintf(format, args...), &c.warned
+	w.mu.Lock()
+	isNew := !w.seen[text] && len(w.seen) < warningsMax
+	if isNew {
+		if w.seen == nil {
+			w.seen = map[string]bool{}
+		}
+		w.seen[text] = true
+	}
+	w.mu.Unlock()
+	switch {
+	case !isNew:
+	case c.cfg.OnWarning != nil:
+		c.cfg.OnWarning(text)
+	default:
+		slog.Warn("syncsh: " + text)
+	}
+}
+
+// warnOfConfig reports the fields of the client's Config that have no effect.
+func (c *Client) warnOfConfig() {
+	switch cfg := &c.cfg; {
+	case cfg.KeyFile != "" && cfg.User != "":
+		c.warn("Config.User is ignored because KeyFile is set: the client has an administrator's permissions")
+	case cfg.Secret != "" && cfg.User == "":
+		c.warn("Config.Secret is ignored without User")
+	}
+}
+
+// warnOfWatch reports the options of a watch that have no effect.
+func (c *Client) warnOfWatch(o WatchOptions) {
+	topic := o.Topic != ""
+	for _, option := range []struct {
+		ignored      bool
+		name, reason string
+	}{
+		{topic && len(o.Path) > 0, "Path", "with a Topic"},
+		{topic && o.UntilDropped, "UntilDropped", "with a Topic"},
+		{topic && o.From > 0 && !o.Resume && o.AfterEvent == 0, "From", "without Resume, so the watch starts now"},
+		{!topic && o.AfterEvent > 0, "AfterEvent", "without a Topic"},
+		{o.Signals && (!topic || o.Topic == TopicAll), "Signals", "without a named Topic"},
+		{o.HasValue && !o.UntilDropped, "HasValue", "without UntilDropped"},
+		{!topic && o.Heartbeat > 0 && o.OnProgress == nil, "Heartbeat", "without OnProgress"},
+	} {
+		if option.ignored {
+			c.warn("WatchOptions.%s is ignored %s", option.name, option.reason)
+		}
+	}
+}
+
+// warnOfRefusal reports a helper's call that the cluster rejected, and whose error no caller
+// gets. An outage is not reported, since leases are designed for it.
+func (c *Client) warnOfRefusal(object, method string, err error, consequence string) {
+	switch CodeOf(err) {
+	case CodeDenied, CodeNotFound, CodeScript, CodeBadArgument, CodeBudget:
+		c.warn("%s:%s failed, so %s: %v", object, method, consequence, err)
+	}
+}

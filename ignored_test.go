@@ -1,0 +1,125 @@
+package syncsh_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh"
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/client/warnings"
+	"github.com/syncsh/syncsh/persist"
+)
+
+func wantRefusal(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got the error %v, want one with %q", err, text)
+	}
+}
+
+// The Go client refuses the requests that would do something other than what they say.
+func TestClientRefusesMistakes(t *testing.T) {
+	first := startNode(t, syncsh.Config{Name: "a", Addr: "127.0.0.1:0", Expect: 1})
+	c, ctx := clientOf(t, first), t.Context()
+
+	_, err := c.ExecLua(ctx, "return ...", []any{1, nil, 3})
+	wantRefusal(t, err, "can't hold nil")
+	_, err = c.Live(ctx, client.LiveOptions{Object: "kv", Method: "get", Args: []any{[]any{nil}}})
+	wantRefusal(t, err, "can't hold nil")
+	wantRefusal(t, c.Consume(ctx, "queue", client.ConsumeOptions{TTL: 30}, nil), "at least 1ms")
+	if p, err := c.ExecLuaDryRun(ctx, `print("hello")`); err != nil || len(p.Prints) != 1 {
+		t.Errorf("got the preview %+v, %v; want one line of output", p, err)
+	}
+
+	clientOf(t, startNode(t, syncsh.Config{Name: "b", Addr: "127.0.0.1:0", Join: []string{first.Addr()}}))
+	members := awaitStatus(t, c, func(s *client.NodeStatus) bool { return len(s.Members) == 2 && s.Members[1].Alive }).Members
+	voter, learner := members[0], members[1]
+	wantRefusal(t, c.ReplaceMember(ctx, learner.ID, voter.ID), "name the member to remove first")
+}
+
+func TestClientWarnings(t *testing.T) {
+	const brokenQueue = `local Q = object "jobs"
+function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 1} end`
+	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}, Scripts: luaFiles("jobs.lua", brokenQueue)})
+	clientOf(t, n)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var got []string
+	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Addr()}, Secret: "s", Timeout: time.Minute, OnWarning: func(text string) { got = append(got, text) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for range 2 { // each is reported once
+		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Path: []any{"a"}})
+		c.Watch(ctx, client.WatchOptions{Object: "counter", AfterEvent: 1})
+		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Resume: true, Signals: true})
+	}
+	c.Consume(ctx, "jobs", client.ConsumeOptions{}, func(context.Context, client.Job) error {
+		stop()
+		return client.RetryAfter(48*time.Hour, errors.New("later"))
+	})
+	want := []string{"Secret is ignored", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
+	if len(got) != len(want) {
+		t.Fatalf("got the warnings %q, want %q", got, want)
+	}
+	for i := range want {
+		if !strings.Contains(got[i], want[i]) {
+			t.Errorf("got the warning %q, want %q", got[i], want[i])
+		}
+	}
+}
+
+func TestPackageWarnings(t *testing.T) {
+	const user = "local U = object 'user'\nfunction U.query:get() return counter:get() end"
+	c, ctx := clientOf(t, startNode(t, syncsh.Config{Library: []string{"counter"}, Scripts: luaFiles("user.lua", user)})), t.Context()
+	expect := func(want ...string) func([]string, error) {
+		return func(got []string, err error) {
+			t.Helper()
+			ok := err == nil && len(got) == len(want)
+			for i := 0; ok && i < len(want); i++ {
+				ok = strings.Contains(got[i], want[i])
+			}
+			if !ok {
+				t.Errorf("got %q, %v; want %q", got, err, want)
+			}
+		}
+	}
+	expect("ignores args", "argument #2", "only a Lua comment")(warnings.ExecLua(ctx, c, "counter:inc(1, 2) --dry-run", 5))
+	expect()(warnings.ExecLua(ctx, c, "counter:inc(...)", 5))
+	expect("user.lua:2")(warnings.Drop(ctx, c, "counter"))
+	expect()(warnings.Drop(ctx, c, "user"))
+	expect("allows nothing", "without a cluster key")(warnings.AddUser(ctx, c, "ann", "call:countr"))
+}
+
+// An embedded node logs the fields and files that it does not use.
+func TestIgnoredConfigIsLogged(t *testing.T) {
+	dir := t.TempDir()
+	for name, source := range map[string]string{"a.lua": `object "a"`, "B.LUA": `object "b"`} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []string{"Config.History", "Config.FlushInterval", "Config.Insecure", "B.LUA"}
+	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
+		want = append(want, "linked")
+	}
+	var log bytes.Buffer // a handler serialises its writes, and the node has stopped when this is read
+	n := startNode(t, syncsh.Config{
+		History: persist.History{Bytes: 1 << 20}, FlushInterval: time.Second, Insecure: true, Scripts: os.DirFS(dir),
+		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	})
+	n.Shutdown(t.Context())
+	for _, text := range want {
+		if !strings.Contains(log.String(), text) {
+			t.Errorf("no warning names %s:\n%s", text, &log)
+		}
+	}
+}
