@@ -47,6 +47,10 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account,
 
 func (s *Server) putScript(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	return s.deploy(w, r, a, o, func(body []byte) ([]client.Script, error) {
+		asForm := r.Header.Get("Content-Type") == "application/x-www-form-urlencoded" // what curl -d sends
+		if asForm && !bytes.ContainsAny(body, "\r\n") && bytes.Contains(body, []byte("--")) {
+			o.warn("the script is a single line, so a comment hides all that follows it; curl -d strips line breaks, whereas curl -T keeps them")
+		}
 		return []client.Script{{Name: r.PathValue("name"), Source: string(body)}}, nil
 	})
 }

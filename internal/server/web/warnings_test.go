@@ -98,6 +98,8 @@ func TestWarningsField(t *testing.T) {
 		{200, `/"warnings":.*preference values=exat`, "GET /v1/call/counter/get", "", "Prefer: values=exat"},
 		{400, `/can't hold null`, "POST /v1/call/kv/set", `["a",[null]]`, `Prefer: Values = "exact"; x=1`},
 		{200, `/"warnings":.*credentials were not checked`, "GET /v1/call/counter/get", "", "Authorization: Basic YTpi"},
+		{200, `/"warnings":.*X-Idempotency-Key is ignored`, "POST /v1/call/counter/inc", "", "X-Idempotency-Key: 1.1"},
+		{200, `/"warnings":.*single line`, "PUT /v1/scripts/one.lua", "local O = object 'one' -- its methods", "Content-Type: application/x-www-form-urlencoded"},
 		{200, `/"warnings":.*header is empty`, "PUT /v1/scripts/m.lua", "return {}", "Idempotency-Key: "},
 		{200, `/"warnings":.*header is empty`, "POST /v1/calls", `{"create":"c","prototype":"kv"}`, "Idempotency-Key: "},
 
