@@ -140,6 +140,7 @@ func (c *Config) warnOfIgnored() {
 		{c.History != persist.History{} && !onDisk, "History", "without a data directory"},
 		{c.FlushInterval != 0 && c.Durability != "async", "FlushInterval", "unless Durability is async"},
 		{c.Priority != 0 && c.Observer, "Priority", "on an observer, which never leads"},
+		{c.Expect != 0 && c.Observer, "Expect", "on an observer, which never bootstraps a cluster"},
 		{c.Cert != "" && c.Addr == "", "Cert", "without Addr"},
 		{c.Insecure && c.Addr == "", "Insecure", "without Addr"},
 	} {

@@ -58,7 +58,7 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 	}
 	defer c.Close()
 	for range 2 { // each is reported once
-		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Path: []any{"a"}})
+		c.Watch(ctx, client.WatchOptions{Topic: "t*", From: 1, Path: []any{"a"}})
 		c.Watch(ctx, client.WatchOptions{Object: "counter", AfterEvent: 1})
 		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Resume: true, Signals: true})
 	}
@@ -66,7 +66,7 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 		stop()
 		return client.RetryAfter(48*time.Hour, errors.New("later"))
 	})
-	want := []string{"Secret is ignored", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
+	want := []string{"Secret is ignored", "no pattern", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
 	if len(got) != len(want) {
 		t.Fatalf("got the warnings %q, want %q", got, want)
 	}

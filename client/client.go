@@ -595,6 +595,9 @@ func (c *Client) ReplaceMember(ctx context.Context, old, learner string) error {
 	if leaves.Alive && leaves.Role != "voter" && joins.Role == "voter" { // the leader would only remove old
 		return badArgument("%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", joins.Name, leaves.Name)
 	}
+	if leaves.ID != "" && leaves.Role != "voter" && joins.Role == "learner" && leaves.ID != joins.ID {
+		c.warn("%s is not a voter (its role is %s), so promoting %s adds a voter", leaves.Name, leaves.Role, joins.Name)
+	}
 	return c.members(ctx, []string{learner}, []string{old})
 }
 

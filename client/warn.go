@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 )
 
@@ -49,6 +50,9 @@ func (c *Client) warnOfConfig() {
 // warnOfWatch reports the options of a watch that have no effect.
 func (c *Client) warnOfWatch(o WatchOptions) {
 	topic := o.Topic != ""
+	if o.Topic != TopicAll && strings.ContainsAny(o.Topic, "*,") {
+		c.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", o.Topic)
+	}
 	for _, option := range []struct {
 		ignored      bool
 		name, reason string

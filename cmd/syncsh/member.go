@@ -98,10 +98,6 @@ empty disk.`,
 		if err != nil {
 			return err
 		}
-		if old.Role != "voter" && old.Alive && learner.Role == "voter" { // the leader would only remove old
-			return &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf(
-				"%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", learner.Name, old.Name)}
-		}
 		if old.Role != "voter" && learner.Role == "learner" && old.ID != learner.ID {
 			warn(cmd, fmt.Sprintf("%s is not a voter (its role is %s), so promoting %s adds a voter", old.Name, old.Role, learner.Name))
 		}

@@ -137,19 +137,7 @@ func checkUser(ctx context.Context, c *client.Client, name string, rights access
 		return nil, nil, err
 	}
 	warnings, err := api.PermissionWarnings(ctx, c, name, rights)
-	return status, append(warnings, unenforced(status, name)...), err
-}
-
-// unenforced returns a warning if a node does not require a login. That is no error, because
-// users are set up before a running cluster is secured.
-func unenforced(s *client.NodeStatus, user string) []string {
-	switch {
-	case len(s.Keys) == 0:
-		return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", s.Name, user)}
-	case s.Insecure:
-		return []string{s.Name + " runs with --insecure, so anyone who can connect has full access without logging in"}
-	}
-	return nil
+	return status, append(warnings, api.KeyWarnings(status, name)...), err
 }
 
 // parseUser checks a user's name and parses its permissions.
@@ -205,7 +193,7 @@ func newUserRemove() *cobra.Command {
 		if err := c.RemoveUser(ctx, args[0]); err != nil {
 			return err
 		}
-		return f.print(withWarnings(cmd, map[string]any{"removed": args[0]}, unenforced(status, args[0])), "removed %s", args[0])
+		return f.print(withWarnings(cmd, map[string]any{"removed": args[0]}, api.KeyWarnings(status, args[0])), "removed %s", args[0])
 	})
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) > 0 {

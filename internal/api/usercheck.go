@@ -76,11 +76,14 @@ func PermissionWarnings(ctx context.Context, c *client.Client, name string, righ
 	return append(idle, sharedNames(users, name, rights)...), err
 }
 
-// KeyWarnings returns a warning if a new user can't log in to the node. That is no error,
-// because the user can once the nodes have a key.
-func KeyWarnings(status *client.NodeStatus, name string) []string {
-	if len(status.Keys) > 0 {
-		return nil
+// KeyWarnings returns a warning if a node does not require a login. That is no error, because
+// users are set up before a running cluster is secured.
+func KeyWarnings(s *client.NodeStatus, user string) []string {
+	switch {
+	case len(s.Keys) == 0:
+		return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", s.Name, user)}
+	case s.Insecure:
+		return []string{s.Name + " runs with --insecure, so anyone who can connect has full access without logging in"}
 	}
-	return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", status.Name, name)}
+	return nil
 }

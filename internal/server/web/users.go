@@ -39,9 +39,6 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 		return err
 	}
 	warnings := slices.Concat(o.warnings, a.permissionWarnings(ctx, name, rights))
-	if status, err := a.client.NodeStatus(ctx); err == nil {
-		warnings = append(warnings, api.KeyWarnings(status, name)...)
-	}
 	if o.key != nil {
 		warnings = append(warnings, "Idempotency-Key has no effect here: each request issues a new secret, and revokes the previous one")
 	}
@@ -75,7 +72,16 @@ func (a *account) permissionWarnings(ctx context.Context, name string, rights []
 	if err != nil {
 		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
 	}
-	return warnings
+	return append(warnings, a.keyWarnings(ctx, name)...)
+}
+
+// keyWarnings reports a node on which users make no difference.
+func (a *account) keyWarnings(ctx context.Context, name string) []string {
+	status, err := a.client.NodeStatus(ctx)
+	if err != nil {
+		return []string{"could not check whether the node requires a login: " + err.Error()}
+	}
+	return api.KeyWarnings(status, name)
 }
 
 // readRights returns the permissions in a request's body. There is at least one.
@@ -101,5 +107,10 @@ func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, e
 }
 
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil), nil)
+	name := r.PathValue("name")
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, name, nil, nil, nil), func() []string {
+		ctx, cancel := o.within(r.Context())
+		defer cancel()
+		return a.keyWarnings(ctx, name)
+	})
 }

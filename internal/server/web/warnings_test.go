@@ -53,7 +53,7 @@ func TestWarningHeader(t *testing.T) {
 		{"preference caf%C3%A9", "GET /v1/objects", "", "Prefer: café"},
 		{"has no lines", "POST /v1/calls", "", ""},
 		{"call:countr allows nothing", "PUT /v1/users/bob/rights", `{"rights":["call:countr"]}`, ""},
-		{"", "PUT /v1/users/bob/rights", `{"rights":["call:counter"]}`, ""},
+		{"without a cluster key", "DELETE /v1/users/bob", "", ""},
 		{"broken call: user.lua:2", "DELETE /v1/objects/kv", "", ""},
 		{"", "DELETE /v1/objects/b", "", ""},
 	} {
