@@ -107,7 +107,7 @@ func TestIgnoredConfigIsLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"Config.History", "Config.FlushInterval", "Config.Insecure", "B.LUA"}
+	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA"}
 	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
 		want = append(want, "linked")
 	}

@@ -9,9 +9,6 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// historyBytesLeast is the smallest size limit that leaves room for whole log segments.
-const historyBytesLeast = 200e6
-
 var historyUnits = []struct {
 	suffix string
 	age    time.Duration

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 	"time"
 
@@ -248,12 +247,6 @@ func (f *nodeFlags) run(ctx context.Context, files []string) error {
 
 // advise logs settings that are valid but probably unintended.
 func (f *nodeFlags) advise() {
-	if info, err := os.Stat(f.conf.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
-		f.conf.Logger.Warn("the key file is accessible to all users on this host; run chmod o= "+f.conf.KeyFile, "mode", info.Mode())
-	}
-	if size := f.conf.History.Bytes; size > 0 && size < historyBytesLeast {
-		f.conf.Logger.Warn("--history below 200MB may keep nothing, because log segments are pruned whole", "history", f.history)
-	}
 	if login, _ := lastLogin(); login.User != "" {
 		f.conf.Logger.Info("commands without -c connect to the saved login's cluster, not to this node", "login", loginName(login))
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -34,7 +35,7 @@ type Config struct {
 	Scripts []client.Script
 	// Backups is the backup schedule. It is disabled if its Store is nil.
 	Backups backup.Schedule
-	// Advice receives the warnings about Scripts and Backups. The default is Logger.
+	// Advice receives the warnings about this Config and its Scripts. The default is Logger.
 	Advice *slog.Logger
 }
 
@@ -50,6 +51,24 @@ func (c *Config) defaultName() string {
 		return host
 	}
 	return "local"
+}
+
+// historyBytesLeast is the smallest size limit that leaves room for whole log segments.
+const historyBytesLeast = 200e6
+
+// advise logs settings that are valid but probably unintended.
+func (c *Config) advise() {
+	if info, err := os.Stat(c.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
+		c.Advice.Warn("the key file is accessible to all users on this host; run chmod o= "+c.KeyFile, "mode", info.Mode())
+	}
+	if size := c.History.Bytes; size > 0 && size < historyBytesLeast {
+		c.Advice.Warn("a history below 200MB may keep nothing, because log segments are pruned whole", "bytes", size)
+	}
+	if dir, ok := c.Backups.Store.(backup.Dir); ok {
+		if text := backup.DestinationWarning(string(dir), c.Data); text != "" {
+			c.Advice.Warn(text)
+		}
+	}
 }
 
 // Service is a running node. Its methods are safe for concurrent use.
@@ -81,11 +100,7 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	if dir, ok := cfg.Backups.Store.(backup.Dir); ok {
-		if text := backup.DestinationWarning(string(dir), cfg.Data); text != "" {
-			cfg.Advice.Warn(text)
-		}
-	}
+	cfg.advise()
 	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), ready: make(chan struct{}), deployed: make(chan struct{})}
 	go s.run()
 	return s, nil
