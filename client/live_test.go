@@ -1,9 +1,13 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -247,11 +251,20 @@ func TestWatchesShareAConnection(t *testing.T) {
 // The client's other watches must stay on the first node.
 func TestWatchMovesAlone(t *testing.T) {
 	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
-	c := dialFirst(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience})
-	stays, moves := openLive(t, c, "stays"), openLive(t, c, "moves")
-	if second.Accepted() > 0 {
-		t.Skip("the machine is so busy that the client has also dialed the second node")
+	// If a dial is slow, the client also dials the other node, and uses the connection that is ready
+	// first. To rule out that race, only one node at a time can be dialed. Connections that are
+	// already open keep working.
+	var dialable atomic.Pointer[liveNode]
+	dialable.Store(first)
+	dialOne := func(ctx context.Context, addr string) (net.Conn, error) {
+		if addr != dialable.Load().addr {
+			return nil, errors.New("connection refused by the test")
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
+	c := dial(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience, Dial: dialOne})
+	stays, moves := openLive(t, c, "stays"), openLive(t, c, "moves")
+	dialable.Store(second)
 	first.end("moves", wire.EndNoLeader)
 	second.await(t, liveCounts{starts: 1})
 	for l, n := range map[*Live]*liveNode{stays: first, moves: second} {
