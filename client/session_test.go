@@ -1,11 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -160,33 +162,72 @@ func TestDeniedAfterALostResponse(t *testing.T) {
 	}
 }
 
-// If an attempt at a call gets no response in time, the client must retry the call with the same
-// session and sequence number.
+// A node executes a call but never responds. When the attempt times out, the client must retry the
+// call on another node. The retry must have the same session and sequence number, so that the call
+// executes only once.
 func TestSilentAttempt(t *testing.T) {
 	m := new(machine)
-	arrived := make(chan struct{})
-	var calls atomic.Int32
-	silent := func(_ *wiretest.Conn, _ wire.Request, result []byte) []byte {
-		if calls.Add(1) == 1 {
-			close(arrived)
-			return nil
-		}
-		return result
-	}
-	c := dial(t, Config{Addrs: []string{m.startNode(t, silent), m.startNode(t, silent)}})
+	ignored := make(chan struct{}, 1)
+	c := dial(t, Config{Addrs: m.startFaultyPair(t, func(*wiretest.Conn) []byte { signal(ignored); return nil })})
 	end := make(chan outcome, 1)
 	c.Do(wire.OpPropose, Linearizable, 0, command.AppendCall(nil, 0, 0, "o", "m", nil), func(r command.Result, err error) { end <- outcome{r, err} })
-	<-arrived
+	for {
+		select {
+		case <-ignored:
+			expireAttempts(c)
+		case o := <-end:
+			if o.err != nil || !regexp.MustCompile(`^\[1/1/0( 1/1/0)+\]$`).MatchString(m.log()) {
+				t.Errorf("%v, %s", o.err, m.log())
+			}
+			return
+		}
+	}
+}
+
+// expireAttempts makes the attempts of all calls in flight time out, so that a test need not wait.
+func expireAttempts(c *Client) {
 	c.mu.Lock()
-	for _, r := range c.cur.slots {
-		if r != nil && r.sess != nil {
-			r.tryEnd = 0
+	defer c.mu.Unlock()
+	for _, k := range c.conns {
+		for _, r := range k.slots {
+			if r != nil && r.sess != nil {
+				r.tryEnd = 0
+			}
 		}
 	}
 	c.wakeAt(0)
-	c.mu.Unlock()
-	if o := <-end; o.err != nil || m.log() != "[1/1/0 1/1/0]" {
-		t.Errorf("%v, %s", o.err, m.log())
+}
+
+// startFaultyPair starts two fake nodes and returns their addresses. The first node to receive a
+// call becomes faulty. That node still executes every call, but responds with the result of the
+// function fault, or not at all if that result is nil. The other node works normally.
+func (m *machine) startFaultyPair(t *testing.T, fault func(*wiretest.Conn) []byte) (addrs []string) {
+	var faulty atomic.Int32
+	for id := int32(1); id <= 2; id++ {
+		addrs = append(addrs, m.startNode(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
+			if faulty.CompareAndSwap(0, id); faulty.Load() == id {
+				return fault(c)
+			}
+			return result
+		}))
+	}
+	return addrs
+}
+
+// One of two nodes executes calls, but always loses their results. Retrying on that node can't
+// help, so the client must retry on the other node. The call must execute exactly once.
+func TestRetryLeavesAFaultyNode(t *testing.T) {
+	for name, fault := range map[string]func(*wiretest.Conn) []byte{
+		"connection lost": func(c *wiretest.Conn) []byte { c.Close(); return nil },
+		"timeout":         func(*wiretest.Conn) []byte { return errorResult(CodeTimeout) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := new(machine)
+			c := dial(t, Config{Addrs: m.startFaultyPair(t, fault)})
+			if v, err := c.Call(t.Context(), "o", "m"); err != nil || v[0] != int64(1) {
+				t.Errorf("got %v, %v after the attempts %s; want 1", v, err, m.log())
+			}
+		})
 	}
 }
 
@@ -263,13 +304,16 @@ func TestSessionOpening(t *testing.T) {
 }
 
 // A session may have at most command.SessionWindow calls in flight, so the client must queue any
-// further calls. The node responds in random order. The client must never acknowledge a call whose
-// response it has not received.
+// further calls, and send them in the order in which they were made. The node responds in random
+// order. The client must never acknowledge a call whose response it has not received.
 func TestSessionWindow(t *testing.T) {
 	const total = 3000
 	var mu sync.Mutex
 	var held []wire.Request
-	var open []uint64 // the sequence numbers of the held requests
+	var open []uint64  // the sequence numbers of the held requests
+	var highest uint64 // the highest sequence number received
+	// Each call has its own method name, which tells the node when the call was made.
+	method := func(position uint64) string { return fmt.Sprintf("call%04d", position) }
 	full := make(chan struct{}, 1)
 	h := func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		d := codec.NewDecoder(r.Payload)
@@ -279,6 +323,10 @@ func TestSessionWindow(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		if head.Serial > highest+1 || !bytes.Contains(r.Payload, []byte(method(head.Serial))) {
+			t.Errorf("out of order: %q has the sequence number %d, and arrived after %d", r.Payload, head.Serial, highest)
+		}
+		highest = max(highest, head.Serial)
 		open = append(open, head.Serial)
 		if head.Acked >= slices.Min(open) {
 			t.Errorf("%d are acknowledged, %d is not answered", head.Acked, slices.Min(open))
@@ -301,8 +349,8 @@ func TestSessionWindow(t *testing.T) {
 	})}})
 	var ended sync.WaitGroup
 	ended.Add(total)
-	for range total {
-		c.Do(wire.OpPropose, Linearizable, 0, command.AppendCall(nil, 0, 0, "o", "m", nil), func(_ command.Result, err error) {
+	for i := range uint64(total) {
+		c.Do(wire.OpPropose, Linearizable, 0, command.AppendCall(nil, 0, 0, "o", method(i+1), nil), func(_ command.Result, err error) {
 			if err != nil {
 				t.Error(err)
 			}

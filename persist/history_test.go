@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -461,4 +462,25 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 	fs.SetFault(nil)
 	must(t, k.d.Reserve())
 	must(t, k.d.Sync())
+}
+
+// A regular file has the name of the history directory, so nothing can be moved into the history.
+// Appending entries, taking snapshots and restarting must still work. Compaction must delete old
+// segments instead of keeping them, or the disk would fill up.
+func TestHistoryIsNotADirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	k := newHistoryMember(t, OSFS(), Options{History: History{Bytes: 1 << 30}})
+	must(t, os.WriteFile(filepath.Join("n", HistoryDir), nil, 0o600))
+	for range 3 {
+		k.entries(40)
+		k.snapshot(100)
+	}
+	if _, err := os.Stat(filepath.Join("n", segmentName(1))); !os.IsNotExist(err) {
+		t.Errorf("the first segment was not deleted: %v", err)
+	}
+	k.entries(5)
+	must(t, k.d.Close())
+	if reopened := newHistoryMember(t, OSFS(), Options{History: History{Bytes: 1 << 30}}); reopened.last != k.last {
+		t.Errorf("the log ends at %d after a restart, want %d", reopened.last, k.last)
+	}
 }

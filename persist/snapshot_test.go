@@ -256,8 +256,9 @@ func TestSentSnapshotStays(t *testing.T) {
 }
 
 // TestSnapshotFails writes a snapshot while making each file operation fail in turn. If the write
-// reports an error, the previous snapshot must still be intact. If it succeeds, the new snapshot
-// must be complete. In both cases the log must stay usable.
+// reports an error, the previous snapshot must still be intact. If the write succeeds, the new
+// snapshot must be complete. In both cases no partial snapshot may remain on disk, and the log must
+// stay usable.
 func TestSnapshotFails(t *testing.T) {
 	failed := 0
 	for n := 1; ; n++ {
@@ -288,6 +289,20 @@ func TestSnapshotFails(t *testing.T) {
 			}
 		} else if !bytes.Equal(readSnapshot(t, d, meta), mixedContent(400000)) {
 			t.Fatalf("operation %d: not what was written", n)
+		}
+		for _, name := range files(t, m, tmpSuffix) {
+			if strings.HasPrefix(name, snapshotPrefix) {
+				t.Fatalf("operation %d: %s remains", n, name)
+			}
+		}
+		// A failure after the rename leaves the new snapshot under its final name. That file must be
+		// complete.
+		for _, name := range files(t, m, snapshotSuffix) {
+			if found, _ := parseSnapshotName(name); found.Index == 20 {
+				if err := d.verify(name, w.meta); err != nil {
+					t.Fatalf("operation %d: %v", n, err)
+				}
+			}
 		}
 		must(t, d.Append(raft.Save{Reset: &first}))
 		must(t, d.Sync())

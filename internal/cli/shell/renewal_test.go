@@ -31,7 +31,8 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 
 // A lease renewal bypasses the client session, so it may execute twice. An ordinary call must
 // therefore never be sent as a renewal. Here a renewal finds that the lock was lost, which runs a
-// callback. The call that the callback makes must be sent as an ordinary call.
+// callback. The call that the callback makes must be sent as an ordinary call. So must the call of
+// a later timer, which may run on the task that made the renewal.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: newLibraryClient(t)}
 	out := shelltest.NewBuffer()
@@ -41,7 +42,10 @@ func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 		local notified = false
 		lock:hold("a", "ann", 4, function() semaphore:configure("s", 1) notified = true end)
 		lock:release("a", "ann")
-		while not notified do sleep(0.01) end`)
+		while not notified do sleep(0.01) end
+		local fired = false
+		after(0, function() semaphore:configure("s", 2) fired = true end)
+		while not fired do sleep(0.01) end`)
 	if got := slices.Compact(c.methods); err != nil || !slices.Equal(got, []string{"prolong"}) {
 		t.Errorf("got the renewals %v and %v", got, err)
 	}

@@ -48,7 +48,8 @@ func (w *watchCluster) Watch(ctx context.Context, o client.WatchOptions) iter.Se
 
 // A Lua watch has a method "wait", which blocks until the watch receives an update, the watch is
 // stopped, or the timeout expires. The method must return at once if an update has already arrived.
-// It must also return if the watch has failed, so that the script can poll instead.
+// If the watch has failed, the method must return after a short pause, so that a script's loop
+// polls instead of hanging or spinning.
 func TestWatchWait(t *testing.T) {
 	w := &watchCluster{shelltest.New(), make(chan client.WatchEvent), make(chan client.WatchOptions, 9), make(chan error)}
 	out := shelltest.NewBuffer()
@@ -94,6 +95,12 @@ func TestWatchWait(t *testing.T) {
 	w.ended <- ErrClosed
 	if err := <-ended; err != nil || out.Take() != "false\ttrue\n" {
 		t.Errorf("a watch that failed: %v", err)
+	}
+	// This is a lower bound, so a busy host can't make the check fail.
+	began := time.Now()
+	run("n:wait(1000) n:wait(1000)", "")
+	if took := time.Since(began); took < 2*lookMin {
+		t.Errorf("two waits on a failed watch took only %v", took)
 	}
 	if err := s.Input(ctx, "input", 1, `watch({object = 1, path = {}})`); err == nil {
 		t.Error("no object, no error")

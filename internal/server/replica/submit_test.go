@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -44,6 +45,12 @@ func newTestReplicaWith(t *testing.T, voters int, core raft.Config) *testReplica
 	for i := 1; i <= voters; i++ {
 		config.Members = append(config.Members, raft.Member{ID: raft.ID(i), Role: raft.Voter})
 	}
+	return newTestReplicaIn(t, config, core)
+}
+
+// newTestReplicaIn starts a replica as the first member of the given configuration. That member
+// must have the id 1.
+func newTestReplicaIn(t *testing.T, config raft.Configuration, core raft.Config) *testReplica {
 	o := &testReplica{t: t, now: wallStart, pace: TickMs}
 	var err error
 	core.ID, core.ElectionTicks, core.HeartbeatTicks, core.UncommittedBytesMax = 1, 30, 5, 4<<20
@@ -322,8 +329,12 @@ func TestForwardedOnce(t *testing.T) {
 
 // When a follower loses its connection to the leader, the calls that it has forwarded fail. They
 // must fail in the order in which they were forwarded, although the follower stores them in a map.
+// The ids of forwarded calls count up from a random seed, so the order must also hold when the ids
+// wrap around to zero.
 func TestForwardsAreLostInOrder(t *testing.T) {
 	o := newTestReplica(t, 3)
+	o.r.cfg.Seed = math.MaxUint64 - 20
+	o.r.nextForward = o.r.cfg.Seed
 	o.becomeFollower()
 	var want []string
 	for id := range uint64(40) {
@@ -605,10 +616,14 @@ func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 }
 
 // A member that knows no leader must ask to join the cluster, even if its own log already lists it
-// as a member, because that log entry may never have been committed (seed 1141 of
+// as a learner or a voter, because that log entry may never have been committed (seed 1141 of
 // internal/test/simulator). The leader adds an unknown node as a learner, but must not demote a
 // voter that asks.
 func TestAsksToJoinWithoutALeader(t *testing.T) {
+	members := []raft.Member{{ID: 1, Role: raft.Learner}, {ID: 2, Role: raft.Voter}}
+	if newTestReplicaIn(t, raft.Configuration{Members: members}, raft.Config{}).r.JoinRequest() == nil {
+		t.Error("a learner without a leader does not ask to join")
+	}
 	o := newTestReplica(t, 3)
 	if me := o.r.JoinRequest(); me == nil || me.Role != raft.Learner {
 		t.Errorf("a member without a leader asks for %v, want to be let in as a learner", me)
