@@ -54,8 +54,8 @@ type WatchOptions struct {
 	// Timeout is how long the watch waits for a usable node. It defaults to Config.Timeout.
 	Timeout time.Duration
 	// OnOutage, if set, is called once per outage, when no node has been usable for the
-	// duration of Timeout. A watch that has already started then keeps retrying. If
-	// OnOutage is nil, the watch fails instead.
+	// duration of Timeout. A watch that has already started then keeps retrying, unless it
+	// fails with [ErrOtherCluster]. If OnOutage is nil, the watch fails instead.
 	OnOutage func(why error)
 
 	// The remaining options are the building blocks of a [Mirror]. They require a node
@@ -296,6 +296,11 @@ func (w *watch) run(ctx context.Context) error {
 				outage.Cause = ErrOtherCluster
 			}
 			if !w.began || w.o.OnOutage == nil {
+				return outage
+			}
+			// After a restore, the other addresses of the old cluster may never respond again.
+			if outage.Cause == ErrOtherCluster {
+				outage.Code = CodeDenied // as if every address had refused
 				return outage
 			}
 			if !w.blind {
