@@ -25,6 +25,8 @@ type LiveOptions struct {
 // Changed reports only a result that differs from the last.
 //
 // While the query raises an error, reads return that error. They recover when the query does.
+// While it can't run, as during a stepwise migration, the last result ages, and the message of
+// the CodeStale error gives the reason.
 type Live struct{ *Mirror }
 
 // Live starts a live query, which the caller must close. It requires only the permission to
@@ -101,6 +103,12 @@ func (w *watch) newResult(frame []byte) error {
 	_, res, err := wire.DecodeResultFrame(frame)
 	if err != nil {
 		return err
+	}
+	if res.Code == CodeOverloaded { // not a result: the last one stands, and ages
+		if w.o.OnDelay != nil {
+			w.o.OnDelay(errorf(res.Code, "%s", res.Message))
+		}
+		return nil
 	}
 	if err := w.checkIndex(res.Index); err != nil {
 		return err

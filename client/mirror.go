@@ -56,7 +56,7 @@ type Mirror struct {
 	raised  *Error   // for a live query: the error that it raised
 	index   uint64
 	current time.Time // when the mirror was last known to be current; zero until loaded
-	outage  error
+	outage  error     // why the mirror is not being updated, if known
 	err     error
 	// Both channels are closed and set to nil at the next change. The advanced channel is
 	// also closed at the next progress report.
@@ -105,6 +105,7 @@ func (m *Mirror) follow(ctx context.Context, o WatchOptions) {
 	defer close(m.done)
 	o.UntilDropped, o.Sync, o.Heartbeat = true, &m.sync, min(m.maxAge/4, time.Second)
 	o.OnOutage = func(why error) { m.update(false, func() { m.outage = why }) }
+	o.OnDelay = func(why *Error) { o.OnOutage(why) }
 	o.OnProgress = m.progressed
 	w := &watch{c: m.c, o: o, yield: m.received, shares: true}
 	err := w.start(ctx, nil)
@@ -151,6 +152,7 @@ func (m *Mirror) received(e WatchEvent) error {
 	case WatchResult:
 		m.update(true, func() {
 			m.tree, m.values, m.raised, m.index = tree{}, e.Values, e.Err, e.Index
+			m.outage = nil
 			if len(e.Values) > 0 {
 				m.tree.root = e.Values[0]
 			}

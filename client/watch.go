@@ -57,6 +57,9 @@ type WatchOptions struct {
 	// duration of Timeout. A watch that has already started then keeps retrying, unless it
 	// fails with [ErrOtherCluster]. If OnOutage is nil, the watch fails instead.
 	OnOutage func(why error)
+	// OnDelay, if set, is called when the query named by Method can't run for now, as during a
+	// stepwise migration. The watch stays open, and yields nothing until the query can run.
+	OnDelay func(why *Error)
 
 	// The remaining options are the building blocks of a [Mirror]. They require a node
 	// newer than release 0.2; with an older one, OnProgress is never called and

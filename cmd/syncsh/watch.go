@@ -86,6 +86,9 @@ func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, 
 			fmt.Fprintf(tty.Stderr, "watching %s from index %d\n", shell.WatchName(o), index)
 		}
 		o.OnOutage = func(why error) { fmt.Fprintf(tty.Stderr, "%v; waiting for a node to respond\n", why) }
+		o.OnDelay = func(why *client.Error) {
+			fmt.Fprintf(tty.Stderr, "waiting for %s:%s: %s\n", o.Object, o.Method, why.Message)
+		}
 		go func() { ended <- watchOne(ctx, c, o, json, &printing) }()
 	}
 	var first error

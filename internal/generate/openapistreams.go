@@ -39,7 +39,7 @@ var liveQuery = operation{
 	Parameters:  slices.Concat(mirror.Parameters, []Schema{required("method", "path", "the query's name", Schema{"type": "string"})}),
 	Responses: map[string]Schema{
 		"200": {
-			"description": "Server-sent events. Each event is a JSON array of 'result', 'failed', 'progress' or 'error' records.",
+			"description": "Server-sent events. Each event is a JSON array of 'result', 'failed', 'delayed', 'progress' or 'error' records.",
 			"content":     Schema{"text/event-stream": Schema{"schema": Schema{"type": "string"}}},
 		},
 		"default": {"$ref": "#/components/responses/problem"},

@@ -210,7 +210,7 @@ func DecodePage(frame []byte) (request uint64, page []byte, err error) {
 }
 
 // AppendResultFrame appends a frame with a new result of a live query, which is an encoded
-// command.Result.
+// command.Result. CodeOverloaded is not a result: it says why the query can't run for now.
 func AppendResultFrame(b []byte, request uint64, result []byte) []byte {
 	return append(codec.AppendUint(appendFrameHead(b, 3, FrameResult), request), result...)
 }

@@ -167,6 +167,7 @@ func (w *subscription) start(o client.WatchOptions) error {
 		}
 		if s.conf.KeepGoing && w.fn != nil {
 			o.OnOutage = func(why error) { fmt.Fprintf(s.conf.Err, "watch of %s: %v; retrying\n", w.name, why) }
+			o.OnDelay = func(why *client.Error) { o.OnOutage(why) }
 		}
 		o.OnStart = func(uint64, uint64) { s.sched.post(func() { waits = false; wake() }) }
 		if world, ok := w.proc.cluster.(WorldWatcher); ok {

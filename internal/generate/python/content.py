@@ -67,7 +67,9 @@ class _QueryContent:
 
     def receive(self, kind: str, records: _Records) -> None:
         record = records[-1]
-        if kind == "result":
+        if kind == "delayed":
+            self._copy.delay = record["problem"]["detail"]
+        elif kind == "result":
             value = _shaped(record["values"], self._returns)
             self._take(record["index"], value, None, repr(value))  # == would take True for 1, and NaN for a change
         elif kind == "failed":
@@ -76,6 +78,7 @@ class _QueryContent:
 
     def _take(self, index: int, value: Any, failure: SyncshError | None, text: str) -> None:
         copy, digest = self._copy, hashlib.sha256(text.encode()).digest()
+        copy.delay = None
         if digest == self._digest:  # after a reconnection, or if only a value has changed that is not returned
             copy.advance(index, copy.current)
         elif self._confirmed:
@@ -86,6 +89,7 @@ class _QueryContent:
         self._digest = digest
 
     def progress(self, index: int, current: float) -> None:
+        self._copy.delay = None
         if self._first is None:
             self._copy.advance(index, current)
         else:

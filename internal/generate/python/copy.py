@@ -31,6 +31,7 @@ class _Copy:
         self.index = 0
         self.current = -math.inf  # when it was last known to be current
         self.error: SyncshError | None = None  # final
+        self.delay: str | None = None  # why a live query can't run for now
         self.version: object = None
         self.in_event_loop = False  # reads there never wait, so writes must
         self.notifier = _Worker()
@@ -63,7 +64,8 @@ class _Copy:
                 else:
                     by = min(deadline, self.current + self._limit)
                 if not timeout or now >= by:
-                    raise SyncshError("stale", f"the {self.title} {self._why_stale(now)}", False, 503)
+                    delay = self.delay
+                    raise SyncshError("stale", f"the {self.title} {self._why_stale(now)}" + (f": {delay}" if delay else ""), False, 503)
                 self._changed.wait(min(by - now, 3600))
             raise SyncshError(**vars(self.error))
 

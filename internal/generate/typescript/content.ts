@@ -8,6 +8,8 @@ export interface _Content {
   readonly loaded: boolean;
   /** The error that a query raised in place of its latest result. */
   readonly failure?: SyncshError | undefined;
+  /** Why a query can't run for now. */
+  readonly delay?: string | undefined;
   /** The value or failure as a string, if equal ones are not to be reported again. */
   readonly text?: string | undefined;
   /** Returns the last value, which will never change. */
@@ -59,6 +61,7 @@ export class _State implements _Content {
 export class _Result implements _Content {
   readonly title: string;
   failure: SyncshError | undefined;
+  delay: string | undefined;
   text: string | undefined;
   #returns: number;
   #value: _Value = null;
@@ -83,6 +86,7 @@ export class _Result implements _Content {
   }
 
   apply(r: _Value): boolean {
+    this.delay = r.kind === "delayed" ? r.problem.detail : undefined;
     if (r.kind !== "result" && r.kind !== "failed") return false;
     const failed = r.kind === "failed", value = failed ? this.#value : returned(r.values, this.#returns);
     const text = encode(failed ? [r.problem.code, r.problem.detail, r.problem.value] : [value]);

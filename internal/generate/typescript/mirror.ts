@@ -173,7 +173,8 @@ export class _Mirror<T = _Value> {
 
   #problem(): SyncshError {
     const why = this.#content.loaded ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
-    return this.#error ?? new SyncshError({ code: "stale", detail: `${this.#content.title} ${why}`, happened: false, status: 503 });
+    const { title, delay } = this.#content, detail = `${title} ${why}${delay ? `: ${delay}` : ""}`;
+    return this.#error ?? new SyncshError({ code: "stale", detail, happened: false, status: 503 });
   }
 
   /** Waits for the next message, at most so long. Each write does this for each mirror, which makes sleep() too expensive. */
@@ -224,6 +225,7 @@ export class _Mirror<T = _Value> {
       // If the wall clock was only set forward, the gap would stay in the age like the delay of a slow request.
       if (slept !== suspended()) [slept, slow] = [suspended(), true];
       let changed = false;
+      const { delay } = this.#content;
       for (const r of records) {
         if (r.stream) { // in a load, or in the first progress if there is none
           this.#stream = { token: r.stream, origin, synced: 0, syncing: false };
@@ -246,6 +248,10 @@ export class _Mirror<T = _Value> {
         } else if (r.kind === "error") {
           throw new SyncshError(r.problem);
         }
+      }
+      if (delay !== this.#content.delay && this.#snapshot?.error?.code === "stale") { // its text has become outdated
+        this.#snapshot = undefined;
+        changed ||= !this.#isFresh();
       }
       this.#notify(changed);
     }

@@ -162,6 +162,8 @@ func appendUpdates(b []byte, id uint64, began time.Time, updates []*watch.Update
 				return wire.AppendEvent(wire.AppendEventFrame(b, id, nil), *u.Event)
 			case u.Result != nil:
 				return wire.AppendResultFrame(b, id, u.Result)
+			case u.Delay != "":
+				return wire.AppendResultFrame(b, id, command.AppendError(nil, 0, command.CodeOverloaded, u.Delay, "", nil))
 			case u.Changes != nil:
 				return wire.AppendChanges(wire.AppendChange(b, id, u.Index, nil), u.Changes)
 			}

@@ -138,7 +138,7 @@ func (s subscriber) Result(result []byte) { s.add(outcome{watch: s.w, result: re
 func (s subscriber) Evicted()             { s.add(outcome{watch: s.w}) }
 
 func (s subscriber) Delayed(result []byte) {
-	if !s.w.ranOnce {
+	if !s.w.delayed { // the query is retried after every entry, and its client knows why
 		s.add(outcome{watch: s.w, result: append([]byte(nil), result...), delayed: true})
 	}
 }
@@ -324,7 +324,11 @@ func (r *runner) deliver() {
 			h.end(w, wire.EndLagged, 0)
 			continue
 		}
-		if !w.ranOnce && !r.begin(o) || o.delayed {
+		if !w.ranOnce && !r.begin(o) {
+			continue
+		}
+		if o.delayed {
+			h.pushDelay(w, o.result)
 			continue
 		}
 		if u == nil || &u.Result[0] != &o.result[0] {
@@ -360,8 +364,16 @@ func (h *Hub) pushResult(w *Watch, u *Update) {
 		w.queue, w.queued = w.queue[:last], w.queued-skipped[0].bytes
 		h.release(&skipped)
 	}
-	w.resultAt = u.Index
+	w.resultAt, w.delayed = u.Index, false
 	h.push(w, u)
+}
+
+// pushDelay queues the reason that a live query can't run, given as an encoded result. The
+// reason holds until the next result or progress report.
+func (h *Hub) pushDelay(w *Watch, result []byte) {
+	res, _ := command.ParseResult(result)
+	w.delayed = true
+	h.push(w, &Update{Delay: res.Message, bytes: slotBytes + len(res.Message), memory: updateBytes + len(res.Message)})
 }
 
 // pushLiveProgress queues a progress report. Its index is raised to that of the last result,
@@ -370,6 +382,7 @@ func (h *Hub) pushLiveProgress(w *Watch, progress *Update) {
 	if progress.Index < w.resultAt {
 		progress = &Update{Index: w.resultAt, Current: progress.Current, bytes: slotBytes, memory: updateBytes}
 	}
+	w.delayed = false
 	h.push(w, progress)
 }
 

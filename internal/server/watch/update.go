@@ -7,13 +7,14 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// An Update holds one call's changes, an event, a live query's result or a progress
-// report. One Update may be shared by many watches.
+// An Update holds one call's changes, an event, a live query's result or delay, or a
+// progress report. One Update may be shared by many watches.
 type Update struct {
 	Index   uint64
 	Changes []wire.Change
 	Event   *wire.Event
 	Result  []byte // an encoded command.Result
+	Delay   string // why a live query can't run for now; such an update has no Index
 	// A progress report says that everything up to Index and event number Seq was
 	// delivered. A quorum has confirmed that this covers all commits before the time in
 	// Current.

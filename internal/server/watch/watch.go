@@ -69,6 +69,7 @@ type Watch struct {
 
 	deliver func([]*Update, error) bool // see Group.Add
 	ranOnce bool                        // the live query has had an outcome; owned by the runner
+	delayed bool                        // the live query's last update was a Delay; owned by the runner
 }
 
 // Open validates an OpWatch and creates its watch, within the limit on open watches. A user

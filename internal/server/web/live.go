@@ -230,6 +230,20 @@ func (st *stream) failed(index uint64, err error) []byte {
 	return fmt.Appendf(nil, `{"kind":"failed","index":%d,"problem":%s}`, index, st.o.problemOf(err).json())
 }
 
+// delayed returns the record that says why a live query can't run for now.
+func (st *stream) delayed(why string) []byte {
+	problem := st.o.problemOf(&client.Error{Code: client.CodeOverloaded, Message: why})
+	return fmt.Appendf(nil, `{"kind":"delayed","problem":%s}`, problem.json())
+}
+
+// lastIndex returns the highest index of a live query's updates, or 0 if all are delays.
+func lastIndex(updates []*watch.Update) (index uint64) {
+	for _, u := range updates {
+		index = max(index, u.Index)
+	}
+	return index
+}
+
 // reshape refreshes the result annotations if they could affect the JSON encoding of res. It
 // returns false if they are needed but can't be read.
 func (st *stream) reshape(res client.Result) bool {

@@ -195,7 +195,7 @@ func TestLiveItemsActForTheirUsers(t *testing.T) {
 
 // An object is unavailable during a stepwise migration, which converts its state over several log
 // entries. A new live query fails during that time. A live query that reconnects must be accepted,
-// and get its result when the migration has finished.
+// be told that it is delayed, and get its result when the migration has finished.
 func TestLiveQueryReconnectsInMigration(t *testing.T) {
 	s := newSite(t, node.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -210,6 +210,7 @@ function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor
 	sh := s.openSharedStream(ctx)
 	s.expect(503, `/migration`, sh.addItemRequest(1, "/v1/live/rates/get/eur?timeout=200ms"), "", "Accept: text/event-stream")
 	s.expect(204, ``, sh.addItemRequest(2, "/v1/live/rates/get"), `{"currency":"eur"}`, fmt.Sprintf("Last-Event-ID: %s.%d", s.node.Cluster(), began-1))
+	sh.expectNext(2, "delayed")
 	s.deploySource("plan.lua", `return {version = 2, eur = 700}`)
 	sh.expectResult(2, `[700]`)
 }

@@ -51,6 +51,10 @@ func (st *stream) relay(ctx context.Context) error {
 	}
 	if st.live != nil {
 		o.Args, _ = client.DecodeValues(spec.Args) // nil if the arguments are invalid
+		o.OnDelay = func(why *client.Error) {
+			do(st.checkCluster)
+			send(&watch.Update{Delay: why.Message})
+		}
 	} else {
 		o.Path, _ = client.DecodeValues(spec.Keys) // cannot fail: setPath encoded them
 	}

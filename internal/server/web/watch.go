@@ -367,7 +367,7 @@ func (st *stream) load(index uint64, pages pageSource) error {
 // keepalive if one is due.
 func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
 	if st.live != nil && len(updates) > 0 {
-		if err := st.checkArguments(updates[len(updates)-1].Index); err != nil {
+		if err := st.checkArguments(lastIndex(updates)); err != nil {
 			return 0, err
 		}
 	}
@@ -379,6 +379,8 @@ func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
 			text, err = st.text(u)
 		case u.Result != nil:
 			text, err = st.result(u)
+		case u.Delay != "":
+			text = st.delayed(u.Delay)
 		case st.mirror != nil:
 			text = st.progress(u)
 		default:
@@ -388,8 +390,13 @@ func (st *stream) send(updates []*watch.Update) (bytes int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if id = u.Index; u.Event != nil {
+		switch {
+		case u.Event != nil:
 			id, st.spec.Start, st.spec.After = u.Event.Seq, wire.WatchAfterNumber, u.Event.Seq
+		case u.Delay != "": // the client's position stays the same
+			id = max(id, st.spec.Seen)
+		default:
+			id = u.Index
 		}
 		pieces, bytes = append(pieces, comma, text), bytes+len(text)
 	}

@@ -184,6 +184,24 @@ async function twenty(value: string): Promise<Mirror[]> {
   await reset();
 }
 
+{ // While a migration is halted, the "stale" error of a live query names the migration.
+  const { username, password, host } = new URL(process.env["ADMIN"]!);
+  const deploy = (version: number, halts: boolean) => realFetch(`https://${host}/v1/scripts/halting.lua`, {
+    method: "PUT",
+    headers: { Authorization: "Basic " + btoa(`${username}:${password}`) },
+    body: `local H = object("halting", {version = ${version}, stepwise = true})
+      function H.query:get() return ${version} end
+      function H:migrate(_, cursor) assert(not (cursor and ${halts})) return not cursor or nil end`,
+  }).then((response) => response.text());
+  await deploy(1, false);
+  const live = await admin.live("halting", "get", [], { maxStaleness: 500 });
+  await deploy(2, true);
+  await eventually(() => live.getSnapshot().error?.message.includes("halting is unavailable until its migration"));
+  await deploy(2, false);
+  await eventually(() => live.getSnapshot().value === 2);
+  await reset();
+}
+
 // From here on a consumer's poll never comes, so only a watch can wake it.
 const realSetTimeout = setTimeout;
 globalThis.setTimeout = ((run: () => void, ms: number, ...args: []) => realSetTimeout(run, ms === 5000 ? 3_600_000 : ms, ...args)) as typeof setTimeout;

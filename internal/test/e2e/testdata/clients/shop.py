@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 import traceback
+import urllib.request
 import warnings
 
 import syncsh
@@ -284,6 +285,29 @@ def check_helpers_wait_for_signals(app):
                 assert lines.empty()
     finally:
         syncsh._Waiter.until = until
+
+
+def check_a_stale_live_query_names_the_migration(_):
+    def deploy(version):
+        """Deploys a script whose migration halts in its second step."""
+        source = f"""local H = object("halting", {{version = {version}, stepwise = true}})
+            function H.query:get() return 1 end
+            function H:migrate(_, cursor) return assert(not cursor) end"""
+        request = urllib.request.Request(f"http://{node.address}/v1/scripts/halting.lua", source.encode(), method="PUT")
+        urllib.request.urlopen(request).close()
+
+    with LocalNode("shop.lua", timeout=FOREVER) as node:
+        deploy(1)
+        with node.live("halting", "get", max_staleness=0.5) as live:
+            deploy(2)
+            while True:
+                try:
+                    assert live.value == 1
+                except SyncshError as e:
+                    assert e.code == "stale"
+                    if "halting is unavailable until its migration" in e.detail:
+                        break
+                time.sleep(0.01)
 
 
 def check_a_local_node(_):
