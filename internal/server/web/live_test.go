@@ -38,12 +38,13 @@ func (s *site) deploySource(name, source string) uint64 {
 	return index
 }
 
-// expectResult checks the values of item n's next result.
-func (sh *sharedStreamClient) expectResult(n int, want string) streamRecord {
+// expectResult waits for the next result of the live query with the given item number on the shared
+// stream. It checks that the result's values, encoded as JSON, equal want.
+func (sh *sharedStreamClient) expectResult(itemNumber int, want string) streamRecord {
 	sh.t.Helper()
-	r := sh.expectNext(n, "result")
+	r := sh.expectNext(itemNumber, "result")
 	if got, _ := json.Marshal(r.Values); string(got) != want {
-		sh.t.Errorf("item %d: got the result %s, want %s", n, got, want)
+		sh.t.Errorf("item %d: got the result %s, want %s", itemNumber, got, want)
 	}
 	return r
 }
@@ -54,10 +55,10 @@ func (sh *sharedStreamClient) expectResult(n int, want string) streamRecord {
 func TestLiveQuery(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
-		records := s.records(ctx, "/v1/live/shelf/checked?heartbeat=15s&values=exact")
+		nextRecord := s.records(ctx, "/v1/live/shelf/checked?heartbeat=15s&values=exact")
 		expect := func(kind string) (streamRecord, string) {
 			t.Helper()
-			r, id := records()
+			r, id := nextRecord()
 			if r.Kind != kind || r.Elapsed >= 14_000 {
 				t.Fatalf("got %+v, want %s", r, kind)
 			}
@@ -87,11 +88,12 @@ func TestLiveQuery(t *testing.T) {
 			t.Errorf("after the error: %+v", r)
 		}
 		s.expect(204, ``, "DELETE /v1/objects/shelf", "")
-		r, _ := records()
-		// Skip any "failed" records, because the query may be rerun on the missing object before
-		// the server reports that the object was dropped.
+		r, _ := nextRecord()
+		// An update of the kind "failed" reports that one run of the query failed. Skip those,
+		// because the query may be rerun on the missing object before the server reports that the
+		// object was dropped.
 		for r.Kind == "failed" {
-			r, _ = records()
+			r, _ = nextRecord()
 		}
 		if r.Kind != "error" || r.Problem.Code != "not_found" {
 			t.Errorf("after a drop: %+v", r)
@@ -147,8 +149,8 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 			t.Errorf("without the parameter: %+v", r)
 		}
 		sh.expectNext(1, "failed")
-		s.expect(204, ``, sh.addItemRequest(4, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`, "Last-Event-ID: "+sh.ids["3"])
-		s.expect(204, ``, sh.addItemRequest(5, "/v1/live/shelf/mine"), "", "Last-Event-ID: "+sh.ids["1"])
+		s.expect(204, ``, sh.addItemRequest(4, "/v1/live/shelf/minus?heartbeat=100ms"), `{"a":5,"b":3}`, "Last-Event-ID: "+sh.lastEventIDs["3"])
+		s.expect(204, ``, sh.addItemRequest(5, "/v1/live/shelf/mine"), "", "Last-Event-ID: "+sh.lastEventIDs["1"])
 		sh.expectNext(4, "failed")
 		sh.expectNext(5, "failed")
 		redeploy()
@@ -158,9 +160,9 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 	})
 }
 
-// Several live queries (items) share one HTTP stream. Each must run as the user named in the
-// Syncsh-As header of the request that added it. An item must end when the client deletes it or
-// closes the whole stream.
+// Several live queries share one HTTP stream. Each query must run as the user named in the
+// Syncsh-As header of the request that added it to the stream. A query must end when the client
+// deletes it or closes the whole stream.
 func TestLiveItemsActForTheirUsers(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)

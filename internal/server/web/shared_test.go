@@ -21,17 +21,17 @@ import (
 // number of an item, and holds a JSON array of records (updates) for that item.
 type sharedStreamClient struct {
 	*site
-	id      string
-	body    io.Closer
-	lines   *bufio.Scanner
-	pending map[string][]streamRecord // for each watch on the stream, the updates not yet consumed
-	ids     map[string]string         // for each watch, the id of its last server-sent event
+	id           string
+	body         io.Closer
+	lines        *bufio.Scanner
+	pending      map[string][]streamRecord // for each watch on the stream, the updates not yet consumed
+	lastEventIDs map[string]string         // for each watch, the id of its last server-sent event
 }
 
 func (s *site) openSharedStream(ctx context.Context, heads ...string) *sharedStreamClient {
 	s.t.Helper()
 	response := s.request(ctx, "GET /v1/stream", "", heads...)
-	sh := &sharedStreamClient{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), pending: map[string][]streamRecord{}, ids: map[string]string{}}
+	sh := &sharedStreamClient{site: s, body: response.Body, lines: bufio.NewScanner(response.Body), pending: map[string][]streamRecord{}, lastEventIDs: map[string]string{}}
 	sh.lines.Buffer(nil, 64<<20)
 	var first struct{ Stream string }
 	if event, data := sh.nextEvent(); event != "stream" || json.Unmarshal([]byte(data), &first) != nil {
@@ -50,7 +50,7 @@ func (sh *sharedStreamClient) nextEvent() (event, data string) {
 		case "event":
 			event = value
 		case "id":
-			sh.ids[event] = value
+			sh.lastEventIDs[event] = value
 		case "data":
 			return event, value
 		case "":
@@ -140,7 +140,7 @@ func TestSharedStream(t *testing.T) {
 		}
 		sh.expectNext(3, "end")
 		s.expect(200, `/values`, "POST /v1/call/shapes/say", `["news",1]`)
-		s.expect(204, ``, sh.addItemRequest(4, "/v1/watch?topic=news"), "", "Last-Event-ID: "+sh.ids["3"])
+		s.expect(204, ``, sh.addItemRequest(4, "/v1/watch?topic=news"), "", "Last-Event-ID: "+sh.lastEventIDs["3"])
 		sh.expectNext(4, "event")
 
 		s.expect(204, ``, "DELETE /v1/objects/shapes", "")

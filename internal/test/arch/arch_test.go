@@ -17,12 +17,12 @@ import (
 
 const module = "github.com/syncsh/syncsh"
 
-// allowed maps each package of this module to the other packages of this module that it may import.
-// "*" allows all of them. Tests may import anything.
+// allowedImports maps each package of this module to the other packages of this module that it may
+// import. "*" allows all of them. Tests may import anything.
 //
 // A package without an entry counts as part of its nearest parent directory that has one. Packages
 // that share an entry in this way may import each other.
-var allowed = map[string][]string{
+var allowedImports = map[string][]string{
 	"internal/server/backup/s3":    {"internal/server/backup", "internal/wire"},
 	"internal/cli/shell/shelltest": {"raft", "luafsm", "client", "internal/codec", "internal/command", "internal/wire"},
 
@@ -89,9 +89,9 @@ var allowed = map[string][]string{
 	"examples":                {".", "client"},
 }
 
-// core lists the packages that must be deterministic and perform no I/O. It includes
+// corePackages lists the packages that must be deterministic and perform no I/O. It includes
 // internal/sim/virtual, which runs the other core packages in simulated time.
-var core = []string{"raft", "luafsm", "internal/server/replica", "internal/sim/virtual", "internal/access", "internal/codec", "internal/command", "internal/lua"}
+var corePackages = []string{"raft", "luafsm", "internal/server/replica", "internal/sim/virtual", "internal/access", "internal/codec", "internal/command", "internal/lua"}
 
 // allowedTimeNames lists the names from package time that the core packages may use. Types and UTC
 // calendar functions are allowed, but nothing that reads a clock or a time zone.
@@ -135,9 +135,9 @@ var extraCoreImports = map[string][]string{
 	"internal/lua": {"crypto/hmac", "crypto/sha1", "crypto/sha256", "encoding/base64", "regexp", "reflect", "unsafe", "github.com/yuin/gopher-lua", "github.com/yuin/gopher-lua/ast", "github.com/yuin/gopher-lua/parse"},
 }
 
-// osAndNet lists the packages that may import os and net. All other packages must receive their
-// files and connections from the caller.
-var osAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
+// mayImportOSAndNet lists the packages that may import os and net. All other packages must receive
+// their files and connections from the caller.
+var mayImportOSAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // fsImplementation matches the source files that implement package persist's file system interface.
 // The rest of that package must access the disk only through the interface, so that a simulator
@@ -161,8 +161,8 @@ func moduleRoot(t *testing.T) string {
 	}
 }
 
-// source is a Go file other than a test.
-type source struct {
+// sourceFile is a parsed Go file of this module. Test files are not included.
+type sourceFile struct {
 	pkg  string // the file's directory relative to the module root, with slashes
 	name string // the file's path relative to the module root
 	fset *token.FileSet
@@ -170,7 +170,7 @@ type source struct {
 }
 
 // imports returns the import paths of the file.
-func (s source) imports() []string {
+func (s sourceFile) imports() []string {
 	var paths []string
 	for _, i := range s.ast.Imports {
 		path, _ := strconv.Unquote(i.Path.Value)
@@ -179,8 +179,8 @@ func (s source) imports() []string {
 	return paths
 }
 
-func sources(t *testing.T) []source {
-	var list []source
+func sources(t *testing.T) []sourceFile {
+	var list []sourceFile
 	dir := moduleRoot(t)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -207,7 +207,7 @@ func sources(t *testing.T) []source {
 			return err
 		}
 		pkg := filepath.ToSlash(filepath.Dir(name))
-		list = append(list, source{pkg: pkg, name: name, fset: fset, ast: file})
+		list = append(list, sourceFile{pkg: pkg, name: name, fset: fset, ast: file})
 		return nil
 	})
 	if err != nil {
@@ -224,17 +224,17 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s[:i], s[i+len(sep):], true
 }
 
-// within reports whether pkg is in the list, or is a subdirectory of a package in the list.
-func within(list []string, pkg string) bool {
-	return slices.ContainsFunc(list, func(p string) bool {
+// within reports whether pkg is one of the given packages, or is a subdirectory of one of them.
+func within(packages []string, pkg string) bool {
+	return slices.ContainsFunc(packages, func(p string) bool {
 		return p == pkg || strings.HasPrefix(pkg, p+"/")
 	})
 }
 
-// nearestListed returns pkg if it has an entry in the import table "allowed". Otherwise it returns
-// the nearest parent directory that has an entry, or "" if there is none.
+// nearestListed returns pkg if it has an entry in allowedImports. Otherwise it returns the nearest
+// parent directory that has an entry, or "" if there is none.
 func nearestListed(pkg string) string {
-	for pkg != "" && allowed[pkg] == nil {
+	for pkg != "" && allowedImports[pkg] == nil {
 		pkg, _, _ = cutLast(pkg, "/")
 	}
 	return pkg
@@ -255,7 +255,7 @@ func checkImport(pkg, path string) string {
 		if line == "" {
 			return fmt.Sprintf("package %s has no line in the table of internal/test/arch", pkg)
 		}
-		if target := nearestListed(ours); target != line && !slices.Contains(allowed[line], target) && !slices.Contains(allowed[line], "*") {
+		if target := nearestListed(ours); target != line && !slices.Contains(allowedImports[line], target) && !slices.Contains(allowedImports[line], "*") {
 			return fmt.Sprintf("%s must not import %s: imports point inward", pkg, ours)
 		}
 		if isTestOnly(ours) && !isTestOnly(pkg) {
@@ -263,10 +263,10 @@ func checkImport(pkg, path string) string {
 		}
 		return ""
 	}
-	if slices.Contains(core, nearestListed(pkg)) && !slices.Contains(coreImports, path) && !slices.Contains(extraCoreImports[nearestListed(pkg)], path) {
+	if slices.Contains(corePackages, nearestListed(pkg)) && !slices.Contains(coreImports, path) && !slices.Contains(extraCoreImports[nearestListed(pkg)], path) {
 		return fmt.Sprintf("%s must not import %s, which the table of internal/test/arch does not allow: the core decides and never acts", pkg, path)
 	}
-	if (path == "net" || path == "os" || strings.HasPrefix(path, "net/") && path != "net/netip") && !within(osAndNet, pkg) {
+	if (path == "net" || path == "os" || strings.HasPrefix(path, "net/") && path != "net/netip") && !within(mayImportOSAndNet, pkg) {
 		return fmt.Sprintf("%s must not import %s: files and connections are handed to it", pkg, path)
 	}
 	return ""
@@ -294,9 +294,10 @@ func TestPersistHasOneFS(t *testing.T) {
 // bypasses the escaping of terminal control characters.
 var directOutput = regexp.MustCompile(`fmt\.Print|Fprint\w*\(os\.Std|tabwriter\.NewWriter\(os\.Std|Out: +os\.Std`)
 
-// TestTextIsGuarded checks that the CLI prints only through tty.Stdout and tty.Stderr, which escape
-// terminal control characters. Its output includes text from other users, which can't be trusted.
-func TestTextIsGuarded(t *testing.T) {
+// TestCLIOutputIsEscaped checks that the CLI prints only through tty.Stdout and tty.Stderr, which
+// escape terminal control characters. Its output includes text from other users, which can't be
+// trusted.
+func TestCLIOutputIsEscaped(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.pkg != "cmd/syncsh" && s.pkg != "internal/cli/repl" {
 			continue
@@ -321,18 +322,19 @@ func TestImportsPointInward(t *testing.T) {
 	}
 }
 
-// layers lists the groups of packages from innermost to outermost. A package must not import from a
-// group that comes later in the list. The packages that are not listed, which are the public
-// packages and the internal ones that they depend on, form the innermost layer.
+// layers lists the directories that form the architecture's layers, from innermost to outermost. A
+// package must not import from a layer that comes later in the list. The packages that are not
+// listed, which are the public packages and the internal ones that they depend on, form the
+// innermost layer.
 var layers = []string{"internal/server", ".", "contrib", "internal/cli", "internal/sim", "internal/webui", "internal/test", "cmd", "examples"}
 
-// TestGroupsPointInward checks that the import table "allowed" respects the order of layers. For
+// TestLayersPointInward checks that the table allowedImports respects the order of layers. For
 // example, a node never depends on the shell, and the product never depends on test code.
-func TestGroupsPointInward(t *testing.T) {
+func TestLayersPointInward(t *testing.T) {
 	layer := func(pkg string) int {
 		return slices.IndexFunc(layers, func(group string) bool { return within([]string{group}, pkg) })
 	}
-	for pkg, imports := range allowed {
+	for pkg, imports := range allowedImports {
 		for _, imported := range imports {
 			if layer(imported) > layer(pkg) {
 				t.Errorf("the table lets %s import %s, which is in an outer group", pkg, imported)
@@ -347,7 +349,7 @@ func TestPackagesAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range allowed {
+	for pkg := range allowedImports {
 		if !strings.Contains(string(page), "\n    "+pkg+"/ ") {
 			t.Errorf("%s is not among the packages of docs/ARCHITECTURE.md", pkg)
 		}
@@ -378,7 +380,7 @@ func TestFaultsAreNotShipped(t *testing.T) {
 
 func TestCoreNeverActs(t *testing.T) {
 	for _, s := range sources(t) {
-		if !slices.Contains(core, nearestListed(s.pkg)) {
+		if !slices.Contains(corePackages, nearestListed(s.pkg)) {
 			continue
 		}
 		for _, wrong := range forbiddenEffects(s.fset, s.ast) {
@@ -417,7 +419,7 @@ func forbiddenEffects(fset *token.FileSet, file *ast.File) []string {
 	return list
 }
 
-// imports reports whether the file imports a package with this name.
+// imports reports whether the file imports the package with the given import path.
 func imports(file *ast.File, name string) bool {
 	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return i.Path.Value == strconv.Quote(name) })
 }
@@ -426,8 +428,8 @@ func imports(file *ast.File, name string) bool {
 // to prove that they can fail.
 func TestChecksDetectViolations(t *testing.T) {
 	for _, c := range []struct {
-		pkg, path string
-		wrong     bool
+		pkg, path     string
+		wantViolation bool
 	}{
 		{"raft", module + "/internal/codec", false},
 		{"raft", module + "/persist", true},
@@ -454,8 +456,8 @@ func TestChecksDetectViolations(t *testing.T) {
 		{"nowhere", module + "/raft", true},
 		{"cmd/syncsh", module + "/internal/server/node", false},
 	} {
-		if got := checkImport(c.pkg, c.path); (got != "") != c.wrong {
-			t.Errorf("%s imports %s: got %q, want wrong=%v", c.pkg, c.path, got, c.wrong)
+		if got := checkImport(c.pkg, c.path); (got != "") != c.wantViolation {
+			t.Errorf("%s imports %s: got %q, want wrong=%v", c.pkg, c.path, got, c.wantViolation)
 		}
 	}
 	fset := token.NewFileSet()
