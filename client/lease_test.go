@@ -14,7 +14,7 @@ import (
 // get no response. The renewal's own first attempt gets no response either, but its retry must
 // succeed.
 func TestRenewalWaitsForNothing(t *testing.T) {
-	var m machine
+	var m fakeStateMachine
 	var attempts atomic.Int32
 	n := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {

@@ -17,17 +17,18 @@ import (
 )
 
 // A liveNode is a fake node that serves mirrors (local copies of an object's state) and live
-// queries (queries whose result the node keeps up to date). It gives all of them the same value.
+// queries (queries whose result the node keeps up to date). Every mirror and live query gets the
+// same value, which the test sets.
 type liveNode struct {
 	wiretest.Node
 	addr string
 
-	mu      sync.Mutex
-	index   uint64
-	value   any
-	raises  string // if not empty, every query fails with this message
-	watches map[liveWatch]wire.Watch
-	counts  liveCounts
+	mu         sync.Mutex
+	index      uint64
+	value      any
+	queryError string // if not empty, every query fails with this message
+	watches    map[liveWatch]wire.Watch
+	counts     liveCounts
 }
 
 type liveWatch struct {
@@ -35,7 +36,8 @@ type liveWatch struct {
 	id   uint64
 }
 
-// liveCounts counts the requests that a liveNode has received.
+// liveCounts counts the requests that a liveNode has received: to start a watch, to stop one, to
+// sync (bring up to date) all of a connection's watches, and to sync a single watch.
 type liveCounts struct{ starts, stops, syncs, singleSyncs int }
 
 func startLiveNode(t *testing.T, version int) *liveNode {
@@ -94,18 +96,18 @@ func (n *liveNode) progress(w liveWatch) {
 func (n *liveNode) result(w liveWatch) {
 	values, _ := EncodeArgs(n.value, "second")
 	result := command.AppendOK(nil, n.index, values)
-	if n.raises != "" {
-		result = command.AppendError(nil, n.index, CodeScript, n.raises, "", nil)
+	if n.queryError != "" {
+		result = command.AppendError(nil, n.index, CodeScript, n.queryError, "", nil)
 	}
 	w.conn.Send(wire.AppendResultFrame(nil, w.id, result))
 }
 
-// set changes the result of all live queries to the given value. If the argument raises is not
-// empty, the queries fail instead, with that string as their error message.
-func (n *liveNode) set(value any, raises string) {
+// set changes the result of all live queries to the given value. If queryError is not empty, the
+// queries fail with that message instead.
+func (n *liveNode) set(value any, queryError string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.index, n.value, n.raises = n.index+1, value, raises
+	n.index, n.value, n.queryError = n.index+1, value, queryError
 	for w, spec := range n.watches {
 		if spec.Method != "" {
 			n.result(w)
@@ -113,8 +115,9 @@ func (n *liveNode) set(value any, raises string) {
 	}
 }
 
-// end terminates all watches of an object, with the given reason.
-func (n *liveNode) end(object string, reason uint64) {
+// endWatches terminates all watches of an object, and sends their clients the given reason, such as
+// wire.EndNoLeader.
+func (n *liveNode) endWatches(object string, reason uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for w, spec := range n.watches {
@@ -184,7 +187,7 @@ func TestLiveResults(t *testing.T) {
 	n.set("blue", "")
 	<-changed
 	changed = l.Changed()
-	n.end("o", wire.EndReplaced)
+	n.endWatches("o", wire.EndReplaced)
 	n.await(t, liveCounts{starts: 2})
 	mustWrite(t, c)
 	wantValue(t, l.Mirror, "blue")
@@ -194,7 +197,7 @@ func TestLiveResults(t *testing.T) {
 	default:
 	}
 
-	n.end("o", wire.EndDropped)
+	n.endWatches("o", wire.EndDropped)
 	<-changed
 	_, err = l.Get(t.Context())
 	wantCode(t, err, CodeNotFound, "dropped")
@@ -232,7 +235,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 	_, err = c.Live(t.Context(), LiveOptions{Object: "missing", Method: "get"})
 	wantCode(t, err, CodeNotFound, "no such object")
 	all[0].Close()
-	n.end("o1", wire.EndLagged)
+	n.endWatches("o1", wire.EndLagged)
 	n.await(t, liveCounts{starts: 12, stops: 1})
 	if got := n.Accepted(); got != 2 {
 		t.Errorf("%d connections, want one for calls and one for watches", got)
@@ -265,7 +268,7 @@ func TestWatchMovesAlone(t *testing.T) {
 	c := dial(t, Config{Addrs: []string{first.addr, second.addr}, Timeout: wiretest.Patience, Dial: dialOne})
 	stays, moves := openLive(t, c, "stays"), openLive(t, c, "moves")
 	dialable.Store(second)
-	first.end("moves", wire.EndNoLeader)
+	first.endWatches("moves", wire.EndNoLeader)
 	second.await(t, liveCounts{starts: 1})
 	for l, n := range map[*Live]*liveNode{stays: first, moves: second} {
 		changed := l.Changed()

@@ -20,10 +20,10 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// A machine is a fake state machine that all of a test's fake nodes share. It opens sessions and,
-// like the real state machine, executes a retried call only once. It recognizes a retry by the
-// call's session and sequence number.
-type machine struct {
+// A fakeStateMachine stands in for the replicated state machine, and is shared by all of a test's
+// fake nodes. It opens sessions and, like the real state machine, executes a retried call only
+// once. It recognizes a retry by the call's session and sequence number.
+type fakeStateMachine struct {
 	mu       sync.Mutex
 	sessions map[uint64]map[uint64]int64 // each session's results, by sequence number
 	opened   uint64
@@ -32,7 +32,7 @@ type machine struct {
 }
 
 // execute runs a command and returns its encoded result.
-func (m *machine) execute(payload []byte) []byte {
+func (m *fakeStateMachine) execute(payload []byte) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d := codec.NewDecoder(payload)
@@ -67,29 +67,29 @@ func (m *machine) execute(payload []byte) []byte {
 	return command.AppendOK(nil, h.Serial, one(results[h.Serial]))
 }
 
-func (m *machine) expire() {
+func (m *fakeStateMachine) expire() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sessions = map[uint64]map[uint64]int64{}
 }
 
-func (m *machine) log() string {
+func (m *fakeStateMachine) log() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return fmt.Sprint(m.tries)
 }
 
 // startNode starts a fake node that executes requests on the shared state machine, and returns the
-// node's address. If the function spoil is not nil, it receives each result, and returns the result
-// to send instead, or nil to send no response. Requests that open a session bypass that function.
-func (m *machine) startNode(t *testing.T, spoil func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
+// node's address. The optional function injectFault receives the result of each request, except for
+// requests that open a session. It returns the result to send instead, or nil to send no response.
+func (m *fakeStateMachine) startNode(t *testing.T, injectFault func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, nil)
 		}
 		result := m.execute(r.Payload)
-		if spoil != nil && !opensSession(r) {
-			if result = spoil(c, r, result); result == nil {
+		if injectFault != nil && !opensSession(r) {
+			if result = injectFault(c, r, result); result == nil {
 				return b
 			}
 		}
@@ -109,17 +109,17 @@ func errorResult(code Code) []byte { return command.AppendError(nil, 0, code, "n
 // responds with a timeout error. The client must retry the call with the same sequence number, so
 // that the call executes exactly once.
 func TestLostResponseIsRetried(t *testing.T) {
-	for name, spoil := range map[string]func(c *wiretest.Conn) []byte{
+	for name, injectFault := range map[string]func(c *wiretest.Conn) []byte{
 		"connection lost": func(c *wiretest.Conn) []byte { c.Close(); return nil },
 		"timeout":         func(*wiretest.Conn) []byte { return errorResult(CodeTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := new(machine)
+			m := new(fakeStateMachine)
 			var calls atomic.Int32
 			lossy := func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
 				switch calls.Add(1) {
 				case 2:
-					return spoil(c)
+					return injectFault(c)
 				// The first retry gets a no_leader error. That does not tell the client whether the
 				// original attempt was executed.
 				case 3:
@@ -146,7 +146,7 @@ func TestLostResponseIsRetried(t *testing.T) {
 // (outcome unknown), not with denied. The next call, whose only attempt is denied, must fail with
 // denied.
 func TestDeniedAfterALostResponse(t *testing.T) {
-	m := new(machine)
+	m := new(fakeStateMachine)
 	var calls atomic.Int32
 	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
 		if calls.Add(1) == 1 {
@@ -166,7 +166,7 @@ func TestDeniedAfterALostResponse(t *testing.T) {
 // call on another node. The retry must have the same session and sequence number, so that the call
 // executes only once.
 func TestSilentAttempt(t *testing.T) {
-	m := new(machine)
+	m := new(fakeStateMachine)
 	ignored := make(chan struct{}, 1)
 	c := dial(t, Config{Addrs: m.startFaultyPair(t, func(*wiretest.Conn) []byte { signal(ignored); return nil })})
 	end := make(chan outcome, 1)
@@ -201,7 +201,7 @@ func expireAttempts(c *Client) {
 // startFaultyPair starts two fake nodes and returns their addresses. The first node to receive a
 // call becomes faulty. That node still executes every call, but responds with the result of the
 // function fault, or not at all if that result is nil. The other node works normally.
-func (m *machine) startFaultyPair(t *testing.T, fault func(*wiretest.Conn) []byte) (addrs []string) {
+func (m *fakeStateMachine) startFaultyPair(t *testing.T, fault func(*wiretest.Conn) []byte) (addrs []string) {
 	var faulty atomic.Int32
 	for id := int32(1); id <= 2; id++ {
 		addrs = append(addrs, m.startNode(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
@@ -222,7 +222,7 @@ func TestRetryLeavesAFaultyNode(t *testing.T) {
 		"timeout":         func(*wiretest.Conn) []byte { return errorResult(CodeTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := new(machine)
+			m := new(fakeStateMachine)
 			c := dial(t, Config{Addrs: m.startFaultyPair(t, fault)})
 			if v, err := c.Call(t.Context(), "o", "m"); err != nil || v[0] != int64(1) {
 				t.Errorf("got %v, %v after the attempts %s; want 1", v, err, m.log())
@@ -232,10 +232,10 @@ func TestRetryLeavesAFaultyNode(t *testing.T) {
 }
 
 func TestSessionExpired(t *testing.T) {
-	m := new(machine)
-	lose := new(atomic.Bool)
+	m := new(fakeStateMachine)
+	expireAfterNextCall := new(atomic.Bool)
 	c := dial(t, Config{Addrs: []string{m.startNode(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
-		if lose.Swap(false) {
+		if expireAfterNextCall.Swap(false) {
 			m.expire()
 			c.Close()
 			return nil
@@ -251,8 +251,9 @@ func TestSessionExpired(t *testing.T) {
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(2) {
 		t.Fatalf("%v, %v", v, err)
 	}
-	// Now the session expires after the call was sent, so the call's outcome is unknown.
-	lose.Store(true)
+	// This time the fake node executes the call, then expires the session and drops the response.
+	// The client can't learn the result, so the call's outcome is unknown.
+	expireAfterNextCall.Store(true)
 	_, err := c.Call(ctx, "o", "m")
 	wantCode(t, err, CodeTimeout, "the session expired before the call's result arrived; outcome unknown")
 	if v, err := c.Call(ctx, "o", "m"); err != nil || v[0] != int64(4) {
@@ -266,7 +267,7 @@ func TestSessionExpired(t *testing.T) {
 // The client does not retry forever if the cluster rejects every session as
 // unknown.
 func TestSessionNeverAccepted(t *testing.T) {
-	m := new(machine)
+	m := new(fakeStateMachine)
 	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte { return errorResult(command.CodeSession) })}})
 	_, err := c.Call(context.Background(), "o", "m")
 	wantCode(t, err, CodeSession, "not now")
@@ -275,15 +276,15 @@ func TestSessionNeverAccepted(t *testing.T) {
 // The first request to open a session gets a no_leader error, and the second loses its connection.
 // The client must keep retrying, and the call that waits for the session must then succeed.
 func TestSessionOpening(t *testing.T) {
-	m := new(machine)
-	var asked atomic.Int32
+	m := new(fakeStateMachine)
+	var openRequests atomic.Int32
 	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case r.Op == wire.OpStatus:
 			return answerStatus(b, r, nil)
-		case opensSession(r) && asked.Add(1) == 1:
+		case opensSession(r) && openRequests.Add(1) == 1:
 			return wire.AppendReply(b, r.ID, errorResult(CodeNoLeader))
-		case opensSession(r) && asked.Load() == 2:
+		case opensSession(r) && openRequests.Load() == 2:
 			c.Close()
 			return b
 		}
@@ -309,9 +310,9 @@ func TestSessionOpening(t *testing.T) {
 func TestSessionWindow(t *testing.T) {
 	const total = 3000
 	var mu sync.Mutex
-	var held []wire.Request
-	var open []uint64  // the sequence numbers of the held requests
-	var highest uint64 // the highest sequence number received
+	var unanswered []wire.Request
+	var unansweredSeqs []uint64 // the sequence numbers of the unanswered requests
+	var highest uint64          // the highest sequence number received
 	// Each call has its own method name, which tells the node when the call was made.
 	method := func(position uint64) string { return fmt.Sprintf("call%04d", position) }
 	full := make(chan struct{}, 1)
@@ -327,11 +328,11 @@ func TestSessionWindow(t *testing.T) {
 			t.Errorf("out of order: %q has the sequence number %d, and arrived after %d", r.Payload, head.Serial, highest)
 		}
 		highest = max(highest, head.Serial)
-		open = append(open, head.Serial)
-		if head.Acked >= slices.Min(open) {
-			t.Errorf("%d are acknowledged, %d is not answered", head.Acked, slices.Min(open))
+		unansweredSeqs = append(unansweredSeqs, head.Serial)
+		if head.Acked >= slices.Min(unansweredSeqs) {
+			t.Errorf("%d are acknowledged, %d is not answered", head.Acked, slices.Min(unansweredSeqs))
 		}
-		if held = append(held, r); len(held) == command.SessionWindow || head.Serial == total {
+		if unanswered = append(unanswered, r); len(unanswered) == command.SessionWindow || head.Serial == total {
 			select {
 			case full <- struct{}{}:
 			default:
@@ -361,15 +362,15 @@ func TestSessionWindow(t *testing.T) {
 	for left := total; left > 0; {
 		<-full
 		mu.Lock()
-		rand.Shuffle(len(held), func(i, j int) { held[i], held[j] = held[j], held[i] })
+		rand.Shuffle(len(unanswered), func(i, j int) { unanswered[i], unanswered[j] = unanswered[j], unanswered[i] })
 		var b []byte
-		for _, r := range held {
+		for _, r := range unanswered {
 			if err := nc.Send(answerOK(b, r)); err != nil {
 				t.Error(err)
 			}
 		}
-		left -= len(held)
-		held, open = held[:0], open[:0]
+		left -= len(unanswered)
+		unanswered, unansweredSeqs = unanswered[:0], unansweredSeqs[:0]
 		mu.Unlock()
 	}
 	ended.Wait()
@@ -383,23 +384,23 @@ func TestSessionWindow(t *testing.T) {
 func TestSessionFloor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	var s session
-	open := map[uint64]bool{}
+	inFlight := map[uint64]bool{}
 	for range 100_000 {
 		if s.serial-s.floor < command.SessionWindow && rng.IntN(2) == 0 {
 			s.serial++
-			open[s.serial] = true
+			inFlight[s.serial] = true
 		} else if s.serial > s.floor {
 			serial := s.floor + 1 + rng.Uint64N(s.serial-s.floor)
-			if open[serial] {
-				delete(open, serial)
+			if inFlight[serial] {
+				delete(inFlight, serial)
 				s.over(serial)
 			}
 		}
-		if s.serial > s.floor && !open[s.floor+1] {
+		if s.serial > s.floor && !inFlight[s.floor+1] {
 			t.Fatalf("the floor is %d, and %d has ended", s.floor, s.floor+1)
 		}
 	}
-	for serial := range open {
+	for serial := range inFlight {
 		if serial <= s.floor {
 			t.Fatalf("the floor is %d, and %d is open", s.floor, serial)
 		}
@@ -409,11 +410,11 @@ func TestSessionFloor(t *testing.T) {
 // Closing a client fails every call that is waiting for a session or for a
 // retry.
 func TestCloseInSession(t *testing.T) {
-	m := new(machine)
-	tried := make(chan struct{}, 100)
+	m := new(fakeStateMachine)
+	attempts := make(chan struct{}, 100)
 	c := dial(t, Config{Addrs: []string{m.startNode(t, func(*wiretest.Conn, wire.Request, []byte) []byte {
 		select {
-		case tried <- struct{}{}:
+		case attempts <- struct{}{}:
 		default:
 		}
 		return errorResult(CodeTimeout)
@@ -422,7 +423,7 @@ func TestCloseInSession(t *testing.T) {
 	for range cap(ended) {
 		c.Do(wire.OpPropose, Linearizable, 0, command.AppendCall(nil, 0, 0, "o", "m", nil), func(_ command.Result, err error) { ended <- err })
 	}
-	<-tried
+	<-attempts
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -435,14 +436,15 @@ func TestCloseInSession(t *testing.T) {
 	}
 }
 
-// A query is overdue. If its node has gone silent, the client must retry the query on another node.
-// If the node still responds to status requests, or is in the middle of sending the response, the
-// client must keep waiting instead of restarting the query.
-func TestLongRead(t *testing.T) {
-	for _, what := range []string{"silent", "works", "sends"} {
-		t.Run(what, func(t *testing.T) {
+// A query has had no response within the timeout for one attempt. The client must retry it on
+// another node only if its node has gone completely silent (the case "silent"). The client must
+// keep waiting if the node still responds to status requests ("works"), or is in the middle of
+// sending the query's response ("sends").
+func TestOverdueQuery(t *testing.T) {
+	for _, behaviour := range []string{"silent", "works", "sends"} {
+		t.Run(behaviour, func(t *testing.T) {
 			var hangs atomic.Bool
-			asked := make(chan func(n int), 9)
+			queryReceived := make(chan func(n int), 9)
 			first := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 				switch {
 				case hangs.Load():
@@ -450,11 +452,11 @@ func TestLongRead(t *testing.T) {
 				case r.Op == wire.OpStatus:
 					return answerStatus(b, r, nil)
 				}
-				hangs.Store(what != "works")
+				hangs.Store(behaviour != "works")
 				frame, mark := wire.BeginFrame(nil)
 				frame = wire.EndFrame(answerOK(frame, r, "here"), mark)
 				// Give the test a function that sends the next n bytes of the response.
-				asked <- func(n int) {
+				queryReceived <- func(n int) {
 					n = min(n, len(frame))
 					c.Write(frame[:n]) // if this write fails, the query gets no result and the test fails
 					frame = frame[n:]
@@ -473,16 +475,16 @@ func TestLongRead(t *testing.T) {
 			if _, err := c.NodeStatus(context.Background()); err != nil {
 				t.Fatal(err)
 			}
-			end := make(chan string, 1)
+			result := make(chan string, 1)
 			go func() {
 				v, err := c.Query(context.Background(), "o", "q")
-				end <- fmt.Sprint(v, err)
+				result <- fmt.Sprint(v, err)
 			}()
-			answer := <-asked
+			sendBytes := <-queryReceived
 
 			c.mu.Lock()
 			k, now := c.cur, c.now()
-			look := func(at int64) {
+			timeOutAttemptAt := func(at int64) {
 				for _, r := range k.slots {
 					if r != nil && r.op == wire.OpQuery {
 						r.tryEnd = at
@@ -490,11 +492,12 @@ func TestLongRead(t *testing.T) {
 				}
 				c.expireOn(k, at)
 			}
-			// The query is now overdue, so the client checks on the node with a status request.
-			look(now)
+			// Make the query's current attempt time out now. The client then sends a status request
+			// to find out whether the node is still alive.
+			timeOutAttemptAt(now)
 			c.mu.Unlock()
 			want := "[here] <nil>"
-			switch what {
+			switch behaviour {
 			case "silent":
 				want = "[elsewhere] <nil>"
 			case "works":
@@ -504,20 +507,20 @@ func TestLongRead(t *testing.T) {
 					t.Fatal(err)
 				}
 			case "sends":
-				for answer(9); k.heard.Load() < now; {
+				for sendBytes(9); k.heard.Load() < now; {
 					time.Sleep(time.Millisecond)
 				}
 			}
 			c.mu.Lock()
-			look(now + int64(silenceMax))
-			if gone := k.err != nil; gone != (what == "silent") {
+			timeOutAttemptAt(now + int64(silenceMax))
+			if gone := k.err != nil; gone != (behaviour == "silent") {
 				t.Errorf("the connection was given up: %v", gone)
 			}
 			c.mu.Unlock()
-			if what != "silent" {
-				answer(math.MaxInt)
+			if behaviour != "silent" {
+				sendBytes(math.MaxInt)
 			}
-			if got := <-end; got != want {
+			if got := <-result; got != want {
 				t.Errorf("%s, want %s", got, want)
 			}
 		})
