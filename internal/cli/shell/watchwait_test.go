@@ -21,22 +21,22 @@ import (
 // sends.
 type watchCluster struct {
 	*shelltest.Cluster
-	told  chan client.WatchEvent
-	asked chan client.WatchOptions
-	ended chan error
+	events   chan client.WatchEvent
+	requests chan client.WatchOptions
+	failures chan error
 }
 
 func (w *watchCluster) Watch(ctx context.Context, o client.WatchOptions) iter.Seq2[client.WatchEvent, error] {
 	return func(yield func(client.WatchEvent, error) bool) {
-		w.asked <- o
+		w.requests <- o
 		o.OnStart(1, 0)
 		for {
 			select {
-			case e := <-w.told:
+			case e := <-w.events:
 				if !yield(e, nil) {
 					return
 				}
-			case err := <-w.ended:
+			case err := <-w.failures:
 				yield(client.WatchEvent{}, err)
 				return
 			case <-ctx.Done():
@@ -66,15 +66,15 @@ func TestWatchWait(t *testing.T) {
 		}
 	}
 	run(`n = watch({object = kv, path = {"data", "a b", 3}})`, "")
-	if o := <-w.asked; o.Object != "kv" || len(o.Path) != 3 || o.Path[1] != "a b" || o.Path[2] != int64(3) {
+	if o := <-w.requests; o.Object != "kv" || len(o.Path) != 3 || o.Path[1] != "a b" || o.Path[2] != int64(3) {
 		t.Errorf("asked for %+v", o)
 	}
 	run("n:wait(0) print(n.value, n.stopped, n)", "nil\tfalse\twatch of kv.data[\"a b\"][3]\n")
-	w.told <- client.WatchEvent{Kind: client.WatchValue, Index: 4, Value: int64(7)}
+	w.events <- client.WatchEvent{Kind: client.WatchValue, Index: 4, Value: int64(7)}
 	run("n:wait() print(n.value, n.index, n.blind)", "7\t4\tfalse\n")
 	ended := make(chan error)
 	go func() { ended <- s.Input(ctx, "input", 1, "waiting = true n:wait() print('woken', n.value)") }()
-	w.told <- client.WatchEvent{Kind: client.WatchChanged, Index: 5, Changes: []client.Change{{Removed: true}}}
+	w.events <- client.WatchEvent{Kind: client.WatchChanged, Index: 5, Changes: []client.Change{{Removed: true}}}
 	if err := <-ended; err != nil || out.Take() != "woken\tnil\n" {
 		t.Errorf("not woken: %v", err)
 	}
@@ -90,9 +90,9 @@ func TestWatchWait(t *testing.T) {
 	// watch's field "blind" must then be true, meaning that no more updates will arrive. Its field
 	// "stopped" must remain false.
 	run(`n = watch("kv.data")`, "")
-	<-w.asked
+	<-w.requests
 	go func() { ended <- s.Input(ctx, "input", 1, "n:wait(1000) n:wait(1000) print(n.stopped, n.blind)") }()
-	w.ended <- ErrClosed
+	w.failures <- ErrClosed
 	if err := <-ended; err != nil || out.Take() != "false\ttrue\n" {
 		t.Errorf("a watch that failed: %v", err)
 	}
@@ -110,11 +110,11 @@ func TestWatchWait(t *testing.T) {
 // countingClient is a client that counts the requests that it sends.
 type countingClient struct {
 	*client.Client
-	asked atomic.Int64
+	requests atomic.Int64
 }
 
 func (c *countingClient) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
-	c.asked.Add(1)
+	c.requests.Add(1)
 	c.Client.Do(op, mode, timeout, payload, done)
 }
 
@@ -129,7 +129,7 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 	if err := s.Input(ctx, "input", 1, `semaphore:configure("s", 1) lock:acquire("l", "a", 60) rwlock:acquire("l", "a", "write", 60) semaphore:acquire("s", "a", 60)`); err != nil {
 		t.Fatal(err)
 	}
-	for _, k := range []struct{ wait, turn string }{
+	for _, k := range []struct{ wait, release string }{
 		{`queue:take().value`, `queue:put(5)`},
 		{`pqueue:take().value`, `pqueue:put(5)`},
 		{`lock:hold("l", "b", 60, nil, 60).token > 0 and 5`, `lock:release("l", "a")`},
@@ -145,29 +145,29 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 		end)()`, `election:resign("o", "a")`},
 	} {
 		ended := make(chan error)
-		before := c.asked.Load()
+		before := c.requests.Load()
 		go func() { ended <- s.Input(ctx, "input", 1, k.wait) }()
 		// Wait until the script has established its watch.
 		awaitCondition(t, func() bool {
 			n := make(chan bool)
 			s.sched.post(func() {
-				told := false
+				established := false
 				for w := range s.watches {
-					told = told || len(w.news.waiting) > 0 && w.index > 0
+					established = established || len(w.news.waiting) > 0 && w.index > 0
 				}
-				n <- told
+				n <- established
 			})
 			return <-n
 		})
-		asked := c.asked.Load() - before
+		asked := c.requests.Load() - before
 		if err := s.Input(ctx, "input", 1, "sleep(0.6)"); err != nil {
 			t.Fatal(err)
 		}
-		if more := c.asked.Load() - before - asked; more != 0 {
+		if more := c.requests.Load() - before - asked; more != 0 {
 			t.Errorf("%s asked %d times, and %d times more while it waited", k.wait, asked, more)
 		}
 		out.Take()
-		if err := s.Input(ctx, "input", 1, k.turn+" nothing = nil"); err != nil {
+		if err := s.Input(ctx, "input", 1, k.release+" nothing = nil"); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-ended; err != nil {

@@ -37,12 +37,12 @@ var (
 const (
 	memoryCap = 512 << 20
 	// A node's memory budget is divided into parts called holders, each with its own limit. The
-	// test tries to fill each holder to this multiple of its limit.
-	overload = 10
-	// missedLogs is the amount of data that the test writes while a node is offline, so that the
-	// node falls behind. It is a multiple of the memory limit for the Raft log.
-	missedLogs = 2
-	rowBytes   = 100_000
+	// test tries to fill each holder with overloadFactor times its limit.
+	overloadFactor = 10
+	// To make a node fall behind, the test takes it offline and writes missedLogFactor times as
+	// much data as the memory limit for the Raft log.
+	missedLogFactor = 2
+	rowBytes        = 100_000
 )
 
 const hogScript = `local H = object "hog"
@@ -83,15 +83,15 @@ type memoryStress struct {
 
 	acked, unknown atomic.Int64 // counts of hog:inc calls by outcome: acknowledged or unknown
 
-	mu    sync.Mutex
-	peaks map[string]client.HolderUsage // each holder's peak usage on any node during the current phase
-	open  []net.Conn                    // connections to close at the end of the current phase
+	mu        sync.Mutex
+	peaks     map[string]client.HolderUsage // each holder's peak usage on any node during the current phase
+	openConns []net.Conn                    // connections to close at the end of the current phase
 }
 
-// loads maps the name of each holder (a part of a node's memory budget) to a function that tries to
-// fill that holder with the given number of bytes. The holder "peers" has no function of its own,
-// because the function for "log" fills it too.
-var loads = map[string]func(s *memoryStress, bytes int64){
+// holderLoads maps the name of each holder (a part of a node's memory budget) to a function that
+// tries to fill that holder with the given number of bytes. The holder "peers" has no function of
+// its own, because the function for "log" fills it too.
+var holderLoads = map[string]func(s *memoryStress, bytes int64){
 	"sessions": func(s *memoryStress, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
 		s.runConcurrently(8, bytes/ringBytes/10, func(int64) {
@@ -217,29 +217,29 @@ func TestMemory(t *testing.T) {
 			skipped = append(skipped, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(loads)) {
+	for _, name := range slices.Sorted(maps.Keys(holderLoads)) {
 		phase(name, func() {
-			loads[name](s, overload*s.limits[name])
+			holderLoads[name](s, overloadFactor*s.limits[name])
 			s.awaitPressure(name)
 		})
 	}
-	phase("live", func() { s.overloadLiveQueries(overload * s.limits["watches"]) })
+	phase("live", func() { s.overloadLiveQueries(overloadFactor * s.limits["watches"]) })
 	phase("together", func() {
 		lagging := s.follower()
-		installed := s.nextInstall(lagging)
+		awaitInstall := s.expectSnapshotInstall(lagging)
 		var all sync.WaitGroup
-		for name, load := range loads {
+		for name, load := range holderLoads {
 			all.Go(func() {
-				times := int64(overload)
+				times := int64(overloadFactor)
 				if name == "log" {
 					s.fallBehind(lagging, lagging.Kill, func() { lagging.Start() })
-					times -= missedLogs
+					times -= missedLogFactor
 				}
 				load(s, times*s.limits[name])
 			})
 		}
 		all.Wait()
-		installed()
+		awaitInstall()
 	})
 	phase("restart", func() {
 		for _, p := range s.nodes {
@@ -248,21 +248,21 @@ func TestMemory(t *testing.T) {
 		s.startAll()
 	})
 	phase("diskless", func() {
-		s.randomize()
+		s.randomizeRows()
 		p := s.add(wiretest.Addrs(t, 1)[0], "--observer", "--durability", "memory", "--join", s.nodes[0].addr)
 		p.Binary = s.nodes[0].Binary
-		installed := s.nextInstall(p)
+		awaitInstall := s.expectSnapshotInstall(p)
 		s.supervise(p)
 		p.start(t)
-		installed()
-		installed = s.nextInstall(p)
+		awaitInstall()
+		awaitInstall = s.expectSnapshotInstall(p)
 		s.fallBehind(p, func() bool { return p.Signal(syscall.SIGSTOP) }, func() { p.Signal(syscall.SIGCONT) })
-		installed()
+		awaitInstall()
 		for range 2 {
 			if err := s.snapshot(p); err != nil {
 				t.Fatal(err)
 			}
-			loads["versions"](s, s.limits["versions"]*2)
+			holderLoads["versions"](s, s.limits["versions"]*2)
 		}
 	})
 	if len(selected) == 0 {
@@ -298,7 +298,7 @@ func (s *memoryStress) overloadLiveQueries(bytes int64) {
 		s.makeCalls(1, 1, "resize", width)
 		s.runOnEachNode(bytes/resultBytes/4, open) // two halves, and two queries per call of open
 	}
-	s.sample()
+	s.samplePeaks()
 	if refused.Load() == 0 {
 		s.t.Error("no live query was refused for lack of memory")
 	}
@@ -339,37 +339,37 @@ func newMemoryStress(t *testing.T) *memoryStress {
 	return s
 }
 
-// runPhase runs one phase of the test. It calls the function "run" to put load on the cluster,
-// while a client keeps incrementing a counter. Afterwards the nodes must release the memory that
-// the load used, and serve calls again. No acknowledged increment may be lost.
-func (s *memoryStress) runPhase(name string, run func()) {
+// runPhase runs one phase of the test. It calls applyLoad while a client keeps incrementing a
+// counter. Afterwards the nodes must release the memory that the load used, and serve calls again.
+// No acknowledged increment may be lost.
+func (s *memoryStress) runPhase(name string, applyLoad func()) {
 	began := time.Now()
 	s.peaks = map[string]client.HolderUsage{}
 	ctx, stop := context.WithCancel(s.ctx)
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer stop()
 	every := func(d time.Duration, do func()) {
-		beside.Go(func() {
+		background.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(d) {
 				do()
 			}
 		})
 	}
 	every(50*time.Millisecond, s.increment)
-	every(100*time.Millisecond, s.sample)
-	run()
-	for _, c := range s.open {
+	every(100*time.Millisecond, s.samplePeaks)
+	applyLoad()
+	for _, c := range s.openConns {
 		c.Close()
 	}
-	s.open = nil
+	s.openConns = nil
 	stop()
-	beside.Wait()
+	background.Wait()
 
 	s.await("idle holders", func() bool {
 		st := s.status()
 		return st != nil && st.Leader != "" && countAlive(st) == len(s.nodes) && !slices.ContainsFunc(st.Nodes, func(n client.StatusNode) bool {
-			return slices.ContainsFunc(n.Memory, func(h client.HolderUsage) bool { return isTransientPool(h.Name) && h.Bytes > 1<<20 })
+			return slices.ContainsFunc(n.Memory, func(h client.HolderUsage) bool { return isTransientHolder(h.Name) && h.Bytes > 1<<20 })
 		})
 	})
 	var count int64
@@ -396,9 +396,9 @@ func (s *memoryStress) runPhase(name string, run func()) {
 	s.t.Logf("%s: %v; since their start the nodes took %v MiB and %v of CPU; %s", name, time.Since(began).Round(time.Second), peaks, cpu, strings.Join(report, ", "))
 }
 
-// isTransientPool reports whether the named part of a node's memory budget is used only for work in
-// progress. Such a part should be almost empty when the node is idle.
-func isTransientPool(holder string) bool {
+// isTransientHolder reports whether a holder (a part of a node's memory budget) is used only for
+// work in progress. Such a holder should be almost empty when the node is idle.
+func isTransientHolder(holder string) bool {
 	return slices.Contains([]string{"versions", "queries", "requests", "responses", "watches", "peers", "queues", "connections"}, holder)
 }
 
@@ -415,9 +415,10 @@ func (s *memoryStress) recordOutcome(err error) {
 	}
 }
 
-// sample fetches the nodes' status and updates s.peaks. For each part of the memory budget, s.peaks
-// keeps the highest usage seen so far, and the highest count of items that were refused or evicted.
-func (s *memoryStress) sample() {
+// samplePeaks fetches the nodes' status and updates s.peaks. For each part of the memory budget,
+// s.peaks keeps the highest usage seen so far, and the highest count of items that were refused or
+// evicted.
+func (s *memoryStress) samplePeaks() {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
 	st, err := s.cl.Status(ctx)
@@ -438,8 +439,8 @@ func (s *memoryStress) sample() {
 	}
 }
 
-// recordRefusal records that a request was refused because the named part of the memory budget was
-// full. It is needed for those parts whose refusals do not appear in the node's status.
+// recordRefusal records that a request was refused because a holder (a part of the memory budget)
+// was full. It is needed for those holders whose refusals do not appear in the node's status.
 func (s *memoryStress) recordRefusal(holder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -448,14 +449,14 @@ func (s *memoryStress) recordRefusal(holder string) {
 	s.peaks[holder] = h
 }
 
-// awaitPressure waits until the named part of the memory budget is under pressure. A part is under
-// pressure if it has refused or evicted something, or is more than a quarter full.
-func (s *memoryStress) awaitPressure(name string) {
+// awaitPressure waits until a holder (a part of the memory budget) is under pressure, meaning that
+// it has refused or evicted something, or is more than a quarter full.
+func (s *memoryStress) awaitPressure(holder string) {
 	deadline := time.Now().Add(30 * time.Second)
-	s.await("pressure on "+name, func() bool {
+	s.await("pressure on "+holder, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		h := s.peaks[name]
+		h := s.peaks[holder]
 		if time.Now().After(deadline) {
 			s.t.Fatalf("the load did not reach its holder: %+v", h)
 		}
@@ -479,10 +480,10 @@ func (s *memoryStress) resources() (peakMiB []int, cpu []time.Duration) {
 	return peakMiB, cpu
 }
 
-// randomize overwrites the rows with random bytes, so that compression can't make a snapshot
+// randomizeRows overwrites the rows with random bytes, so that compression can't make a snapshot
 // smaller than the state. Only the phase with a diskless node needs this, because that node keeps
 // its snapshots in memory. Random rows would slow down the other phases.
-func (s *memoryStress) randomize() {
+func (s *memoryStress) randomizeRows() {
 	var rows int64
 	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
 		s.t.Fatal(values, err)
@@ -496,12 +497,12 @@ func (s *memoryStress) randomize() {
 	})
 }
 
-// fallBehind makes node p fall so far behind that it needs a snapshot to catch up. The function
-// "leave" must take p offline, and the function "back" must bring p online again. In between, the
-// other nodes append many entries and compact their logs.
-func (s *memoryStress) fallBehind(p *process, leave func() bool, back func()) {
-	leave()
-	loads["log"](s, missedLogs*s.limits["log"])
+// fallBehind makes node p fall so far behind that it needs a snapshot to catch up. It calls
+// takeOffline, makes the other nodes append many entries and compact their logs, and then calls
+// bringOnline.
+func (s *memoryStress) fallBehind(p *process, takeOffline func() bool, bringOnline func()) {
+	takeOffline()
+	holderLoads["log"](s, missedLogFactor*s.limits["log"])
 	for _, other := range s.nodes {
 		if other != p {
 			// The error is ignored: the request may fail if the log's size has already triggered a
@@ -509,7 +510,7 @@ func (s *memoryStress) fallBehind(p *process, leave func() bool, back func()) {
 			s.snapshot(other)
 		}
 	}
-	back()
+	bringOnline()
 }
 
 func (s *memoryStress) leader() *process {
@@ -542,9 +543,9 @@ func (s *memoryStress) supervise(p *process) {
 	})
 }
 
-// nextInstall returns a function that waits until node p has installed a snapshot from the leader.
-// Snapshots that p installed before the call of nextInstall don't count.
-func (s *memoryStress) nextInstall(p *process) (await func()) {
+// expectSnapshotInstall returns a function that waits until node p has installed a new snapshot
+// from the leader. Snapshots that p has already installed don't count.
+func (s *memoryStress) expectSnapshotInstall(p *process) (await func()) {
 	installs := func() int { return strings.Count(p.Log(), "installed the leader's snapshot") }
 	before := installs()
 	return func() { s.await(p.Name+" to install a snapshot", func() bool { return installs() > before }) }
@@ -599,7 +600,7 @@ func (s *memoryStress) dialSocket(addr string) net.Conn {
 	context.AfterFunc(s.ctx, func() { c.Close() })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open = append(s.open, c)
+	s.openConns = append(s.openConns, c)
 	return c
 }
 
