@@ -12,9 +12,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/transfer"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
 func newCall() *cobra.Command {
@@ -129,7 +129,7 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			if values[i], err = shell.ParseJSON(a); err != nil {
 				return nil, usage("argument %d (%s) is not valid JSON: %v; a string needs quotes, as in '\"a\"'", i+1, a, err)
 			}
-			if key, found := transfer.RepeatedKey([]byte(a)); found {
+			if key, found := jsonvalue.RepeatedKey([]byte(a)); found {
 				warnRepeatedKey(i+1, key)
 			}
 		default:

@@ -6,48 +6,56 @@ import (
 	"math"
 )
 
-// RepeatedKey returns a key that an object in text has twice. Parse keeps only its last value.
-// v is the result of parsing text.
-func RepeatedKey(text []byte, v any) (key string, found bool) {
-	// Each member has one colon, so text rarely needs to be read again.
-	if n := members(v); n == 0 || n == bytes.Count(text, []byte(":")) {
-		return "", false
+// RepeatedKey returns a key that occurs twice in one object of text, which must be valid JSON.
+// A decoder keeps only the last of its values.
+func RepeatedKey(text []byte) (key string, found bool) {
+	type member struct {
+		object int // the offset of its opening brace
+		key    string
 	}
-	var open []map[string]bool // the keys of each enclosing object
-	var last []byte            // the latest string, with its quotes
-	for i := 0; i < len(text); i++ {
-		switch text[i] {
+	seen := map[member]bool{}
+	var open []int  // the objects that enclose the current offset
+	var last []byte // the most recent string, with its quotes
+	for at := 0; at < len(text); at++ {
+		switch text[at] {
 		case '{':
-			open = append(open, map[string]bool{})
+			open = append(open, at)
 		case '}':
 			open = open[:len(open)-1]
 		case '"':
-			start := i
-			for i++; text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
+			start := at
+			for at++; text[at] != '"'; at++ {
+				if text[at] == '\\' {
+					at++
 				}
 			}
-			last = text[start : i+1]
+			last = text[start : at+1]
 		case ':':
-			key, keys := unquote(last), open[len(open)-1]
-			if keys[key] {
-				return key, true
+			m := member{open[len(open)-1], unquote(last)}
+			if seen[m] {
+				return m.key, true
 			}
-			keys[key] = true
+			seen[m] = true
 		}
 	}
 	return "", false
 }
 
-// unquote returns the contents of a valid JSON string.
+// unquote decodes a valid JSON string.
 func unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 {
+	if !bytes.ContainsRune(quoted, '\\') {
 		return string(quoted[1 : len(quoted)-1])
 	}
 	var text string
-	_ = json.Unmarshal(quoted, &text) // cannot fail
+	_ = json.Unmarshal(quoted, &text)
 	return text
+}
+
+// MayRepeatKey is a quick test that is false for most texts without a repeated key. v is the
+// result of parsing text.
+func MayRepeatKey(text []byte, v any) bool {
+	n := members(v)
+	return n > 0 && n != bytes.Count(text, []byte(":")) // each member has one colon
 }
 
 // members returns a lower bound of the number of object members in the JSON that v came from.

@@ -159,10 +159,10 @@ func (o *options) parse(text []byte) (v any, err error) {
 	} else {
 		v, err = jsonvalue.Parse(text)
 	}
-	if err != nil {
-		return nil, err
+	if err != nil || !jsonvalue.MayRepeatKey(text, v) {
+		return v, err
 	}
-	switch key, found := jsonvalue.RepeatedKey(text, v); {
+	switch key, found := jsonvalue.RepeatedKey(text); {
 	case found && o.exact:
 		return nil, badArgument("a JSON object has the key %.64q twice", key)
 	case found:
