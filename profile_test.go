@@ -21,13 +21,13 @@ func BenchmarkProfile(b *testing.B) {
 		b.Fatal(err)
 	}
 	addrs := wiretest.Addrs(b, 3)
-	var last *syncsh.Node
+	var lastNode *syncsh.Node
 	for i, addr := range addrs {
-		last = startNode(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
+		lastNode = startNode(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
 			Library: []string{"counter"}, Scripts: luaFiles("methods.lua", string(methods))})
 	}
-	// Getting a client waits until the node has deployed its scripts.
-	clientOf(b, last)
+	// clientOf blocks until the node has deployed its scripts, so the cluster is ready afterwards.
+	clientOf(b, lastNode)
 	loads := []bench.Options{
 		{Object: "counter", Method: "inc", Clients: 64, Pipeline: 16, Duration: 15 * time.Second},
 		{Object: "counter", Method: "get", Clients: 16, Pipeline: 16, Duration: 2 * time.Second},

@@ -56,7 +56,8 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// discardFS discards writes to the log and keeps all other files.
+// discardFS is a file system that discards all writes to log segments. Other files are written
+// normally.
 type discardFS struct{ FS }
 
 func (f discardFS) Create(path string) (File, error) {
@@ -73,7 +74,7 @@ type discardFile struct{ File }
 
 func (discardFile) WriteAt(p []byte, off int64) (int, error) { return len(p), nil }
 
-// BenchmarkOpen measures the creation of a new directory.
+// BenchmarkOpen measures how long it takes to create, open and close a new data directory.
 func BenchmarkOpen(b *testing.B) {
 	for b.Loop() {
 		d := benchDir(b, Options{Sync: true})

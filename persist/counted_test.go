@@ -14,16 +14,16 @@ func TestCounted(t *testing.T) {
 	if err := os.WriteFile(path, []byte("0123456789"), 0o400); err != nil {
 		t.Fatal(err)
 	}
-	read := 0
-	f, err := readOnly(Counted(OSFS(), func(n int) { read += n })).Open(path)
+	bytesRead := 0
+	f, err := readOnly(Counted(OSFS(), func(n int) { bytesRead += n })).Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
 	f.ReadAt(make([]byte, 4), 0) // counts four bytes
 	f.ReadAt(make([]byte, 4), 8) // counts only the two bytes that exist
-	if read != 6 {
-		t.Errorf("%d bytes count, want 6", read)
+	if bytesRead != 6 {
+		t.Errorf("%d bytes count, want 6", bytesRead)
 	}
 	if _, err := f.WriteAt([]byte("x"), 0); !errors.Is(err, errReadOnly) {
 		t.Error(err)

@@ -17,31 +17,31 @@ var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 // model records the expected state of the log after each call to Dir.Append. Recovery after a crash
 // must return one of those states.
 type model struct {
-	states []modelState
-	acked  int // the position of the oldest state that recovery is allowed to return
-	snap   raft.Index
+	states        []modelState
+	oldestAllowed int // recovery must return one of states[oldestAllowed:]
+	snapshotIndex raft.Index
 }
 
 type modelState struct {
-	term    raft.Term // the hard state's term
-	vote    raft.ID
-	base    raft.Index
-	first   raft.Term // the term of the entry at index base
-	entries []raft.Entry
+	term      raft.Term // the current term, as saved in raft.HardState
+	vote      raft.ID
+	baseIndex raft.Index
+	baseTerm  raft.Term // the term of the entry at baseIndex, just before entries[0]
+	entries   []raft.Entry
 }
 
 func (s modelState) end() raft.Index {
 	if n := len(s.entries); n > 0 {
 		return s.entries[n-1].Index
 	}
-	return s.base
+	return s.baseIndex
 }
 
 func (s modelState) lastTerm() raft.Term {
 	if n := len(s.entries); n > 0 {
 		return s.entries[n-1].Term
 	}
-	return max(s.first, 1)
+	return max(s.baseTerm, 1)
 }
 
 // entriesAfter returns the log entries that follow the given snapshot. It returns no entries if the
@@ -51,7 +51,7 @@ func (s modelState) entriesAfter(m *raft.SnapshotMeta) []raft.Entry {
 	if m == nil {
 		return s.entries
 	}
-	if s.base == m.Index {
+	if s.baseIndex == m.Index {
 		return s.entries
 	}
 	for i, e := range s.entries {
@@ -64,22 +64,23 @@ func (s modelState) entriesAfter(m *raft.SnapshotMeta) []raft.Entry {
 
 func (m *model) current() modelState { return m.states[len(m.states)-1] }
 
-// crashRun drives one directory through cycles of work and crashes.
+// crashRun is one run of a randomized crash test. It repeatedly performs random operations on a
+// data directory, simulates a crash, and checks what is recovered.
 type crashRun struct {
-	t    *testing.T
-	seed int64
-	r    *rand.Rand
-	fs   *MemFS
-	opt  Options
-	m    model
+	t     *testing.T
+	seed  int64
+	r     *rand.Rand
+	fs    *MemFS
+	opt   Options
+	model model
 	// highestTerm is the highest term that any entry or snapshot has used so far.
 	highestTerm raft.Term
-	// floor is the lowest term allowed for the next entry. It is raised when a truncation or a
-	// crash removes entries, because Raft never writes two different entries with the same index
+	// minNextTerm is the lowest term allowed for the next entry. It is raised when a truncation or
+	// a crash removes entries, because Raft never writes two different entries with the same index
 	// and term.
-	floor raft.Term
-	seen  map[string]int
-	again string // the command that reproduces this run
+	minNextTerm  raft.Term
+	coverage     map[string]int
+	reproCommand string // the command that reproduces this run
 }
 
 // TestCrash runs random operations with power failures and full disks. Recovery must find
@@ -90,37 +91,37 @@ func TestCrash(t *testing.T) {
 	if testing.Short() {
 		seeds = 60
 	}
-	seen := map[string]int{}
+	coverage := map[string]int{}
 	for seed := int64(1); seed <= seeds; seed++ {
 		if *crashSeed != 0 {
 			seed = *crashSeed
 		}
-		run(t, seed, seen)
+		run(t, seed, coverage)
 		if *crashSeed != 0 || t.Failed() {
 			break
 		}
 	}
-	t.Log(seen)
+	t.Log(coverage)
 	if *crashSeed != 0 {
 		return
 	}
 	// Check the test's coverage: each of these situations must have occurred for at least one seed.
 	for _, k := range []string{"torn", "in load", "killed", "reset by load", "kept unsynced", "lost unsynced", "compacted", "dropped segments",
 		"no space", "no space for a snapshot"} {
-		if seen[k] == 0 {
+		if coverage[k] == 0 {
 			t.Errorf("never seen: %s", k)
 		}
 	}
 }
 
 func run(t *testing.T, seed int64, seen map[string]int) {
-	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: seen,
-		again: fmt.Sprintf("TestCrash -crash.seed %d", seed)}
+	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: seen,
+		reproCommand: fmt.Sprintf("TestCrash -crash.seed %d", seed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: seed%4 != 0}
 	if seed%3 == 0 {
 		c.opt.History = History{Bytes: 100_000}
 	}
-	c.m = model{states: []modelState{{}}}
+	c.model = model{states: []modelState{{}}}
 	for cycle := 0; cycle < 8 && !t.Failed(); cycle++ {
 		limit := 1 + c.r.Intn(1+c.r.Intn(300))
 		c.fs.SetFault(func(n int, _ Op, _ string) (int, error) {
@@ -129,15 +130,15 @@ func run(t *testing.T, seed int64, seen map[string]int) {
 			}
 			return 0, nil
 		})
-		c.work()
+		c.runOperations()
 		c.fs.SetSpace(-1)
 		if c.r.Intn(4) == 0 {
 			c.fs.Kill()
-			c.seen["killed"]++
+			c.coverage["killed"]++
 		} else {
 			c.fs.Crash(c.r.Int63())
 			if !c.opt.Sync {
-				c.m.acked = 0
+				c.model.oldestAllowed = 0
 			}
 		}
 		if c.r.Intn(3) > 0 {
@@ -148,10 +149,11 @@ func run(t *testing.T, seed int64, seen map[string]int) {
 
 func (c *crashRun) fail(format string, args ...any) {
 	c.t.Helper()
-	c.t.Errorf("seed %d (go test ./persist -run %s): %s", c.seed, c.again, fmt.Sprintf(format, args...))
+	c.t.Errorf("seed %d (go test ./persist -run %s): %s", c.seed, c.reproCommand, fmt.Sprintf(format, args...))
 }
 
-// recover opens the directory without faults and checks its contents.
+// recover reopens the data directory after a crash, without injecting faults, and checks the
+// recovered state against the model.
 func (c *crashRun) recover() *Dir {
 	d, rec, err := openLoad(c.opt)
 	if err != nil {
@@ -165,65 +167,65 @@ func (c *crashRun) recover() *Dir {
 
 // check verifies that the recovered state is one of those that the model allows. It then updates
 // the model to continue from that state.
-func (c *crashRun) check(rec *Recovered) {
-	var at raft.Index
-	if rec.Snapshot != nil {
-		at = rec.Snapshot.Index
+func (c *crashRun) check(recovered *Recovered) {
+	var snapshotIndex raft.Index
+	if recovered.Snapshot != nil {
+		snapshotIndex = recovered.Snapshot.Index
 	}
-	if at < c.m.snap {
-		c.fail("snapshot at %d is gone, have %d", c.m.snap, at)
+	if snapshotIndex < c.model.snapshotIndex {
+		c.fail("snapshot at %d is gone, have %d", c.model.snapshotIndex, snapshotIndex)
 		return
 	}
-	c.m.snap = at
-	c.floor = c.newTerm()
-	if rec.Torn != nil {
-		c.seen["torn"]++
+	c.model.snapshotIndex = snapshotIndex
+	c.minNextTerm = c.newTerm()
+	if recovered.Torn != nil {
+		c.coverage["torn"]++
 	}
-	for _, n := range rec.Notes {
+	for _, n := range recovered.Notes {
 		switch {
 		case len(n) > 7 && n[:7] == "the log":
-			c.seen["reset by load"]++
+			c.coverage["reset by load"]++
 		case len(n) > 10 && n[:10] == "removed 00" && c.opt.Sync == false:
-			c.seen["dropped segments"]++
+			c.coverage["dropped segments"]++
 		}
 	}
-	for i := len(c.m.states) - 1; i >= c.m.acked; i-- {
-		s := c.m.states[i]
-		if s.term != rec.HardState.Term || s.vote != rec.HardState.Vote || !sameEntries(s.entriesAfter(rec.Snapshot), rec.Entries) {
+	for i := len(c.model.states) - 1; i >= c.model.oldestAllowed; i-- {
+		s := c.model.states[i]
+		if s.term != recovered.HardState.Term || s.vote != recovered.HardState.Vote || !sameEntries(s.entriesAfter(recovered.Snapshot), recovered.Entries) {
 			continue
 		}
-		if i > c.m.acked {
-			c.seen["kept unsynced"]++
+		if i > c.model.oldestAllowed {
+			c.coverage["kept unsynced"]++
 		}
-		if i < len(c.m.states)-1 {
-			c.seen["lost unsynced"]++
+		if i < len(c.model.states)-1 {
+			c.coverage["lost unsynced"]++
 		}
-		n := modelState{term: s.term, vote: s.vote, base: at, entries: rec.Entries}
-		if rec.Snapshot != nil {
-			n.first = rec.Snapshot.Term
+		n := modelState{term: s.term, vote: s.vote, baseIndex: snapshotIndex, entries: recovered.Entries}
+		if recovered.Snapshot != nil {
+			n.baseTerm = recovered.Snapshot.Term
 		}
-		c.m.states = append(c.m.states[:i+1:i+1], n)
+		c.model.states = append(c.model.states[:i+1:i+1], n)
 		// Forget the older states only if Options.Sync is set. Otherwise the recovered state may
 		// not be on disk yet, so an older one can reappear after the next crash.
 		if c.opt.Sync {
-			c.m.states = []modelState{n}
+			c.model.states = []modelState{n}
 		}
-		c.m.acked = len(c.m.states) - 1
+		c.model.oldestAllowed = len(c.model.states) - 1
 		return
 	}
-	c.fail("recovered term %d vote %d snapshot %d torn %v: %s\nlast state: %+v: %s\nacked: %s", rec.HardState.Term, rec.HardState.Vote, at, rec.Torn,
-		formatEntries(rec.Entries), c.m.current().term, formatEntries(c.m.current().entries), formatEntries(c.m.states[c.m.acked].entries))
+	c.fail("recovered term %d vote %d snapshot %d torn %v: %s\nlast state: %+v: %s\nacked: %s", recovered.HardState.Term, recovered.HardState.Vote, snapshotIndex, recovered.Torn,
+		formatEntries(recovered.Entries), c.model.current().term, formatEntries(c.model.current().entries), formatEntries(c.model.states[c.model.oldestAllowed].entries))
 }
 
-// work opens the directory and runs up to 150 random operations on it. It stops early when the
-// injected I/O error occurs.
-func (c *crashRun) work() {
+// runOperations opens the directory and runs up to 150 random operations on it. It stops early when
+// the injected I/O error occurs.
+func (c *crashRun) runOperations() {
 	d, rec, err := openLoad(c.opt)
 	if err != nil {
 		if !errors.Is(err, syscall.EIO) {
 			c.fail("load: %v", err)
 		}
-		c.seen["in load"]++
+		c.coverage["in load"]++
 		return
 	}
 	c.check(rec)
@@ -241,23 +243,23 @@ func (c *crashRun) work() {
 func (c *crashRun) step(d *Dir) error {
 	switch k := c.r.Intn(22); {
 	case k < 11:
-		return c.append(d, c.save())
+		return c.append(d, c.randomSave())
 	case k < 16:
 		if err := d.Sync(); err != nil {
 			return c.ignoreDiskFull(err)
 		}
-		c.m.acked = len(c.m.states) - 1
+		c.model.oldestAllowed = len(c.model.states) - 1
 	case k < 18:
 		if err := d.Flush(); err != nil {
 			return c.ignoreDiskFull(err)
 		}
 		if !c.opt.Sync {
-			c.m.acked = len(c.m.states) - 1
+			c.model.oldestAllowed = len(c.model.states) - 1
 		}
 	case k < 19:
 		return c.ignoreDiskFull(c.snapshot(d))
 	case k < 20:
-		return c.ignoreDiskFull(c.install(d))
+		return c.ignoreDiskFull(c.installSnapshot(d))
 	case k < 21:
 		c.fs.SetSpace(int64(c.r.Intn(6000)))
 	default:
@@ -271,23 +273,23 @@ func (c *crashRun) step(d *Dir) error {
 // returns any other error unchanged.
 func (c *crashRun) ignoreDiskFull(err error) error {
 	if errors.Is(err, ErrNoSpace) {
-		c.seen["no space"]++
+		c.coverage["no space"]++
 		return nil
 	}
 	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, ErrDead) {
-		c.seen["no space for a snapshot"]++
+		c.coverage["no space for a snapshot"]++
 		return nil
 	}
 	return err
 }
 
 func (c *crashRun) append(d *Dir, s raft.Save) error {
-	n := c.m.current()
+	n := c.model.current()
 	if s.HardState != nil {
 		n.term, n.vote = s.HardState.Term, s.HardState.Vote
 	}
 	if s.Reset != nil {
-		n.base, n.first, n.entries = s.Reset.Index, s.Reset.Term, nil
+		n.baseIndex, n.baseTerm, n.entries = s.Reset.Index, s.Reset.Term, nil
 	}
 	if s.Truncate {
 		keep := 0
@@ -300,26 +302,26 @@ func (c *crashRun) append(d *Dir, s raft.Save) error {
 	if err := d.Append(s); err != nil {
 		return err
 	}
-	c.m.states = append(c.m.states, n)
+	c.model.states = append(c.model.states, n)
 	return nil
 }
 
-// save returns a random raft.Save that is valid for the current state of the log. The Save may
-// change the hard state, truncate the log and append entries.
-func (c *crashRun) save() raft.Save {
-	n := c.m.current()
+// randomSave returns a random raft.Save that is valid for the current state of the log. The Save
+// may change the hard state, truncate the log and append entries.
+func (c *crashRun) randomSave() raft.Save {
+	n := c.model.current()
 	var s raft.Save
 	if c.r.Intn(3) == 0 {
 		s.HardState = &raft.HardState{Term: n.term + raft.Term(c.r.Intn(2)), Vote: raft.ID(c.r.Intn(4)), Commit: n.end()}
 	}
-	end, term := n.end(), max(n.lastTerm(), c.floor)
+	end, term := n.end(), max(n.lastTerm(), c.minNextTerm)
 	if len(n.entries) > 0 && c.r.Intn(6) == 0 {
 		// Never truncate into the snapshot, whose entries are committed.
 		i := c.r.Intn(len(n.entries))
-		if to := n.entries[i].Index; to >= c.m.snap {
+		if to := n.entries[i].Index; to >= c.model.snapshotIndex {
 			s.Truncate, s.TruncateTo = true, to
-			c.floor = c.newTerm()
-			end, term = to, c.floor
+			c.minNextTerm = c.newTerm()
+			end, term = to, c.minNextTerm
 		}
 	}
 	for range c.r.Intn(4) {
@@ -340,25 +342,27 @@ func (c *crashRun) newTerm() raft.Term {
 	return c.highestTerm
 }
 
-// snapshot takes a snapshot at some entry and compacts the log.
+// snapshot picks a random log entry after the latest snapshot, takes a snapshot at that entry, and
+// compacts the log. It does nothing if there is no such entry.
 func (c *crashRun) snapshot(d *Dir) error {
-	n := c.m.current()
+	n := c.model.current()
 	i := len(n.entries) - 1
-	for i >= 0 && n.entries[i].Index > c.m.snap && c.r.Intn(3) > 0 {
+	for i >= 0 && n.entries[i].Index > c.model.snapshotIndex && c.r.Intn(3) > 0 {
 		i--
 	}
-	if i < 0 || n.entries[i].Index <= c.m.snap {
+	if i < 0 || n.entries[i].Index <= c.model.snapshotIndex {
 		return nil
 	}
 	return c.store(d, n.entries[i].Index, n.entries[i].Term, func(raft.SnapshotMeta) error {
-		c.seen["compacted"]++
-		return d.Compact(c.m.snap)
+		c.coverage["compacted"]++
+		return d.Compact(c.model.snapshotIndex)
 	})
 }
 
-// install installs a snapshot from a leader that is ahead or has a different history.
-func (c *crashRun) install(d *Dir) error {
-	n := c.m.current()
+// installSnapshot simulates installing a snapshot from a leader. The snapshot's index is past the
+// end of the log, so the log is discarded and restarts at that index.
+func (c *crashRun) installSnapshot(d *Dir) error {
+	n := c.model.current()
 	index := n.end() + 1 + raft.Index(c.r.Intn(5))
 	return c.store(d, index, c.newTerm(), func(m raft.SnapshotMeta) error {
 		return c.append(d, raft.Save{Reset: &m})
@@ -378,6 +382,6 @@ func (c *crashRun) store(d *Dir, index raft.Index, term raft.Term, then func(raf
 	if err != nil {
 		return err
 	}
-	c.m.snap = index
+	c.model.snapshotIndex = index
 	return then(m)
 }

@@ -11,19 +11,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// damagedLog is a small log to be corrupted. Every record in it was synced.
-type damagedLog struct {
-	fs      *MemFS
-	opt     Options
-	entries []raft.Entry // the log's entries, one per record
-	files   []string
-	at      []int64 // offsets of the records in the last file
+// sampleLog is a small, intact log, copies of which the tests corrupt. Every record in it was
+// synced.
+type sampleLog struct {
+	fs            *MemFS
+	opt           Options
+	entries       []raft.Entry // the log's entries, one per record
+	files         []string
+	recordOffsets []int64 // offsets of the records in the last file
 }
 
-// buildDamagedLog builds a log of several segments. If compacted is set, the log starts after a
+// buildSampleLog builds a log of several segments. If compacted is set, the log starts after a
 // snapshot.
-func buildDamagedLog(t *testing.T, compacted bool) *damagedLog {
-	x := &damagedLog{fs: NewMemFS()}
+func buildSampleLog(t *testing.T, compacted bool) *sampleLog {
+	x := &sampleLog{fs: NewMemFS()}
 	x.opt = testOptions(x.fs)
 	d, _ := mustOpen(t, x.opt)
 	from, to := raft.Index(1), raft.Index(29)
@@ -40,9 +41,9 @@ func buildDamagedLog(t *testing.T, compacted bool) *damagedLog {
 		must(t, d.Sync())
 		if len(d.log.segments) > n {
 			head, _ := encodeStart(segmentHead{}, m)
-			start, x.at = int64(len(head)), nil
+			start, x.recordOffsets = int64(len(head)), nil
 		}
-		x.at = append(x.at, start)
+		x.recordOffsets = append(x.recordOffsets, start)
 		x.entries = append(x.entries, e)
 	}
 	x.files = files(t, x.fs, segmentSuffix)
@@ -50,19 +51,19 @@ func buildDamagedLog(t *testing.T, compacted bool) *damagedLog {
 	return x
 }
 
-// check loads the log from the corrupted file system c. The load must either return all entries, or
-// fail with an error that says where the corruption is. Success is allowed because corruption after
-// the last record looks like an interrupted write, and no entry is lost in that case.
-func (x *damagedLog) check(c *MemFS, what string) error {
+// check loads the log from corruptFS. The load must either return all entries, or fail with an
+// error that says where the corruption is. Success is allowed because corruption after the last
+// record looks like an interrupted write, and no entry is lost in that case.
+func (x *sampleLog) check(corruptFS *MemFS, description string) error {
 	o := x.opt
-	o.FS = c
+	o.FS = corruptFS
 	d, rec, err := openLoad(o)
 	if err != nil {
 		if !errors.Is(err, ErrDamage) && !errors.Is(err, ErrFormat) && !errors.Is(err, ErrIdentity) {
-			return fmt.Errorf("%s: %w", what, err)
+			return fmt.Errorf("%s: %w", description, err)
 		}
 		if !strings.Contains(err.Error(), "wal 0") {
-			return fmt.Errorf("%s: no place in %w", what, err)
+			return fmt.Errorf("%s: no place in %w", description, err)
 		}
 		return nil
 	}
@@ -74,20 +75,20 @@ func (x *damagedLog) check(c *MemFS, what string) error {
 	}
 	want := x.entries
 	if !sameEntries(got, want) || rec.HardState.Term != raft.Term(want[len(want)-1].Index) {
-		return fmt.Errorf("%s: %d entries of %d, term %d, torn %v", what, len(got), len(x.entries), rec.HardState.Term, rec.Torn)
+		return fmt.Errorf("%s: %d entries of %d, term %d, torn %v", description, len(got), len(x.entries), rec.HardState.Term, rec.Torn)
 	}
 	return nil
 }
 
-// forEachFile calls the function f once for each file of the log. It passes a copy of the file
-// system, which f may corrupt, along with the file's path and original contents.
-func (x *damagedLog) forEachFile(t *testing.T, f func(c *MemFS, path string, b []byte)) {
+// forEachFile calls visit once for each file of the log. It passes a copy of the file system, which
+// visit may corrupt, along with the file's path and original contents.
+func (x *sampleLog) forEachFile(t *testing.T, visit func(fsCopy *MemFS, path string, contents []byte)) {
 	base := x.fs.Clone()
 	for _, name := range x.files {
 		path := filepath.Join(testPath, name)
-		b, err := base.ReadFile(path)
+		contents, err := base.ReadFile(path)
 		must(t, err)
-		f(base, path, b)
+		visit(base, path, contents)
 	}
 }
 
@@ -108,23 +109,23 @@ func corruptionStep() int {
 func TestFlipEveryBit(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
-			x := buildDamagedLog(t, compacted)
+			x := buildSampleLog(t, compacted)
 			x.forEachFile(t, func(c *MemFS, path string, b []byte) {
 				for bit := 0; bit < len(b)*8; bit += corruptionStep() {
 					must(t, c.FlipBit(path, int64(bit)))
 					if err := x.check(c, fmt.Sprintf("%s byte %d bit %d", path, bit/8, bit%8)); err != nil {
 						t.Fatal(err)
 					}
-					c.restore(x.fs)
+					c.resetTo(x.fs)
 				}
 			})
 		})
 	}
 }
 
-// restore resets m to the contents of from.
-func (m *MemFS) restore(from *MemFS) {
-	for path, d := range from.dirs {
+// resetTo undoes changes to the files in m, so that they match those in source again.
+func (m *MemFS) resetTo(source *MemFS) {
+	for path, d := range source.dirs {
 		for name := range m.dirs[path].names {
 			if d.names[name] == nil {
 				_ = m.Remove(filepath.Join(path, name))
@@ -140,7 +141,7 @@ func (m *MemFS) restore(from *MemFS) {
 
 func TestCutEveryByte(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		x := buildDamagedLog(t, compacted)
+		x := buildSampleLog(t, compacted)
 		x.forEachFile(t, func(c *MemFS, path string, b []byte) {
 			for n := 0; n < len(b); n += corruptionStep() {
 				c.WriteFile(path, b[:n])
@@ -148,7 +149,7 @@ func TestCutEveryByte(t *testing.T) {
 				o.FS = c
 				_, _, err := openLoad(o)
 				wantErr(t, err, ErrDamage, filepath.Base(path))
-				c.restore(x.fs)
+				c.resetTo(x.fs)
 			}
 		})
 	}
@@ -159,42 +160,43 @@ func TestCutEveryByte(t *testing.T) {
 // write, called a torn tail (scenario 78 in docs/EVIDENCE.md).
 func TestZeroedRecords(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		x := buildDamagedLog(t, compacted)
+		x := buildSampleLog(t, compacted)
 		path := filepath.Join(testPath, x.files[len(x.files)-1])
 		b, err := x.fs.ReadFile(path)
 		must(t, err)
-		last := len(x.at) - 1
+		last := len(x.recordOffsets) - 1
 		if last < 3 {
-			t.Fatalf("%d records in the last segment", len(x.at))
+			t.Fatalf("%d records in the last segment", len(x.recordOffsets))
 		}
 		for i := range last {
-			for _, n := range []int64{8, 24, 100, x.at[i+1] - x.at[i]} {
+			for _, n := range []int64{8, 24, 100, x.recordOffsets[i+1] - x.recordOffsets[i]} {
 				c := x.fs.Clone()
-				z := append([]byte(nil), b...)
-				clear(z[x.at[i] : x.at[i]+n])
-				c.WriteFile(path, z)
+				zeroed := append([]byte(nil), b...)
+				clear(zeroed[x.recordOffsets[i] : x.recordOffsets[i]+n])
+				c.WriteFile(path, zeroed)
 				o := x.opt
 				o.FS = c
 				_, _, err := openLoad(o)
-				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: corrupt record", filepath.Base(path), x.at[i]))
+				wantErr(t, err, ErrDamage, fmt.Sprintf("wal %s@%d: corrupt record", filepath.Base(path), x.recordOffsets[i]))
 			}
 		}
 		// Zero everything but the start of the last record. This looks like an interrupted write,
 		// so the load must succeed and report the record as torn.
-		z := append([]byte(nil), b...)
-		clear(z[x.at[last]+64:])
+		zeroed := append([]byte(nil), b...)
+		clear(zeroed[x.recordOffsets[last]+64:])
 		c := x.fs.Clone()
-		c.WriteFile(path, z)
+		c.WriteFile(path, zeroed)
 		o := x.opt
 		o.FS = c
 		d, rec, err := openLoad(o)
 		must(t, err)
-		if rec.Torn == nil || rec.Torn.Offset != x.at[last] || rec.Torn.File != filepath.Base(path) {
+		if rec.Torn == nil || rec.Torn.Offset != x.recordOffsets[last] || rec.Torn.File != filepath.Base(path) {
 			t.Fatalf("torn: %v", rec.Torn)
 		}
-		// The torn data never reappears, even if a shorter record is written in its place.
-		next := x.entries[len(x.entries)-1]
-		must(t, d.Append(raft.Save{Entries: []raft.Entry{entry(next.Index, 2, 8)}}))
+		// Write a shorter record in place of the torn one. The next load must not find any remains
+		// of the torn record after it.
+		tornEntry := x.entries[len(x.entries)-1]
+		must(t, d.Append(raft.Save{Entries: []raft.Entry{entry(tornEntry.Index, 2, 8)}}))
 		must(t, d.Sync())
 		must(t, d.Close())
 		_, rec, err = openLoad(o)
@@ -234,19 +236,19 @@ func TestFirstRecord(t *testing.T) {
 // TestMisplaced checks that a record is invalid at another offset of its segment, or at the same
 // offset of another segment (scenario 79 in docs/EVIDENCE.md).
 func TestMisplaced(t *testing.T) {
-	x := buildDamagedLog(t, false)
+	x := buildSampleLog(t, false)
 	path := filepath.Join(testPath, x.files[len(x.files)-1])
 	b, err := x.fs.ReadFile(path)
 	must(t, err)
-	n := x.at[1] - x.at[0]
+	n := x.recordOffsets[1] - x.recordOffsets[0]
 	z := append([]byte(nil), b...)
-	copy(z[x.at[0]:x.at[0]+n], b[x.at[1]:x.at[1]+n])
+	copy(z[x.recordOffsets[0]:x.recordOffsets[0]+n], b[x.recordOffsets[1]:x.recordOffsets[1]+n])
 	c := x.fs.Clone()
 	c.WriteFile(path, z)
 	o := x.opt
 	o.FS = c
 	_, _, err = openLoad(o)
-	wantErr(t, err, ErrDamage, fmt.Sprintf("@%d:", x.at[0]))
+	wantErr(t, err, ErrDamage, fmt.Sprintf("@%d:", x.recordOffsets[0]))
 
 	first, err := x.fs.ReadFile(filepath.Join(testPath, x.files[len(x.files)-2]))
 	must(t, err)
@@ -260,7 +262,7 @@ func TestMisplaced(t *testing.T) {
 // TestValidButWrong checks that a record with a valid checksum is still rejected if its
 // content is impossible, such as a gap in the indexes or a falling term.
 func TestValidButWrong(t *testing.T) {
-	e := func(index raft.Index, term raft.Term) []byte {
+	encodeEntry := func(index raft.Index, term raft.Term) []byte {
 		x := entry(index, term, 4)
 		return appendEntry(nil, &x)
 	}
@@ -268,16 +270,16 @@ func TestValidButWrong(t *testing.T) {
 		payload []byte
 		text    string
 	}{
-		"gap":             {e(12, 1), "entry 12-12 of term 1 cannot follow index 10"},
-		"again":           {e(10, 1), "entry 10-10"},
-		"falling term":    {e(11, 0), "of term 0 cannot follow"},
+		"gap":             {encodeEntry(12, 1), "entry 12-12 of term 1 cannot follow index 10"},
+		"again":           {encodeEntry(10, 1), "entry 10-10"},
+		"falling term":    {encodeEntry(11, 0), "of term 0 cannot follow"},
 		"not an item":     {[]byte{0xc1}, "msgpack"},
 		"unknown item":    {appendItem(nil, 9, 1), "item of kind 9"},
 		"head":            {appendHead(nil, 10, 1), "unexpected item"},
 		"truncate entry":  {appendItem(nil, itemTruncate, 7), "in the middle of the entry"},
 		"truncate before": {append(appendItem(nil, itemReset, 10), appendItem(nil, itemTruncate, 9)...), "the log starts after 10"},
 		"seal":            {appendItem(nil, itemSeal, 2), "000002.wal, is missing"},
-		"half an item":    {e(11, 1)[:5], "truncated"},
+		"half an item":    {encodeEntry(11, 1)[:5], "truncated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := NewMemFS()
@@ -297,24 +299,23 @@ func TestValidButWrong(t *testing.T) {
 	}
 }
 
-// TestRecordPlace checks that a record's header is valid only for the node, segment and offset that
-// it was written for.
-func TestRecordPlace(t *testing.T) {
+// A record's header must be valid only for the node, segment and offset that it was written for.
+func TestRecordHeaderIsBoundToItsLocation(t *testing.T) {
 	seg := make([]byte, 4096)
 	h := recordHead{length: 5, sum: 1, prev: 2, synced: 64}
 	for at := int64(128); at < 1024; at += 24 { // steps of 24 keep the headers from overlapping
 		h.put(seg[at:], place{node: 1, segment: 2, offset: 128})
 	}
 	for name, c := range map[string]struct {
-		at   place
-		good bool
+		location  place
+		wantValid bool
 	}{
 		"its place":       {place{1, 2, 128}, true},
 		"another node":    {place{3, 2, 128}, false},
 		"another segment": {place{1, 3, 128}, false},
 		"another offset":  {place{1, 2, 128 + 240}, false},
 	} {
-		if _, _, ok := parseRecordHead(seg, c.at); ok != c.good {
+		if _, _, ok := parseRecordHead(seg, c.location); ok != c.wantValid {
 			t.Errorf("%s: a record: %v", name, ok)
 		}
 	}

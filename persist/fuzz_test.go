@@ -34,9 +34,9 @@ func isBadData(err error) bool {
 	return errors.Is(err, ErrDamage) || errors.Is(err, ErrFormat) || errors.Is(err, ErrIdentity)
 }
 
-// segmentOf builds the contents of a log's first segment file, with one synced record for each
-// payload. It skips payloads that are empty or don't fit in the segment.
-func segmentOf(payloads ...[]byte) []byte {
+// buildSegmentFile builds the contents of a log's first segment file, with one synced record for
+// each payload. It skips payloads that are empty or don't fit in the segment.
+func buildSegmentFile(payloads ...[]byte) []byte {
 	head := segmentHead{node: testNode, number: 1, size: segmentRoundBytes, flags: flagSynced}
 	file, prev := encodeStart(head, mark{})
 	for _, payload := range payloads {
@@ -78,7 +78,7 @@ func FuzzLog(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, first, second []byte, offset uint16, mask []byte) {
 		m := empty.Clone()
-		m.WriteFile(filepath.Join(testPath, segmentName(1)), corrupted(segmentOf(first, second), offset, mask))
+		m.WriteFile(filepath.Join(testPath, segmentName(1)), corrupted(buildSegmentFile(first, second), offset, mask))
 		contents, err := Inspect(testPath, InspectOptions{FS: m})
 		must(t, err)
 		d, loaded, err := openLoad(testOptions(m))
@@ -110,9 +110,9 @@ func FuzzLog(f *testing.F) {
 	})
 }
 
-// snapshotOf returns a snapshot file with the given encoded metadata and one block, which
+// buildSnapshotFile returns a snapshot file with the given encoded metadata and one block, which
 // claims to hold size bytes of content.
-func snapshotOf(meta []byte, kind uint8, block []byte, size uint32) []byte {
+func buildSnapshotFile(meta []byte, kind uint8, block []byte, size uint32) []byte {
 	le := binary.LittleEndian
 	file := le.AppendUint32(le.AppendUint32([]byte(snapshotMagic), formatVersion), uint32(len(meta)))
 	file = append(file, meta...)
@@ -163,7 +163,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(meta, uint8(blockEnd), make([]byte, snapshotEndBytes), uint32(0), uint16(0), []byte(nil))
 
 	f.Fuzz(func(t *testing.T, meta []byte, kind uint8, block []byte, size uint32, offset uint16, mask []byte) {
-		file := snapshotOf(meta, kind, block, size)
+		file := buildSnapshotFile(meta, kind, block, size)
 		content, err := readSnapshotFile(t, file)
 		if err != nil {
 			return

@@ -14,12 +14,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// historyMember simulates a member: it appends 100-byte entries and takes snapshots.
+// historyMember uses a data directory as a cluster member would: it appends 100-byte entries and
+// takes snapshots. The tests use it to fill the history, which is the archive of log segments and
+// snapshots that compaction would otherwise delete.
 type historyMember struct {
-	t    *testing.T
-	fs   FS
-	d    *Dir
-	last raft.Index
+	t         *testing.T
+	fs        FS
+	d         *Dir
+	lastIndex raft.Index
 }
 
 func newHistoryMember(t *testing.T, fs FS, o Options) *historyMember {
@@ -39,20 +41,20 @@ func newHistoryMember(t *testing.T, fs FS, o Options) *historyMember {
 	}
 	k := &historyMember{t: t, fs: fs, d: d}
 	if rec.Snapshot != nil {
-		k.last = rec.Snapshot.Index
+		k.lastIndex = rec.Snapshot.Index
 	}
 	if n := len(rec.Entries); n > 0 {
-		k.last = rec.Entries[n-1].Index
+		k.lastIndex = rec.Entries[n-1].Index
 	}
 	return k
 }
 
-func (k *historyMember) entries(n int) {
+func (k *historyMember) appendEntries(n int) {
 	k.t.Helper()
 	for range n {
-		k.last++
-		e := raft.Entry{Index: k.last, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: bytes.Repeat([]byte{byte(k.last)}, 100)}
-		err := k.d.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: k.last - 1}, Entries: []raft.Entry{e}})
+		k.lastIndex++
+		e := raft.Entry{Index: k.lastIndex, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: bytes.Repeat([]byte{byte(k.lastIndex)}, 100)}
+		err := k.d.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: k.lastIndex - 1}, Entries: []raft.Entry{e}})
 		if err == nil {
 			err = k.d.Sync()
 		}
@@ -65,7 +67,7 @@ func (k *historyMember) entries(n int) {
 // snapshot takes a snapshot of about size bytes and compacts the log.
 func (k *historyMember) snapshot(size int) {
 	k.t.Helper()
-	w, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
+	w, err := k.d.CreateSnapshot(k.lastIndex, 1, raft.Configuration{})
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -83,7 +85,7 @@ func (k *historyMember) snapshot(size int) {
 	if _, err := w.Finish(); err != nil {
 		k.t.Fatal(err)
 	}
-	if err := k.d.Compact(k.last); err != nil {
+	if err := k.d.Compact(k.lastIndex); err != nil {
 		k.t.Fatal(err)
 	}
 }
@@ -98,13 +100,13 @@ func (k *historyMember) checkReadable(after raft.Index) []raft.SnapshotMeta {
 	}
 	next := after
 	err = p.Entries(after, func(e raft.Entry, committed bool) error {
-		if next++; e.Index != next || e.Data[0] != byte(next) || committed != (next < k.last) {
-			k.t.Fatalf("entry %d, committed %v, want %d of %d", e.Index, committed, next, k.last)
+		if next++; e.Index != next || e.Data[0] != byte(next) || committed != (next < k.lastIndex) {
+			k.t.Fatalf("entry %d, committed %v, want %d of %d", e.Index, committed, next, k.lastIndex)
 		}
 		return nil
 	})
-	if err != nil || next != k.last {
-		k.t.Fatalf("entries up to %d of %d: %v", next, k.last, err)
+	if err != nil || next != k.lastIndex {
+		k.t.Fatalf("entries up to %d of %d: %v", next, k.lastIndex, err)
 	}
 	return p.Snapshots
 }
@@ -112,7 +114,7 @@ func (k *historyMember) checkReadable(after raft.Index) []raft.SnapshotMeta {
 func TestHistoryKeepsAll(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	if s := k.checkReadable(0); len(s) != 10 {
@@ -125,7 +127,7 @@ func TestHistoryKeepsAll(t *testing.T) {
 	k = newHistoryMember(t, k.fs, Options{})
 	k.checkReadable(0)
 	for range 3 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	p, err := OpenPast("n", k.fs)
@@ -142,15 +144,15 @@ func TestHistoryKeepsAll(t *testing.T) {
 		last = e.Index
 		return nil
 	})
-	if err != nil || last != k.last || gaps != 1 {
-		t.Errorf("read up to %d of %d with %d gaps: %v", last, k.last, gaps, err)
+	if err != nil || last != k.lastIndex || gaps != 1 {
+		t.Errorf("read up to %d of %d with %d gaps: %v", last, k.lastIndex, gaps, err)
 	}
 }
 
 func TestHistoryThinsSnapshots(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 20 {
-		k.entries(50) // about 8 KB of log
+		k.appendEntries(50) // about 8 KB of log
 		k.snapshot(20_000)
 	}
 	snapshots := k.checkReadable(0)
@@ -166,19 +168,19 @@ func TestHistoryThinsSnapshots(t *testing.T) {
 // TestHistoryKeepsInstalledSnapshot checks that the history keeps a snapshot from another member or
 // a backup, even after a restart, because replaying the log can't reproduce it.
 func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
-	for _, c := range []struct{ before, restart int }{{10, 0}, {10, 1}, {10, 2}, {10, 3}, {0, 1}, {300, 1}} {
-		t.Run(fmt.Sprintf("%d entries before, restart behind snapshot %d", c.before, c.restart), func(t *testing.T) {
+	for _, c := range []struct{ entriesBefore, restartAfterSnapshot int }{{10, 0}, {10, 1}, {10, 2}, {10, 3}, {0, 1}, {300, 1}} {
+		t.Run(fmt.Sprintf("%d entries before, restart behind snapshot %d", c.entriesBefore, c.restartAfterSnapshot), func(t *testing.T) {
 			o := Options{History: History{Bytes: 1 << 30}}
 			k := newHistoryMember(t, NewMemFS(), o)
-			k.entries(c.before)
-			k.last = 5000
+			k.appendEntries(c.entriesBefore)
+			k.lastIndex = 5000
 			k.snapshot(100_000) // stands in for a snapshot received from another member
 			meta := k.d.newestSnapshot()
 			must(t, k.d.Append(raft.Save{Reset: &meta}))
 			for i := range 6 {
-				k.entries(40) // enough entries to fill more than one segment
+				k.appendEntries(40) // enough entries to fill more than one segment
 				k.snapshot(100_000)
-				if i+1 == c.restart {
+				if i+1 == c.restartAfterSnapshot {
 					must(t, k.d.Close())
 					k = newHistoryMember(t, k.fs, o)
 				}
@@ -200,8 +202,8 @@ func TestHistoryKeepsInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// size returns the total size of the history's files.
-func (k *historyMember) size() (n int64) {
+// historySize returns the total size of the history's files.
+func (k *historyMember) historySize() (n int64) {
 	names, _ := k.fs.List("n/" + HistoryDir)
 	for _, name := range names {
 		f, err := k.fs.Open("n/" + HistoryDir + "/" + name)
@@ -217,42 +219,42 @@ func (k *historyMember) size() (n int64) {
 func TestHistoryHasBounds(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 50_000}})
 	for range 20 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
-	if n := k.size(); n > 50_000+20_000 || n < 20_000 {
+	if n := k.historySize(); n > 50_000+20_000 || n < 20_000 {
 		t.Errorf("%d bytes of history", n)
 	}
-	s := k.checkReadable(k.last - 300)
+	s := k.checkReadable(k.lastIndex - 300)
 	k.checkReadable(s[0].Index) // the log is complete from the first snapshot on
 }
 
 // datedFS is a file system that derives the modification time of a snapshot from its log index: the
-// further the snapshot is behind the last entry, the older it appears. The field "hour" is the
-// number of log entries that correspond to one hour.
+// further the snapshot is behind the last entry, the older it appears. Every entriesPerHour entries
+// add one hour to its age.
 type datedFS struct {
 	*MemFS
-	last *raft.Index
-	hour int
+	lastIndex      *raft.Index
+	entriesPerHour int
 }
 
 func (f datedFS) ModTime(path string) (time.Time, error) {
 	m, _ := parseSnapshotName(filepath.Base(path))
 	_, err := f.MemFS.ModTime(path)
-	return time.Now().Add(-time.Duration(*f.last-m.Index) * time.Hour / time.Duration(f.hour)), err
+	return time.Now().Add(-time.Duration(*f.lastIndex-m.Index) * time.Hour / time.Duration(f.entriesPerHour)), err
 }
 
 // TestHistoryWithLargeSnapshots checks that the history stays close to its configured size or age,
 // whatever the size of the snapshots.
 func TestHistoryWithLargeSnapshots(t *testing.T) {
-	const hour = 20
+	const entriesPerHour = 20
 	for _, c := range []struct {
-		snapshot int
-		keep     History
-		// The history must always reach back between "least" and "most" hours, and the total size
-		// of its files must never exceed "bytes".
-		least, most int
-		bytes       int64
+		snapshotSize int
+		limits       History
+		// The history must always reach back between minHours and maxHours, and the total size of
+		// its files must never exceed maxBytes.
+		minHours, maxHours int
+		maxBytes           int64
 	}{
 		{60_000, History{Bytes: 100_000}, 4, 20, 165_000},
 		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
@@ -261,14 +263,14 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 		{150_000, History{Age: 24 * time.Hour}, 24, 40, 4 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {
-		t.Run(fmt.Sprintf("%+v of %d bytes", c.keep, c.snapshot), func(t *testing.T) {
-			fs := datedFS{NewMemFS(), new(raft.Index), hour}
-			k := newHistoryMember(t, fs, Options{History: c.keep})
-			least, most, bytes := 1000, 0, int64(0)
+		t.Run(fmt.Sprintf("%+v of %d bytes", c.limits, c.snapshotSize), func(t *testing.T) {
+			fs := datedFS{NewMemFS(), new(raft.Index), entriesPerHour}
+			k := newHistoryMember(t, fs, Options{History: c.limits})
+			minHours, maxHours, maxBytes := 1000, 0, int64(0)
 			for i := range 110 {
-				k.entries(hour)
-				*fs.last = k.last
-				k.snapshot(c.snapshot)
+				k.appendEntries(entriesPerHour)
+				*fs.lastIndex = k.lastIndex
+				k.snapshot(c.snapshotSize)
 				if i < 60 {
 					continue
 				}
@@ -278,12 +280,12 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 				if !p.has(1) {
 					from = p.Snapshots[0].Index
 				}
-				hours := int(k.last-from) / hour
-				least, most, bytes = min(least, hours), max(most, hours), max(bytes, k.size())
+				hours := int(k.lastIndex-from) / entriesPerHour
+				minHours, maxHours, maxBytes = min(minHours, hours), max(maxHours, hours), max(maxBytes, k.historySize())
 			}
-			k.checkReadable(k.checkReadable(k.last - 1)[0].Index)
-			if least < c.least || most > c.most || bytes > c.bytes {
-				t.Errorf("%d to %d hours can be asked, want %d to %d; up to %d bytes, want %d", least, most, c.least, c.most, bytes, c.bytes)
+			k.checkReadable(k.checkReadable(k.lastIndex - 1)[0].Index)
+			if minHours < c.minHours || maxHours > c.maxHours || maxBytes > c.maxBytes {
+				t.Errorf("%d to %d hours can be asked, want %d to %d; up to %d bytes, want %d", minHours, maxHours, c.minHours, c.maxHours, maxBytes, c.maxBytes)
 			}
 		})
 	}
@@ -294,7 +296,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 func TestHistoryIsRemovedWhileRead(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	p, err := OpenPast("n", k.fs)
@@ -302,7 +304,7 @@ func TestHistoryIsRemovedWhileRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.d.opt.History.Bytes = 1
-	k.entries(100)
+	k.appendEntries(100)
 	k.snapshot(100)
 	if err := p.Entries(0, func(raft.Entry, bool) error { return nil }); err == nil || !strings.Contains(err.Error(), "try again") {
 		t.Errorf("got %v", err)
@@ -313,14 +315,14 @@ func TestHistoryExpiresByAge(t *testing.T) {
 	t.Chdir(t.TempDir())
 	k := newHistoryMember(t, OSFS(), Options{History: History{Age: time.Hour}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	k.checkReadable(0)
 	k.d.opt.History.Age = time.Nanosecond
-	k.entries(100)
+	k.appendEntries(100)
 	k.snapshot(100)
-	if s := k.checkReadable(k.last - 50); len(s) > snapshotsKept+1 {
+	if s := k.checkReadable(k.lastIndex - 50); len(s) > snapshotsKept+1 {
 		t.Errorf("%d snapshots although all are too old", len(s))
 	}
 }
@@ -331,16 +333,16 @@ func TestHistoryExpiresByAge(t *testing.T) {
 // needs one to start from.
 func TestHistoryBeginsWithASnapshot(t *testing.T) {
 	k := newHistoryMember(t, NewMemFS(), Options{})
-	more := func() {
+	appendAndSnapshot := func() {
 		for range 4 {
-			k.entries(20) // about 3 KB of log
+			k.appendEntries(20) // about 3 KB of log
 			k.snapshot(20_000)
 		}
 	}
-	more()
+	appendAndSnapshot()
 	k.d.Close()
 	k = newHistoryMember(t, k.fs, Options{History: History{Bytes: 1 << 30}})
-	more()
+	appendAndSnapshot()
 	if s := k.checkReadable(80); s[0].Index != 60 {
 		t.Errorf("the history begins at %d, the older snapshot was at 60 when it was turned on", s[0].Index)
 	}
@@ -351,22 +353,22 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
-	before := k.size()
+	before := k.historySize()
 	fs.SetSpace(1000)
 	for range 5 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(3000)
 	}
 	if err := k.d.Reserve(); err != nil {
 		t.Error(err)
 	}
-	if after := k.size(); after >= before+50_000 {
+	if after := k.historySize(); after >= before+50_000 {
 		t.Errorf("history of %d bytes, %d before the disk was full", after, before)
 	}
-	if s := k.checkReadable(k.last - 100); len(s) < 2 {
+	if s := k.checkReadable(k.lastIndex - 100); len(s) < 2 {
 		t.Errorf("%d snapshots", len(s))
 	}
 }
@@ -376,25 +378,25 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 func TestSnapshotReadsNewFilesOnly(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
-	opened := func() (n int) {
+	countOpenedFiles := func() (n int) {
 		fs.SetFault(func(_ int, op Op, path string) (int, error) {
 			if op == OpOpen && strings.Contains(path, HistoryDir) {
 				n++
 			}
 			return 0, nil
 		})
-		k.entries(10)
+		k.appendEntries(10)
 		k.snapshot(100)
 		return n
 	}
 	for range 5 {
-		opened()
+		countOpenedFiles()
 	}
-	few := opened()
+	few := countOpenedFiles()
 	for range 50 {
-		opened()
+		countOpenedFiles()
 	}
-	if many := opened(); many > few+5 {
+	if many := countOpenedFiles(); many > few+5 {
 		t.Errorf("a snapshot opens %d files of a history of 50 snapshots, %d of one of 5", many, few)
 	}
 }
@@ -405,14 +407,14 @@ func TestHistoryMayBeDeleted(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 		fs.mu.Lock()
 		delete(fs.dirs, "n/"+HistoryDir)
 		fs.mu.Unlock()
 	}
-	k.entries(50)
-	k.checkReadable(k.last - 50)
+	k.appendEntries(50)
+	k.checkReadable(k.lastIndex - 50)
 	fs.SetFault(func(_ int, op Op, path string) (int, error) {
 		if strings.Contains(path, HistoryDir) {
 			return 0, io.ErrUnexpectedEOF
@@ -420,12 +422,12 @@ func TestHistoryMayBeDeleted(t *testing.T) {
 		return 0, nil
 	})
 	for range 3 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	fs.SetFault(nil)
-	k.entries(50)
-	k.checkReadable(k.last - 50)
+	k.appendEntries(50)
+	k.checkReadable(k.lastIndex - 50)
 }
 
 // TestHistoryThatCantBeRemoved checks that a full disk is reported as usual if history files can't
@@ -434,7 +436,7 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 10 {
-		k.entries(100)
+		k.appendEntries(100)
 		k.snapshot(100)
 	}
 	tries := 0
@@ -449,15 +451,15 @@ func TestHistoryThatCantBeRemoved(t *testing.T) {
 	})
 	fs.SetSpace(1000)
 	for k.d.Space() == nil {
-		k.last++
-		must(t, k.d.Append(save(entry(k.last, 1, 100))))
+		k.lastIndex++
+		must(t, k.d.Append(save(entry(k.lastIndex, 1, 100))))
 		if err := k.d.Sync(); err != nil {
 			wantErr(t, err, ErrNoSpace, "cannot remove history files: ", "000001.wal")
 		}
 	}
 	wantErr(t, k.d.Reserve(), ErrNoSpace, "cannot remove history files: ", "000001.wal")
 	fs.SetSpace(0)
-	_, err := k.d.CreateSnapshot(k.last, 1, raft.Configuration{})
+	_, err := k.d.CreateSnapshot(k.lastIndex, 1, raft.Configuration{})
 	wantErr(t, err, syscall.ENOSPC, "cannot remove history files: ")
 	fs.SetFault(nil)
 	must(t, k.d.Reserve())
@@ -472,15 +474,15 @@ func TestHistoryIsNotADirectory(t *testing.T) {
 	k := newHistoryMember(t, OSFS(), Options{History: History{Bytes: 1 << 30}})
 	must(t, os.WriteFile(filepath.Join("n", HistoryDir), nil, 0o600))
 	for range 3 {
-		k.entries(40)
+		k.appendEntries(40)
 		k.snapshot(100)
 	}
 	if _, err := os.Stat(filepath.Join("n", segmentName(1))); !os.IsNotExist(err) {
 		t.Errorf("the first segment was not deleted: %v", err)
 	}
-	k.entries(5)
+	k.appendEntries(5)
 	must(t, k.d.Close())
-	if reopened := newHistoryMember(t, OSFS(), Options{History: History{Bytes: 1 << 30}}); reopened.last != k.last {
-		t.Errorf("the log ends at %d after a restart, want %d", reopened.last, k.last)
+	if reopened := newHistoryMember(t, OSFS(), Options{History: History{Bytes: 1 << 30}}); reopened.lastIndex != k.lastIndex {
+		t.Errorf("the log ends at %d after a restart, want %d", reopened.lastIndex, k.lastIndex)
 	}
 }

@@ -20,7 +20,7 @@ func TestCheckHistoryFindsEveryFlip(t *testing.T) {
 	fs := NewMemFS()
 	k := newHistoryMember(t, fs, Options{History: History{Bytes: 1 << 30}})
 	for range 5 {
-		k.entries(30)
+		k.appendEntries(30)
 		k.snapshot(64)
 	}
 	history := filepath.Join("n", HistoryDir)

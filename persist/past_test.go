@@ -15,7 +15,7 @@ import (
 func TestPastReportsCorruptionInNewestSegment(t *testing.T) {
 	t.Chdir(t.TempDir())
 	k := newHistoryMember(t, OSFS(), Options{})
-	k.entries(5)
+	k.appendEntries(5)
 	k.d.Close()
 	name := filepath.Join("n", segmentName(1))
 	intact, err := os.ReadFile(name)

@@ -74,10 +74,11 @@ func wantErr(t testing.TB, err error, is error, text ...string) {
 	}
 }
 
-// entry returns an entry whose data contains its index and term.
-func entry(index raft.Index, term raft.Term, bytes int) raft.Entry {
+// entry returns a log entry for tests. Its data starts with its index and term, and is padded to
+// size bytes.
+func entry(index raft.Index, term raft.Term, size int) raft.Entry {
 	data := []byte(fmt.Sprintf("%d@%d:", index, term))
-	for len(data) < bytes {
+	for len(data) < size {
 		data = append(data, byte(len(data)*7))
 	}
 	return raft.Entry{Index: index, Term: term, Span: 1, Kind: raft.EntryBatch, Data: data}
@@ -328,10 +329,10 @@ func TestNewerSegment(t *testing.T) {
 }
 
 // fill appends one entry for each index in the range [from, to], and syncs after each.
-func fill(t testing.TB, d *Dir, from, to raft.Index, term raft.Term, bytes int) {
+func fill(t testing.TB, d *Dir, from, to raft.Index, term raft.Term, entrySize int) {
 	t.Helper()
 	for i := from; i <= to; i++ {
-		must(t, d.Append(save(entry(i, term, bytes))))
+		must(t, d.Append(save(entry(i, term, entrySize))))
 		must(t, d.Sync())
 	}
 }
@@ -426,24 +427,27 @@ func TestMissingPieces(t *testing.T) {
 	if len(segs) < 3 {
 		t.Fatalf("segments %v", segs)
 	}
-	at := func(i int) string { return filepath.Join(testPath, segs[(i+len(segs))%len(segs)]) }
+	segmentPath := func(i int) string { return filepath.Join(testPath, segs[(i+len(segs))%len(segs)]) }
 	copyFile := func(c *MemFS, from, to string) {
 		b, err := m.ReadFile(from)
 		must(t, err)
 		c.WriteFile(to, b)
 	}
-	for name, k := range map[string]struct {
-		do   func(c *MemFS)
-		text string
+	for name, tc := range map[string]struct {
+		corrupt     func(c *MemFS)
+		wantErrText string
 	}{
-		"no snapshot":      {func(c *MemFS) { must(t, c.Remove(filepath.Join(testPath, snapshotName(meta)))) }, "there is no snapshot"},
-		"middle missing":   {func(c *MemFS) { must(t, c.Remove(at(1))) }, "are missing"},
-		"last missing":     {func(c *MemFS) { must(t, c.Remove(at(-1))) }, ".wal, is missing"},
-		"all missing":      {func(c *MemFS) { removeAll(t, c, segs) }, "the log is missing"},
-		"swapped":          {func(c *MemFS) { copyFile(c, at(0), at(1)); copyFile(c, at(1), at(0)) }, "file contains segment"},
-		"doubled":          {func(c *MemFS) { copyFile(c, at(-1), filepath.Join(testPath, segmentName(99))) }, ", expected 99"},
-		"doubled at end":   {func(c *MemFS) { copyFile(c, at(0), at(-1)) }, "file contains segment"},
-		"cut":              {func(c *MemFS) { c.WriteFile(at(-1), nil) }, "not a log segment"},
+		"no snapshot":    {func(c *MemFS) { must(t, c.Remove(filepath.Join(testPath, snapshotName(meta)))) }, "there is no snapshot"},
+		"middle missing": {func(c *MemFS) { must(t, c.Remove(segmentPath(1))) }, "are missing"},
+		"last missing":   {func(c *MemFS) { must(t, c.Remove(segmentPath(-1))) }, ".wal, is missing"},
+		"all missing":    {func(c *MemFS) { removeAll(t, c, segs) }, "the log is missing"},
+		"swapped": {func(c *MemFS) {
+			copyFile(c, segmentPath(0), segmentPath(1))
+			copyFile(c, segmentPath(1), segmentPath(0))
+		}, "file contains segment"},
+		"doubled":          {func(c *MemFS) { copyFile(c, segmentPath(-1), filepath.Join(testPath, segmentName(99))) }, ", expected 99"},
+		"doubled at end":   {func(c *MemFS) { copyFile(c, segmentPath(0), segmentPath(-1)) }, "file contains segment"},
+		"cut":              {func(c *MemFS) { c.WriteFile(segmentPath(-1), nil) }, "not a log segment"},
 		"snapshot, no log": {func(c *MemFS) { removeAll(t, c, segs); must(t, c.Remove(testPath+"/"+IdentityFile)) }, "the log is missing"},
 		"identity is gone": {func(c *MemFS) { must(t, c.Remove(testPath+"/"+IdentityFile)) }, ""},
 		"snapshot renamed": {func(c *MemFS) {
@@ -453,15 +457,15 @@ func TestMissingPieces(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := m.Clone()
-			k.do(c)
+			tc.corrupt(c)
 			_, _, err := openLoad(testOptions(c))
 			// Only the case "identity is gone" expects no error. The helper openLoad replaces a
 			// missing identity file with an identical one.
-			if k.text == "" {
+			if tc.wantErrText == "" {
 				must(t, err)
 				return
 			}
-			wantErr(t, err, ErrDamage, k.text)
+			wantErr(t, err, ErrDamage, tc.wantErrText)
 		})
 	}
 }
@@ -543,7 +547,7 @@ func TestDamageBeforeNewestSnapshot(t *testing.T) {
 // snapshot's index was acknowledged, so falling back to the older snapshot would silently lose
 // data.
 func TestCorruptSnapshotAheadOfLog(t *testing.T) {
-	for name, at := range map[string]raft.SnapshotMeta{
+	for name, installed := range map[string]raft.SnapshotMeta{
 		"behind": {Index: 90, Term: 1}, "next": {Index: 61, Term: 1}, "conflicting": {Index: 50, Term: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -551,7 +555,7 @@ func TestCorruptSnapshotAheadOfLog(t *testing.T) {
 			d, _ := mustOpen(t, testOptions(m))
 			fill(t, d, 1, 60, 1, 300)
 			snapshot(t, d, 20, 1)
-			bad := snapshotName(snapshot(t, d, at.Index, at.Term))
+			bad := snapshotName(snapshot(t, d, installed.Index, installed.Term))
 			must(t, d.Close())
 			must(t, m.FlipBit(filepath.Join(testPath, bad), 8*100))
 			_, _, err := openLoad(testOptions(m))
@@ -590,10 +594,10 @@ func TestStaleTmpFiles(t *testing.T) {
 	}
 }
 
-// TestDead checks that once a write or an fsync has failed, every later operation on the log fails
-// too. After a simulated crash, the log must contain only the entries that were synced before the
-// failure (scenarios 55 and 80 in docs/EVIDENCE.md).
-func TestDead(t *testing.T) {
+// Once a write or an fsync has failed, every later operation on the log fails too. After a
+// simulated crash, the log must contain only the entries that were synced before the failure
+// (scenarios 55 and 80 in docs/EVIDENCE.md).
+func TestLogIsUnusableAfterIOError(t *testing.T) {
 	for _, op := range []Op{OpWrite, OpSync} {
 		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
 			t.Run(fmt.Sprintf("%s %v", op, cause), func(t *testing.T) {

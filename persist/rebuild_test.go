@@ -44,9 +44,9 @@ func makeOldMemberDir(t *testing.T, dir string) {
 }
 
 // checkRebuiltDir checks a directory that Recover or Restore has written. The directory must have a
-// new node ID and cluster ID, the state from makeOldMemberDir's snapshot, and the given number of
-// log entries. Its configuration must equal config, unless config is empty.
-func checkRebuiltDir(t *testing.T, dir string, entries int, config raft.Configuration) {
+// new node ID and cluster ID, the state from makeOldMemberDir's snapshot, and wantEntries log
+// entries. Its configuration must equal wantConfig, unless wantConfig is empty.
+func checkRebuiltDir(t *testing.T, dir string, wantEntries int, wantConfig raft.Configuration) {
 	t.Helper()
 	d, err := Open(dir, Options{Sync: true})
 	must(t, err)
@@ -56,7 +56,7 @@ func checkRebuiltDir(t *testing.T, dir string, entries int, config raft.Configur
 	}
 	rec, err := d.Load()
 	must(t, err)
-	if rec.Snapshot == nil || rec.Snapshot.Index != 10 || len(rec.Snapshot.Config.Members) != 1 || len(rec.Entries) != entries {
+	if rec.Snapshot == nil || rec.Snapshot.Index != 10 || len(rec.Snapshot.Config.Members) != 1 || len(rec.Entries) != wantEntries {
 		t.Fatalf("snapshot %+v and %d entries", rec.Snapshot, len(rec.Entries))
 	}
 	r, err := d.OpenSnapshot(*rec.Snapshot)
@@ -71,49 +71,49 @@ func checkRebuiltDir(t *testing.T, dir string, entries int, config raft.Configur
 	if len(c.Damage) > 0 || len(c.Configuration().Members) != 1 || c.Configuration().Members[0].ID != d.Identity().NodeID || c.HardState.Commit != c.LastIndex() {
 		t.Fatalf("damage %v, configuration %v, commit %d of %d", c.Damage, c.Configuration(), c.HardState.Commit, c.LastIndex())
 	}
-	if len(config.Members) > 0 && c.Configuration().String() != config.String() {
-		t.Fatalf("configuration %v, want %v", c.Configuration(), config)
+	if len(wantConfig.Members) > 0 && c.Configuration().String() != wantConfig.String() {
+		t.Fatalf("configuration %v, want %v", c.Configuration(), wantConfig)
 	}
 }
 
-// opsFS counts the operations that modify the file system. If the field fail is positive, the
-// operation with that number and all later ones return an error.
-type opsFS struct {
+// failingFS counts the operations that modify the file system. If failAt is positive, operation
+// number failAt and all later ones return an error.
+type failingFS struct {
 	FS
-	ops, fail int
+	ops, failAt int
 }
 
 var errStopped = errors.New("stopped here")
 
-func (f *opsFS) op() error {
-	if f.ops++; f.fail > 0 && f.ops >= f.fail {
+func (f *failingFS) op() error {
+	if f.ops++; f.failAt > 0 && f.ops >= f.failAt {
 		return errStopped
 	}
 	return nil
 }
 
-func (f *opsFS) Rename(from, to string) error {
+func (f *failingFS) Rename(from, to string) error {
 	if err := f.op(); err != nil {
 		return err
 	}
 	return f.FS.Rename(from, to)
 }
 
-func (f *opsFS) Create(path string) (File, error) {
+func (f *failingFS) Create(path string) (File, error) {
 	if err := f.op(); err != nil {
 		return nil, err
 	}
 	return f.FS.Create(path)
 }
 
-func (f *opsFS) Remove(path string) error {
+func (f *failingFS) Remove(path string) error {
 	if err := f.op(); err != nil {
 		return err
 	}
 	return f.FS.Remove(path)
 }
 
-func (f *opsFS) MkdirAll(path string) error {
+func (f *failingFS) MkdirAll(path string) error {
 	if err := f.op(); err != nil {
 		return err
 	}
@@ -125,26 +125,26 @@ func (f *opsFS) MkdirAll(path string) error {
 // complete, for the old member or the new one, or refuse to open. Unless the new member is already
 // complete, running Recover again must finish the job (scenario 57 in docs/EVIDENCE.md).
 func TestRecoverStopsAnywhere(t *testing.T) {
-	stopped := 0
-	for fail := 1; ; fail++ {
+	interruptions := 0
+	for failAt := 1; ; failAt++ {
 		dir := filepath.Join(t.TempDir(), "d")
 		makeOldMemberDir(t, dir)
-		f := &opsFS{FS: OSFS(), fail: fail}
+		f := &failingFS{FS: OSFS(), failAt: failAt}
 		_, err := Recover(dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: f})
 		if err == nil {
 			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 			break
 		}
 		if !errors.Is(err, errStopped) {
-			t.Fatalf("stopped at operation %d: %v", fail, err)
+			t.Fatalf("stopped at operation %d: %v", failAt, err)
 		}
-		stopped++
-		begun, err := RecoveryBegun(dir, nil)
+		interruptions++
+		unfinished, err := RecoveryBegun(dir, nil)
 		must(t, err)
 		id := raft.ID(0)
 		// Open must fail while a recovery is unfinished. Otherwise a node would start with an empty
 		// state.
-		if d, err := Open(dir, Options{}); begun {
+		if d, err := Open(dir, Options{}); unfinished {
 			wantErr(t, err, ErrUnfinished, "'syncsh recover --data "+dir+" --force-new-cluster'")
 		} else {
 			must(t, err)
@@ -159,20 +159,20 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		}
 		replaced, err := Recover(dir, raft.Member{ID: 9, Role: raft.Voter, Name: "a"}, newCluster, Options{})
 		if err != nil {
-			t.Fatalf("stopped at operation %d, and then: %v", fail, err)
+			t.Fatalf("stopped at operation %d, and then: %v", failAt, err)
 		}
 		checkRebuiltDir(t, dir, 11, raft.Configuration{})
 		for _, name := range []string{"identity", "async", "000001.wal"} {
 			if _, err := os.Stat(filepath.Join(replaced, name)); err != nil {
-				t.Fatalf("stopped at operation %d: the old %s is not kept: %v", fail, name, err)
+				t.Fatalf("stopped at operation %d: the old %s is not kept: %v", failAt, name, err)
 			}
 		}
 		if _, err := os.Stat(filepath.Join(dir, "async")); err == nil {
-			t.Fatalf("stopped at operation %d: a file of the old member is left", fail)
+			t.Fatalf("stopped at operation %d: a file of the old member is left", failAt)
 		}
 	}
-	if stopped < 20 {
-		t.Errorf("stopped at %d operations only", stopped)
+	if interruptions < 20 {
+		t.Errorf("stopped at %d operations only", interruptions)
 	}
 }
 
@@ -184,9 +184,9 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 	makeOldMemberDir(t, old)
 	file := filepath.Join(old, snapshotName(raft.SnapshotMeta{Index: 10, Term: 2}))
 	// Start at the third operation, because the first two only create directories.
-	for fail := 3; ; fail++ {
+	for failAt := 3; ; failAt++ {
 		dir := filepath.Join(t.TempDir(), "new")
-		_, err := Restore(file, dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: &opsFS{FS: OSFS(), fail: fail}})
+		_, err := Restore(file, dir, raft.Member{ID: 8, Role: raft.Voter, Name: "a"}, newCluster, Options{FS: &failingFS{FS: OSFS(), failAt: failAt}})
 		if err == nil {
 			break
 		}
@@ -199,7 +199,7 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 		_, err = Open(dir, Options{})
 		wantErr(t, err, ErrUnfinished, "restore again")
 		if begun, err := RecoveryBegun(dir, nil); begun || err != nil {
-			t.Fatalf("stopped at operation %d: a recovery has begun: %v, %v", fail, begun, err)
+			t.Fatalf("stopped at operation %d: a recovery has begun: %v, %v", failAt, begun, err)
 		}
 	}
 }
@@ -305,7 +305,7 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 // Recover must handle a corrupt snapshot in the same way as Load. If there is an older snapshot and
 // the log continues from it, both must skip the corrupt snapshot. Otherwise both must fail.
 func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
-	for _, older := range []bool{true, false} {
+	for _, hasOlderSnapshot := range []bool{true, false} {
 		dir := t.TempDir()
 		makeOldMemberDir(t, dir)
 		name := snapshotName(raft.SnapshotMeta{Index: 10, Term: 2})
@@ -313,12 +313,12 @@ func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 		must(t, err)
 		bad := bytes.Clone(good)
 		bad[len(bad)-snapshotEndBytes-blockHeadBytes-1] ^= 1 // corrupts the content; the header stays valid
-		if older {
+		if hasOlderSnapshot {
 			name = snapshotName(raft.SnapshotMeta{Index: 15, Term: 3})
 		}
 		must(t, os.WriteFile(filepath.Join(dir, name), bad, 0o600))
 		_, err = Recover(dir, raft.Member{ID: 9, Role: raft.Voter, Name: "a"}, newCluster, Options{})
-		if older {
+		if hasOlderSnapshot {
 			must(t, err)
 			checkRebuiltDir(t, dir, 11, raft.Configuration{})
 		} else if !errors.Is(err, ErrDamage) {
@@ -327,8 +327,8 @@ func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 		d, err := Open(dir, Options{})
 		must(t, err)
 		_, err = d.Load()
-		if d.Close(); (err == nil) != older {
-			t.Fatalf("a node's start, with an older snapshot %v: %v", older, err)
+		if d.Close(); (err == nil) != hasOlderSnapshot {
+			t.Fatalf("a node's start, with an older snapshot %v: %v", hasOlderSnapshot, err)
 		}
 	}
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// mixedContent returns a mix of compressible and incompressible data.
+// mixedContent returns n bytes, of which the first half compresses well and the second half is
+// random.
 func mixedContent(n int) []byte {
 	b := make([]byte, n)
 	r := rand.New(rand.NewSource(int64(n)))
@@ -82,33 +83,33 @@ func TestSnapshotRoundTrip(t *testing.T) {
 // TestSnapshotTransfer copies a snapshot in chunks. Skipped and repeated chunks are rejected, and
 // the snapshot appears only once it is complete (scenarios 48 and 49 in docs/EVIDENCE.md).
 func TestSnapshotTransfer(t *testing.T) {
-	from, _ := mustOpen(t, testOptions(NewMemFS()))
+	sender, _ := mustOpen(t, testOptions(NewMemFS()))
 	body := mixedContent(700000)
-	meta := writeSnapshot(t, from, 30, body)
+	meta := writeSnapshot(t, sender, 30, body)
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
-	r, err := d.ReceiveSnapshot(meta)
+	receiver, err := d.ReceiveSnapshot(meta)
 	must(t, err)
 	chunk := make([]byte, 65536)
-	for r.at < meta.Bytes {
-		n, err := from.ReadRaw(meta, r.at, chunk)
+	for receiver.at < meta.Bytes {
+		n, err := sender.ReadRaw(meta, receiver.at, chunk)
 		if err != nil && err != io.EOF {
 			t.Fatal(err)
 		}
-		wantErr(t, r.WriteAt(chunk[:n], r.at+1), errOffset) // a chunk that skips a byte is rejected
-		must(t, r.WriteAt(chunk[:n], r.at))
-		wantErr(t, r.WriteAt(chunk[:n], r.at-uint64(n)), errOffset) // a repeated chunk is rejected
+		wantErr(t, receiver.WriteAt(chunk[:n], receiver.at+1), errOffset) // a chunk that skips a byte is rejected
+		must(t, receiver.WriteAt(chunk[:n], receiver.at))
+		wantErr(t, receiver.WriteAt(chunk[:n], receiver.at-uint64(n)), errOffset) // a repeated chunk is rejected
 	}
-	wantErr(t, r.WriteAt([]byte{1}, meta.Bytes), errOffset) // a chunk past the end is rejected
+	wantErr(t, receiver.WriteAt([]byte{1}, meta.Bytes), errOffset) // a chunk past the end is rejected
 	if len(files(t, m, snapshotSuffix)) != 0 {
 		t.Fatal("there before Finish")
 	}
-	must(t, r.Finish())
-	wantErr(t, r.Finish(), errClosed)
+	must(t, receiver.Finish())
+	wantErr(t, receiver.Finish(), errClosed)
 	if !bytes.Equal(readSnapshot(t, d, meta), body) {
 		t.Fatal("arrived differently")
 	}
-	_, err = from.ReadRaw(meta, meta.Bytes, chunk)
+	_, err = sender.ReadRaw(meta, meta.Bytes, chunk)
 	wantErr(t, err, io.EOF)
 }
 
@@ -178,10 +179,11 @@ func TestSnapshotEveryDamage(t *testing.T) {
 	t.Logf("a snapshot of %d bytes: %d bits flipped, cut at %d bytes, all refused", len(b), len(b)*8, len(b))
 }
 
-// TestSnapshotBomb checks that a block with valid checksums is rejected if it expands to
-// 64 MiB, whichever size its header declares.
+// TestSnapshotBomb builds a snapshot with a small compressed block that expands to 64 MiB. The
+// block must be rejected despite its valid checksum, whether its header declares the true size or a
+// small one.
 func TestSnapshotBomb(t *testing.T) {
-	for name, claim := range map[string]uint32{"claims little": 100, "claims all": 64 << 20} {
+	for name, declaredSize := range map[string]uint32{"claims little": 100, "claims all": 64 << 20} {
 		t.Run(name, func(t *testing.T) {
 			m := NewMemFS()
 			d, _ := mustOpen(t, testOptions(m))
@@ -192,7 +194,7 @@ func TestSnapshotBomb(t *testing.T) {
 			head := make([]byte, blockHeadBytes)
 			binary.LittleEndian.PutUint32(head[0:], blockZstd)
 			binary.LittleEndian.PutUint32(head[4:], uint32(len(data)))
-			binary.LittleEndian.PutUint32(head[8:], claim)
+			binary.LittleEndian.PutUint32(head[8:], declaredSize)
 			binary.LittleEndian.PutUint32(head[12:], blockSum(0, head, data))
 			name := snapshotName(raft.SnapshotMeta{Index: 5, Term: 1})
 			m.WriteFile(filepath.Join(testPath, name), append(append(b, head...), data...))

@@ -8,20 +8,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// tryFill appends and syncs entries until the disk is full. It returns the last index that became
-// durable and the first that did not.
-func tryFill(t *testing.T, d *Dir, from raft.Index) (last, held raft.Index) {
+// appendUntilDiskFull appends and syncs entries until the disk is full. It returns the last index
+// that became durable and the first that did not.
+func appendUntilDiskFull(t *testing.T, d *Dir, from raft.Index) (lastDurable, firstBuffered raft.Index) {
 	t.Helper()
 	for i := from; i < from+100; i++ {
 		must(t, d.Append(save(entry(i, 1, 300))))
 		err := d.Sync()
 		if err == nil {
-			last = i
+			lastDurable = i
 			continue
 		}
 		wantErr(t, err, ErrNoSpace)
 		wantErr(t, err, syscall.ENOSPC)
-		return last, i
+		return lastDurable, i
 	}
 	t.Fatal("the disk is full and the log goes on")
 	return 0, 0
@@ -56,10 +56,10 @@ func TestReserveDetectsFullDiskEarly(t *testing.T) {
 	}
 }
 
-// TestNoSpaceHolds appends entries while the disk is full. They must be kept in memory, and written
-// in order once there is space again. If the process restarts while the disk is still full, it must
-// find every entry that was reported as durable (scenario 55 in docs/EVIDENCE.md).
-func TestNoSpaceHolds(t *testing.T) {
+// Entries that are appended while the disk is full must be buffered in memory, and written in order
+// once there is space again. If the process restarts while the disk is still full, it must find
+// every entry that was reported as durable (scenario 55 in docs/EVIDENCE.md).
+func TestFullDiskKeepsEntriesInMemory(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compacted=%v", compacted), func(t *testing.T) {
 			m := NewMemFS()
@@ -71,12 +71,12 @@ func TestNoSpaceHolds(t *testing.T) {
 				from = 61
 			}
 			m.SetSpace(0)
-			last, held := tryFill(t, d, from)
-			if last < from+3 || held != last+1 {
-				t.Fatalf("durable to %d, held %d", last, held)
+			lastDurable, firstBuffered := appendUntilDiskFull(t, d, from)
+			if lastDurable < from+3 || firstBuffered != lastDurable+1 {
+				t.Fatalf("durable to %d, held %d", lastDurable, firstBuffered)
 			}
 			// Append more than a segment of data while the disk is full.
-			for i := held + 1; i <= held+30; i++ {
+			for i := firstBuffered + 1; i <= firstBuffered+30; i++ {
 				must(t, d.Append(save(entry(i, 1, 300))))
 				wantErr(t, d.Sync(), ErrNoSpace)
 				wantErr(t, d.Flush(), ErrNoSpace)
@@ -85,11 +85,11 @@ func TestNoSpaceHolds(t *testing.T) {
 
 			between := m.Clone()
 			_, rec := mustOpen(t, testOptions(between))
-			if n := len(rec.Entries); rec.Torn != nil || rec.Entries[n-1].Index != last {
-				t.Fatalf("a process in between finds %s, torn %v; durable was %d", formatEntries(rec.Entries), rec.Torn, last)
+			if n := len(rec.Entries); rec.Torn != nil || rec.Entries[n-1].Index != lastDurable {
+				t.Fatalf("a process in between finds %s, torn %v; durable was %d", formatEntries(rec.Entries), rec.Torn, lastDurable)
 			}
 
-			m.SetSpace(4096) // room for one segment, which is not enough for the held entries
+			m.SetSpace(4096) // room for one segment, which is not enough for the buffered entries
 			wantErr(t, d.Reserve(), ErrNoSpace)
 			m.SetSpace(-1)
 			must(t, d.Reserve())
@@ -97,7 +97,7 @@ func TestNoSpaceHolds(t *testing.T) {
 			m.Crash(1)
 			_, rec = mustOpen(t, testOptions(m))
 			n := len(rec.Entries)
-			if rec.Torn != nil || rec.Entries[n-1].Index != held+30 || rec.Entries[0].Index != from {
+			if rec.Torn != nil || rec.Entries[n-1].Index != firstBuffered+30 || rec.Entries[0].Index != from {
 				t.Fatalf("%s torn %v", formatEntries(rec.Entries), rec.Torn)
 			}
 		})
@@ -112,7 +112,7 @@ func TestCompactionGivesSpace(t *testing.T) {
 	fill(t, d, 1, 30, 1, 300)
 	snapshot(t, d, 30, 1)
 	m.SetSpace(0)
-	last, held := tryFill(t, d, 31)
+	last, held := appendUntilDiskFull(t, d, 31)
 	must(t, d.Compact(30))
 	must(t, d.Reserve())
 	must(t, d.Sync())
@@ -125,14 +125,14 @@ func TestCompactionGivesSpace(t *testing.T) {
 
 // newFullDirWithOlderSnapshot returns a directory on a full disk. It has two snapshots, and log
 // segments that only the older snapshot needs.
-func newFullDirWithOlderSnapshot(t *testing.T, newest raft.Index) (*MemFS, *Dir) {
+func newFullDirWithOlderSnapshot(t *testing.T, newestSnapshotIndex raft.Index) (*MemFS, *Dir) {
 	t.Helper()
 	m := NewMemFS()
 	d, _ := mustOpen(t, testOptions(m))
 	fill(t, d, 1, 60, 1, 300)
 	snapshot(t, d, 10, 1)
-	snapshot(t, d, newest, 1)
-	must(t, d.Compact(newest))
+	snapshot(t, d, newestSnapshotIndex, 1)
+	must(t, d.Compact(newestSnapshotIndex))
 	m.SetSpace(0)
 	return m, d
 }
@@ -148,7 +148,7 @@ func TestOlderSnapshotGivesSpace(t *testing.T) {
 			d, _ = mustOpen(t, testOptions(m))
 		}
 		m.SetSpace(0)
-		_, held := tryFill(t, d, 61)
+		_, held := appendUntilDiskFull(t, d, 61)
 		must(t, d.Reserve())
 		must(t, d.Sync())
 		must(t, d.Close())
@@ -174,7 +174,7 @@ func TestSnapshotGetsSpaceOfTheLog(t *testing.T) {
 // deleted again.
 func TestFullDiskThatRemovesNothing(t *testing.T) {
 	m, d := newFullDirWithOlderSnapshot(t, 60)
-	tryFill(t, d, 61)
+	appendUntilDiskFull(t, d, 61)
 	m.SetFault(func(_ int, o Op, _ string) (int, error) {
 		if o == OpRemove {
 			return 0, syscall.ENOSPC

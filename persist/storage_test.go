@@ -17,13 +17,13 @@ import (
 
 // fullLog is a log with one 64 KiB segment, full of records that were synced one by one.
 type fullLog struct {
-	fs      *MemFS
-	opt     Options
-	path    string
-	bytes   []byte
-	entries []raft.Entry // the log's entries, one per record
-	at      []int64      // offset of each record
-	end     int64        // offset after the last record
+	fs            *MemFS
+	opt           Options
+	path          string
+	bytes         []byte
+	entries       []raft.Entry // the log's entries, one per record
+	recordOffsets []int64      // offset of each record
+	endOffset     int64        // offset after the last record
 }
 
 const fullLogBytes = 64 << 10
@@ -40,14 +40,14 @@ func buildFullLog(t testing.TB) *fullLog {
 		if d.log.offset+recordHeadBytes+int64(len(e.Data))+2*itemHeadMax+sealBytes > d.log.size {
 			break
 		}
-		x.at = append(x.at, d.log.offset)
+		x.recordOffsets = append(x.recordOffsets, d.log.offset)
 		must(t, d.Append(s))
 		must(t, d.Sync())
 		x.entries = append(x.entries, e)
 	}
-	x.end = d.log.offset
-	if len(d.log.segments) != 1 || d.log.size != fullLogBytes || x.end < fullLogBytes*95/100 {
-		t.Fatalf("%d segments, %d bytes, used to %d", len(d.log.segments), d.log.size, x.end)
+	x.endOffset = d.log.offset
+	if len(d.log.segments) != 1 || d.log.size != fullLogBytes || x.endOffset < fullLogBytes*95/100 {
+		t.Fatalf("%d segments, %d bytes, used to %d", len(d.log.segments), d.log.size, x.endOffset)
 	}
 	must(t, d.Close())
 	var err error
@@ -56,29 +56,29 @@ func buildFullLog(t testing.TB) *fullLog {
 	return x
 }
 
-// verdict is the outcome of loading corrupt storage.
-type verdict string
+// loadOutcome is the outcome of loading corrupt storage.
+type loadOutcome string
 
 const (
-	isRefused verdict = "refused" // the load fails with an error that names the file and offset
-	isWhole   verdict = "whole"   // the load finds every entry
-	isCut     verdict = "cut"     // the tail is missing, and that is reported
-	isSilent  verdict = "silent"  // the tail is missing, and that is not reported
+	loadRefused    loadOutcome = "refused" // the load fails with an error that names the file and offset
+	loadComplete   loadOutcome = "whole"   // the load finds every entry
+	lossReported   loadOutcome = "cut"     // the last entries are missing, and the load reports that
+	lossUnreported loadOutcome = "silent"  // the last entries are missing, and the load does not report that
 )
 
-// load loads the log from the corrupted file system c, and returns the outcome and the number of
-// entries found. It returns an error if the result is never acceptable, for example if the load
-// returns an entry that was never written, or fails without saying where the corruption is.
-func (x *fullLog) load(c *MemFS) (verdict, int, error) {
+// load loads the log from corruptFS, and returns the outcome and the number of entries found. It
+// returns an error if the result is never acceptable, for example if the load returns an entry that
+// was never written, or fails without saying where the corruption is.
+func (x *fullLog) load(corruptFS *MemFS) (loadOutcome, int, error) {
 	o := x.opt
-	o.FS = c
+	o.FS = corruptFS
 	d, rec, err := openLoad(o)
 	if err != nil {
 		var at *DamageError
 		if !errors.As(err, &at) && !errors.Is(err, ErrFormat) || at != nil && at.File != segmentName(1) {
 			return "", 0, fmt.Errorf("refused without a place: %w", err)
 		}
-		return isRefused, 0, nil
+		return loadRefused, 0, nil
 	}
 	defer d.Close()
 	n := len(rec.Entries)
@@ -89,18 +89,18 @@ func (x *fullLog) load(c *MemFS) (verdict, int, error) {
 		return "", n, fmt.Errorf("hard state %+v behind entry %d", rec.HardState, rec.Entries[n-1].Index)
 	}
 	switch {
-	case rec.Torn != nil && (rec.Torn.File != segmentName(1) || n < len(x.at) && rec.Torn.Offset != x.at[n]):
+	case rec.Torn != nil && (rec.Torn.File != segmentName(1) || n < len(x.recordOffsets) && rec.Torn.Offset != x.recordOffsets[n]):
 		return "", n, fmt.Errorf("%d entries are left, but said to be cut: %v", n, rec.Torn)
 	case n == len(x.entries):
-		return isWhole, n, nil
+		return loadComplete, n, nil
 	case rec.Torn != nil:
-		return isCut, n, nil
+		return lossReported, n, nil
 	}
-	return isSilent, n, nil
+	return lossUnreported, n, nil
 }
 
-// stride returns the distance between the positions that the tests corrupt. A stride of 1 means
-// that they corrupt every position.
+// stride returns the step between the byte or bit offsets at which the tests corrupt a file. A
+// stride of 1 means that they corrupt every byte or bit in turn.
 func stride() int {
 	if *everything {
 		return 1
@@ -108,17 +108,17 @@ func stride() int {
 	return 101
 }
 
-// runSharded divides the positions 0 to n-1 among parallel subtests, skipping positions as stride
-// requires. Each subtest calls the function runShard with an iterator over its share of the
-// positions.
-func runSharded(t *testing.T, n int, runShard func(t *testing.T, places func(visit func(i int)))) {
-	const count = 8
+// runSharded divides the positions 0 to n-1 (byte or bit offsets in a file) among parallel
+// subtests. Only every stride()-th position is used. Each subtest calls runShard once, and passes
+// it an iterator over that subtest's share of the positions.
+func runSharded(t *testing.T, n int, runShard func(t *testing.T, forEachPosition func(visit func(i int)))) {
+	const shards = 8
 	t.Run("shards", func(t *testing.T) {
-		for s := range count {
+		for s := range shards {
 			t.Run(fmt.Sprint(s), func(t *testing.T) {
 				t.Parallel()
 				runShard(t, func(visit func(int)) {
-					for i := s * stride(); i < n && !t.Failed(); i += count * stride() {
+					for i := s * stride(); i < n && !t.Failed(); i += shards * stride() {
 						visit(i)
 					}
 				})
@@ -133,22 +133,22 @@ func runSharded(t *testing.T, n int, runShard func(t *testing.T, places func(vis
 func TestStorageFlips(t *testing.T) {
 	x := buildFullLog(t)
 	counts := newTally(t, "bits flipped")
-	runSharded(t, fullLogBytes*8, func(t *testing.T, places func(func(int))) {
+	runSharded(t, fullLogBytes*8, func(t *testing.T, forEachPosition func(func(int))) {
 		c := x.fs.Clone()
-		places(func(bit int) {
+		forEachPosition(func(bit int) {
 			must(t, c.FlipBit(x.path, int64(bit)))
 			got, n, err := x.load(c)
 			at := int64(bit / 8)
 			switch {
 			case err != nil:
 				t.Errorf("bit %d: %v", bit, err)
-			case got == isSilent, got == isCut, got == isWhole && at < x.end:
+			case got == lossUnreported, got == lossReported, got == loadComplete && at < x.endOffset:
 				t.Errorf("bit %d of byte %d: %s with %d of %d entries", bit%8, at, got, n, len(x.entries))
 			}
 			counts.add(string(got))
 			// Undo the corruption. A refused load leaves the file unchanged, so flipping the bit
 			// back is enough.
-			if got == isRefused {
+			if got == loadRefused {
 				must(t, c.FlipBit(x.path, int64(bit)))
 			} else {
 				c.WriteFile(x.path, x.bytes)
@@ -164,12 +164,12 @@ func TestStorageFlips(t *testing.T) {
 func TestStorageCuts(t *testing.T) {
 	x := buildFullLog(t)
 	counts, zeroed := newTally(t, "file cut at byte"), newTally(t, "zeros from byte on")
-	runSharded(t, fullLogBytes, func(t *testing.T, places func(func(int))) {
+	runSharded(t, fullLogBytes, func(t *testing.T, forEachPosition func(func(int))) {
 		c := x.fs.Clone()
-		places(func(n int) {
+		forEachPosition(func(n int) {
 			c.WriteFile(x.path, x.bytes[:n])
 			got, _, err := x.load(c)
-			if err != nil || got != isRefused {
+			if err != nil || got != loadRefused {
 				t.Errorf("cut at byte %d: %s, %v", n, got, err)
 			}
 			counts.add(string(got))
@@ -181,7 +181,7 @@ func TestStorageCuts(t *testing.T) {
 			if err != nil {
 				t.Errorf("zeros from byte %d: %v", n, err)
 			}
-			if got == isSilent && !allZero(z[x.at[left]:]) {
+			if got == lossUnreported && !allZero(z[x.recordOffsets[left]:]) {
 				t.Errorf("zeros from byte %d: %d entries and not a word", n, left)
 			}
 			zeroed.add(string(got))
@@ -195,10 +195,10 @@ func TestStorageCuts(t *testing.T) {
 // and truncates entries, starts and reuses segments, writes and installs snapshots, and compacts
 // the log.
 func TestStoragePrefixes(t *testing.T) {
-	seeds, torn, step := int64(1), 1, 1
+	seeds, lossSeeds, step := int64(1), 1, 1
 	switch {
 	case *everything:
-		seeds, torn = 6, 5
+		seeds, lossSeeds = 6, 5
 	case testing.Short():
 		step = 5
 	}
@@ -208,14 +208,14 @@ func TestStoragePrefixes(t *testing.T) {
 			t.Parallel()
 			ops := runCrashAtOperation(t, seed, 1<<30, lossNone, 0)
 			for n := 1; n <= ops && !t.Failed(); n += step {
-				for mode := lossNone; mode <= lossSome; mode++ {
-					again := 1
-					if mode == lossSome {
-						again = torn
+				for lossMode := lossNone; lossMode <= lossSome; lossMode++ {
+					repeats := 1
+					if lossMode == lossSome {
+						repeats = lossSeeds
 					}
-					for i := range again {
-						runCrashAtOperation(t, seed, n, mode, int64(i))
-						counts.add([]string{"kept", "dropped", "torn"}[mode])
+					for i := range repeats {
+						runCrashAtOperation(t, seed, n, lossMode, int64(i))
+						counts.add([]string{"kept", "dropped", "torn"}[lossMode])
 					}
 				}
 			}
@@ -224,25 +224,25 @@ func TestStoragePrefixes(t *testing.T) {
 }
 
 // runCrashAtOperation runs the random workload with the given seed, and makes file operation number
-// n and all later ones fail. It then simulates a crash, checks the recovery, and returns the number
-// of file operations that the workload attempted. The parameter "mode" selects how much unsynced
-// data the crash loses, and "torn" is an extra seed for choosing which data is lost.
-func runCrashAtOperation(t *testing.T, seed int64, n, mode int, torn int64) int {
-	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), seen: map[string]int{},
-		again: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", n, mode, torn)}
+// failAt and all later ones fail. It then simulates a crash, checks the recovery, and returns the
+// number of file operations that the workload attempted. The crash loses none, some or all of the
+// unsynced data, depending on lossMode. If it loses some, lossSeed varies which data that is.
+func runCrashAtOperation(t *testing.T, seed int64, failAt, lossMode int, lossSeed int64) int {
+	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: map[string]int{},
+		reproCommand: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", failAt, lossMode, lossSeed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: true}
-	c.m = model{states: []modelState{{}}}
-	r := rand.New(rand.NewSource(seed<<32 + int64(n)<<8 + torn))
+	c.model = model{states: []modelState{{}}}
+	r := rand.New(rand.NewSource(seed<<32 + int64(failAt)<<8 + lossSeed))
 	c.fs.SetFault(func(i int, _ Op, _ string) (int, error) {
-		if i < n {
+		if i < failAt {
 			return 0, nil
 		}
-		return []int{1 << 30, 0, r.Intn(2000)}[mode], syscall.EIO
+		return []int{1 << 30, 0, r.Intn(2000)}[lossMode], syscall.EIO
 	})
-	c.work()
+	c.runOperations()
 	ops := c.fs.Ops()
 	c.fs.SetSpace(-1)
-	c.fs.crash(r, func() int { return mode })
+	c.fs.crash(r, func() int { return lossMode })
 	c.recover()
 	c.recover() // a second recovery checks that the first one's repair was durable
 	return ops

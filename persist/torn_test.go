@@ -13,13 +13,13 @@ import (
 
 // tailLog is a log with one segment, for tests that corrupt or partly erase its last record.
 type tailLog struct {
-	fs   *MemFS
-	opt  Options
-	path string
-	b    []byte
-	at   int64 // offset of the last record
-	end  int64
-	next raft.Index // index of the entry in that record
+	fs              *MemFS
+	opt             Options
+	path            string
+	contents        []byte
+	lastRecordStart int64 // the file offset at which the last record starts
+	lastRecordEnd   int64
+	lastIndex       raft.Index // the log index of the entry in the last record
 }
 
 // buildTailLog builds a log with two records, the second of which holds an entry with the given
@@ -27,38 +27,40 @@ type tailLog struct {
 // record is aligned with disk sectors.
 func buildTailLog(t testing.TB, shift int, data []byte) *tailLog {
 	t.Helper()
-	x := &tailLog{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), next: 2}
+	x := &tailLog{fs: NewMemFS(), path: filepath.Join(testPath, segmentName(1)), lastIndex: 2}
 	x.opt = Options{FS: x.fs, SegmentBytes: 16 << 10, Sync: true}
 	d, _ := mustOpen(t, x.opt)
 	must(t, d.Append(save(entry(1, 1, 8+8*shift))))
 	must(t, d.Sync())
-	x.at = d.log.offset
+	x.lastRecordStart = d.log.offset
 	must(t, d.Append(save(raft.Entry{Index: 2, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: data})))
 	must(t, d.Sync())
-	x.end = d.log.offset
+	x.lastRecordEnd = d.log.offset
 	must(t, d.Close())
 	var err error
-	x.b, err = x.fs.ReadFile(x.path)
+	x.contents, err = x.fs.ReadFile(x.path)
 	must(t, err)
 	return x
 }
 
-// atomicRanges returns the ranges of the last record that a disk writes atomically.
+// atomicRanges splits the last record at sector boundaries, and returns the start and end offset of
+// each part. A disk writes each such part either completely or not at all.
 func (x *tailLog) atomicRanges() (out [][2]int64) {
-	for at := x.at; at < x.end; {
-		next := min((at/sectorBytes+1)*sectorBytes, x.end)
+	for at := x.lastRecordStart; at < x.lastRecordEnd; {
+		next := min((at/sectorBytes+1)*sectorBytes, x.lastRecordEnd)
 		out = append(out, [2]int64{at, next})
 		at = next
 	}
 	return out
 }
 
-// load loads a copy of the log in which the segment file's contents are replaced by b. It returns
-// the number of entries found, and the torn tail if one was discarded.
-func (x *tailLog) load(b []byte) (entries int, torn *Torn, err error) {
+// load loads a copy of the log in which the segment file's contents are replaced by the given
+// bytes. It returns the number of entries found. If the load discarded an incomplete last record,
+// torn describes that record.
+func (x *tailLog) load(contents []byte) (entries int, torn *Torn, err error) {
 	o := x.opt
 	c := x.fs.Clone()
-	c.WriteFile(x.path, b)
+	c.WriteFile(x.path, contents)
 	o.FS = c
 	d, rec, err := openLoad(o)
 	if err != nil {
@@ -94,14 +96,14 @@ func tailPayloads() map[string][]byte {
 	}
 }
 
-// stepOrShort returns the distance between the positions that a test tries. It normally returns its
-// first argument. With `go test -short`, which is how the tests run under the race detector, it
-// returns its second argument, so that fewer positions are tried.
-func stepOrShort(step, short int) int {
+// loopStep returns the increment for a loop over record alignments or file offsets. It returns
+// normalStep, except under `go test -short` (used with the race detector), where it returns the
+// larger shortModeStep to save time.
+func loopStep(normalStep, shortModeStep int) int {
 	if testing.Short() {
-		return short
+		return shortModeStep
 	}
-	return step
+	return normalStep
 }
 
 // TestTornTail simulates an incomplete write of the last record, by zeroing some of its sectors or
@@ -110,35 +112,35 @@ func stepOrShort(step, short int) int {
 func TestTornTail(t *testing.T) {
 	for name, data := range tailPayloads() {
 		t.Run(name, func(t *testing.T) {
-			for shift := 0; shift < 64; shift += stepOrShort(1, 13) {
+			for shift := 0; shift < 64; shift += loopStep(1, 13) {
 				x := buildTailLog(t, shift, data)
-				torn := func(b []byte, what string) {
+				wantDiscarded := func(b []byte, description string) {
 					t.Helper()
-					if string(b) == string(x.b) {
+					if string(b) == string(x.contents) {
 						return // the erased bytes were already zero, so nothing is torn
 					}
 					n, cut, err := x.load(b)
-					if err != nil || n != 1 || cut == nil != allZero(b[x.at:]) || cut != nil && cut.Offset != x.at {
-						t.Fatalf("shift %d: %s: %d entries, torn %v, %v", shift, what, n, cut, err)
+					if err != nil || n != 1 || cut == nil != allZero(b[x.lastRecordStart:]) || cut != nil && cut.Offset != x.lastRecordStart {
+						t.Fatalf("shift %d: %s: %d entries, torn %v, %v", shift, description, n, cut, err)
 					}
 				}
 				parts := x.atomicRanges()
 				for kept := range 1 << len(parts) {
-					b := append([]byte(nil), x.b...)
+					b := append([]byte(nil), x.contents...)
 					for i, p := range parts {
 						if kept&(1<<i) == 0 {
 							clear(b[p[0]:p[1]])
 						}
 					}
-					torn(b, fmt.Sprintf("of the parts %v those of %b are there", parts, kept))
+					wantDiscarded(b, fmt.Sprintf("of the parts %v those of %b are there", parts, kept))
 				}
 				if shift%16 != 0 {
 					continue
 				}
-				for from := x.at; from < x.end; from += 1 + int64(len(data))/200 {
-					b := append([]byte(nil), x.b...)
-					clear(b[from:x.end])
-					torn(b, fmt.Sprintf("zeros from byte %d of %d to %d", from, x.at, x.end))
+				for from := x.lastRecordStart; from < x.lastRecordEnd; from += 1 + int64(len(data))/200 {
+					b := append([]byte(nil), x.contents...)
+					clear(b[from:x.lastRecordEnd])
+					wantDiscarded(b, fmt.Sprintf("zeros from byte %d of %d to %d", from, x.lastRecordStart, x.lastRecordEnd))
 				}
 			}
 		})
@@ -151,25 +153,25 @@ func TestTornTail(t *testing.T) {
 func TestDamagedTail(t *testing.T) {
 	for name, data := range tailPayloads() {
 		t.Run(name, func(t *testing.T) {
-			for shift := 0; shift < 64; shift += stepOrShort(9, 31) {
+			for shift := 0; shift < 64; shift += loopStep(9, 31) {
 				x := buildTailLog(t, shift, data)
-				apart := int64(1)
+				sampleStep := int64(1)
 				if len(data) > 100 {
-					apart = 41
+					sampleStep = 41
 				}
 				// Flip every bit in the record's header and in its last bytes, and a sample of the
 				// bits in between.
-				for bit := x.at * 8; bit < x.end*8; bit += int64(stepOrShort(1, 5)) {
-					if at := bit / 8; at > x.at+40 && at < x.end-16 && bit%apart != 0 {
+				for bit := x.lastRecordStart * 8; bit < x.lastRecordEnd*8; bit += int64(loopStep(1, 5)) {
+					if at := bit / 8; at > x.lastRecordStart+40 && at < x.lastRecordEnd-16 && bit%sampleStep != 0 {
 						continue
 					}
-					b := append([]byte(nil), x.b...)
+					b := append([]byte(nil), x.contents...)
 					b[bit/8] ^= 1 << (bit % 8)
 					_, torn, err := x.load(b)
 					if !errors.Is(err, ErrDamage) {
-						t.Fatalf("shift %d, bit %d of byte %d of the record: torn %v, %v", shift, bit%8, bit/8-x.at, torn, err)
+						t.Fatalf("shift %d, bit %d of byte %d of the record: torn %v, %v", shift, bit%8, bit/8-x.lastRecordStart, torn, err)
 					}
-					wantErr(t, err, ErrDamage, fmt.Sprintf("wal 000001.wal@%d: corrupt record: fully written", x.at))
+					wantErr(t, err, ErrDamage, fmt.Sprintf("wal 000001.wal@%d: corrupt record: fully written", x.lastRecordStart))
 				}
 			}
 		})
@@ -180,10 +182,10 @@ func TestDamagedTail(t *testing.T) {
 // that repair fail in turn, after writing various numbers of bytes. It then simulates a killed
 // process or a power failure. The next Load must always succeed.
 func TestWipeInterrupted(t *testing.T) {
-	for shift := 0; shift < 64; shift += stepOrShort(7, 31) {
+	for shift := 0; shift < 64; shift += loopStep(7, 31) {
 		x := buildTailLog(t, shift, tailPayloads()["letters"])
 		parts := x.atomicRanges()
-		torn := append([]byte(nil), x.b...)
+		torn := append([]byte(nil), x.contents...)
 		clear(torn[parts[1][0]:parts[1][1]])
 		for op, ended := 1, false; !ended; op++ {
 			for _, keep := range []int{0, 1, 2, 3, 4, 5, 8, 15, 16, 20, 22, 23, 24, 40, 100, 600, 1 << 20} {
@@ -223,7 +225,7 @@ func TestWipeInterrupted(t *testing.T) {
 // that number, a flipped bit in such a record would be mistaken for a torn write.
 func TestZerosCounted(t *testing.T) {
 	x := buildTailLog(t, 0, make([]byte, 2000))
-	h, _, ok := parseRecordHead(x.b, place{node: testNode, segment: 1, offset: x.at})
+	h, _, ok := parseRecordHead(x.contents, place{node: testNode, segment: 1, offset: x.lastRecordStart})
 	if !ok || h.zeros != 3 {
 		t.Fatalf("head %+v, good %v", h, ok)
 	}

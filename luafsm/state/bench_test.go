@@ -10,7 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// newFilledStore returns a store with one object that maps n strings to numbers.
+// newFilledStore returns a store that holds one table, which maps n string keys to numbers. It also
+// returns that table and its keys.
 func newFilledStore(n int) (*Store, *Table, []lua.LValue) {
 	s := NewStore()
 	s.Begin()
@@ -120,7 +121,7 @@ func BenchmarkDump1M(b *testing.B) {
 
 func BenchmarkRestore1M(b *testing.B) {
 	s, _, _ := newFilledStore(million)
-	dump := dumpOf(b, s.Publish())
+	dump := snapshotOf(b, s.Publish())
 	s = nil
 	for b.Loop() {
 		if _, err := Restore(bytes.NewReader(dump)); err != nil {

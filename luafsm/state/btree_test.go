@@ -26,8 +26,9 @@ func randomKey(r *rand.Rand) key {
 	return stringKey(fmt.Sprintf("user:%024d", r.IntN(2000)))
 }
 
-// checkNodes verifies a B-tree node and its children. Each node's common prefix and abbreviated
-// keys must match its items, and a search must find every item.
+// checkNodes verifies a B-tree node and its children. A node caches the prefix that its keys share,
+// and the first bytes of each key after that prefix. Those cached values must match the node's
+// items, and a search must find every item.
 func checkNodes(t *testing.T, n *node) {
 	t.Helper()
 	for i, it := range n.items {

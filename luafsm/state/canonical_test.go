@@ -69,7 +69,7 @@ func TestNumbersAreCanonical(t *testing.T) {
 				t.Errorf("%s, %s: no number", c.name, way)
 			}
 			version := s.Publish()
-			restored, err := Restore(bytes.NewReader(dumpOf(t, version)))
+			restored, err := Restore(bytes.NewReader(snapshotOf(t, version)))
 			version.Release()
 			if err != nil || restored.Digest() != s.Digest() {
 				t.Errorf("%s, %s: %v, or the digests differ", c.name, way, err)

@@ -13,12 +13,12 @@ import (
 // replayObserver is an observer that records its notifications as text and replays them on a copy
 // of the state.
 type replayObserver struct {
-	only  string // the object to observe; empty for all
-	lines []string
-	copy  *Store
+	object        string // the name of the only object to observe, or "" to observe all objects
+	notifications []string
+	copy          *Store
 }
 
-func (o *replayObserver) Wants(object string) bool { return o.only == "" || o.only == object }
+func (o *replayObserver) Wants(object string) bool { return o.object == "" || o.object == object }
 
 func (o *replayObserver) Changed(path []lua.LValue, new lua.LValue) {
 	line := ""
@@ -37,7 +37,7 @@ func (o *replayObserver) Changed(path []lua.LValue, new lua.LValue) {
 		must(err)
 		must(t.Set(path[len(path)-1], v))
 	}
-	o.lines = append(o.lines, fmt.Sprintf("%s=%x", line, b))
+	o.notifications = append(o.notifications, fmt.Sprintf("%s=%x", line, b))
 }
 
 func TestObserve(t *testing.T) {
@@ -67,7 +67,7 @@ func TestObserve(t *testing.T) {
 			set(q, "n", n(2))
 		}, "a.p.q=c0;b.q=81a16e02"},
 		{"a new table, filled later", func(g *treeFixture) {
-			v := g.tab()
+			v := g.newTable()
 			set(g.a, "x", v)
 			sub, _ := TableOf(v)
 			set(sub, "y", n(1))
@@ -86,7 +86,7 @@ func TestObserve(t *testing.T) {
 			must(err)
 			set(second, "n", n(5))
 		}, "a.list=9181a16e05"},
-		{"an object", func(g *treeFixture) { set(g.Root(), "b", lua.LNil); set(g.Root(), "c", g.tab("x", n(1))) }, "b=c0;c=81a17801"},
+		{"an object", func(g *treeFixture) { set(g.Root(), "b", lua.LNil); set(g.Root(), "c", g.newTable("x", n(1))) }, "b=c0;c=81a17801"},
 		{"another section", func(g *treeFixture) { set(g.Section("other"), "x", n(1)) }, ""},
 	} {
 		t.Run(k.name, func(t *testing.T) {
@@ -101,13 +101,13 @@ func TestObserve(t *testing.T) {
 			k.call(g)
 			must(g.Commit())
 			g.Rollback() // undo the inner, committed call, as a dry run does
-			if len(o.lines) > 0 {
-				t.Fatalf("told of a call that was undone: %s", o.lines)
+			if len(o.notifications) > 0 {
+				t.Fatalf("told of a call that was undone: %s", o.notifications)
 			}
 			g.Begin()
 			k.call(g)
 			must(g.Commit())
-			if got := strings.Join(o.lines, ";"); got != k.want {
+			if got := strings.Join(o.notifications, ";"); got != k.want {
 				t.Errorf("got  %s\nwant %s", got, k.want)
 			}
 		})
@@ -116,13 +116,13 @@ func TestObserve(t *testing.T) {
 
 func TestObserveOneObject(t *testing.T) {
 	g := newTreeFixture()
-	o := &replayObserver{only: "b"}
+	o := &replayObserver{object: "b"}
 	g.Observe(o)
 	g.Begin()
 	set(g.a, "x", lua.LTrue)
 	set(g.b, "x", lua.LTrue)
 	must(g.Commit())
-	if got := strings.Join(o.lines, ";"); got != "b.x=c3" {
+	if got := strings.Join(o.notifications, ";"); got != "b.x=c3" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -136,7 +136,7 @@ func TestObserveRandom(t *testing.T) {
 		s.Observe(o)
 		for call := range 60 {
 			before := s.Digest()
-			o.lines = nil
+			o.notifications = nil
 			o.copy.Begin()
 			s.Begin()
 			inserts := randomWrites(r, s)
@@ -148,26 +148,26 @@ func TestObserveRandom(t *testing.T) {
 				t.Fatalf("seed %d call %d: %v", seed, call, err)
 			}
 			if s.Digest() != o.copy.Digest() {
-				t.Fatalf("seed %d call %d: the copy differs after %s", seed, call, o.lines)
+				t.Fatalf("seed %d call %d: the copy differs after %s", seed, call, o.notifications)
 			}
-			if s.Digest() == before && len(o.lines) > 0 && !inserts && !slices.ContainsFunc(o.lines, isTable) {
-				t.Fatalf("seed %d call %d: nothing has changed, told %s", seed, call, o.lines)
+			if s.Digest() == before && len(o.notifications) > 0 && !inserts && !slices.ContainsFunc(o.notifications, newValueIsTable) {
+				t.Fatalf("seed %d call %d: nothing has changed, told %s", seed, call, o.notifications)
 			}
 		}
 	}
 }
 
-// isTable reports whether the new value in a recorded notification is a table. Replacing a table
-// with an equal table causes a notification although the state looks unchanged, so the test has to
-// allow for such notifications.
-func isTable(line string) bool {
+// newValueIsTable reports whether the new value in a recorded notification is a table. Replacing a
+// table with an equal table causes a notification although the state looks unchanged, so the test
+// has to allow for such notifications.
+func newValueIsTable(line string) bool {
 	_, value, _ := strings.Cut(line, "=")
 	return value[0] == '8' || value[0] == '9'
 }
 
 // randomWrites makes a few writes to random tables of the state. It reports whether any write
 // shifted the items of a list.
-func randomWrites(r *rand.Rand, s *Store) (inserts bool) {
+func randomWrites(r *rand.Rand, s *Store) (shifted bool) {
 	tables := func() (all []*Table) {
 		var walk func(t *Table)
 		walk = func(t *Table) {
@@ -200,12 +200,12 @@ func randomWrites(r *rand.Rand, s *Store) (inserts bool) {
 		switch n := t.Len(nil); r.IntN(6) {
 		case 0:
 			must(t.Insert(1+r.IntN(n+1), value))
-			inserts = true
+			shifted = true
 		case 1:
 			if n > 0 {
 				_, err := t.Remove(1 + r.IntN(n))
 				must(err)
-				inserts = true
+				shifted = true
 			}
 		case 2:
 			must(t.SetIndex(1+r.IntN(4), value))
@@ -213,5 +213,5 @@ func randomWrites(r *rand.Rand, s *Store) (inserts bool) {
 			must(t.SetString(string(rune('p'+r.IntN(4))), value))
 		}
 	}
-	return inserts
+	return shifted
 }

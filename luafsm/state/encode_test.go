@@ -22,7 +22,8 @@ func decodeHex(t testing.TB, s string) []byte {
 	return b
 }
 
-// TestEncodeGolden pins the encoding of values.
+// TestEncodeGolden compares the encodings of sample values with fixed bytes, so that the format
+// can't change by accident.
 func TestEncodeGolden(t *testing.T) {
 	s := NewStore()
 	table := func(kv ...lua.LValue) lua.LValue {
@@ -157,13 +158,14 @@ func TestDecodeErrors(t *testing.T) {
 	}
 }
 
-// TestCopy checks that a copy equals the original, shares no table with it, and is charged.
+// TestCopy checks that Store.Copy returns a value that equals the original but shares no table with
+// it. Copy must also report the cost of its work to the callback that it is given.
 func TestCopy(t *testing.T) {
 	g := newTreeFixture()
-	spent := 0
-	c, err := g.Copy(nil, g.a.UserData(), Limits{}, func(n int) error { spent += n; return nil })
-	if err != nil || spent != 8 {
-		t.Fatalf("spent %d, %v", spent, err)
+	charged := 0
+	c, err := g.Copy(nil, g.a.UserData(), Limits{}, func(n int) error { charged += n; return nil })
+	if err != nil || charged != 8 {
+		t.Fatalf("spent %d, %v", charged, err)
 	}
 	g.Begin()
 	set(g.Root(), "c", c)
@@ -184,7 +186,8 @@ func TestCopy(t *testing.T) {
 	}
 }
 
-// TestDumpGolden pins the bytes of a small snapshot, and its digest on every architecture.
+// TestDumpGolden compares a small snapshot, including its digest, with fixed bytes. The bytes must
+// be the same on every CPU architecture.
 func TestDumpGolden(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -196,7 +199,7 @@ func TestDumpGolden(t *testing.T) {
 	set(o, "v", lua.LNumber(-2.5))
 	must(s.Commit())
 	v := s.Publish()
-	got := hex.EncodeToString(dumpOf(t, v))
+	got := hex.EncodeToString(snapshotOf(t, v))
 	want := "73796e6373682d73" + "01" + // magic string and format version
 		"0000002b" + // length of the chunk
 		"a76f626a65637473" + "920001" + "a163" + // section "objects": no list items and one key, "c"
@@ -214,20 +217,20 @@ const goldenDigest = "1e861ebfdce330ad73fe66bee4914194"
 func TestDumpDamaged(t *testing.T) {
 	g := newTreeFixture()
 	v := g.Publish()
-	dump := dumpOf(t, v)
-	for i := range dump {
-		if _, err := Restore(bytes.NewReader(dump[:i])); !errors.Is(err, ErrDump) {
+	snapshot := snapshotOf(t, v)
+	for i := range snapshot {
+		if _, err := Restore(bytes.NewReader(snapshot[:i])); !errors.Is(err, ErrDump) {
 			t.Fatalf("cut at %d: %v", i, err)
 		}
 		for bit := range 8 {
-			bad := bytes.Clone(dump)
+			bad := bytes.Clone(snapshot)
 			bad[i] ^= 1 << bit
 			if _, err := Restore(bytes.NewReader(bad)); err == nil {
 				t.Fatalf("bit %d of byte %d flipped: accepted", bit, i)
 			}
 		}
 	}
-	longer := bytes.NewReader(append(bytes.Clone(dump), 7))
+	longer := bytes.NewReader(append(bytes.Clone(snapshot), 7))
 	if _, err := Restore(longer); err != nil || longer.Len() != 1 {
 		t.Errorf("what follows a dump: %v, %d bytes left, want 1", err, longer.Len())
 	}
@@ -265,7 +268,8 @@ func TestDumpRefused(t *testing.T) {
 	}
 }
 
-// TestDumpChunks covers a snapshot of many chunks, including a string that is longer than a chunk.
+// A snapshot is written in chunks of limited size. TestDumpChunks writes and restores a state that
+// needs many chunks, and that includes a string longer than one chunk.
 func TestDumpChunks(t *testing.T) {
 	s := NewStore()
 	s.Begin()
@@ -288,7 +292,7 @@ func TestDumpChunks(t *testing.T) {
 			t.Errorf("a write of %d bytes", n)
 		}
 	}
-	r, err := Restore(bytes.NewReader(dumpOf(t, v)))
+	r, err := Restore(bytes.NewReader(snapshotOf(t, v)))
 	if err != nil || r.Digest() != s.Digest() {
 		t.Fatal(err)
 	}
@@ -310,8 +314,8 @@ func (w *recordingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The buffer for a large value is allocated once. Growing it in steps would allocate several times
-// its size.
+// Encoding a large value must allocate the output buffer only once. Growing the buffer in steps
+// would allocate several times the value's size in total.
 func TestLargeValueGrowsOnce(t *testing.T) {
 	s := NewStore()
 	top := s.NewTable(0, 0)

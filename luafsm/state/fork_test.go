@@ -13,30 +13,30 @@ import (
 // neither sees the other's writes.
 func TestFork(t *testing.T) {
 	for seed := range uint64(100) {
-		w := newWorld(seed)
+		w := newModeledStore(seed)
 		for range 30 {
-			w.call()
+			w.randomCall()
 		}
 		v := w.s.Publish()
 		was := w.m.clone()
 		s, view := v.Fork()
-		f := &world{s: s, m: w.m.clone(), r: rand.New(rand.NewPCG(seed, 2))}
+		forkedStore := &modeledStore{s: s, m: w.m.clone(), r: rand.New(rand.NewPCG(seed, 2))}
 		done := make(chan error)
 		// Write to the fork on this goroutine while the test writes to the original store, so that
 		// the race detector catches any mutable data that the two share.
 		go func() {
 			s.Begin()
 			for range 20 {
-				f.write()
+				forkedStore.randomWrite()
 			}
 			if err := s.Commit(); err != nil {
 				done <- err
 				return
 			}
-			done <- checkMatchesModel(view, s.Root(), f.m)
+			done <- checkMatchesModel(view, s.Root(), forkedStore.m)
 		}()
 		for range 10 {
-			w.call()
+			w.randomCall()
 		}
 		if err := <-done; err != nil {
 			t.Fatalf("seed %d: fork: %v", seed, err)
@@ -81,12 +81,12 @@ func TestForkCommit(t *testing.T) {
 	} {
 		g := newTreeFixture()
 		g.Begin()
-		set(g.a, "list", g.list(n(1), g.tab("x", n(1)), g.tab("x", n(5))))
+		set(g.a, "list", g.list(n(1), g.newTable("x", n(1)), g.newTable("x", n(5))))
 		must(g.Commit())
 		v := g.Publish()
 		s, view := v.Fork()
 		outcome := func(s *Store, view *Version) string {
-			seen := &textObserver{view: view}
+			seen := &textObserver{version: view}
 			s.Observe(seen)
 			root, _ := TableOf(s.Root().GetString(nil, "a"))
 			s.Begin()
@@ -96,7 +96,7 @@ func TestForkCommit(t *testing.T) {
 			}
 			b, err := AppendValue(nil, view, s.Root().UserData(), Limits{Depth: DepthMax + 1})
 			must(err)
-			return fmt.Sprintf("%v\n%x\nwork %d slots %d moves %d bytes %d", seen.lines, b, s.Work, s.Slots, s.Moves, s.Bytes)
+			return fmt.Sprintf("%v\n%x\nwork %d slots %d moves %d bytes %d", seen.notifications, b, s.Work, s.Slots, s.Moves, s.Bytes)
 		}
 		forked := outcome(s, view)
 		g.Work, g.Slots, g.Moves, g.Bytes = 0, 0, 0, 0
@@ -110,14 +110,14 @@ func TestForkCommit(t *testing.T) {
 // textObserver is an observer that records its notifications as text. It reads the changed values
 // from the given version of the state.
 type textObserver struct {
-	view  *Version
-	lines []string
+	version       *Version
+	notifications []string
 }
 
 func (o *textObserver) Wants(string) bool { return true }
 
 func (o *textObserver) Changed(path []lua.LValue, value lua.LValue) {
-	b, err := AppendValue(nil, o.view, value, Limits{Depth: DepthMax + 1})
+	b, err := AppendValue(nil, o.version, value, Limits{Depth: DepthMax + 1})
 	must(err)
-	o.lines = append(o.lines, fmt.Sprintf("%v=%x", path, b))
+	o.notifications = append(o.notifications, fmt.Sprintf("%v=%x", path, b))
 }

@@ -52,7 +52,7 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		v := s.Publish()
-		again, err := Restore(bytes.NewReader(dumpOf(t, v)))
+		again, err := Restore(bytes.NewReader(snapshotOf(t, v)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,24 +11,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// checkInts checks the invariants of the B+tree that holds a table's positive integer keys. It
-// appends those keys to the given slice and returns the result.
-func checkInts(t *testing.T, n *intNode, into []int) []int {
+// checkIntTree checks the invariants of the B+tree that holds a table's positive integer keys. It
+// appends those integers in order to the slice keys, and returns the extended slice.
+func checkIntTree(t *testing.T, n *intNode, keys []int) []int {
 	t.Helper()
-	from := len(into)
+	from := len(keys)
 	for j := range n.vals {
-		into = append(into, n.key(j))
+		keys = append(keys, n.key(j))
 	}
 	for j, kid := range n.kids {
 		if n.keys[j] != kid.first || kid.shift+intsShift != n.shift {
 			t.Fatalf("kid %d starts at %d with shift %d, its parent says %d and has %d", j, kid.first, kid.shift, n.keys[j], n.shift)
 		}
-		into = checkInts(t, kid, into)
+		keys = checkIntTree(t, kid, keys)
 	}
-	if n.count == 0 || n.count != len(into)-from || n.first != into[from] || n.width() > intsMax {
-		t.Fatalf("node of width %d counts %d from %d, has %d", n.width(), n.count, n.first, len(into)-from)
+	if n.count == 0 || n.count != len(keys)-from || n.first != keys[from] || n.width() > intsMax {
+		t.Fatalf("node of width %d counts %d from %d, has %d", n.width(), n.count, n.first, len(keys)-from)
 	}
-	return into
+	return keys
 }
 
 func sequenceLength(model map[int]int) (n int) {
@@ -38,14 +38,15 @@ func sequenceLength(model map[int]int) (n int) {
 	return n
 }
 
-// checkIntsMatchModel compares a table with a model through Len, Count, Get and Range.
+// checkIntsMatchModel checks that the table x, as of version v, has the same contents as model,
+// which is a plain Go map. It reads the table with Len, Count, GetIndex and Range.
 func checkIntsMatchModel(t *testing.T, v *Version, x *Table, model map[int]int) {
 	t.Helper()
 	keys := slices.Sorted(maps.Keys(model))
 	if x.Len(v) != sequenceLength(model) || x.Count(v) != len(keys) {
 		t.Fatalf("length %d of %d entries, want %d of %d", x.Len(v), x.Count(v), sequenceLength(model), len(keys))
 	}
-	if c := x.at(v); c.wide && c.ints != nil && !slices.Equal(checkInts(t, c.ints, nil), keys) {
+	if c := x.at(v); c.wide && c.ints != nil && !slices.Equal(checkIntTree(t, c.ints, nil), keys) {
 		t.Fatal("the tree has other indexes than the model")
 	}
 	for _, reverse := range []bool{false, true} {
@@ -66,7 +67,7 @@ func checkIntsMatchModel(t *testing.T, v *Version, x *Table, model map[int]int) 
 // emptied in various orders, and compared with a Go map. A version published before each call must
 // keep the earlier contents.
 func TestIndexesMatchModel(t *testing.T) {
-	const most = 3 * intsMax * intsMax / 2
+	const maxKey = 3 * intsMax * intsMax / 2
 	r := rand.New(rand.NewPCG(1, 1))
 	s, x, _ := newFilledStore(0)
 	model := map[int]int{}
@@ -77,12 +78,12 @@ func TestIndexesMatchModel(t *testing.T) {
 	for call := range calls {
 		version, before := s.Publish(), maps.Clone(model)
 		s.Begin()
-		from, n, step := 1+r.IntN(most), r.IntN(most), []int{1, 1, -1, -1, 2, 7919}[r.IntN(6)]
+		from, n, step := 1+r.IntN(maxKey), r.IntN(maxKey), []int{1, 1, -1, -1, 2, 7919}[r.IntN(6)]
 		if call%8 == 0 {
-			from, n, step = []int{1, most}[call/8%2], most, []int{1, -1}[call/8%2]
+			from, n, step = []int{1, maxKey}[call/8%2], maxKey, []int{1, -1}[call/8%2]
 		}
 		for k := range n {
-			i := ((from-1+k*step)%most+most)%most + 1
+			i := ((from-1+k*step)%maxKey+maxKey)%maxKey + 1
 			if call%4 == 3 || call%8 == 6 {
 				delete(model, i)
 				must(x.SetIndex(i, lua.LNil))

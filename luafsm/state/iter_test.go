@@ -29,9 +29,9 @@ func newMixedTable(s *Store) *Table {
 func TestTraversal(t *testing.T) {
 	clear := func(t *Table, k lua.LValue) { must(t.Set(k, lua.LNil)) }
 	for _, c := range []struct {
-		name       string
-		at         func(t *Table, k lua.LValue)
-		iter, next string
+		name               string
+		onVisit            func(t *Table, k lua.LValue)
+		wantIter, wantNext string
 	}{
 		{"nothing", func(*Table, lua.LValue) {},
 			"1 2 3 true -1 2.5 a b", "1 2 3 true -1 2.5 a b"},
@@ -90,19 +90,19 @@ func TestTraversal(t *testing.T) {
 		it := tb.Iter(nil)
 		for k, _, ok := it.Next(); ok; k, _, ok = it.Next() {
 			got = append(got, k.String())
-			c.at(tb, k)
+			c.onVisit(tb, k)
 		}
-		if g := strings.Join(got, " "); g != c.iter {
-			t.Errorf("%s: Iter %s, want %s", c.name, g, c.iter)
+		if g := strings.Join(got, " "); g != c.wantIter {
+			t.Errorf("%s: Iter %s, want %s", c.name, g, c.wantIter)
 		}
 		tb, got = newMixedTable(s), nil
 		for k, _, ok, err := tb.Next(nil, nil); ok; k, _, ok, err = tb.Next(nil, k) {
 			must(err)
 			got = append(got, k.String())
-			c.at(tb, k)
+			c.onVisit(tb, k)
 		}
-		if g := strings.Join(got, " "); g != c.next {
-			t.Errorf("%s: Next %s, want %s", c.name, g, c.next)
+		if g := strings.Join(got, " "); g != c.wantNext {
+			t.Errorf("%s: Next %s, want %s", c.name, g, c.wantNext)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestRefKeys(t *testing.T) {
 func TestIterVisitsRemainingKeysOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 3))
-		w := &world{s: NewStore(), m: newModel(), r: r}
+		w := &modeledStore{s: NewStore(), m: newModel(), r: r}
 		tb := w.s.NewTable(0, 0)
 		for range 40 {
 			must(tb.Set(toLua(w.key()), lua.LTrue))
@@ -175,7 +175,8 @@ func TestIterVisitsRemainingKeysOnce(t *testing.T) {
 	}
 }
 
-// TestKeys checks which keys are equal, and that values are stored in canonical form.
+// TestKeys checks that -0 and 0 are the same table key, but "1" and 1 are different keys. It also
+// checks that the value -0 is stored as 0.
 func TestKeys(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
@@ -198,11 +199,11 @@ func TestKeys(t *testing.T) {
 }
 
 // TestCharges checks how each kind of write advances the counters Store.Slots, Store.Work and
-// Store.Moves, from which a call's charges are computed.
+// Store.Moves, from which the cost that is charged to a call is computed.
 func TestCharges(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
-	charge := func(do func()) [3]uint64 {
+	measureCounters := func(do func()) [3]uint64 {
 		s.Slots, s.Work, s.Moves = 0, 0, 0
 		do()
 		return [3]uint64{s.Slots, s.Work, s.Moves}
@@ -224,7 +225,7 @@ func TestCharges(t *testing.T) {
 		{"insert", func() { must(tb.Insert(1, lua.LTrue)) }, [3]uint64{1, 100}},
 		{"remove", func() { _, err := tb.Remove(2); must(err) }, [3]uint64{0, 99}},
 	} {
-		if got := charge(c.do); got != c.want {
+		if got := measureCounters(c.do); got != c.want {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}

@@ -106,19 +106,19 @@ func toLua(v any) lua.LValue {
 
 // checkMatchesModel checks that a table, as of the given version, matches its model. It reads the
 // table in every available way: with Get, Len, Count, Next, Iter and Each.
-func checkMatchesModel(view *Version, t *Table, m *modelTable) error {
-	if t.Len(view) != m.len() {
-		return fmt.Errorf("len %d, model %d", t.Len(view), m.len())
+func checkMatchesModel(version *Version, t *Table, m *modelTable) error {
+	if t.Len(version) != m.len() {
+		return fmt.Errorf("len %d, model %d", t.Len(version), m.len())
 	}
-	if t.Count(view) != len(m.vals) {
-		return fmt.Errorf("count %d, model %d", t.Count(view), len(m.vals))
+	if t.Count(version) != len(m.vals) {
+		return fmt.Errorf("count %d, model %d", t.Count(version), len(m.vals))
 	}
 	var each []lua.LValue
-	t.Each(view, func(k, _ lua.LValue) bool { each = append(each, k); return true })
+	t.Each(version, func(k, _ lua.LValue) bool { each = append(each, k); return true })
 	k := lua.LValue(nil)
-	it := t.Iter(view)
+	it := t.Iter(version)
 	for i, mk := range m.keys() {
-		next, v, ok, err := t.Next(view, k)
+		next, v, ok, err := t.Next(version, k)
 		if err != nil || !ok || next != toLua(mk) {
 			return fmt.Errorf("next(%v) = %v %v %v, model %v", k, next, ok, err, mk)
 		}
@@ -126,8 +126,8 @@ func checkMatchesModel(view *Version, t *Table, m *modelTable) error {
 		if !ok || ik != next || iv != v || i >= len(each) || each[i] != next {
 			return fmt.Errorf("after %v: Next %v, Iter %v, Each %v", k, next, ik, each)
 		}
-		if t.Get(view, next) != v {
-			return fmt.Errorf("get %v: %v, next gave %v", next, t.Get(view, next), v)
+		if t.Get(version, next) != v {
+			return fmt.Errorf("get %v: %v, next gave %v", next, t.Get(version, next), v)
 		}
 		mv := m.vals[mk]
 		if sub, ok := mv.(*modelTable); ok {
@@ -135,7 +135,7 @@ func checkMatchesModel(view *Version, t *Table, m *modelTable) error {
 			if !ok {
 				return fmt.Errorf("%v: %v, model has a table", mk, v)
 			}
-			if err := checkMatchesModel(view, st, sub); err != nil {
+			if err := checkMatchesModel(version, st, sub); err != nil {
 				return fmt.Errorf("%v: %w", mk, err)
 			}
 		} else if v != toLua(mv) {
@@ -143,7 +143,7 @@ func checkMatchesModel(view *Version, t *Table, m *modelTable) error {
 		}
 		k = next
 	}
-	if next, _, ok, _ := t.Next(view, k); ok {
+	if next, _, ok, _ := t.Next(version, k); ok {
 		return fmt.Errorf("next(%v) = %v, model ends", k, next)
 	}
 	if ik, _, ok := it.Next(); ok {
@@ -184,7 +184,7 @@ func must(err error) {
 	}
 }
 
-func dumpOf(t testing.TB, v *Version) []byte {
+func snapshotOf(t testing.TB, v *Version) []byte {
 	var b bytes.Buffer
 	if err := v.Dump(&b); err != nil {
 		t.Fatal(err)
@@ -192,15 +192,15 @@ func dumpOf(t testing.TB, v *Version) []byte {
 	return b.Bytes()
 }
 
-// world pairs a store with a model of its expected contents. Its methods make the same random
-// changes to both.
-type world struct {
+// modeledStore pairs a store with a model of its expected contents. Its methods make the same
+// random changes to both.
+type modeledStore struct {
 	s *Store
 	m *modelTable
 	r *rand.Rand
 }
 
-func (w *world) key() any {
+func (w *modeledStore) key() any {
 	switch w.r.IntN(8) {
 	case 0:
 		return w.r.IntN(2) == 0
@@ -214,7 +214,7 @@ func (w *world) key() any {
 	return float64(1 + w.r.IntN(24))
 }
 
-func (w *world) scalar() any {
+func (w *modeledStore) scalar() any {
 	switch w.r.IntN(4) {
 	case 0:
 		return w.r.IntN(2) == 0
@@ -224,8 +224,9 @@ func (w *world) scalar() any {
 	return float64(w.r.IntN(6))
 }
 
-// pick returns a random table of the state, never the root.
-func (w *world) pick() (*Table, *modelTable) {
+// randomTable returns a random table of the state and its counterpart in the model. It never
+// returns the root table, unless the state has no other table.
+func (w *modeledStore) randomTable() (*Table, *modelTable) {
 	t, m := w.s.Root(), w.m
 	for depth := 0; ; depth++ {
 		var subs []any
@@ -243,9 +244,9 @@ func (w *world) pick() (*Table, *modelTable) {
 	}
 }
 
-// write makes the same random change to the store and the model.
-func (w *world) write() {
-	t, m := w.pick()
+// randomWrite makes the same random change to the store and the model.
+func (w *modeledStore) randomWrite() {
+	t, m := w.randomTable()
 	switch w.r.IntN(12) {
 	case 0: // store a new table
 		if t == w.s.Root() {
@@ -318,8 +319,8 @@ func assignModel(m *modelTable, k, v any) {
 	}
 }
 
-// seed creates the initial objects.
-func (w *world) seed() {
+// createObjects adds two empty objects, "a" and "b", to the store and to the model.
+func (w *modeledStore) createObjects() {
 	w.s.Begin()
 	for _, name := range []string{"a", "b"} {
 		must(w.s.Root().SetString(name, w.s.NewTable(0, 0).UserData()))
@@ -328,19 +329,20 @@ func (w *world) seed() {
 	must(w.s.Commit())
 }
 
-func newWorld(seed uint64) *world {
-	w := &world{s: NewStore(), m: newModel(), r: rand.New(rand.NewPCG(seed, 1))}
-	w.seed()
+func newModeledStore(seed uint64) *modeledStore {
+	w := &modeledStore{s: NewStore(), m: newModel(), r: rand.New(rand.NewPCG(seed, 1))}
+	w.createObjects()
 	return w
 }
 
-// call makes some writes and then commits or rolls them back.
-func (w *world) call() {
+// randomCall simulates a method call: it makes a few random writes, and then either commits them or
+// rolls them back.
+func (w *modeledStore) randomCall() {
 	before := w.m.clone()
 	digest := w.s.Digest()
 	w.s.Begin()
 	for range 1 + w.r.IntN(6) {
-		w.write()
+		w.randomWrite()
 	}
 	if w.r.IntN(3) == 0 {
 		w.s.Rollback()
@@ -362,13 +364,13 @@ func TestModel(t *testing.T) {
 		seeds = 10
 	}
 	for seed := range seeds {
-		w := newWorld(seed)
+		w := newModeledStore(seed)
 		for step := range 120 {
 			if w.r.IntN(8) == 0 { // sometimes make several calls and roll them all back, like a dry run
 				before, digest := w.m.clone(), w.s.Digest()
 				w.s.Begin()
 				for range 3 {
-					w.call()
+					w.randomCall()
 				}
 				w.s.Rollback()
 				w.m = before
@@ -376,7 +378,7 @@ func TestModel(t *testing.T) {
 					t.Fatalf("seed %d step %d: digest after a dry run", seed, step)
 				}
 			} else {
-				w.call()
+				w.randomCall()
 			}
 			if err := checkMatchesModel(nil, w.s.Root(), w.m); err != nil {
 				t.Fatalf("seed %d step %d: %v", seed, step, err)
@@ -391,37 +393,37 @@ func TestModel(t *testing.T) {
 // checkContent checks that the store's digest, snapshot, encoding and table headers depend only on
 // its content, and not on the writes that produced that content. It compares the store with two
 // others that have the same content: one built from the model, and one restored from a snapshot.
-func (w *world) checkContent(t *testing.T, at string) {
+func (w *modeledStore) checkContent(t *testing.T, description string) {
 	t.Helper()
 	if got, want := w.s.Root().Size(), w.m.size(); got != want {
-		t.Fatalf("%s: size %d, model %d", at, got, want)
+		t.Fatalf("%s: size %d, model %d", description, got, want)
 	}
 	v := w.s.Publish()
 	defer v.Release()
-	dump := dumpOf(t, v)
+	dump := snapshotOf(t, v)
 	restored, err := Restore(bytes.NewReader(dump))
 	if err != nil {
-		t.Fatalf("%s: %v", at, err)
+		t.Fatalf("%s: %v", description, err)
 	}
 	for _, o := range []*Store{buildStore(t, w.m, w.r), restored} {
 		if o.Digest() != w.s.Digest() || o.Size() != w.s.Size() {
-			t.Fatalf("%s: digest or size depends on the history", at)
+			t.Fatalf("%s: digest or size depends on the history", description)
 		}
 		ov := o.Publish()
-		if !bytes.Equal(dump, dumpOf(t, ov)) {
-			t.Fatalf("%s: dump depends on the history", at)
+		if !bytes.Equal(dump, snapshotOf(t, ov)) {
+			t.Fatalf("%s: dump depends on the history", description)
 		}
 		ov.Release()
 		a, err1 := AppendValue(nil, nil, w.s.Root().UserData(), Limits{Depth: DepthMax + 1})
 		b, err2 := AppendValue(nil, nil, o.Root().UserData(), Limits{Depth: DepthMax + 1})
 		if err1 != nil || err2 != nil || !bytes.Equal(a, b) {
-			t.Fatalf("%s: encoding depends on the history: %v %v", at, err1, err2)
+			t.Fatalf("%s: encoding depends on the history: %v %v", description, err1, err2)
 		}
 		if err := checkMatchesModel(nil, o.Root(), w.m); err != nil {
-			t.Fatalf("%s: %v", at, err)
+			t.Fatalf("%s: %v", description, err)
 		}
 		if err := checkSameHeaders(w.s.Root(), o.Root()); err != nil {
-			t.Fatalf("%s: %v", at, err)
+			t.Fatalf("%s: %v", description, err)
 		}
 	}
 }

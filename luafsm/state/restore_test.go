@@ -66,7 +66,7 @@ func fillIndexes(t *Table, n, step int) {
 	}
 }
 
-func rowsOf(n int, fill func(*Table, int)) *Store {
+func newStoreWithRows(n int, fill func(*Table, int)) *Store {
 	s := NewStore()
 	s.Begin()
 	for i := range n {
@@ -78,14 +78,14 @@ func rowsOf(n int, fill func(*Table, int)) *Store {
 	return s
 }
 
-// A restored table finds all its keys, and accepts the same writes with the same charges as the
-// original.
+// After a table is restored from a snapshot, lookups must find all its keys. Writes to it must have
+// the same effect and the same cost as writes to the original table.
 func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 	const rows = 1100 // enough rows for a three-level B-tree
 	for name, fill := range tableKinds {
-		original := rowsOf(rows, fill)
+		original := newStoreWithRows(rows, fill)
 		v := original.Publish()
-		restored, err := Restore(bytes.NewReader(dumpOf(t, v)))
+		restored, err := Restore(bytes.NewReader(snapshotOf(t, v)))
 		v.Release()
 		if err != nil {
 			t.Fatal(name, ": ", err)
@@ -116,7 +116,7 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 		if results[0] != results[1] {
 			t.Errorf("%s: the original has %s, the restored store %s", name, results[0], results[1])
 		}
-		if !bytes.Equal(dumpOf(t, original.Publish()), dumpOf(t, restored.Publish())) {
+		if !bytes.Equal(snapshotOf(t, original.Publish()), snapshotOf(t, restored.Publish())) {
 			t.Errorf("%s: the dumps differ after the same writes", name)
 		}
 	}
@@ -126,9 +126,9 @@ func TestRestoredTablesActLikeTheOriginals(t *testing.T) {
 // second table so that its keys are out of order. Restore must reject the snapshot, even if the
 // keys before the altered one match the first table's, whose order it has already checked.
 func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
-	dump := dumpOf(t, rowsOf(2, func(t *Table, _ int) { fillKeys(t, 3, "key") }).Publish())
+	snapshot := snapshotOf(t, newStoreWithRows(2, func(t *Table, _ int) { fillKeys(t, 3, "key") }).Publish())
 	for from, to := range map[string]string{"key:0": "key:1", "key:1": "key:2", "key:2": "key:0"} {
-		bad := bytes.Clone(dump)
+		bad := bytes.Clone(snapshot)
 		copy(bad[bytes.LastIndex(bad, []byte(from)):], to)
 		if _, _, err := restore(bytes.NewReader(bad)); err == nil || !strings.Contains(err.Error(), "canonical order") {
 			t.Errorf("%s instead of %s: %v", to, from, err)
@@ -139,7 +139,7 @@ func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 // Garbage collection is off while a node restores its snapshot, so a restore must produce little garbage.
 func TestRestoreLeavesLittleGarbage(t *testing.T) {
 	for name, fill := range tableKinds {
-		dump := dumpOf(t, rowsOf(2000, fill).Publish())
+		snapshot := snapshotOf(t, newStoreWithRows(2000, fill).Publish())
 		// Empty the cache of shapes (the key lists that small tables share) first. Evictions from
 		// it during the restore would free memory and distort the measurement.
 		for i := range shapes {
@@ -150,7 +150,7 @@ func TestRestoreLeavesLittleGarbage(t *testing.T) {
 		var before, after runtime.MemStats
 		empty := liveHeapBytes()
 		runtime.ReadMemStats(&before)
-		s, err := Restore(bytes.NewReader(dump))
+		s, err := Restore(bytes.NewReader(snapshot))
 		must(err)
 		runtime.ReadMemStats(&after)
 		allocated, live := after.TotalAlloc-before.TotalAlloc, liveHeapBytes()-empty
@@ -158,16 +158,16 @@ func TestRestoreLeavesLittleGarbage(t *testing.T) {
 			t.Errorf("%s: %d bytes allocated for a state of %d", name, allocated, live)
 		}
 		runtime.KeepAlive(s)
-		runtime.KeepAlive(dump)
+		runtime.KeepAlive(snapshot)
 	}
 }
 
 func BenchmarkRestoreRecords(b *testing.B) {
 	const rows = 300_000
-	dump := dumpOf(b, rowsOf(rows, tableKinds["record"]).Publish())
+	snapshot := snapshotOf(b, newStoreWithRows(rows, tableKinds["record"]).Publish())
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Restore(bytes.NewReader(dump)); err != nil {
+		if _, err := Restore(bytes.NewReader(snapshot)); err != nil {
 			b.Fatal(err)
 		}
 	}

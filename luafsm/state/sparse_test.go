@@ -12,7 +12,7 @@ import (
 // depends on the table's past writes, so it can differ between replicas. The two representations
 // must therefore give the same results and incur the same charges.
 func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
-	story := func(seed uint64, wide bool) (told []string, compact int) {
+	runOperations := func(seed uint64, forceWide bool) (results []string, compactSteps int) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()
 		x := s.NewTable(0, 0)
 		s.Begin()
@@ -25,29 +25,29 @@ func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 		it, rg := x.Iter(nil), x.Range(nil, lua.LNil, false)
 		s.Begin()
 		for step := range 400 {
-			if c := x.mut(); wide && !c.wide {
+			if c := x.mut(); forceWide && !c.wide {
 				s.widen(c)
 			} else if c.sparse {
-				compact++
+				compactSteps++
 			}
 			k, v := keys[r.IntN(len(keys))], lua.LValue(lua.LNumber(step))
 			if r.IntN(2) == 0 {
 				v = lua.LNil
 			}
-			var saw string
+			var result string
 			switch r.IntN(14) {
 			case 0:
 				it, rg = x.Iter(nil), x.Range(nil, k, v == lua.LNil)
 			case 1, 2, 3:
-				saw = fmt.Sprint(it.Next())
+				result = fmt.Sprint(it.Next())
 			case 4:
-				saw = fmt.Sprint(rg.Next())
+				result = fmt.Sprint(rg.Next())
 			case 5:
-				saw = fmt.Sprint(x.Next(nil, k))
+				result = fmt.Sprint(x.Next(nil, k))
 			case 6:
-				saw = fmt.Sprint(x.Insert(1+r.IntN(3), v))
+				result = fmt.Sprint(x.Insert(1+r.IntN(3), v))
 			case 7:
-				saw = fmt.Sprint(x.Remove(1 + r.IntN(3)))
+				result = fmt.Sprint(x.Remove(1 + r.IntN(3)))
 			case 8:
 				if v == lua.LNil {
 					s.Rollback()
@@ -56,22 +56,22 @@ func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 				}
 				s.Begin()
 			default:
-				saw = fmt.Sprint(x.Moves(k, v, r.IntN(4)), x.Set(k, v))
+				result = fmt.Sprint(x.Moves(k, v, r.IntN(4)), x.Set(k, v))
 			}
 			encoded, err := AppendValue(nil, nil, x.UserData(), Limits{})
-			told = append(told, fmt.Sprint(saw, x.Get(nil, k), x.Len(nil), x.Count(nil), s.Moves, s.Slots, s.Work, s.Digest(), encoded, err))
+			results = append(results, fmt.Sprint(result, x.Get(nil, k), x.Len(nil), x.Count(nil), s.Moves, s.Slots, s.Work, s.Digest(), encoded, err))
 		}
-		return told, compact
+		return results, compactSteps
 	}
 	for seed := range uint64(60) {
-		got, compact := story(seed, false)
-		want, _ := story(seed, true)
+		got, compactSteps := runOperations(seed, false)
+		want, _ := runOperations(seed, true)
 		for i := range want {
 			if got[i] != want[i] {
 				t.Fatalf("seed %d, step %d:\n%s\nwide:\n%s", seed, i, got[i], want[i])
 			}
 		}
-		if compact == 0 {
+		if compactSteps == 0 {
 			t.Errorf("seed %d: the table was never compact and sparse", seed)
 		}
 	}

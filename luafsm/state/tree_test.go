@@ -23,7 +23,7 @@ func newTreeFixture() *treeFixture {
 	g := &treeFixture{Store: NewStore()}
 	g.Begin()
 	for _, name := range []string{"a", "b"} {
-		o := g.tab("p", g.tab("q", g.tab("n", lua.LNumber(1))), "list", g.list(g.tab("n", lua.LNumber(1)), g.tab("n", lua.LNumber(2))))
+		o := g.newTable("p", g.newTable("q", g.newTable("n", lua.LNumber(1))), "list", g.list(g.newTable("n", lua.LNumber(1)), g.newTable("n", lua.LNumber(2))))
 		must(g.Root().SetString(name, o))
 	}
 	must(g.Commit())
@@ -31,7 +31,7 @@ func newTreeFixture() *treeFixture {
 	return g
 }
 
-func (g *treeFixture) tab(kv ...any) *lua.LUserData {
+func (g *treeFixture) newTable(kv ...any) *lua.LUserData {
 	t := g.NewTable(0, 0)
 	for i := 0; i < len(kv); i += 2 {
 		must(t.SetString(kv[i].(string), kv[i+1].(lua.LValue)))
@@ -78,33 +78,33 @@ var treeCases = []struct {
 }{
 	{"nothing", func(g *treeFixture) {}, ""},
 	{"a scalar", func(g *treeFixture) { set(g.a, "x", lua.LNumber(1)) }, ""},
-	{"a new table", func(g *treeFixture) { set(g.a, "x", g.tab("y", g.tab())) }, ""},
+	{"a new table", func(g *treeFixture) { set(g.a, "x", g.newTable("y", g.newTable())) }, ""},
 	{"two places, new", func(g *treeFixture) {
-		x := g.tab()
+		x := g.newTable()
 		set(g.a, "x", x)
 		set(g.a, "y", x)
 	}, "a table sits in two places: a.x and a.y; use copy(t)"},
 	{"two places, new, within", func(g *treeFixture) {
-		x := g.tab()
-		set(g.a, "x", g.tab("l", g.list(lua.LNumber(1), x)))
+		x := g.newTable()
+		set(g.a, "x", g.newTable("l", g.list(lua.LNumber(1), x)))
 		set(g.b, "y", x)
 	}, "a table sits in two places: b.y and a.x.l[2]; use copy(t)"},
 	{"two places, twice in a new table", func(g *treeFixture) {
-		x := g.tab()
+		x := g.newTable()
 		set(g.a, "x", g.list(x, x))
 	}, "a table sits in two places: a.x[1] and a.x[2]; use copy(t)"},
 	{"two places, old", func(g *treeFixture) { set(g.a, "x", tableAt(g.b, "p").UserData()) },
 		"a table sits in two places: a.x and b.p; use copy(t)"},
 	{"two places, old in the same table", func(g *treeFixture) { set(g.a, "x", tableAt(g.a, "p").UserData()) },
 		"a table sits in two places: a.p and a.x; use copy(t)"},
-	{"two places, old in a new table", func(g *treeFixture) { set(g.a, "x", g.tab("y", tableAt(g.b, "p", "q").UserData())) },
+	{"two places, old in a new table", func(g *treeFixture) { set(g.a, "x", g.newTable("y", tableAt(g.b, "p", "q").UserData())) },
 		"a table sits in two places: b.p.q and a.x.y; use copy(t)"},
 	{"inside itself, old", func(g *treeFixture) { set(g.a, "x", g.a.UserData()) },
 		"a table sits inside itself: a and a.x; use copy(t)"},
 	{"inside itself, deeper", func(g *treeFixture) { set(tableAt(g.a, "p", "q"), "x", tableAt(g.a, "p").UserData()) },
 		"a table sits inside itself: a.p and a.p.q.x; use copy(t)"},
 	{"inside itself, new", func(g *treeFixture) {
-		x := g.tab("y", g.tab())
+		x := g.newTable("y", g.newTable())
 		tx, _ := TableOf(x)
 		set(tableAt(tx, "y"), "z", x)
 		set(g.a, "x", x)
@@ -116,7 +116,7 @@ var treeCases = []struct {
 		set(g.a, "p", lua.LNil)
 	}, ""},
 	{"moved down into a new table in its own place", func(g *treeFixture) {
-		set(g.a, "p", g.tab("wrapped", tableAt(g.a, "p").UserData()))
+		set(g.a, "p", g.newTable("wrapped", tableAt(g.a, "p").UserData()))
 	}, ""},
 	{"moved up", func(g *treeFixture) { set(g.a, "p", tableAt(g.a, "p", "q").UserData()) }, ""},
 	{"moved below a table that moves below it", func(g *treeFixture) {
@@ -142,7 +142,7 @@ var treeCases = []struct {
 	}, ""},
 	{"shifted in a list", func(g *treeFixture) { must(tableAt(g.a, "list").Insert(1, lua.LNumber(0))) }, ""},
 	{"shifted, then cut by a hole", func(g *treeFixture) {
-		must(tableAt(g.a, "list").Insert(1, g.tab()))
+		must(tableAt(g.a, "list").Insert(1, g.newTable()))
 		must(tableAt(g.a, "list").SetIndex(2, lua.LNil))
 	}, ""},
 	{"taken from a list and put back at its end", func(g *treeFixture) {
@@ -193,13 +193,13 @@ var treeCases = []struct {
 		must(tableAt(g.a, "list").Insert(1, lua.LTrue))
 	}, "a.list[2]: functions can't be replicated"},
 	{"a function deep in a new table", func(g *treeFixture) {
-		set(g.a, "x", g.tab("y y", g.list(lua.LTrue, g.tab("f", fn))))
+		set(g.a, "x", g.newTable("y y", g.list(lua.LTrue, g.newTable("f", fn))))
 	}, `a.x["y y"][2].f: functions can't be replicated`},
 	{"userdata", func(g *treeFixture) { set(g.a, "x", &lua.LUserData{}) }, "a.x: userdata can't be replicated"},
 	{"a thread", func(g *treeFixture) { set(g.a, "x", &lua.LState{}) }, "a.x: threads can't be replicated"},
 	{"a table as a key", func(g *treeFixture) {
 		x := g.NewTable(0, 0)
-		must(x.Set(g.tab(), lua.LTrue))
+		must(x.Set(g.newTable(), lua.LTrue))
 		set(g.a, "x", x.UserData())
 	}, "a.x: tables can't be keys in replicated state"},
 	{"a metatable", func(g *treeFixture) {
@@ -210,14 +210,14 @@ var treeCases = []struct {
 	{"a table of the script", func(g *treeFixture) {
 		x := g.NewTable(0, 0)
 		x.Freeze()
-		set(g.a, "x", g.tab("y", x.UserData()))
+		set(g.a, "x", g.newTable("y", x.UserData()))
 	}, "a.x.y: tables of the script can't be replicated; use copy(t)"},
-	{"as deep as may be", func(g *treeFixture) { set(g.a, "x", g.chain(DepthMax-1)) }, ""},
-	{"too deep", func(g *treeFixture) { set(g.a, "x", g.chain(DepthMax)) }, "a: tables are nested deeper than 100"},
-	{"a chain without end", func(g *treeFixture) { set(g.a, "x", g.chain(100_000)) }, "a: tables are nested deeper than 100"},
-	{"an object too deep", func(g *treeFixture) { set(g.Root(), "c", g.chain(DepthMax+1)) }, "c: tables are nested deeper than 100"},
+	{"as deep as may be", func(g *treeFixture) { set(g.a, "x", g.nestedTables(DepthMax-1)) }, ""},
+	{"too deep", func(g *treeFixture) { set(g.a, "x", g.nestedTables(DepthMax)) }, "a: tables are nested deeper than 100"},
+	{"a chain without end", func(g *treeFixture) { set(g.a, "x", g.nestedTables(100_000)) }, "a: tables are nested deeper than 100"},
+	{"an object too deep", func(g *treeFixture) { set(g.Root(), "c", g.nestedTables(DepthMax+1)) }, "c: tables are nested deeper than 100"},
 	{"an old table moved too deep", func(g *treeFixture) {
-		c := g.chain(DepthMax - 2)
+		c := g.nestedTables(DepthMax - 2)
 		t, _ := TableOf(c)
 		for t.Count(nil) > 0 {
 			t = tableAt(t, "t")
@@ -229,11 +229,11 @@ var treeCases = []struct {
 	{"an object that goes", func(g *treeFixture) { set(g.Root(), "a", lua.LNil) }, ""},
 }
 
-// chain returns a new table that is nested n levels deep, counting the table itself.
-func (g *treeFixture) chain(n int) *lua.LUserData {
-	v := g.tab()
+// nestedTables returns a new table that is nested n levels deep, counting the table itself.
+func (g *treeFixture) nestedTables(n int) *lua.LUserData {
+	v := g.newTable()
 	for range n - 1 {
-		v = g.tab("t", v)
+		v = g.newTable("t", v)
 	}
 	return v
 }
@@ -251,7 +251,7 @@ func TestTree(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				(&world{s: g.Store, m: modelOf(g.Root()), r: newWorld(1).r}).checkContent(t, c.name)
+				(&modeledStore{s: g.Store, m: modelOf(g.Root()), r: newModeledStore(1).r}).checkContent(t, c.name)
 				return
 			}
 			if err == nil || err.Error() != c.want {
@@ -264,7 +264,7 @@ func TestTree(t *testing.T) {
 			if g.Digest() != digest {
 				t.Fatal("Rollback left another digest")
 			}
-			(&world{s: g.Store, m: model, r: newWorld(1).r}).checkContent(t, c.name)
+			(&modeledStore{s: g.Store, m: model, r: newModeledStore(1).r}).checkContent(t, c.name)
 			g.Begin() // the state must still be usable
 			set(tableAt(g.a, "p", "q"), "n", lua.LNumber(2))
 			must(g.Commit())
@@ -278,7 +278,7 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// modelOf makes a model of a table.
+// modelOf copies the table t, including its nested tables, into a modelTable.
 func modelOf(t *Table) *modelTable {
 	m := newModel()
 	t.Each(nil, func(k, v lua.LValue) bool {
@@ -338,7 +338,8 @@ func TestWritesRefused(t *testing.T) {
 
 func negZero() float64 { z := 0.0; return -z }
 
-// isTree is a slow reference implementation of Commit's tree check.
+// isTree reports whether no table is reachable from t by two paths, and none is nested deeper than
+// DepthMax. It is a slow but simple version of the check that Commit makes.
 func isTree(t *Table, seen map[*Table]bool, depth int) bool {
 	if seen[t] || depth > DepthMax {
 		return false

@@ -16,12 +16,12 @@ import (
 // publication.
 func TestVersionsConcurrent(t *testing.T) {
 	for seed := range uint64(8) {
-		w := newWorld(seed)
+		w := newModeledStore(seed)
 		var readers sync.WaitGroup
 		errs := make(chan error, 1)
 		slots := make(chan struct{}, 6) // limits how many versions are held at once
 		for step := range 150 {
-			w.call()
+			w.randomCall()
 			if w.r.IntN(2) == 0 {
 				continue
 			}
@@ -55,7 +55,7 @@ func TestVersionsConcurrent(t *testing.T) {
 			t.Fatal(err)
 		default:
 		}
-		w.checkIdle(t)
+		w.checkNoOldContents(t)
 	}
 }
 
@@ -71,8 +71,9 @@ func checkRestore(v *Version) error {
 	return err
 }
 
-// checkIdle checks that the store keeps no old table contents once all versions have been released.
-func (w *world) checkIdle(t *testing.T) {
+// checkNoOldContents checks that the store keeps no old table contents once all versions have been
+// released.
+func (w *modeledStore) checkNoOldContents(t *testing.T) {
 	t.Helper()
 	for w.s.Sweep(1) {
 	}
@@ -94,7 +95,8 @@ func (w *world) checkIdle(t *testing.T) {
 	walk(w.s.Root())
 }
 
-// largeTableFixture is a table with number and string keys, and its model.
+// largeTableFixture holds a table with number and string keys, and a model of that table's expected
+// contents.
 type largeTableFixture struct {
 	s *Store
 	t *Table
@@ -142,13 +144,13 @@ func (l *largeTableFixture) writeRandomly(n int, grow bool) {
 // TestLarge grows and shrinks a Lua table that is large enough to be stored in many B-tree nodes.
 // Meanwhile it holds on to published versions, and rolls back some of the calls.
 func TestLarge(t *testing.T) {
-	type held struct {
+	type heldVersion struct {
 		v *Version
 		m *modelTable
 	}
 	for seed := range uint64(4) {
 		l := newLargeTableFixture(seed)
-		var old []held
+		var old []heldVersion
 		for i, grow := range []bool{true, true, false, true, false, false, false} {
 			l.s.Begin()
 			before := l.m.clone()
@@ -166,7 +168,7 @@ func TestLarge(t *testing.T) {
 			}
 			l.writeRandomly(1500, grow)
 			must(l.s.Commit())
-			old = append(old, held{l.s.Publish(), l.m.clone()})
+			old = append(old, heldVersion{l.s.Publish(), l.m.clone()})
 			for _, h := range old {
 				if x, _ := TableOf(h.v.Root().GetString(h.v, "x")); checkMatchesModel(h.v, x, h.m) != nil {
 					t.Fatalf("seed %d phase %d: %v", seed, i, checkMatchesModel(h.v, x, h.m))
@@ -183,12 +185,12 @@ func TestLarge(t *testing.T) {
 		}
 		root := newModel()
 		root.vals["x"] = l.m
-		w := &world{s: l.s, m: root, r: l.r}
+		w := &modeledStore{s: l.s, m: root, r: l.r}
 		w.checkContent(t, fmt.Sprint("seed ", seed))
 		for _, h := range old {
 			h.v.Release()
 		}
-		w.checkIdle(t)
+		w.checkNoOldContents(t)
 	}
 }
 
@@ -245,7 +247,7 @@ func TestShift(t *testing.T) {
 	for i, v := range m {
 		model.vals["x"].(*modelTable).vals[float64(i+1)] = v
 	}
-	(&world{s: s, m: model, r: r}).checkContent(t, "end")
+	(&modeledStore{s: s, m: model, r: r}).checkContent(t, "end")
 }
 
 func liveHeapBytes() uint64 {
@@ -305,26 +307,26 @@ func TestChurn(t *testing.T) {
 // replaces the tables. Once that version is released, the old tables must be freed within a few
 // calls. This must work even if some newer version is always held, as it may be on a busy node.
 func TestReplacedTablesAreFreed(t *testing.T) {
-	const n, rounds = 1000, 60
-	for _, always := range []bool{false, true} {
+	const tables, rounds = 1000, 60
+	for _, alwaysHoldVersion := range []bool{false, true} {
 		s := NewStore()
 		held := s.Publish()
 		round := func() {
 			s.Begin()
 			list := s.NewTable(0, 0)
-			for i := range n {
+			for i := range tables {
 				must(list.SetIndex(i+1, s.NewTable(0, 0).UserData()))
 			}
 			must(s.Root().SetString("list", list.UserData()))
 			must(s.Commit())
 			v := s.Publish()
 			s.Begin()
-			for i := range n {
+			for i := range tables {
 				sub, _ := TableOf(list.GetIndex(nil, i+1))
 				must(sub.SetString("n", lua.LNumber(i)))
 			}
 			must(s.Commit())
-			if !always {
+			if !alwaysHoldVersion {
 				v.Release()
 				return
 			}
@@ -339,7 +341,7 @@ func TestReplacedTablesAreFreed(t *testing.T) {
 			round()
 		}
 		if end := liveHeapBytes(); end > start+4<<20 {
-			t.Errorf("always one held: %v: %d MB more after %d rounds", always, (end-start)>>20, rounds)
+			t.Errorf("always one held: %v: %d MB more after %d rounds", alwaysHoldVersion, (end-start)>>20, rounds)
 		}
 		runtime.KeepAlive(s)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// echoDeployer is a Deployer that reports the names of the scripts that it was sent.
+// echoDeployer is a fake Deployer. Its Describe method reports the scripts in the field deployed,
+// and its Deploy method only returns the names of the scripts that it is given.
 type echoDeployer struct{ deployed []command.Script }
 
 func (e echoDeployer) Describe(context.Context) (command.Description, error) {

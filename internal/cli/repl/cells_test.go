@@ -7,8 +7,9 @@ import (
 	"github.com/chzyer/readline"
 )
 
-// fakeLineEditor simulates readline's editing of an input line. Like readline, it calls
-// cells.changed after every key.
+// fakeLineEditor simulates readline's editing of an input line. Like readline, it reports the line
+// to cells.changed after every key press. (The cells type tracks pasted characters that take up
+// several terminal cells.)
 type fakeLineEditor struct {
 	cells cells
 	line  []rune

@@ -23,11 +23,12 @@ func newTestConsole(t *testing.T) (*Console, *shelltest.Cluster, *shelltest.Buff
 	return NewConsole(s, f, "input", nil), f, out
 }
 
-// extendTabTimeout raises the timeout of Tab completion to suit a busy host.
-func extendTabTimeout() (undo func()) {
-	usual := shell.CompleteTimeout
+// extendTabTimeout raises the timeout of Tab completion, so that completion does not time out on a
+// busy host. It returns a function that restores the original timeout.
+func extendTabTimeout() (restore func()) {
+	original := shell.CompleteTimeout
 	shell.CompleteTimeout = wiretest.Patience
-	return func() { shell.CompleteTimeout = usual }
+	return func() { shell.CompleteTimeout = original }
 }
 
 func TestCompletion(t *testing.T) {
@@ -129,8 +130,9 @@ func TestWatchArguments(t *testing.T) {
 	}
 }
 
-// Valid Lua runs even if it looks like input for another shell or language. Invalid input that
-// resembles no other language gets no hint.
+// The REPL gives a hint when invalid input looks like it was meant for another shell or language.
+// Valid Lua must run normally even if it looks like such input. Invalid input that resembles no
+// other language must get no hint.
 func TestValidLuaRuns(t *testing.T) {
 	c, _, out := newTestConsole(t)
 	c.pretty = &shell.Pretty{}

@@ -10,19 +10,19 @@ import (
 // write must wait until readline is ready to redraw. Here, readline becomes ready on the third
 // poll.
 func TestScreen(t *testing.T) {
-	var above, plain strings.Builder
+	var viaReadline, direct strings.Builder
 	polls := 0
 	s := &screenWriter{&screen{redraws: func() bool {
-		if above.Len() > 0 {
+		if viaReadline.Len() > 0 {
 			t.Error("wrote before readline would redraw the prompt")
 		}
 		polls++
 		return polls == 3
-	}}, &above, &plain}
+	}}, &viaReadline, &direct}
 	s.Write([]byte("result"))
 	s.beginLine()
 	s.Write([]byte("timer"))
-	if above.String() != "timer" || plain.String() != "result" || polls != 3 {
-		t.Errorf("%q above the line after %d polls, %q without one", &above, polls, &plain)
+	if viaReadline.String() != "timer" || direct.String() != "result" || polls != 3 {
+		t.Errorf("%q above the line after %d polls, %q without one", &viaReadline, polls, &direct)
 	}
 }

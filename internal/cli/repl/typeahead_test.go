@@ -10,7 +10,7 @@ import (
 // case maps the bytes of one read from the terminal to the number of tabs that must count as key
 // presses.
 func TestPastedTabs(t *testing.T) {
-	for read, keys := range map[string]int{
+	for input, wantTabPresses := range map[string]int{
 		"kv:set('a', {\r\tcount\t= 5,\r\t\tn\t= 2,\r})\r": 0,
 		"a\t= 1\r":  0,
 		"{\r\t1}\r": 0,
@@ -21,9 +21,9 @@ func TestPastedTabs(t *testing.T) {
 		"cou\t:i":   1,
 	} {
 		in := &typeahead{cells: new(cells)}
-		folded := string(in.fold([]byte(read)))
-		if got, text := strings.Count(folded, "\t"), in.cells.text([]rune(folded)); got != keys || text != read {
-			t.Errorf("%q: %d Tab keys, want %d; the text is %q", read, got, keys, text)
+		folded := string(in.fold([]byte(input)))
+		if got, text := strings.Count(folded, "\t"), in.cells.text([]rune(folded)); got != wantTabPresses || text != input {
+			t.Errorf("%q: %d Tab keys, want %d; the text is %q", input, got, wantTabPresses, text)
 		}
 	}
 }

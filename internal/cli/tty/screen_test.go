@@ -13,28 +13,28 @@ import (
 	"golang.org/x/term"
 )
 
-// patience is how long a test waits before it gives up.
-const patience = 30 * time.Second
+// waitTimeout is how long a test waits for expected output before it fails.
+const waitTimeout = 30 * time.Second
 
 // fakeDisplay stands in for a terminal's display: it records everything that is written to the
 // terminal.
 type fakeDisplay struct {
-	mu   sync.Mutex
-	seen bytes.Buffer
-	more chan struct{}
+	mu      sync.Mutex
+	output  bytes.Buffer
+	written chan struct{}
 }
 
 func newFakeDisplay(tty *os.File) *fakeDisplay {
-	g := &fakeDisplay{more: make(chan struct{}, 1)}
+	g := &fakeDisplay{written: make(chan struct{}, 1)}
 	go func() {
 		b := make([]byte, 4096)
 		for {
 			n, err := tty.Read(b)
 			g.mu.Lock()
-			g.seen.Write(b[:n])
+			g.output.Write(b[:n])
 			g.mu.Unlock()
 			select {
-			case g.more <- struct{}{}:
+			case g.written <- struct{}{}:
 			default:
 			}
 			if err != nil {
@@ -48,17 +48,17 @@ func newFakeDisplay(tty *os.File) *fakeDisplay {
 // awaitText waits until the output ends with the given text.
 func (g *fakeDisplay) awaitText(t *testing.T, text string) {
 	t.Helper()
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		g.mu.Lock()
-		seen := g.seen.String()
+		seen := g.output.String()
 		g.mu.Unlock()
 		if strings.HasSuffix(seen, text) {
 			return
 		}
 		select {
-		case <-g.more:
-		case <-late:
+		case <-g.written:
+		case <-timeout:
 			t.Fatalf("want %q at the end of %q", text, seen)
 		}
 	}
@@ -114,7 +114,7 @@ func TestScreen(t *testing.T) {
 		if key != 'q' {
 			t.Errorf("key %q", key)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no key")
 	}
 	s.Close()
@@ -128,7 +128,7 @@ func TestScreen(t *testing.T) {
 // If code panics while a Screen is open, the terminal's settings must be restored and the panic
 // must propagate. Deferring either Close or CloseOnPanic must be enough for that.
 func TestScreenAfterPanic(t *testing.T) {
-	for name, panics := range map[string]func(s *Screen){
+	for name, panicWith := range map[string]func(s *Screen){
 		"where it is closed": func(s *Screen) {
 			defer s.Close()
 			panic("here")
@@ -152,7 +152,7 @@ func TestScreenAfterPanic(t *testing.T) {
 						t.Errorf("the panic is lost: %v", p)
 					}
 				}()
-				panics(s)
+				panicWith(s)
 			}()
 			g.awaitText(t, leaveScreen)
 			if !reflect.DeepEqual(terminalSettings(t, terminal), before) {

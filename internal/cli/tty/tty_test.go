@@ -48,7 +48,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// fakeClock is a fake clock for a Bar.
+// fakeClock supplies the current time to a progress bar, so that a test controls when the bar is
+// redrawn.
 type fakeClock struct{ now time.Time }
 
 func newTestBar(width int) (*Bar, *bytes.Buffer, *fakeClock) {

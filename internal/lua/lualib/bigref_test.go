@@ -13,7 +13,7 @@ import (
 
 const refBits = 320
 
-func bf(f float64) *big.Float { return newBig().SetFloat64(f) }
+func bigFloat(f float64) *big.Float { return newBig().SetFloat64(f) }
 
 func newBig() *big.Float { return new(big.Float).SetPrec(refBits) }
 
@@ -40,7 +40,7 @@ func atanSeries(x *big.Float, sign int) *big.Float {
 	}
 	for n := 3; ; n += 2 {
 		power = mul(power, square)
-		term := quo(power, bf(float64(n)))
+		term := quo(power, bigFloat(float64(n)))
 		if isNegligible(term, sum) {
 			return sum
 		}
@@ -50,18 +50,18 @@ func atanSeries(x *big.Float, sign int) *big.Float {
 
 var (
 	bigPi = func() *big.Float {
-		a, b := atanSeries(quo(bf(1), bf(5)), -1), atanSeries(quo(bf(1), bf(239)), -1)
-		return sub(mul(bf(16), a), mul(bf(4), b))
+		a, b := atanSeries(quo(bigFloat(1), bigFloat(5)), -1), atanSeries(quo(bigFloat(1), bigFloat(239)), -1)
+		return sub(mul(bigFloat(16), a), mul(bigFloat(4), b))
 	}()
-	bigLn2 = mul(bf(2), atanSeries(quo(bf(1), bf(3)), 1))
+	bigLn2 = mul(bigFloat(2), atanSeries(quo(bigFloat(1), bigFloat(3)), 1))
 )
 
 func bigExp(x *big.Float) *big.Float {
 	k, _ := quo(x, bigLn2).Int64()
-	r := shift(sub(x, mul(bf(float64(k)), bigLn2)), -16)
-	sum, term := bf(1), bf(1)
+	r := shift(sub(x, mul(bigFloat(float64(k)), bigLn2)), -16)
+	sum, term := bigFloat(1), bigFloat(1)
 	for n := 1; ; n++ {
-		term = quo(mul(term, r), bf(float64(n)))
+		term = quo(mul(term, r), bigFloat(float64(n)))
 		if isNegligible(term, sum) {
 			break
 		}
@@ -76,11 +76,11 @@ func bigExp(x *big.Float) *big.Float {
 func bigLog(x *big.Float) *big.Float {
 	m := newBig()
 	e := x.MantExp(m)
-	if m.Cmp(bf(0.75)) < 0 {
+	if m.Cmp(bigFloat(0.75)) < 0 {
 		m, e = shift(m, 1), e-1
 	}
-	s := mul(bf(2), atanSeries(quo(sub(m, bf(1)), add(m, bf(1))), 1))
-	return add(s, mul(bf(float64(e)), bigLn2))
+	s := mul(bigFloat(2), atanSeries(quo(sub(m, bigFloat(1)), add(m, bigFloat(1))), 1))
+	return add(s, mul(bigFloat(float64(e)), bigLn2))
 }
 
 // bigSinCos returns the sine and cosine of x, which may be any finite float64.
@@ -100,14 +100,14 @@ func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 	series := func(sum *big.Float, n int) *big.Float {
 		term := newBig().Set(sum)
 		for ; ; n += 2 {
-			term = quo(mul(term, square), bf(float64(n*(n+1))))
+			term = quo(mul(term, square), bigFloat(float64(n*(n+1))))
 			if isNegligible(term, sum) {
 				return sum
 			}
 			sum = add(sum, term)
 		}
 	}
-	sin, cos = series(r, 2), series(bf(1), 1)
+	sin, cos = series(r, 2), series(bigFloat(1), 1)
 	for range q {
 		sin, cos = cos, newBig().Neg(sin)
 	}
@@ -141,8 +141,8 @@ var bigPiLongHalf = new(big.Float).SetPrec(piLongBits).SetMantExp(bigPiLong, -1)
 func bigAtan(x *big.Float) *big.Float {
 	halvings := 0
 	for x.MantExp(nil) > -8 && x.Sign() != 0 {
-		root := newBig().Sqrt(add(bf(1), mul(x, x)))
-		x = quo(x, add(bf(1), root))
+		root := newBig().Sqrt(add(bigFloat(1), mul(x, x)))
+		x = quo(x, add(bigFloat(1), root))
 		halvings++
 	}
 	return shift(atanSeries(x, -1), halvings)
@@ -151,7 +151,7 @@ func bigAtan(x *big.Float) *big.Float {
 // bigAtan2 returns the angle of the point (x, y), which must not be the origin.
 func bigAtan2(y, x *big.Float) *big.Float {
 	if x.Sign() == 0 {
-		return mul(shift(bigPi, -1), bf(float64(y.Sign())))
+		return mul(shift(bigPi, -1), bigFloat(float64(y.Sign())))
 	}
 	a := bigAtan(quo(y, x))
 	if x.Sign() > 0 {
@@ -179,6 +179,6 @@ func ulpError(got float64, want *big.Float) float64 {
 		return math.Inf(1)
 	}
 	exp := max(want.MantExp(nil)-53, -1074)
-	d, _ := shift(sub(bf(got), want), -exp).Float64()
+	d, _ := shift(sub(bigFloat(got), want), -exp).Float64()
 	return math.Abs(d)
 }

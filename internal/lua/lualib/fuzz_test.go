@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// fuzzMeter returns a meter with a small budget for fuzz inputs.
+// fuzzMeter returns a meter with small limits on steps and bytes, so that no fuzz input can run for
+// long or allocate much.
 func fuzzMeter() *testMeter { return &testMeter{maxSteps: 100000, maxBytes: 1 << 20} }
 
 // checkNoOverrun fails the test if the meter has counted more steps than its budget allows. Steps
@@ -21,7 +22,8 @@ func checkNoOverrun(t *testing.T, m *testMeter, slack int) {
 	}
 }
 
-// checkKnownError fails the test unless err is a budget error or a script error.
+// checkKnownError fails the test unless err is nil, errBudget (the meter's limit was reached), or
+// an Error (which a Lua script would see as an ordinary error).
 func checkKnownError(t *testing.T, err error) {
 	t.Helper()
 	var e Error
@@ -135,15 +137,15 @@ func FuzzParseNumber(f *testing.F) {
 	})
 }
 
-// jsonWriter turns parser events into canonical JSON.
+// jsonWriter is a handler for ParseJSON that writes the parsed values out again as canonical JSON.
 type jsonWriter struct {
-	b     []byte
-	after bool // whether the next value or key needs a comma before it
+	b          []byte
+	needsComma bool // whether the next value or key needs a comma before it
 }
 
-func (w *jsonWriter) put(b []byte, err error) error { w.b, w.after = b, true; return err }
+func (w *jsonWriter) put(b []byte, err error) error { w.b, w.needsComma = b, true; return err }
 func (w *jsonWriter) sep() []byte {
-	if w.after {
+	if w.needsComma {
 		w.b = append(w.b, ',')
 	}
 	return w.b
@@ -156,7 +158,7 @@ func (w *jsonWriter) End(array bool) error {
 }
 
 func (w *jsonWriter) Begin(array bool) error {
-	w.b, w.after = append(w.sep(), bracket(array, "[", "{")...), false
+	w.b, w.needsComma = append(w.sep(), bracket(array, "[", "{")...), false
 	return nil
 }
 func (w *jsonWriter) Bool(v bool) error {
@@ -168,7 +170,7 @@ func (w *jsonWriter) Bool(v bool) error {
 
 func (w *jsonWriter) Key(s string) error {
 	b, err := AppendJSONString(w.sep(), s)
-	w.b, w.after = append(b, ':'), false
+	w.b, w.needsComma = append(b, ':'), false
 	return err
 }
 

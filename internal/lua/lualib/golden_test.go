@@ -38,64 +38,67 @@ func TestGolden(t *testing.T) {
 		names = append(names, name)
 		sums[name] = fmt.Sprintf("%x", h.Sum(nil)[:16])
 	}
-	for _, c := range unary {
+	for _, c := range unaryFuncs {
 		run(c.name, func(r *Rand, h goldenHash) { h.float(c.f(randomFloat(r, c.lo, c.hi))) })
 		run(c.name+" of any bits", func(r *Rand, h goldenHash) { h.float(c.f(math.Float64frombits(r.Uint64()))) })
 	}
-	bits := func(r *Rand) float64 { return math.Float64frombits(r.Uint64()) }
-	moderate := func(r *Rand) float64 { return float64((r.Float64() - 0.5) * 200) }
-	run("pow", func(r *Rand, h goldenHash) { h.float(Pow(moderate(r)+100, moderate(r))) })
-	run("pow whole", func(r *Rand, h goldenHash) { h.float(Pow(math.Floor(moderate(r)), math.Floor(moderate(r)))) })
-	run("pow of any bits", func(r *Rand, h goldenHash) { h.float(Pow(bits(r), bits(r))) })
+	anyFloat := func(r *Rand) float64 { return math.Float64frombits(r.Uint64()) }
+	moderateFloat := func(r *Rand) float64 { return float64((r.Float64() - 0.5) * 200) }
+	run("pow", func(r *Rand, h goldenHash) { h.float(Pow(moderateFloat(r)+100, moderateFloat(r))) })
+	run("pow whole", func(r *Rand, h goldenHash) { h.float(Pow(math.Floor(moderateFloat(r)), math.Floor(moderateFloat(r)))) })
+	run("pow of any bits", func(r *Rand, h goldenHash) { h.float(Pow(anyFloat(r), anyFloat(r))) })
 	// Internally, results are computed as the sum of two float64 values (the type dd). Hash both
 	// values, because rounding them to a single float64 would hide most of the differences that a
 	// fused multiply-add causes in the smaller one.
-	pair := func(h goldenHash, x dd) { h.float(x.hi); h.float(x.lo) }
+	hashBothParts := func(h goldenHash, x dd) { h.float(x.hi); h.float(x.lo) }
 	run("exp unrounded", func(r *Rand, h goldenHash) {
-		y, k := expDD(twoProd(moderate(r), 1.1))
-		pair(h, y)
+		y, k := expDD(twoProd(moderateFloat(r), 1.1))
+		hashBothParts(h, y)
 		h.float(float64(k))
 	})
 	run("log unrounded", func(r *Rand, h goldenHash) {
-		pair(h, logDD(moderate(r)+101))
-		pair(h, logDD(math.Abs(math.Float64frombits(r.Uint64()>>2))+0.5).mul(ddInvLn10))
+		hashBothParts(h, logDD(moderateFloat(r)+101))
+		hashBothParts(h, logDD(math.Abs(math.Float64frombits(r.Uint64()>>2))+0.5).mul(ddInvLn10))
 	})
 	run("sin cos unrounded", func(r *Rand, h goldenHash) {
-		s, c := sinCosDD(moderate(r))
-		pair(h, s)
-		pair(h, c)
-		pair(h, s.div(c))
+		s, c := sinCosDD(moderateFloat(r))
+		hashBothParts(h, s)
+		hashBothParts(h, c)
+		hashBothParts(h, s.div(c))
 	})
 	run("sinh cosh unrounded", func(r *Rand, h goldenHash) {
-		x := math.Abs(moderate(r)) / 1000
-		pair(h, sinhDD(x))
-		pair(h, coshDD(x*100))
+		x := math.Abs(moderateFloat(r)) / 1000
+		hashBothParts(h, sinhDD(x))
+		hashBothParts(h, coshDD(x*100))
 	})
 	run("angle unrounded", func(r *Rand, h goldenHash) {
 		x := r.Float64()
-		pair(h, anglePositive(dd{hi: x}, cofactor(x)))
+		hashBothParts(h, anglePositive(dd{hi: x}, cofactor(x)))
 	})
-	run("atan2", func(r *Rand, h goldenHash) { h.float(Atan2(moderate(r), moderate(r))) })
-	run("atan2 of any bits", func(r *Rand, h goldenHash) { h.float(Atan2(bits(r), bits(r))) })
-	run("fmod", func(r *Rand, h goldenHash) { h.float(Fmod(bits(r), bits(r))) })
-	run("frexp", func(r *Rand, h goldenHash) { m, e := Frexp(bits(r)); h.float(m); h.float(float64(e)) })
-	run("ldexp", func(r *Rand, h goldenHash) { h.float(Ldexp(bits(r), moderate(r)*10)) })
-	run("modf", func(r *Rand, h goldenHash) { w, f := Modf(bits(r)); h.float(w); h.float(f) })
+	run("atan2", func(r *Rand, h goldenHash) { h.float(Atan2(moderateFloat(r), moderateFloat(r))) })
+	run("atan2 of any bits", func(r *Rand, h goldenHash) { h.float(Atan2(anyFloat(r), anyFloat(r))) })
+	run("fmod", func(r *Rand, h goldenHash) { h.float(Fmod(anyFloat(r), anyFloat(r))) })
+	run("frexp", func(r *Rand, h goldenHash) { m, e := Frexp(anyFloat(r)); h.float(m); h.float(float64(e)) })
+	run("ldexp", func(r *Rand, h goldenHash) { h.float(Ldexp(anyFloat(r), moderateFloat(r)*10)) })
+	run("modf", func(r *Rand, h goldenHash) { w, f := Modf(anyFloat(r)); h.float(w); h.float(f) })
 	for name, f := range map[string]func(float64) float64{"sqrt": Sqrt, "floor": Floor, "ceil": Ceil, "abs": Abs, "deg": Deg, "rad": Rad} {
-		run(name, func(r *Rand, h goldenHash) { h.float(f(bits(r))); h.float(f(moderate(r))) })
+		run(name, func(r *Rand, h goldenHash) { h.float(f(anyFloat(r))); h.float(f(moderateFloat(r))) })
 	}
-	run("max min", func(r *Rand, h goldenHash) { h.float(Max(bits(r), bits(r))); h.float(Min(bits(r), bits(r))) })
+	run("max min", func(r *Rand, h goldenHash) {
+		h.float(Max(anyFloat(r), anyFloat(r)))
+		h.float(Min(anyFloat(r), anyFloat(r)))
+	})
 	run("random", func(r *Rand, h goldenHash) { h.float(r.Float64()); h.float(float64(r.Int(-3, 1<<40))) })
 	run("number text", func(r *Rand, h goldenHash) {
-		s := FormatNumber(bits(r)) + " " + FormatNumber(moderate(r))
+		s := FormatNumber(anyFloat(r)) + " " + FormatNumber(moderateFloat(r))
 		h.Write([]byte(s))
 		f, _ := ParseNumber(s[:strings.IndexByte(s, ' ')])
 		h.float(f)
 	})
 	run("integers", func(r *Rand, h goldenHash) {
-		x := bits(r)
+		x := anyFloat(r)
 		if r.Int(0, 1) == 0 {
-			x = moderate(r) * 1e18
+			x = moderateFloat(r) * 1e18
 		}
 		i, ok := Integer(x)
 		fmt.Fprint(h, i, ok, ClampInt(x))

@@ -9,28 +9,29 @@ import (
 	"testing"
 )
 
-// trace records the events of ParseJSON.
-type trace struct {
+// eventRecorder is a handler for ParseJSON that records, as text, each value and bracket that the
+// parser reports.
+type eventRecorder struct {
 	strings.Builder
 	fail bool
 }
 
 var errHandler = errors.New("handler")
 
-func (h *trace) event(s string) error {
+func (h *eventRecorder) event(s string) error {
 	h.WriteString(s)
 	if h.fail {
 		return errHandler
 	}
 	return nil
 }
-func (h *trace) Null() error            { return h.event("null ") }
-func (h *trace) Bool(v bool) error      { return h.event(fmt.Sprint(v, " ")) }
-func (h *trace) Number(f float64) error { return h.event(FormatNumber(f) + " ") }
-func (h *trace) String(s string) error  { return h.event(fmt.Sprintf("%q ", s)) }
-func (h *trace) Begin(array bool) error { return h.event(bracket(array, "[ ", "{ ")) }
-func (h *trace) End(array bool) error   { return h.event(bracket(array, "] ", "} ")) }
-func (h *trace) Key(s string) error     { return h.event(fmt.Sprintf("%q: ", s)) }
+func (h *eventRecorder) Null() error            { return h.event("null ") }
+func (h *eventRecorder) Bool(v bool) error      { return h.event(fmt.Sprint(v, " ")) }
+func (h *eventRecorder) Number(f float64) error { return h.event(FormatNumber(f) + " ") }
+func (h *eventRecorder) String(s string) error  { return h.event(fmt.Sprintf("%q ", s)) }
+func (h *eventRecorder) Begin(array bool) error { return h.event(bracket(array, "[ ", "{ ")) }
+func (h *eventRecorder) End(array bool) error   { return h.event(bracket(array, "] ", "} ")) }
+func (h *eventRecorder) Key(s string) error     { return h.event(fmt.Sprintf("%q: ", s)) }
 
 func bracket(array bool, ofArray, ofObject string) string {
 	if array {
@@ -40,9 +41,9 @@ func bracket(array bool, ofArray, ofObject string) string {
 }
 
 // parse runs ParseJSON on s, and returns the recorded events or the error message. It has to call
-// Builder.String explicitly, because the type trace has its own String method for JSON strings.
+// Builder.String explicitly, because eventRecorder has its own String method for JSON strings.
 func parse(m Meter, s string) string {
-	h := &trace{}
+	h := &eventRecorder{}
 	err := ParseJSON(m, s, h)
 	if err != nil {
 		return err.Error()
@@ -73,7 +74,7 @@ func TestParseJSON(t *testing.T) {
 	if got := parse(&testMeter{maxBytes: 1000}, `"`+strings.Repeat("x", 1001)+`"`); got != "budget" {
 		t.Error("a long string:", got)
 	}
-	if err := ParseJSON(&testMeter{}, "[1]", &trace{fail: true}); err != errHandler {
+	if err := ParseJSON(&testMeter{}, "[1]", &eventRecorder{fail: true}); err != errHandler {
 		t.Error("a handler that fails:", err)
 	}
 }

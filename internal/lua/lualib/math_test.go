@@ -11,8 +11,9 @@ import (
 // ulpMax is the maximum error that math.go documents, in units in the last place (ulp).
 const ulpMax = 0.51
 
-// unary lists the one-argument functions, each with its reference function and sampling range.
-var unary = []struct {
+// unaryFuncs lists the one-argument functions, each with a high-precision reference implementation
+// and the range [lo, hi] from which test inputs are drawn.
+var unaryFuncs = []struct {
 	name   string
 	f      func(float64) float64
 	ref    func(*big.Float) *big.Float
@@ -20,7 +21,7 @@ var unary = []struct {
 }{
 	{"exp", Exp, bigExp, -745, 710},
 	{"log", Log, bigLog, 0, math.MaxFloat64},
-	{"log10", Log10, func(x *big.Float) *big.Float { return quo(bigLog(x), bigLog(bf(10))) }, 0, math.MaxFloat64},
+	{"log10", Log10, func(x *big.Float) *big.Float { return quo(bigLog(x), bigLog(bigFloat(10))) }, 0, math.MaxFloat64},
 	{"sin", Sin, func(x *big.Float) *big.Float { s, _ := bigSinCos(x); return s }, -math.MaxFloat64, math.MaxFloat64},
 	{"cos", Cos, func(x *big.Float) *big.Float { _, c := bigSinCos(x); return c }, -math.MaxFloat64, math.MaxFloat64},
 	{"tan", Tan, func(x *big.Float) *big.Float { s, c := bigSinCos(x); return quo(s, c) }, -math.MaxFloat64, math.MaxFloat64},
@@ -44,7 +45,7 @@ func bigCosh(x *big.Float) *big.Float {
 }
 
 func bigCofactor(x *big.Float) *big.Float {
-	y := sub(bf(1), mul(x, x))
+	y := sub(bigFloat(1), mul(x, x))
 	if y.Sign() == 0 {
 		return y
 	}
@@ -84,7 +85,7 @@ var hardCases = []float64{
 
 func TestMathError(t *testing.T) {
 	n := effort.Pick(300, 1000, 4000)
-	for _, c := range unary {
+	for _, c := range unaryFuncs {
 		r := NewRand(1)
 		worst, at := 0.0, 0.0
 		check := func(x float64) {
@@ -92,7 +93,7 @@ func TestMathError(t *testing.T) {
 				return
 			}
 			got := c.f(x)
-			if e := ulpError(got, c.ref(bf(x))); e > worst {
+			if e := ulpError(got, c.ref(bigFloat(x))); e > worst {
 				worst, at = e, x
 			}
 		}
@@ -129,7 +130,7 @@ func TestPowError(t *testing.T) {
 			x = 1 + (r.Float64()-0.5)*0x1p-20
 			y *= 1e6
 		}
-		e := mul(bigLog(bf(x)), bf(y))
+		e := mul(bigLog(bigFloat(x)), bigFloat(y))
 		if f, _ := e.Float64(); math.Abs(f) > 744 {
 			continue
 		}
@@ -164,7 +165,7 @@ func TestAtan2Error(t *testing.T) {
 		if x == 0 || math.IsInf(x, 0) {
 			continue
 		}
-		if d := ulpError(Atan2(y, x), bigAtan2(bf(y), bf(x))); d > worst {
+		if d := ulpError(Atan2(y, x), bigAtan2(bigFloat(y), bigFloat(x))); d > worst {
 			worst = d
 			if d > ulpMax {
 				t.Errorf("atan2(%v, %v): error of %v ulp", y, x, d)
@@ -187,7 +188,7 @@ func TestMathSpecials(t *testing.T) {
 		"exp": math.Exp, "log": math.Log, "log10": math.Log10, "sin": math.Sin, "cos": math.Cos, "tan": math.Tan,
 		"asin": math.Asin, "acos": math.Acos, "atan": math.Atan, "sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
 	}
-	for _, c := range unary {
+	for _, c := range unaryFuncs {
 		for _, x := range []float64{0, negZero, inf, -inf, nan} {
 			if got, want := c.f(x), oracle[c.name](x); !sameFloat(got, want) {
 				t.Errorf("%s(%v) = %v, want %v", c.name, x, got, want)
@@ -259,7 +260,8 @@ func TestExactMath(t *testing.T) {
 	}
 }
 
-// a % b follows Lua 5.1's definition. The expected results come from its reference interpreter.
+// The modulo operator must follow Lua 5.1, which defines a % b as a - floor(a/b)*b. The expected
+// results come from the real Lua 5.1 interpreter.
 func TestModulo(t *testing.T) {
 	inf, nan := math.Inf(1), math.NaN()
 	for _, c := range []struct{ a, b, want float64 }{

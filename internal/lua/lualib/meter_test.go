@@ -51,8 +51,8 @@ func (a numberArgs) String(i int) (string, error) {
 // higher for numbers that strconv can't parse on its fast path.
 func TestReadNumberCharges(t *testing.T) {
 	for _, c := range []struct {
-		text string
-		more int // expected steps on top of the fixed cost and the cost of the text's length
+		text       string
+		extraSteps int // expected steps on top of the fixed cost and the cost of the text's length
 	}{
 		{"", 0}, {"0", 0}, {"12345.678e3", 1}, {"0.12345678901234567", 0}, {"-17", 0}, {"1e22", 2},
 		{"5e-324", 415}, {"2.4703282292062327208299439634110686182e-324", 462},
@@ -66,7 +66,7 @@ func TestReadNumberCharges(t *testing.T) {
 		if g, gok := ParseNumber(c.text); f != g || ok != gok || err != nil {
 			t.Errorf("%.40s: %v %v %v", c.text, f, ok, err)
 		}
-		if want := numberSteps + len(c.text)/plainBytesPerStep + c.more; m.steps != want {
+		if want := numberSteps + len(c.text)/plainBytesPerStep + c.extraSteps; m.steps != want {
 			t.Errorf("%.40s: %d steps, want %d", c.text, m.steps, want)
 		}
 		if m.steps > 1 {

@@ -12,14 +12,14 @@ import (
 // malformed.
 var patternItems = []string{"a", "b", ".", "%a", "%d", "[ab]", "[^a]", "[a-c1]", "(", ")", "()", "%1", "%b()", "1", " ", "%s", "%W", "$", "%(", "%)", "[%a]", "[^%d]"}
 
-// randomPattern returns a random subject and pattern.
-func randomPattern(r *Rand) (s, p string) {
+// randomPattern returns a random string to search in, and a random Lua pattern to search for.
+func randomPattern(r *Rand) (subject, pattern string) {
 	for n := r.Int(0, 8); n > 0; n-- {
-		s += string("aab1 ()c"[r.Int(0, 7)])
+		subject += string("aab1 ()c"[r.Int(0, 7)])
 	}
 	open := 0
 	if r.Int(0, 4) == 0 {
-		p = "^"
+		pattern = "^"
 	}
 	for n := r.Int(1, 5); n > 0; n-- {
 		item := patternItems[r.Int(0, int64(len(patternItems)-1))]
@@ -31,12 +31,12 @@ func randomPattern(r *Rand) (s, p string) {
 		case item == ")":
 			open--
 		}
-		p += item
+		pattern += item
 		if !strings.HasPrefix(item, "%b") && item != "(" && item != ")" && item != "()" && item != "%1" && item != "$" {
-			p += []string{"", "", "*", "+", "-", "?"}[r.Int(0, 5)]
+			pattern += []string{"", "", "*", "+", "-", "?"}[r.Int(0, 5)]
 		}
 	}
-	return s, p + strings.Repeat(")", open)
+	return subject, pattern + strings.Repeat(")", open)
 }
 
 // TestPatternOracle compares Find with gopher-lua's string.find on random patterns. It skips

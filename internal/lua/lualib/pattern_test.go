@@ -126,35 +126,35 @@ func TestGmatch(t *testing.T) {
 	}
 }
 
-// TestHostilePatterns runs pathological patterns. Each must stop with a budget error or another
-// error, and allocate little.
+// TestHostilePatterns runs patterns that could take a very long time or much memory. Each search
+// must either finish or stop with the expected error, such as errBudget, and must allocate little.
 func TestHostilePatterns(t *testing.T) {
-	as := strings.Repeat("a", 100000)
+	letters := strings.Repeat("a", 100000)
 	for _, c := range []struct {
-		s, p string
-		want error
+		subject, pattern string
+		wantErr          error
 	}{
-		{as, ".*b", errBudget}, {as[:300], ".-.-.-.-b", errBudget}, {"", strings.Repeat("(", 4000000), errPatternCaptures},
-		{as, strings.Repeat("a?", 2000000), ErrPatternComplex}, {as, strings.Repeat("a-", 100000) + "b", ErrPatternComplex}, {as, "(.-)%1b", errBudget},
-		{as, strings.Repeat("[", 2000000), errPatternSet}, {as, "%b()" + strings.Repeat("%b()", 1000), nil}, {strings.Repeat("(", 100000), "%b()", errBudget},
-		{as, "[" + strings.Repeat("b", 100000) + "]", nil}, {as, "[b]-[b]-[c]-[d]-[e]-[f]-[g]x", errBudget},
+		{letters, ".*b", errBudget}, {letters[:300], ".-.-.-.-b", errBudget}, {"", strings.Repeat("(", 4000000), errPatternCaptures},
+		{letters, strings.Repeat("a?", 2000000), ErrPatternComplex}, {letters, strings.Repeat("a-", 100000) + "b", ErrPatternComplex}, {letters, "(.-)%1b", errBudget},
+		{letters, strings.Repeat("[", 2000000), errPatternSet}, {letters, "%b()" + strings.Repeat("%b()", 1000), nil}, {strings.Repeat("(", 100000), "%b()", errBudget},
+		{letters, "[" + strings.Repeat("b", 100000) + "]", nil}, {letters, "[b]-[b]-[c]-[d]-[e]-[f]-[g]x", errBudget},
 	} {
 		m := &testMeter{maxSteps: 5000000, maxBytes: 4 << 20}
-		_, _, err := Find(m, c.s, c.p, 1, false)
-		if err != c.want {
-			t.Errorf("find in %d bytes of %.20q: %v, want %v", len(c.s), c.p, err, c.want)
+		_, _, err := Find(m, c.subject, c.pattern, 1, false)
+		if err != c.wantErr {
+			t.Errorf("find in %d bytes of %.20q: %v, want %v", len(c.subject), c.pattern, err, c.wantErr)
 		}
 		if m.bytes > frameMax*frameBytes {
-			t.Errorf("%.20q took %d bytes", c.p, m.bytes)
+			t.Errorf("%.20q took %d bytes", c.pattern, m.bytes)
 		}
 	}
 	m := &testMeter{}
-	s, n, err := Gsub(m, as, "a", func(Match) (string, bool, error) { return "b", false, nil }, -1)
-	if err != nil || n != len(as) || s != strings.Repeat("b", len(as)) || m.steps != 5*len(as)+1+matcherSteps || m.bytes != len(as) {
+	subject, n, err := Gsub(m, letters, "a", func(Match) (string, bool, error) { return "b", false, nil }, -1)
+	if err != nil || n != len(letters) || subject != strings.Repeat("b", len(letters)) || m.steps != 5*len(letters)+1+matcherSteps || m.bytes != len(letters) {
 		t.Errorf("gsub of 1e5 letters: %d matches, %d steps, %d bytes, %v", n, m.steps, m.bytes, err)
 	}
 	m = &testMeter{maxBytes: 1 << 20}
-	if _, _, err = Gsub(m, as, "a", func(Match) (string, bool, error) { return as, false, nil }, -1); err != errBudget {
+	if _, _, err = Gsub(m, letters, "a", func(Match) (string, bool, error) { return letters, false, nil }, -1); err != errBudget {
 		t.Error("gsub that grows:", err)
 	}
 }

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "rewrite generated files")
 // splitFloat returns two float64 values whose sum approximates x to 106 bits.
 func splitFloat(x *big.Float) (hi, lo float64) {
 	hi, _ = x.Float64()
-	lo, _ = sub(x, bf(hi)).Float64()
+	lo, _ = sub(x, bigFloat(hi)).Float64()
 	return hi, lo
 }
 
@@ -31,15 +31,15 @@ func TestTables(t *testing.T) {
 	b.WriteString("var (\n")
 	fmt.Fprintf(&b, "ddPi = dd%s\n", pair(bigPi))
 	fmt.Fprintf(&b, "ddHalfPi = dd%s\n", pair(shift(bigPi, -1)))
-	fmt.Fprintf(&b, "ddInvLn10 = dd%s\n", pair(quo(bf(1), bigLog(bf(10)))))
+	fmt.Fprintf(&b, "ddInvLn10 = dd%s\n", pair(quo(bigFloat(1), bigLog(bigFloat(10)))))
 	// Keep only the leading bits of ln 2 and of ln 2 / 32 (the variable step), so that multiplying
 	// either by an integer exponent is exact.
 	ln2Hi, _ := newBig().SetMode(big.ToZero).SetPrec(40).Set(bigLn2).Float64()
-	fmt.Fprintf(&b, "ddLn2Low = dd%s\n", pair(sub(bigLn2, bf(ln2Hi))))
+	fmt.Fprintf(&b, "ddLn2Low = dd%s\n", pair(sub(bigLn2, bigFloat(ln2Hi))))
 	step := shift(bigLn2, -5)
 	stepHi, _ := newBig().SetMode(big.ToZero).SetPrec(36).Set(step).Float64()
-	fmt.Fprintf(&b, "ddStepLow = dd%s\n)\n\n", pair(sub(step, bf(stepHi))))
-	inv, _ := quo(bf(1), step).Float64()
+	fmt.Fprintf(&b, "ddStepLow = dd%s\n)\n\n", pair(sub(step, bigFloat(stepHi))))
+	inv, _ := quo(bigFloat(1), step).Float64()
 	fmt.Fprintf(&b, "const (\nln2Hi = %x\nstepHi = %x\nstepInverse = %x\n)\n\n", ln2Hi, stepHi, inv)
 
 	table := func(name, doc string, from, to int, f func(i int) string) {
@@ -50,21 +50,21 @@ func TestTables(t *testing.T) {
 		b.WriteString("}\n\n")
 	}
 	table("expTable", "is 2^(i/32).", 0, 31, func(i int) string {
-		return pair(bigExp(mul(step, bf(float64(i)))))
+		return pair(bigExp(mul(step, bigFloat(float64(i)))))
 	})
 	table("logTable", "is log((logFrom+i)/128).", logFrom, 182, func(i int) string {
-		return pair(bigLog(quo(bf(float64(i)), bf(128))))
+		return pair(bigLog(quo(bigFloat(float64(i)), bigFloat(128))))
 	})
 	table("sinTable", "is sin(i/64).", 0, 51, func(i int) string {
-		s, _ := bigSinCos(quo(bf(float64(i)), bf(64)))
+		s, _ := bigSinCos(quo(bigFloat(float64(i)), bigFloat(64)))
 		return pair(s)
 	})
 	table("cosTable", "is cos(i/64).", 0, 51, func(i int) string {
-		_, c := bigSinCos(quo(bf(float64(i)), bf(64)))
+		_, c := bigSinCos(quo(bigFloat(float64(i)), bigFloat(64)))
 		return pair(c)
 	})
 	table("atanTable", "is atan(i/64).", 0, 64, func(i int) string {
-		return pair(bigAtan(quo(bf(float64(i)), bf(64))))
+		return pair(bigAtan(quo(bigFloat(float64(i)), bigFloat(64))))
 	})
 
 	// Generate the table of the bits of 2/pi, which starts with 64 zero bits.

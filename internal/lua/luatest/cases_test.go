@@ -256,7 +256,7 @@ func caseProgram(lua string) Program {
 	if !strings.Contains(lua, "function X.kind:run") {
 		lua = "function X.kind:run(...)\n" + lua + "\nend"
 	}
-	return Program{Goto: strings.Contains(lua, "goto"), Lines: strings.Split(`local X = object "p"
+	return Program{UsesGoto: strings.Contains(lua, "goto"), Lines: strings.Split(`local X = object "p"
 function X:init() self.owner = "ann" end
 local function text(v)
   if type(v) ~= "table" then return tostring(v) end

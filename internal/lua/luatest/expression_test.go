@@ -39,11 +39,11 @@ func (w *generator) number(depth int) string {
 	case 7:
 		return fmt.Sprintf("#%s", pick(w, "("+w.text(depth-1)+")", w.list(depth-1)))
 	case 8, 9:
-		return w.call(function, depth)
+		return w.callExpression(function, depth)
 	case 10:
 		return fmt.Sprintf("(%s and %s or %s)", w.anyValue(depth-1), n(), n())
 	case 11:
-		return fmt.Sprintf("(%s or %s)", w.item(depth-1), n())
+		return fmt.Sprintf("(%s or %s)", w.tableRead(depth-1), n())
 	case 12:
 		return fmt.Sprintf("(tonumber(%s) or %s)", pick(w, w.text(depth-1), `"0x10"`, `" 12 "`, `"1e1"`, `"1x"`), n())
 	case 13:
@@ -51,16 +51,16 @@ func (w *generator) number(depth int) string {
 	case 14:
 		return fmt.Sprintf("(math.floor(%s) %% %s)", n(), pick(w, "5", "7", "-4"))
 	case 15:
-		return fmt.Sprintf(`select("#", %s)`, w.values(depth-1))
+		return fmt.Sprintf(`select("#", %s)`, w.expressionList(depth-1))
 	case 16:
 		if w.varargs {
 			return pick(w, `select("#", ...)`, `(tonumber((...)) or 1)`, `#{n = ..., "x"}`, `select("#", ..., 1)`, `select("#", (...))`)
 		}
 		return fmt.Sprintf("(%s ^ 2)", pick(w, "2", "3", "0.5"))
 	case 17:
-		return fmt.Sprintf("(function(p, ...) %sreturn %s end)(%s)", w.sideEffect(), pick(w, "p", "p + 1", `p - select("#", ...)`), w.numberFirst(depth-1))
+		return fmt.Sprintf("(function(p, ...) %sreturn %s end)(%s)", w.sideEffect(), pick(w, "p", "p + 1", `p - select("#", ...)`), w.argumentList(depth-1))
 	case 18:
-		return fmt.Sprintf("(select(2, %s))", w.call(method, depth))
+		return fmt.Sprintf("(select(2, %s))", w.callExpression(method, depth))
 	}
 	return fmt.Sprintf("(%s:find(%s, 1, true) or 0)", w.paren(depth-1), pick(w, `"a"`, `"o"`, `"1"`))
 }
@@ -82,7 +82,7 @@ func (w *generator) sideEffect() string {
 	if w.chance(2) {
 		return ""
 	}
-	if v := w.target(number); v != "" {
+	if v := w.assignableVariable(number); v != "" {
 		return fmt.Sprintf("%s = %s %s ", v, v, pick(w, "+ 1", "- 2", "% 7"))
 	}
 	return ""
@@ -122,13 +122,13 @@ func (w *generator) text(depth int) string {
 	case 13:
 		return fmt.Sprintf("tostring(%s):sub(1, 5)", w.anyValue(depth-1))
 	}
-	return "(" + w.call(method, depth) + ")"
+	return "(" + w.callExpression(method, depth) + ")"
 }
 
 // anyValue returns a Lua expression that may evaluate to nil, a boolean, a number or a string.
 // Comparisons and logical operators may appear in any position within the expression.
 func (w *generator) anyValue(depth int) string {
-	if v := w.randomVariable(whatever); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
+	if v := w.randomVariable(anyScalar); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
 		return v
 	}
 	if depth <= 0 {
@@ -147,9 +147,9 @@ func (w *generator) anyValue(depth int) string {
 	case 7, 8:
 		return "(" + w.condition(depth-1) + ")"
 	case 9:
-		return w.item(depth - 1)
+		return w.tableRead(depth - 1)
 	case 10:
-		return fmt.Sprintf("(select(2, %s))", w.call(function, depth))
+		return fmt.Sprintf("(select(2, %s))", w.callExpression(function, depth))
 	case 11:
 		if w.varargs {
 			return pick(w, "(...)", "(select(2, ...))", `(select("#", ...) > 1 and ...)`, "({...})[2]")
@@ -161,9 +161,9 @@ func (w *generator) anyValue(depth int) string {
 	return w.paren(depth-1) + ":sub(1, 4)"
 }
 
-// bareValue returns a random Lua expression as w.anyValue does, but strips the outermost
+// unparenthesizedValue returns a random Lua expression as w.anyValue does, but strips the outermost
 // parentheses.
-func (w *generator) bareValue(depth int) string {
+func (w *generator) unparenthesizedValue(depth int) string {
 	e := w.anyValue(depth)
 	if strings.HasPrefix(e, "(") && strings.HasSuffix(e, ")") && isParenthesized(e) {
 		return e[1 : len(e)-1]
@@ -174,17 +174,17 @@ func (w *generator) bareValue(depth int) string {
 // isParenthesized reports whether a single pair of parentheses encloses the whole expression e, as
 // in "(a + b)" but not in "(a) + (b)".
 func isParenthesized(e string) bool {
-	open := 0
+	depth := 0
 	for i, c := range e[:len(e)-1] {
 		switch c {
 		case '(':
-			open++
+			depth++
 		case ')':
-			open--
+			depth--
 		case '"', '\'':
 			return false // a string literal could contain unbalanced parentheses
 		}
-		if open == 0 && i > 0 {
+		if depth == 0 && i > 0 {
 			return false
 		}
 	}
@@ -205,8 +205,9 @@ func (w *generator) condition(depth int) string {
 	return fmt.Sprintf("not (%s)", w.condition(max(depth-1, 0)))
 }
 
-// item returns a Lua expression that reads a field or a list item, which may not exist.
-func (w *generator) item(depth int) string {
+// tableRead returns a Lua expression that reads a field or a list item from a table. The field or
+// item may not exist, so the value may be nil.
+func (w *generator) tableRead(depth int) string {
 	if v := w.randomVariable(list); v != "" && w.chance(2) {
 		return fmt.Sprintf("%s[%s]", v, w.index(v, depth))
 	}
@@ -232,7 +233,7 @@ func (w *generator) list(depth int) string {
 	case 1:
 		return fmt.Sprintf("{%s, a = %s, (%s)}", w.number(d), w.anyValue(d), w.number(d))
 	case 2:
-		return fmt.Sprintf("{%s, (%s)}", w.number(d), w.call(function, depth))
+		return fmt.Sprintf("{%s, (%s)}", w.number(d), w.callExpression(function, depth))
 	case 3:
 		return fmt.Sprintf("{%s and %s or %s, (%s)}", w.condition(d), w.number(d), w.number(d), w.number(d))
 	case 4:
@@ -241,10 +242,10 @@ func (w *generator) list(depth int) string {
 	return fmt.Sprintf("{%s, %s:byte(1, 3)}", w.number(d), w.paren(d))
 }
 
-// call returns a Lua call expression. The parameter k selects whether it calls a method or a
-// function. If the program has defined nothing suitable to call, the expression calls the standard
-// library.
-func (w *generator) call(k kind, depth int) string {
+// callExpression returns a Lua expression that calls a method if k is the constant method, and a
+// function otherwise. If the program has defined nothing suitable to call, the expression calls the
+// standard library.
+func (w *generator) callExpression(k kind, depth int) string {
 	d := max(depth-1, 0)
 	if k == method {
 		if v := w.randomVariable(method); v != "" {
@@ -252,36 +253,37 @@ func (w *generator) call(k kind, depth int) string {
 		}
 		return fmt.Sprintf("%s:gsub(%s, %s)", w.paren(d), pick(w, `"a"`, `"."`, `"%w"`), pick(w, `"-"`, `"%0%0"`))
 	}
-	if v := w.randomVariable(functions); v != "" && w.chance(3) {
-		return fmt.Sprintf("%s[%s](%s)", v, pick(w, "1", "#"+v), w.numberFirst(d))
+	if v := w.randomVariable(functionList); v != "" && w.chance(3) {
+		return fmt.Sprintf("%s[%s](%s)", v, pick(w, "1", "#"+v), w.argumentList(d))
 	}
 	if v := w.randomVariable(function); v != "" {
-		return fmt.Sprintf("%s(%s)", v, w.numberFirst(d))
+		return fmt.Sprintf("%s(%s)", v, w.argumentList(d))
 	}
 	return fmt.Sprintf("math.max(%s, (%s))", w.number(d), w.number(d))
 }
 
-// numberFirst returns a Lua argument list whose first argument is a number, as every generated
+// argumentList returns a Lua argument list whose first argument is a number, as every generated
 // function expects.
-func (w *generator) numberFirst(depth int) string {
+func (w *generator) argumentList(depth int) string {
 	args := w.number(depth)
 	if w.chance(2) {
-		args += ", " + w.values(depth)
+		args += ", " + w.expressionList(depth)
 	}
 	return args
 }
 
-// values returns a list of expressions, the last of which may have multiple values.
-func (w *generator) values(depth int) string {
+// expressionList returns comma-separated Lua expressions. The last one may yield multiple values,
+// as a function call can.
+func (w *generator) expressionList(depth int) string {
 	var out []string
 	for range w.IntN(3) {
-		out = append(out, w.bareValue(depth))
+		out = append(out, w.unparenthesizedValue(depth))
 	}
-	last := w.call(pick(w, function, method), depth)
+	last := w.callExpression(pick(w, function, method), depth)
 	if w.varargs && w.chance(3) {
 		last = "..."
 	} else if w.chance(3) {
-		last = w.bareValue(depth)
+		last = w.unparenthesizedValue(depth)
 	}
 	return strings.Join(append(out, last), ", ")
 }

@@ -38,7 +38,7 @@ func TestLuaFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := j.client.chunk("collectgarbage = function() end " + blankLines(t, string(source), name, inClients)); strings.Contains(got, failed) {
+		if got := j.client.runChunk("collectgarbage = function() end " + blankSkippedLines(t, string(source), name, inClientCode)); strings.Contains(got, errorPrefix) {
 			t.Errorf("%s in client code: %s", name, got)
 		}
 		if strings.Contains(name, "coroutine") {
@@ -46,33 +46,33 @@ func TestLuaFiles(t *testing.T) {
 		}
 		// Methods can't assign globals. To run the file in a method, wrap it in a function that
 		// declares the file's globals as locals.
-		source = []byte(blankLines(t, string(source), name, inMethods))
-		for place, method := range map[Place]string{Replicated: "replicated", Query: "query"} {
+		source = []byte(blankSkippedLines(t, string(source), name, inMethods))
+		for env, method := range map[Environment]string{Replicated: "replicated", Query: "query"} {
 			script := fmt.Sprintf("local X = object 'p' function X.%s:run(...) local function all(...) local %s do %s\nend end all(...) return 'passed' end",
 				method, strings.Join(globalsOf(string(source)), ", "), source)
-			if got := j.machine.run(place, script); got != "passed" {
+			if got := j.machine.run(env, script); got != "passed" {
 				t.Errorf("%s as %s: %s", name, method, got)
 			}
 		}
 	}
 }
 
-// blankLines takes the source of the named file from Lua's test suite, and returns it with some
-// lines made empty. It empties the lines that depend on a known difference from Lua in the given
-// environment, as listed in differences_test.go.
-func blankLines(t *testing.T, source, name string, place where) string {
+// blankSkippedLines takes the source of a file from Lua's test suite, and empties the lines that
+// would fail because syncsh is known to differ from Lua. differences_test.go lists those lines.
+// Only the differences that apply to the target scope (methods or client code) are considered.
+func blankSkippedLines(t *testing.T, source, fileName string, target scope) string {
 	lines := strings.Split(source, "\n")
 	for _, d := range differences {
-		if !d.appliesTo(place) {
+		if !d.appliesTo(target) {
 			continue
 		}
-		for _, part := range strings.Fields(d.lines[name]) {
+		for _, part := range strings.Fields(d.skipLines[fileName]) {
 			from, to := 0, 0
 			if n, _ := fmt.Sscanf(part, "%d-%d", &from, &to); n == 1 {
 				to = from
 			}
 			if from < 1 || to > len(lines) {
-				t.Fatalf("%s has no lines %s", name, part)
+				t.Fatalf("%s has no lines %s", fileName, part)
 			}
 			clear(lines[from-1 : to])
 		}
@@ -80,12 +80,13 @@ func blankLines(t *testing.T, source, name string, place where) string {
 	return strings.Join(lines, "\n")
 }
 
-var assigned = regexp.MustCompile(`(?m)(?:^|[;\s])(local\s+)?([A-Za-z_]\w*(?:\s*,\s*[A-Za-z_]\w*)*)\s*=[^=]|(?:^|[;\s])function\s+([A-Za-z_]\w*)\s*\(`)
+var assignmentPattern = regexp.MustCompile(`(?m)(?:^|[;\s])(local\s+)?([A-Za-z_]\w*(?:\s*,\s*[A-Za-z_]\w*)*)\s*=[^=]|(?:^|[;\s])function\s+([A-Za-z_]\w*)\s*\(`)
 
-// globalsOf returns the names that a file assigns without local.
+// globalsOf returns the names of the global variables that the Lua source assigns, that is, the
+// names that it assigns without the keyword "local".
 func globalsOf(source string) []string {
 	names := []string{"_"}
-	for _, m := range assigned.FindAllStringSubmatch(source, -1) {
+	for _, m := range assignmentPattern.FindAllStringSubmatch(source, -1) {
 		if m[1] == "" {
 			names = append(names, regexp.MustCompile(`\w+`).FindAllString(m[2]+m[3], -1)...)
 		}

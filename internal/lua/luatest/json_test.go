@@ -35,7 +35,7 @@ func TestClientJSONAcceptsMore(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()
 	const script = `print(json.decode('{"a":1,"a":2}').a, json.encode({[true] = 1}), #json.decode(("["):rep(101) .. ("]"):rep(101)))`
-	if got, want := j.client.chunk(script), "2\t{\"true\":1}\t1"; got != want {
+	if got, want := j.client.runChunk(script), "2\t{\"true\":1}\t1"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

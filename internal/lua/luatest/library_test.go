@@ -53,10 +53,10 @@ func TestLibrary(t *testing.T) {
 		}
 		methods, clients := want, want
 		for _, d := range differences {
-			if other, ok := d.gives[e]; ok && d.appliesTo(inMethods) {
+			if other, ok := d.wantResults[e]; ok && d.appliesTo(inMethods) {
 				methods = other
 			}
-			if other, ok := d.gives[e]; ok && d.appliesTo(inClients) {
+			if other, ok := d.wantResults[e]; ok && d.appliesTo(inClientCode) {
 				clients = other
 			}
 		}

@@ -61,9 +61,9 @@ func TestModules(t *testing.T) {
 	}
 }
 
-// checksum is Lua code that defines the function try(f, ...). Each call of try runs f, and mixes
-// f's results, or the fact that f failed, into a checksum in the variable sum.
-const checksum = `local sum = 0
+// checksumSource is Lua code that defines the function try(f, ...). Each call of try runs f, and
+// mixes f's results, or the fact that f failed, into a checksum in the variable sum.
+const checksumSource = `local sum = 0
 local function try(f, ...)
   local function add(ok, ...)
     for i = 1, ok and select("#", ...) or 0 do
@@ -82,7 +82,7 @@ end
 func TestModulesAgainstLua(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()
-	for _, c := range []struct{ lua, calls, sum string }{
+	for _, c := range []struct{ interpreter, calls, wantSum string }{
 		{"lua5.2", `for _, x in ipairs({0, 1, -1, 0x12345678, 0x80000000, 2 ^ 32 + 5, -2 ^ 40 - 3}) do
   try(bit32.bnot, x)
   for _, n in ipairs({0, 1, -1, 5, 31, 32, -32, 33, 96, -100, 0xff00ff}) do
@@ -99,14 +99,14 @@ try(bit32.band) try(bit32.bor) try(bit32.btest) try(bit32.bxor, 1, 2, 7)`, "2400
   end
 end`, "667082"},
 	} {
-		if path, err := exec.LookPath(c.lua); err == nil {
-			out, err := exec.Command(path, "-e", checksum+c.calls+" print(sum)").CombinedOutput()
-			if got := strings.TrimSpace(string(out)); err != nil || got != c.sum {
-				t.Errorf("%s prints %s, %v; want %s", c.lua, got, err, c.sum)
+		if path, err := exec.LookPath(c.interpreter); err == nil {
+			out, err := exec.Command(path, "-e", checksumSource+c.calls+" print(sum)").CombinedOutput()
+			if got := strings.TrimSpace(string(out)); err != nil || got != c.wantSum {
+				t.Errorf("%s prints %s, %v; want %s", c.interpreter, got, err, c.wantSum)
 			}
 		}
-		if v := j.runInSyncsh(withModules("(function() "+checksum+c.calls+" return sum end)()"), c.sum); v.differs() {
-			t.Errorf("like %s: %v", c.lua, v)
+		if v := j.runInSyncsh(withModules("(function() "+checksumSource+c.calls+" return sum end)()"), c.wantSum); v.differs() {
+			t.Errorf("like %s: %v", c.interpreter, v)
 		}
 	}
 }

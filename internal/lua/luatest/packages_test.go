@@ -10,8 +10,9 @@ import (
 // packagesDir is where Debian puts libraries for Lua.
 const packagesDir = "/usr/share/lua/5.1"
 
-// packages are popular self-contained Lua libraries, each with some code that uses it.
-var packages = []struct{ file, run string }{
+// packages are popular self-contained Lua libraries, each with a snippet that uses it. In the
+// snippet, the variable lib holds the loaded library.
+var packages = []struct{ file, usage string }{
 	{"ansicolors.lua", `return lib("%{red}stop%{reset} now")`},
 	{"basexx.lua", `return lib.to_base64("hello") .. lib.from_base64("aGVsbG8=") .. lib.to_hex("hello") .. lib.to_base32("hello")`},
 	{"binaryheap.lua", `
@@ -39,9 +40,9 @@ func TestPackages(t *testing.T) {
 				t.Skipf("skipped: no %s (Debian: apt-get install lua-%s)", p.file, strings.TrimSuffix(p.file, ".lua"))
 			}
 			program := Program{Lines: strings.Split("local lib = (function(...)\n"+string(source)+"\nend)(...)\n"+
-				"local X = object \"p\"\nfunction X:init() end\nfunction X.kind:run()\n"+p.run+"\nend", "\n")}
+				"local X = object \"p\"\nfunction X:init() end\nfunction X.kind:run()\n"+p.usage+"\nend", "\n")}
 			want := j.runInRealLua(program)
-			if strings.HasPrefix(want, failed) {
+			if strings.HasPrefix(want, errorPrefix) {
 				t.Fatalf("real Lua: %s", want)
 			}
 			if v := j.runInSyncsh(program, want); v.differs() {

@@ -20,10 +20,11 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A program's result starts with one of these prefixes if the program failed.
+// If a program fails, its result starts with one of these prefixes: errorPrefix if it failed while
+// running, and refusedPrefix if the state machine refused to deploy it.
 const (
-	failed  = "error: "
-	refused = "refused: "
+	errorPrefix   = "error: "
+	refusedPrefix = "refused: "
 )
 
 // A test program runs in the same way in the state machine, in the client and in real Lua: the
@@ -40,26 +41,27 @@ func encodedArguments() []byte {
 	return codec.AppendNumber(codec.AppendString(codec.AppendNil(b), "b"), 2.5)
 }
 
-// machine runs scripts as replicated calls and queries.
-type machine struct {
+// machineRunner deploys scripts to a state machine, and runs them as replicated calls or as
+// queries.
+type machineRunner struct {
 	m *luafsm.Machine
 	q *luafsm.Querier
 }
 
-func newMachine() *machine {
-	m := &machine{luafsm.NewCurrent(luafsm.Options{}), luafsm.NewQuerier()}
+func newMachineRunner() *machineRunner {
+	m := &machineRunner{luafsm.NewCurrent(luafsm.Options{}), luafsm.NewQuerier()}
 	// Raise the instruction limit, because some files of Lua's own test suite run for a long time.
 	m.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e8))
 	return m
 }
 
-func (m *machine) run(place Place, script string) string {
+func (m *machineRunner) run(env Environment, script string) string {
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "p.lua", Source: script}})
 	if r := m.apply(deploy); r.Code != command.CodeOK {
-		return refused + r.Message
+		return refusedPrefix + r.Message
 	}
 	defer m.apply(command.AppendDrop(nil, 0, 0, "p"))
-	if place == Replicated {
+	if env == Replicated {
 		return textOf(m.apply(command.AppendCall(nil, 0, 0, "p", "run", encodedArguments())))
 	}
 	v := m.m.Publish()
@@ -67,7 +69,7 @@ func (m *machine) run(place Place, script string) string {
 	return textOf(decode(m.q.Query(v, command.AppendQuery(nil, "p", "run", encodedArguments()), nil)))
 }
 
-func (m *machine) apply(cmd []byte) command.Result {
+func (m *machineRunner) apply(cmd []byte) command.Result {
 	data := codec.AppendBytes(command.AppendBatchHead(nil, command.BatchHead{Clock: 1000, Seed: 1, Count: 1}), cmd)
 	var res luafsm.Results
 	m.m.Apply(raft.Entry{Index: m.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: data}, &res)
@@ -85,7 +87,7 @@ func decode(b []byte) command.Result {
 
 func textOf(r command.Result) string {
 	if r.Code != command.CodeOK {
-		return failed + r.Message
+		return errorPrefix + r.Message
 	}
 	d := codec.NewDecoder(r.Values)
 	if n, err := d.ArrayLen(); n == 0 || err != nil {
@@ -98,55 +100,55 @@ func textOf(r command.Result) string {
 	return s
 }
 
-// clientCode runs Lua scripts in a local shell session, as the REPL and the command "syncsh run"
+// clientRunner runs Lua scripts in a local shell session, as the REPL and the command "syncsh run"
 // do.
-type clientCode struct {
+type clientRunner struct {
 	out  bytes.Buffer
 	s    *shell.Session
 	runs int
 }
 
-func (c *clientCode) run(script string) string { return c.chunk(appendRunCall(script, "print")) }
+func (c *clientRunner) run(script string) string { return c.runChunk(appendRunCall(script, "print")) }
 
-// chunk runs Lua source code in the shell session, and returns what the code prints.
-func (c *clientCode) chunk(source string) string {
+// runChunk runs Lua source code in the shell session, and returns what the code prints.
+func (c *clientRunner) runChunk(source string) string {
 	if c.runs++; c.runs%200 == 1 {
 		c.close()
-		c.s = shell.New(shell.Config{Cluster: noObjects{}, Out: &c.out, Err: &c.out, Instructions: 1e8})
+		c.s = shell.New(shell.Config{Cluster: emptyCluster{}, Out: &c.out, Err: &c.out, Instructions: 1e8})
 	}
 	c.out.Reset()
 	if err := c.s.Run(context.Background(), "p.lua", source, nil); err != nil {
 		// Use a new shell for the next chunk, because this one may have exhausted its instruction
 		// budget.
 		c.runs = 0
-		return failed + err.Error()
+		return errorPrefix + err.Error()
 	}
 	return strings.TrimSuffix(c.out.String(), "\n")
 }
 
-func (c *clientCode) close() {
+func (c *clientRunner) close() {
 	if c.s != nil {
 		c.s.Close()
 	}
 }
 
 // appendRunCall takes a script that was generated for a plain Lua interpreter, and appends code
-// that calls the "run" method of the script's object. The second parameter says what happens to the
-// results. It is either the name of a Lua function, such as "print", or the keyword "return".
-func appendRunCall(script, to string) string {
-	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + to + "(X:run(" + arguments + "))\n"
+// that calls the "run" method of the script's object. The method's results are passed to consumer,
+// which is either the name of a Lua function, such as "print", or the keyword "return".
+func appendRunCall(script, consumer string) string {
+	return strings.TrimSuffix(script, "return X\n") + "X:init()\n" + consumer + "(X:run(" + arguments + "))\n"
 }
 
-// noObjects is a fake cluster that has no objects. A shell session can't run without a cluster,
+// emptyCluster is a fake cluster that has no objects. A shell session can't run without a cluster,
 // because it checks whether each undefined global in the Lua code is the name of a replicated
 // object.
-type noObjects struct{}
+type emptyCluster struct{}
 
-func (noObjects) Do(_ wire.Op, _ wire.Mode, _ time.Duration, _ []byte, done func(command.Result, error)) {
+func (emptyCluster) Do(_ wire.Op, _ wire.Mode, _ time.Duration, _ []byte, done func(command.Result, error)) {
 	done(command.Result{Values: command.AppendDescription(codec.AppendArrayLen(nil, 1), command.Description{})}, nil)
 }
 
-func (noObjects) Exec(context.Context, wire.Op, wire.Mode, []byte) (command.Result, error) {
+func (emptyCluster) Exec(context.Context, wire.Op, wire.Mode, []byte) (command.Result, error) {
 	return command.Result{}, errors.New("not asked for")
 }
 

@@ -10,24 +10,25 @@ import (
 // A program always terminates, and does not depend on anything that Lua leaves unspecified: key
 // order, addresses, the length of a table with gaps, runtime error messages, NaN and -0.
 type Program struct {
-	Lines []string
-	Goto  bool // whether the program uses goto, which requires Lua 5.2
+	Lines    []string
+	UsesGoto bool // whether the program uses goto, which requires Lua 5.2
 }
 
-// Place is an environment in which a program runs.
-type Place int
+// Environment says where a program runs: in a replicated call, in a query, or outside the state
+// machine.
+type Environment int
 
 const (
-	Replicated Place = iota
+	Replicated Environment = iota
 	Query
-	Plain // any other Lua interpreter, where the script returns its object
+	Plain // client code or real Lua; the script defines its object as an ordinary table
 )
 
 // Script returns the program's source, adapted to run in the given environment. The adaptation
 // never changes line numbers.
-func (p Program) Script(place Place) string {
+func (p Program) Script(env Environment) string {
 	src := strings.Join(p.Lines, "\n") + "\n"
-	switch place {
+	switch env {
 	case Replicated:
 		return strings.ReplaceAll(src, "X.kind:", "X.replicated:")
 	// A query can't modify self, so the query variant of the program works on a copy of self.
@@ -42,14 +43,14 @@ func (p Program) Script(place Place) string {
 type kind int
 
 const (
-	number    kind = iota // a finite number other than -0
-	text                  // a string
-	whatever              // nil, a boolean, a number or a string
-	list                  // a table of numbers without gaps
-	record                // a table with some of the fields a, b and c, numbers or strings
-	function              // a function f(number, any scalar, ...) that returns a number and any scalar
-	method                // a method v:m(number, text) that returns a string and a number
-	functions             // a table of functions without gaps
+	number       kind = iota // a finite number other than -0
+	text                     // a string
+	anyScalar                // nil, a boolean, a number or a string
+	list                     // a table of numbers without gaps
+	record                   // a table with some of the fields a, b and c, numbers or strings
+	function                 // a function f(number, any scalar, ...) that returns a number and any scalar
+	method                   // a method v:m(number, text) that returns a string and a number
+	functionList             // a table of functions without gaps
 )
 
 type variable struct {
@@ -60,14 +61,14 @@ type variable struct {
 
 // frame holds the generator's state for the Lua function that it is currently writing.
 type frame struct {
-	gives   kind // determines what the function returns: one of the constants function, method, whatever
-	varargs bool
-	logs    bool // whether the function may write to the output
-	leaf    bool // whether the function must not call the program's other functions
-	times   int  // the maximum number of times that the next statement runs per call of the function
-	cost    int  // the estimated number of lines that one call of the function executes
-	inLoop  bool // whether the next statement is in a loop, and so may be a break
-	labels  []string
+	funcKind    kind // one of the constants function and method, or anyScalar if the body must not return early
+	varargs     bool
+	mayPrint    bool // whether the function may add values to the program's output
+	leaf        bool // whether the function must not call the program's other functions
+	repetitions int  // the maximum number of times that the next statement runs per call of the function
+	cost        int  // the estimated number of lines that one call of the function executes
+	inLoop      bool // whether the next statement is in a loop, and so may be a break
+	labels      []string
 }
 
 // costMax keeps generated programs fast. The generator writes a call to a function only if the
@@ -75,10 +76,10 @@ type frame struct {
 // loops, is at most costMax.
 const costMax = 300
 
-// definition is the Lua source that begins each method of the program's object. Program.Script
+// methodPrefix is the Lua source that begins each method of the program's object. Program.Script
 // replaces the placeholder "kind" to suit the environment, for example with "replicated" or
 // "query".
-const definition = "function X.kind:"
+const methodPrefix = "function X.kind:"
 
 type generator struct {
 	*rand.Rand
@@ -91,9 +92,9 @@ type generator struct {
 	*frame
 }
 
-// generateProgram generates the program for a seed.
+// generateProgram returns a random Lua program. The same seed always gives the same program.
 func generateProgram(seed uint64) Program {
-	w := &generator{Rand: rand.New(rand.NewPCG(seed, 0x10a)), frame: &frame{times: 1, gives: whatever}}
+	w := &generator{Rand: rand.New(rand.NewPCG(seed, 0x10a)), frame: &frame{repetitions: 1, funcKind: anyScalar}}
 	w.jumps = w.IntN(4) == 0
 	w.line(`local X = object "p"`)
 	w.line(`function X:init() self.owner, self.n, self.list, self.map = "ann", 4, {3, 1, 2}, {a = 1, b = "two"} end`)
@@ -107,18 +108,18 @@ func generateProgram(seed uint64) Program {
 	w.line(`end`)
 	for i := range w.IntN(3) {
 		m := fmt.Sprintf("m%d", i+1)
-		w.vars = append(w.vars, variable{"self:" + m, method, w.function(definition+m, "", method, false)})
+		w.vars = append(w.vars, variable{"self:" + m, method, w.function(methodPrefix+m, "", method, false)})
 	}
 	w.line(`function X.kind:run(s, n, ...)`)
 	w.line(`  local state = self`)
 	w.line(`  local log = {}`)
 	w.line(`  local function out(...) for i = 1, select("#", ...) do log[#log + 1] = show((select(i, ...))) end end`)
-	w.varargs, w.logs = true, true
+	w.varargs, w.mayPrint = true, true
 	w.vars = append(w.vars, variable{"s", text, 0}, variable{"n", number, 0}, variable{"state.list", list, 0}, variable{"state.map", record, 0}, variable{"state.n", number, 0})
 	w.block(5 + w.IntN(12))
 	w.line(`  return table.concat(log, " ")`)
 	w.line(`end`)
-	return Program{Lines: w.lines, Goto: strings.Contains(strings.Join(w.lines, "\n"), "::")}
+	return Program{Lines: w.lines, UsesGoto: strings.Contains(strings.Join(w.lines, "\n"), "::")}
 }
 
 // pick returns a random element of list.
@@ -128,12 +129,13 @@ func (w *generator) chance(n int) bool { return w.IntN(n) == 0 }
 
 func (w *generator) line(format string, args ...any) {
 	w.lines = append(w.lines, strings.Repeat("  ", w.indent)+fmt.Sprintf(format, args...))
-	w.cost += w.times
+	w.cost += w.repetitions
 }
 
-// name returns a new name, or occasionally one that shadows an existing variable.
-func (w *generator) name() string {
-	if v := w.randomVariable(pick(w, number, text, whatever)); v != "" && w.chance(8) && !strings.Contains(v, ".") && !strings.HasPrefix(v, counter) {
+// variableName returns a name for a new local variable. The name is usually unused, but
+// occasionally it is that of an existing variable, which the new one then shadows.
+func (w *generator) variableName() string {
+	if v := w.randomVariable(pick(w, number, text, anyScalar)); v != "" && w.chance(8) && !strings.Contains(v, ".") && !strings.HasPrefix(v, counterPrefix) {
 		return v
 	}
 	w.fresh++
@@ -143,14 +145,14 @@ func (w *generator) name() string {
 // candidates returns the variables of kind k that are in scope.
 func (w *generator) candidates(k kind) []variable {
 	var found []variable
-	if w.leaf && (k == function || k == method || k == functions) {
+	if w.leaf && (k == function || k == method || k == functionList) {
 		return nil
 	}
 	hidden := map[string]bool{}
 	for i := len(w.vars) - 1; i >= 0; i-- {
 		v := w.vars[i]
 		base, _, _ := strings.Cut(v.name, ":")
-		if !hidden[base] && v.kind == k && v.cost*w.times <= costMax {
+		if !hidden[base] && v.kind == k && v.cost*w.repetitions <= costMax {
 			found = append(found, v)
 		}
 		if base == v.name {
@@ -164,7 +166,7 @@ func (w *generator) candidates(k kind) []variable {
 func (w *generator) randomVariable(k kind) string {
 	if found := w.candidates(k); len(found) > 0 {
 		v := found[w.IntN(len(found))]
-		w.cost += v.cost * w.times
+		w.cost += v.cost * w.repetitions
 		return v.name
 	}
 	return ""

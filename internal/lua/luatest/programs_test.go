@@ -22,8 +22,8 @@ import (
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
 
 // These environment variables make TestPrograms compare generated programs with the installed Lua
-// interpreter. The first sets the number of programs. The second sets the random seed of the first
-// program, which by default is taken from the clock.
+// interpreter. SYNCSH_PROGRAMS sets the number of programs. SYNCSH_PROGRAM_SEED sets the random
+// seed of the first program, which by default is taken from the clock.
 const (
 	envPrograms = "SYNCSH_PROGRAMS"
 	envSeed     = "SYNCSH_PROGRAM_SEED"
@@ -41,7 +41,7 @@ func TestPrograms(t *testing.T) {
 	if *update {
 		writeGolden(t)
 	}
-	n := fromEnv(t, envPrograms, 0)
+	n := intFromEnv(t, envPrograms, 0)
 	if n == 0 {
 		compareGolden(t)
 		return
@@ -49,7 +49,7 @@ func TestPrograms(t *testing.T) {
 	if missing := missingLua(); missing != "" {
 		t.Skipf("skipped: no %s (Debian: apt-get install lua5.1 lua5.2)", missing)
 	}
-	first := fromEnv(t, envSeed, int(time.Now().Unix())*1000)
+	first := intFromEnv(t, envSeed, int(time.Now().Unix())*1000)
 	t.Logf("seeds from %d", first)
 	var next atomic.Int64
 	var wrong atomic.Int32
@@ -58,7 +58,7 @@ func TestPrograms(t *testing.T) {
 		done.Go(func() {
 			j := newComparer(t)
 			defer j.close()
-			for wrong.Load() < wrongMax {
+			for wrong.Load() < mismatchesMax {
 				i := int(next.Add(1)) - 1
 				if i >= n {
 					return
@@ -74,13 +74,13 @@ func TestPrograms(t *testing.T) {
 	done.Wait()
 }
 
-// wrongMax is the number of mismatches after which the test stops.
-const wrongMax = 10
+// mismatchesMax is the number of mismatches after which the test stops.
+const mismatchesMax = 10
 
-func fromEnv(t *testing.T, env string, otherwise int) int {
+func intFromEnv(t *testing.T, env string, fallback int) int {
 	s := os.Getenv(env)
 	if s == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil {
@@ -100,16 +100,17 @@ func missingLua() string {
 	return ""
 }
 
-// comparer runs programs in every environment.
+// comparer runs a program in real Lua and in syncsh (as a replicated call, as a query and as client
+// code), so that the results can be compared.
 type comparer struct {
 	t       *testing.T
 	lua     map[string]*realLua
-	machine *machine
-	client  clientCode
+	machine *machineRunner
+	client  clientRunner
 }
 
 func newComparer(t *testing.T) *comparer {
-	return &comparer{t: t, lua: map[string]*realLua{}, machine: newMachine()}
+	return &comparer{t: t, lua: map[string]*realLua{}, machine: newMachineRunner()}
 }
 
 func (j *comparer) close() {
@@ -119,42 +120,43 @@ func (j *comparer) close() {
 	j.client.close()
 }
 
-// comparison is a program's result in each environment.
-type comparison struct{ lua, replicated, query, client string }
+// comparison holds the results of one program in real Lua and in each of syncsh's environments.
+type comparison struct{ realLua, replicated, query, client string }
 
 func (v comparison) differs() bool {
-	return v.replicated != v.lua || v.query != v.lua || v.client != v.lua
+	return v.replicated != v.realLua || v.query != v.realLua || v.client != v.realLua
 }
 
 func (v comparison) String() string {
-	return fmt.Sprintf("Lua        %s\nreplicated %s\nquery      %s\nclient     %s\n", v.lua, v.replicated, v.query, v.client)
+	return fmt.Sprintf("Lua        %s\nreplicated %s\nquery      %s\nclient     %s\n", v.realLua, v.replicated, v.query, v.client)
 }
 
 func (j *comparer) compare(p Program) comparison { return j.runInSyncsh(p, j.runInRealLua(p)) }
 
 // runInSyncsh runs the program p as a replicated call, as a query and as client code, and returns
-// the three results as a comparison. The second parameter is the expected result, from real Lua,
-// and is copied into the comparison.
-func (j *comparer) runInSyncsh(p Program, lua string) comparison {
-	return comparison{lua, normalizeResult(j.machine.run(Replicated, p.Script(Replicated))), normalizeResult(j.machine.run(Query, p.Script(Query))), normalizeResult(j.client.run(p.Script(Plain)))}
+// the three results as a comparison. The comparison also records want, which is the program's
+// result in real Lua.
+func (j *comparer) runInSyncsh(p Program, want string) comparison {
+	return comparison{want, normalizeResult(j.machine.run(Replicated, p.Script(Replicated))), normalizeResult(j.machine.run(Query, p.Script(Query))), normalizeResult(j.client.run(p.Script(Plain)))}
 }
 
 // Unlike real Lua, syncsh adds a column number to an error message, and a note such as (local 'x')
 // that names the variable that was nil. These patterns match the two additions, so that they can be
 // removed before messages are compared.
 var (
-	column  = regexp.MustCompile(`\b(p\.lua:\d+:)\d+:`)
-	operand = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
+	columnPattern       = regexp.MustCompile(`\b(p\.lua:\d+:)\d+:`)
+	variableNotePattern = regexp.MustCompile(` \([a-z]+ '[^']*'\)`)
 )
 
 func normalizeResult(result string) string {
-	return operand.ReplaceAllString(column.ReplaceAllString(result, "$1"), "")
+	return variableNotePattern.ReplaceAllString(columnPattern.ReplaceAllString(result, "$1"), "")
 }
 
-// runInRealLua returns the result in Lua 5.1, or in 5.2 if the program uses goto.
+// runInRealLua runs p in the installed Lua interpreter and returns its result. It uses Lua 5.1, or
+// Lua 5.2 if the program uses goto.
 func (j *comparer) runInRealLua(p Program) string {
 	name := lua51
-	if p.Goto {
+	if p.UsesGoto {
 		name = lua52
 	}
 	l := j.lua[name]
@@ -176,32 +178,31 @@ func (j *comparer) runInRealLua(p Program) string {
 // shrinks the program as far as possible while the results still differ.
 func (j *comparer) report(p Program, seed int) string {
 	p.Lines = shrink(p.Lines, func(lines []string) bool {
-		q := Program{Lines: lines, Goto: p.Goto}
+		q := Program{Lines: lines, UsesGoto: p.UsesGoto}
 		lua := j.runInRealLua(q)
-		if strings.HasPrefix(lua, failed) || strings.HasPrefix(lua, refused) {
+		if strings.HasPrefix(lua, errorPrefix) || strings.HasPrefix(lua, refusedPrefix) {
 			return false
 		}
 		v := j.runInSyncsh(q, lua)
-		return v.differs() && !strings.HasPrefix(v.replicated, refused) && !strings.Contains(v.replicated, "assignment to global")
+		return v.differs() && !strings.HasPrefix(v.replicated, refusedPrefix) && !strings.Contains(v.replicated, "assignment to global")
 	})
 	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.compare(p), envPrograms, envSeed, seed)
 }
 
 // shrink minimizes a failing program. It repeatedly removes a statement, or replaces a block with
-// its body, and keeps each change after which the given predicate reports that the program still
-// fails.
-func shrink(lines []string, wrong func([]string) bool) []string {
-	for again := true; again; {
-		again = false
+// its body, and keeps each change after which stillFails returns true.
+func shrink(lines []string, stillFails func([]string) bool) []string {
+	for changed := true; changed; {
+		changed = false
 		for i := len(lines) - 1; i > 0; i-- {
 			end := statementEnd(lines, i)
-			less := slices.Concat(lines[:i], lines[end:])
-			if !wrong(less) {
-				if less = slices.Concat(lines[:i], lines[i+1:max(i+1, end-1)], lines[end:]); end == i+1 || !wrong(less) {
+			smaller := slices.Concat(lines[:i], lines[end:])
+			if !stillFails(smaller) {
+				if smaller = slices.Concat(lines[:i], lines[i+1:max(i+1, end-1)], lines[end:]); end == i+1 || !stillFails(smaller) {
 					continue
 				}
 			}
-			lines, again = less, true
+			lines, changed = smaller, true
 			i = min(i, len(lines))
 		}
 	}
@@ -283,7 +284,7 @@ func compareGolden(t *testing.T) {
 		v := j.runInSyncsh(p, "")
 		for _, got := range []struct{ place, result string }{{"replicated", v.replicated}, {"query", v.query}, {"client", v.client}} {
 			if line := goldenLine(seed, p, got.result); line != want {
-				if wrong++; wrong <= wrongMax {
+				if wrong++; wrong <= mismatchesMax {
 					t.Errorf("program %d, %s:\n got %s\nLua: %s\nsee it with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", seed, got.place, line, want, envPrograms, envSeed, seed)
 				}
 			}

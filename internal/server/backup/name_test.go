@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	ours, theirs = strings.Repeat("a", 32), strings.Repeat("b", 32)
-	noon         = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
+	ownCluster, foreignCluster = strings.Repeat("a", 32), strings.Repeat("b", 32)
+	noon                       = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 )
 
 func backupName(cluster string, hour int, index uint64) Name {
@@ -24,14 +24,14 @@ func filesOf(names ...string) (files []File) {
 }
 
 func TestExpired(t *testing.T) {
-	manual := backupName(ours, -9, 1)
+	manual := backupName(ownCluster, -9, 1)
 	manual.Manual = true
-	wrongClock, second, third, verified := backupName(ours, 9000, 9), backupName(ours, 1, 10), backupName(ours, 2, 11), backupName(ours, 3, 100)
+	wrongClock, second, third, verified := backupName(ownCluster, 9000, 9), backupName(ownCluster, 1, 10), backupName(ownCluster, 2, 11), backupName(ownCluster, 3, 100)
 	files := filesOf(
 		third.String(), wrongClock.String(), verified.String(), second.String(),
 		// The remaining files must never be deleted, whatever the retention setting is.
-		manual.String(), backupName(theirs, -9, 1).String(), backupName(theirs, -9, 1).String()+partialSuffix, "backup.snap", "copy of "+second.String(),
-		second.String()+".gpg", backupName(ours, 4, 101).String(), backupName(ours, 4, 102).String()+partialSuffix, "syncsh-20261399T000000Z-"+ours+"-1.snap",
+		manual.String(), backupName(foreignCluster, -9, 1).String(), backupName(foreignCluster, -9, 1).String()+partialSuffix, "backup.snap", "copy of "+second.String(),
+		second.String()+".gpg", backupName(ownCluster, 4, 101).String(), backupName(ownCluster, 4, 102).String()+partialSuffix, "syncsh-20261399T000000Z-"+ownCluster+"-1.snap",
 	)
 	for keep, want := range map[int][]string{
 		1:  {wrongClock.String(), second.String(), third.String()},
@@ -45,12 +45,12 @@ func TestExpired(t *testing.T) {
 }
 
 func TestAbandoned(t *testing.T) {
-	manual := backupName(ours, 0, 1)
+	manual := backupName(ownCluster, 0, 1)
 	manual.Manual = true
-	own := backupName(ours, 0, 10).String() + partialSuffix
-	others := []string{manual.String() + partialSuffix, backupName(theirs, 0, 1).String() + partialSuffix, ".syncsh-123.tmp"}
-	files := filesOf(slices.Concat([]string{own}, others, []string{backupName(ours, 0, 9).String(), "download.partial", "notes.tmp"})...)
-	if got := Abandoned(files, ours, noon); !slices.Equal(got, []string{own}) {
+	own := backupName(ownCluster, 0, 10).String() + partialSuffix
+	others := []string{manual.String() + partialSuffix, backupName(foreignCluster, 0, 1).String() + partialSuffix, ".syncsh-123.tmp"}
+	files := filesOf(slices.Concat([]string{own}, others, []string{backupName(ownCluster, 0, 9).String(), "download.partial", "notes.tmp"})...)
+	if got := Abandoned(files, ownCluster, noon); !slices.Equal(got, []string{own}) {
 		t.Errorf("while others may be writing: %q", got)
 	}
 	if got := Abandoned(files, "", noon); got != nil {

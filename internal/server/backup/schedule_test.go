@@ -19,7 +19,8 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// faultyStore is a directory that can corrupt what it stores, fill up, or refuse to delete.
+// faultyStore is a backup directory with injectable faults. It can corrupt the files that it
+// stores, run out of space, or refuse to delete files.
 type faultyStore struct {
 	Dir
 	corrupt, undeletable bool
@@ -105,11 +106,10 @@ func (r *scheduleCluster) awaitSettled() *client.Status {
 	return nil
 }
 
-// advanceAndCheck advances the clock by d and runs each node's schedule twice. It then checks the
-// store and the alarms. The parameter want lists the backups that must exist, by their times in
-// minutes after noon. The parameter alarm is the expected prefix of the nodes' alarm text, or "" if
-// no alarm is expected.
-func (r *scheduleCluster) advanceAndCheck(d time.Duration, alarm string, want ...int) {
+// advanceAndCheck advances the clock by d and runs each node's backup schedule twice. The store
+// must then hold exactly wantBackups, each of which is given as its time in minutes after noon. The
+// nodes' alarm text must start with wantAlarm. If wantAlarm is "", there must be no alarm.
+func (r *scheduleCluster) advanceAndCheck(d time.Duration, wantAlarm string, wantBackups ...int) {
 	r.Helper()
 	r.now = r.now.Add(d)
 	for _, s := range slices.Concat(r.schedules, r.schedules) {
@@ -130,8 +130,8 @@ func (r *scheduleCluster) advanceAndCheck(d time.Duration, alarm string, want ..
 			alarms += a.Name + ": " + a.Text
 		}
 	}
-	if !slices.Equal(got, want) || len(files) != len(want) || !strings.HasPrefix(alarms, alarm) || alarm == "" && alarms != "" {
-		r.Fatalf("backups %v in %d files and alarm %q, want %v and %q", got, len(files), alarms, want, alarm)
+	if !slices.Equal(got, wantBackups) || len(files) != len(wantBackups) || !strings.HasPrefix(alarms, wantAlarm) || wantAlarm == "" && alarms != "" {
+		r.Fatalf("backups %v in %d files and alarm %q, want %v and %q", got, len(files), alarms, wantBackups, wantAlarm)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestActingBeforeTheUpgrade(t *testing.T) {
 	}
 }
 
-// lastResponseReplier is a Replier that keeps the encoded result.
+// lastResponseReplier is a Replier that stores the most recent response, still encoded.
 type lastResponseReplier string
 
 func (l *lastResponseReplier) Reply(_ uint64, result []byte) { *l = lastResponseReplier(result) }

@@ -17,31 +17,31 @@ import (
 // call's argument instead says how many microseconds the call takes to apply.
 type loadedLeader struct {
 	*testReplica
-	machine  *luafsm.Machine // only passed to runTimer.start; it never executes a call
-	elapsed  time.Duration
-	commitIn time.Duration // how long the follower takes to acknowledge
-	inFlight []delayedMessage
-	serial   uint64
-	executed []uint64 // the sequence numbers of the executed calls, in order
+	machine    *luafsm.Machine // never executes a call, but runTimer.start requires a machine
+	elapsed    time.Duration
+	ackDelay   time.Duration // how long the follower takes to acknowledge a message
+	inFlight   []delayedMessage
+	lastSerial uint64
+	executed   []uint64 // the sequence numbers of the executed calls, in order
 }
 
-// delayedMessage is a message on its way to the follower.
+// delayedMessage is a message from the leader that is in flight to the follower.
 type delayedMessage struct {
 	raft.Message
-	arrives time.Duration
+	arrivalTime time.Duration
 }
 
-// caller is a simulated client of a loadedLeader. It has its own session, and records the outcomes
+// simulatedClient sends calls to a loadedLeader. It has its own session, and records the outcomes
 // of its calls.
-type caller struct {
-	l        *loadedLeader
-	session  uint64
-	left     bool
-	sent     map[uint64]time.Duration
-	applied  []uint64 // the ids of the applied calls, in order
-	refused  int
-	timedOut []uint64
-	slowest  time.Duration
+type simulatedClient struct {
+	l            *loadedLeader
+	session      uint64
+	disconnected bool
+	sentAt       map[uint64]time.Duration
+	applied      []uint64 // the ids of the applied calls, in order
+	rejected     int
+	timedOut     []uint64
+	slowest      time.Duration
 }
 
 func newLoadedLeader(t *testing.T) *loadedLeader {
@@ -56,55 +56,55 @@ func newLoadedLeader(t *testing.T) *loadedLeader {
 	return l
 }
 
-func (l *loadedLeader) newCaller(session uint64) *caller {
-	return &caller{l: l, session: session, sent: map[uint64]time.Duration{}}
+func (l *loadedLeader) newClient(session uint64) *simulatedClient {
+	return &simulatedClient{l: l, session: session, sentAt: map[uint64]time.Duration{}}
 }
 
-func (c *caller) Gone() bool { return c.left }
+func (c *simulatedClient) Gone() bool { return c.disconnected }
 
-func (c *caller) Reply(id uint64, result []byte) {
+func (c *simulatedClient) Reply(id uint64, result []byte) {
 	if result == nil {
-		c.applied, c.slowest = append(c.applied, id), max(c.slowest, c.l.elapsed-c.sent[id])
+		c.applied, c.slowest = append(c.applied, id), max(c.slowest, c.l.elapsed-c.sentAt[id])
 	} else {
 		d := codec.NewDecoder(result)
 		if res, _ := command.DecodeResult(&d); res.Code == command.CodeTimeout {
 			c.timedOut = append(c.timedOut, id)
-		} else if c.refused++; !res.Code.Repeatable() {
+		} else if c.rejected++; !res.Code.Repeatable() {
 			c.l.t.Fatalf("call %d: %+v", id, res)
 		}
 	}
-	delete(c.sent, id)
+	delete(c.sentAt, id)
 }
 
-func (c *caller) call(n int, method string, takes, timeout time.Duration) {
+func (c *simulatedClient) call(n int, method string, takes, timeout time.Duration) {
 	for range n {
-		c.l.serial++
-		c.send(c.l.serial, method, takes, timeout)
+		c.l.lastSerial++
+		c.send(c.l.lastSerial, method, takes, timeout)
 	}
 }
 
-func (c *caller) send(serial uint64, method string, takes, timeout time.Duration) {
-	c.sent[serial] = c.l.elapsed
+func (c *simulatedClient) send(serial uint64, method string, takes, timeout time.Duration) {
+	c.sentAt[serial] = c.l.elapsed
 	args := codec.AppendUint(codec.AppendArrayLen(nil, 1), uint64(takes.Microseconds()))
 	cmd := command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", method, args), c.session, serial, 0)
 	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
 }
 
 // advanceTime advances the virtual time by d. It ticks the leader, and simulates a follower that
-// acknowledges each of the leader's messages after the delay commitIn.
+// acknowledges each of the leader's messages after ackDelay.
 func (l *loadedLeader) advanceTime(d time.Duration) {
 	const tick = TickMs * time.Millisecond
 	l.processOutput()
 	for _, m := range l.messages {
 		if m.To == 2 {
-			l.inFlight = append(l.inFlight, delayedMessage{m, l.elapsed + l.commitIn})
+			l.inFlight = append(l.inFlight, delayedMessage{m, l.elapsed + l.ackDelay})
 		}
 	}
 	l.messages = nil
 	before := l.elapsed
 	l.elapsed += d
 	l.tickN(int(l.elapsed/tick - before/tick))
-	for ; len(l.inFlight) > 0 && l.inFlight[0].arrives <= l.elapsed; l.inFlight = l.inFlight[1:] {
+	for ; len(l.inFlight) > 0 && l.inFlight[0].arrivalTime <= l.elapsed; l.inFlight = l.inFlight[1:] {
 		m := l.inFlight[0]
 		reply := raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: m.Term, Stream: m.Stream, Round: m.Round, LogIndex: m.LogIndex}
 		if m.Kind == raft.MsgAppend {
@@ -117,9 +117,9 @@ func (l *loadedLeader) advanceTime(d time.Duration) {
 	}
 }
 
-// step simulates applying the next committed entry. If there is none, it advances the virtual time
-// by a millisecond.
-func (l *loadedLeader) step() {
+// applyNextEntry simulates applying the next committed entry. If there is none, it advances the
+// virtual time by a millisecond.
+func (l *loadedLeader) applyNextEntry() {
 	if len(l.works) == 0 {
 		l.advanceTime(time.Millisecond)
 		return
@@ -152,9 +152,9 @@ func (l *loadedLeader) step() {
 	l.r.Done(Done{Applied: Applied{Index: w.Entry.Index}, Runs: w.Runs})
 }
 
-func (l *loadedLeader) await(c *caller) {
-	for len(c.sent) > 0 {
-		l.step()
+func (l *loadedLeader) await(c *simulatedClient) {
+	for len(c.sentAt) > 0 {
+		l.applyNextEntry()
 	}
 }
 
@@ -166,8 +166,8 @@ func (l *loadedLeader) wantIdle() {
 }
 
 const (
-	expensive = 20 * time.Millisecond
-	cheap     = 2 * time.Microsecond
+	expensiveCallTime = 20 * time.Millisecond
+	cheapCallTime     = 2 * time.Microsecond
 )
 
 func TestCheapCallsOvertakeAFlood(t *testing.T) {
@@ -175,7 +175,7 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 		name           string
 		clients, calls int
 		method         string // the method that the flooding clients call
-		warm           int    // how many cheap calls of that method each flooding client makes first
+		warmupCalls    int    // how many fast calls to that method each client makes before flooding
 	}{
 		{"a few deep pipelines", 4, 1000, "heavy", 0},
 		{"many clients", 1000, 4, "heavy", 0},
@@ -184,28 +184,28 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLoadedLeader(t)
-			light := l.newCaller(1)
-			light.call(1, "light", cheap, time.Minute)
-			l.await(light)
-			var flood []*caller
+			lightClient := l.newClient(1)
+			lightClient.call(1, "light", cheapCallTime, time.Minute)
+			l.await(lightClient)
+			var floodingClients []*simulatedClient
 			for i := range c.clients {
-				f := l.newCaller(uint64(2 + i))
-				for range c.warm {
-					f.call(1, c.method, cheap, time.Minute)
+				f := l.newClient(uint64(2 + i))
+				for range c.warmupCalls {
+					f.call(1, c.method, cheapCallTime, time.Minute)
 					l.await(f)
 				}
-				f.call(c.calls, c.method, expensive, 10*time.Minute)
-				flood = append(flood, f)
+				f.call(c.calls, c.method, expensiveCallTime, 10*time.Minute)
+				floodingClients = append(floodingClients, f)
 			}
 			for i := range 20 {
-				light.call(1+i*i/10, "light", cheap, time.Minute) // the bursts grow from 1 to 37 calls
-				l.await(light)
+				lightClient.call(1+i*i/10, "light", cheapCallTime, time.Minute) // the bursts grow from 1 to 37 calls
+				l.await(lightClient)
 			}
-			if light.refused > 0 || light.slowest > 800*time.Millisecond {
-				t.Errorf("%d cheap calls were refused, the slowest took %v", light.refused, light.slowest)
+			if lightClient.rejected > 0 || lightClient.slowest > 800*time.Millisecond {
+				t.Errorf("%d cheap calls were refused, the slowest took %v", lightClient.rejected, lightClient.slowest)
 			}
-			for _, f := range flood {
-				if l.await(f); len(f.applied) != c.warm+c.calls || !slices.IsSorted(f.applied) {
+			for _, f := range floodingClients {
+				if l.await(f); len(f.applied) != c.warmupCalls+c.calls || !slices.IsSorted(f.applied) {
 					t.Fatalf("client %d had %d calls applied, in the order %v", f.session, len(f.applied), f.applied)
 				}
 			}
@@ -216,11 +216,11 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 
 func TestClientsShareTimeNotCalls(t *testing.T) {
 	l := newLoadedLeader(t)
-	slow, fast := l.newCaller(1), l.newCaller(2)
+	slow, fast := l.newClient(1), l.newClient(2)
 	slow.call(1000, "slow", 40*time.Millisecond, time.Minute)
 	fast.call(5000, "fast", 2*time.Millisecond, time.Minute)
 	for l.elapsed < 8*time.Second {
-		l.step()
+		l.applyNextEntry()
 	}
 	if a, b := 40*len(slow.applied), 2*len(fast.applied); 10*a < 8*b || 10*b < 8*a {
 		t.Errorf("the clients got %d and %d ms", a, b)
@@ -232,10 +232,10 @@ func TestClientsShareTimeNotCalls(t *testing.T) {
 // entry.
 func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.newCaller(1)
-	c.call(1000, "inc", cheap, time.Minute)
+	c := l.newClient(1)
+	c.call(1000, "inc", cheapCallTime, time.Minute)
 	l.await(c)
-	c.call(1000, "inc", cheap, time.Minute)
+	c.call(1000, "inc", cheapCallTime, time.Minute)
 	if l.advanceTime(0); len(l.works) != 1 || l.works[0].Entry.Span != 1000 || len(l.works[0].Runs) != 1 {
 		t.Errorf("1000 calls became %d entries, %d are queued", len(l.works), l.r.admission.queued.count)
 	}
@@ -245,20 +245,20 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 // would spend most of its time waiting for the next commit.
 func TestBudgetCoversCommitLatency(t *testing.T) {
 	l := newLoadedLeader(t)
-	l.commitIn = 300 * time.Millisecond
-	c := l.newCaller(1)
-	c.call(1000, "heavy", expensive, time.Minute)
+	l.ackDelay = 300 * time.Millisecond
+	c := l.newClient(1)
+	c.call(1000, "heavy", expensiveCallTime, time.Minute)
 	l.await(c)
-	if work := 1000 * expensive; l.elapsed > work*5/4 {
+	if work := 1000 * expensiveCallTime; l.elapsed > work*5/4 {
 		t.Errorf("%v of work took %v", work, l.elapsed)
 	}
 }
 
 func TestCallsOfAClientThatLeftAreDropped(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.newCaller(1)
-	c.call(1000, "heavy", expensive, time.Minute)
-	c.left = true
+	c := l.newClient(1)
+	c.call(1000, "heavy", expensiveCallTime, time.Minute)
+	c.disconnected = true
 	if l.await(c); len(c.applied) > 20 {
 		t.Errorf("%d calls were applied", len(c.applied))
 	}
@@ -267,15 +267,15 @@ func TestCallsOfAClientThatLeftAreDropped(t *testing.T) {
 
 func TestSingleCallsAreRejectedInTime(t *testing.T) {
 	l := newLoadedLeader(t)
-	var all []*caller
+	var all []*simulatedClient
 	for i := range uint64(1000) {
-		all = append(all, l.newCaller(1+i))
-		all[i].call(1, "heavy", expensive, 2*time.Second)
+		all = append(all, l.newClient(1+i))
+		all[i].call(1, "heavy", expensiveCallTime, 2*time.Second)
 	}
 	refused := 0
 	for _, c := range all {
 		l.await(c)
-		refused += c.refused
+		refused += c.rejected
 	}
 	if refused < 900 || l.elapsed > 2*time.Second {
 		t.Errorf("%d calls were refused after %v", refused, l.elapsed)
@@ -287,21 +287,21 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 // client retries those calls, they must execute in their original order, even though the retries
 // arrive in reverse order. If the client does not retry, the leader must drop those calls.
 func TestPipelineKeepsItsOrder(t *testing.T) {
-	for _, retries := range []bool{true, false} {
+	for _, clientRetries := range []bool{true, false} {
 		l := newLoadedLeader(t)
-		c := l.newCaller(1)
-		c.call(500, "heavy", expensive, 2*time.Second)
+		c := l.newClient(1)
+		c.call(500, "heavy", expensiveCallTime, 2*time.Second)
 		for len(l.works) > 0 || len(l.r.pending) > 0 || len(l.r.open) > 0 || l.r.admission.queued.count > 0 {
-			l.step()
-			if late := c.timedOut; retries {
+			l.applyNextEntry()
+			if late := c.timedOut; clientRetries {
 				c.timedOut = nil
 				for _, id := range slices.Backward(late) {
-					c.send(id, "heavy", expensive, 2*time.Second)
+					c.send(id, "heavy", expensiveCallTime, 2*time.Second)
 				}
 			}
 		}
-		if c.refused > 0 || !slices.IsSorted(l.executed) || (len(l.executed) == 500) != retries {
-			t.Errorf("retries: %v; %d calls were refused, these were executed: %v", retries, c.refused, l.executed)
+		if c.rejected > 0 || !slices.IsSorted(l.executed) || (len(l.executed) == 500) != clientRetries {
+			t.Errorf("retries: %v; %d calls were refused, these were executed: %v", clientRetries, c.rejected, l.executed)
 		}
 		l.wantIdle()
 	}
@@ -309,17 +309,17 @@ func TestPipelineKeepsItsOrder(t *testing.T) {
 
 func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 	l := newLoadedLeader(t)
-	c := l.newCaller(1)
-	c.call(100, "heavy", expensive, time.Minute)
+	c := l.newClient(1)
+	c.call(100, "heavy", expensiveCallTime, time.Minute)
 	l.advanceTime(0)
 	queued, admitted := l.r.admission.queued.count, l.works
 	l.becomeFollower()
-	if queued == 0 || c.refused != queued {
-		t.Errorf("%d calls were queued, %d refused", queued, c.refused)
+	if queued == 0 || c.rejected != queued {
+		t.Errorf("%d calls were queued, %d refused", queued, c.rejected)
 	}
 	l.becomeLeader()
-	// Finish the calls that were admitted to the log in the earlier term. They must not corrupt the
-	// leader's count of outstanding work in the new term.
+	// Report the calls that entered the log in the earlier term as applied. The leader must not
+	// subtract them from its count of unapplied work in the new term.
 	for _, w := range admitted {
 		l.r.Done(Done{Applied: Applied{Index: w.Entry.Index}, Runs: w.Runs})
 	}
@@ -328,11 +328,11 @@ func TestQueuedCallsFailWithTheLeader(t *testing.T) {
 
 func TestFullQueuesAdmitOtherClients(t *testing.T) {
 	l := newLoadedLeader(t)
-	flood, other := l.newCaller(1), l.newCaller(2)
-	flood.call(queuedCallsMax+100, "heavy", expensive, time.Minute)
-	other.call(1, "heavy", expensive, time.Minute)
-	if l.processOutput(); flood.refused == 0 || other.refused > 0 {
-		t.Errorf("refused: %d calls of the flood, %d of the other client", flood.refused, other.refused)
+	flood, other := l.newClient(1), l.newClient(2)
+	flood.call(queuedCallsMax+100, "heavy", expensiveCallTime, time.Minute)
+	other.call(1, "heavy", expensiveCallTime, time.Minute)
+	if l.processOutput(); flood.rejected == 0 || other.rejected > 0 {
+		t.Errorf("refused: %d calls of the flood, %d of the other client", flood.rejected, other.rejected)
 	}
 }
 

@@ -13,15 +13,15 @@ import (
 // countingReplier is a Replier that counts the results it receives. It also records the largest
 // size of the applier's result buffer.
 type countingReplier struct {
-	a              *Applier
-	answers, bytes int
-	held           int
+	applier        *Applier
+	results, bytes int
+	maxBufferSize  int
 }
 
 func (h *countingReplier) Reply(_ uint64, result []byte) {
-	h.answers++
+	h.results++
 	h.bytes += len(result)
-	h.held = max(h.held, len(h.a.results.Buf), cap(h.a.results.Buf))
+	h.maxBufferSize = max(h.maxBufferSize, len(h.applier.results.Buf), cap(h.applier.results.Buf))
 }
 
 // The results of all the calls in one entry may not fit in memory together. The applier must
@@ -47,17 +47,17 @@ function Big.replicated:run() return self.s end`}}))
 		cmds = append(cmds, command.AppendCall(nil, 0, 0, "big", "run", nil))
 	}
 	w = entry(cmds...)
-	h := &countingReplier{a: a}
+	h := &countingReplier{applier: a}
 	for i := range calls {
 		w.Tickets = append(w.Tickets, Ticket{To: h, ID: uint64(i)})
 	}
 	a.Do(&w, &done)
-	if h.answers != calls || h.bytes < calls*size {
-		t.Errorf("%d answers of %d bytes", h.answers, h.bytes)
+	if h.results != calls || h.bytes < calls*size {
+		t.Errorf("%d answers of %d bytes", h.results, h.bytes)
 	}
 	w = entry(cmds...) // as on a follower, no client is waiting
 	a.Do(&w, &done)
-	if n := max(h.held, cap(a.results.Buf)); n > 2*size {
+	if n := max(h.maxBufferSize, cap(a.results.Buf)); n > 2*size {
 		t.Errorf("the applier holds %d bytes", n)
 	}
 }

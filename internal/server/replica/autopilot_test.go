@@ -27,10 +27,10 @@ func TestNextChange(t *testing.T) {
 	dead, fresh := down("c", raft.Voter, 5*minute), func(s *standing) { s.healthyMs = replaceAfterMs }
 	demoted := func(ms int64) func(*standing) { return func(s *standing) { s.demotedMs = ms } }
 	for _, c := range []struct {
-		name    string
-		voters  int
-		members []standing // the members get the ids 1, 2, ... in this order
-		want    string     // the ids to promote, to demote and to remove
+		name         string
+		targetVoters int
+		members      []standing // each member's role and health; the ids are 1, 2, ... in this order
+		want         string     // three lists of ids: the members to promote, to demote and to remove
 	}{
 		{"a spare stays a learner", 3, []standing{a, b, c, spare}, "[] [] []"},
 		{"a namesake replaces a voter", 3, []standing{a, b, down("c", raft.Voter, 600), with(up("c", raft.Learner), fresh)}, "[4] [] [3]"},
@@ -57,7 +57,7 @@ func TestNextChange(t *testing.T) {
 		for i := range c.members {
 			c.members[i].ID = raft.ID(i + 1)
 		}
-		change, _ := nextChange(roster{voters: c.voters, deadAfterMs: 5 * minute, members: c.members})
+		change, _ := nextChange(roster{voters: c.targetVoters, deadAfterMs: 5 * minute, members: c.members})
 		if got := fmt.Sprintf("%d %d %d", change.Promote, change.Demote, change.Remove); got != c.want {
 			t.Errorf("%s: promote, demote, remove %s, want %s", c.name, got, c.want)
 		}
@@ -68,7 +68,7 @@ func TestNextChange(t *testing.T) {
 // of members, it must stop making changes after a few steps. No change may lower the cluster's
 // fault tolerance, and the only change allowed to an observer is to remove it once it is dead.
 func TestNextChangeNeverHarms(t *testing.T) {
-	tolerance := func(r roster) int {
+	faultTolerance := func(r roster) int {
 		voters, up := 0, 0
 		for _, m := range r.members {
 			if m.Role == raft.Voter {
@@ -115,7 +115,7 @@ func TestNextChangeNeverHarms(t *testing.T) {
 					next.members = append(next.members, m)
 				}
 			}
-			if tolerance(next) < tolerance(r) || steps > 20 {
+			if faultTolerance(next) < faultTolerance(r) || steps > 20 {
 				t.Fatalf("step %d: %s in %+v", steps, what, r)
 			}
 			r = next
@@ -126,14 +126,14 @@ func TestNextChangeNeverHarms(t *testing.T) {
 	}
 }
 
-// join starts a new member and adds it to the cluster as a learner. The last parameter is the
-// member's Config.Expect: the number of voters that it expects the cluster to have.
-func (c *trio) join(name string, expect int) *member {
+// join starts a new member and adds it to the cluster as a learner. The member is configured
+// (through Config.Expect) to expect a cluster with expectedVoters voters.
+func (c *testCluster) join(name string, expectedVoters int) *member {
 	c.t.Helper()
 	m := &member{c: c, id: raft.ID(len(c.members) + 1), fs: persist.NewMemFS()}
 	c.members = append(c.members, m)
 	m.start(raft.Configuration{})
-	m.r.cfg.Expect = expect
+	m.r.cfg.Expect = expectedVoters
 	c.tickUntil("the new member", func() bool {
 		m.send(c.leader().id, wire.PeerMessage{Join: &raft.Member{ID: m.id, Role: raft.Learner, Name: name}})
 		_, in := m.r.Committed().Member(m.id)
@@ -142,17 +142,17 @@ func (c *trio) join(name string, expect int) *member {
 	return m
 }
 
-func (c *trio) changeSetting(name string, value float64) {
+func (c *testCluster) changeSetting(name string, value float64) {
 	c.t.Helper()
 	c.mustRequest(c.leader().id, wire.OpPropose, command.AppendSetting(nil, 0, 0, name, value))
 }
 
-// wantMembers advances time by the given number of seconds, and then checks the membership. The
-// string parameter is the expected committed configuration. The last parameter is the expected
-// value of the cluster setting "voters", which is the target number of voters.
-func (c *trio) wantMembers(seconds int, want string, voters float64) {
+// wantMembers advances time by the given number of seconds. It then checks that the committed
+// configuration is wantConfig, and that the setting "voters" (the number of voters that the cluster
+// aims for) is wantTargetVoters.
+func (c *testCluster) wantMembers(seconds int, wantConfig string, wantTargetVoters float64) {
 	c.t.Helper()
-	c.tickN(seconds * secondTicks)
+	c.tickN(seconds * ticksPerSecond)
 	l := c.leader()
 	d := codec.NewDecoder(c.mustRequest(l.id, wire.OpQuery, command.AppendSettings(nil)).Values)
 	if err := d.FixedArray(1); err != nil {
@@ -163,18 +163,18 @@ func (c *trio) wantMembers(seconds int, want string, voters float64) {
 		c.t.Fatal(err)
 	}
 	target := infos[slices.IndexFunc(infos, func(s command.SettingInfo) bool { return s.Name == "voters" })].Value
-	if got := l.r.Committed().String(); got != want || target != voters {
-		c.t.Fatalf("{%s} with the target %v, want {%s} with %v", got, target, want, voters)
+	if got := l.r.Committed().String(); got != wantConfig || target != wantTargetVoters {
+		c.t.Fatalf("{%s} with the target %v, want {%s} with %v", got, target, wantConfig, wantTargetVoters)
 	}
 }
 
-func (c *trio) changeMembers(promote, remove []raft.ID) {
+func (c *testCluster) changeMembers(promote, remove []raft.ID) {
 	c.t.Helper()
 	c.mustRequest(c.leader().id, wire.OpMember, wire.AppendMemberChange(nil, promote, remove))
 }
 
 func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
-	c := newTrio(t, 1, 0)
+	c := newTestCluster(t, 1, 0)
 	c.join("b", 0)
 	c.wantMembers(5, "voters=1 learners=2", 1)
 	c.join("c", 3)
@@ -191,7 +191,7 @@ func TestTargetFollowsExpectAndTheOperator(t *testing.T) {
 }
 
 func TestNamesakeReplacesAVoter(t *testing.T) {
-	c := newTrio(t, 1, 0)
+	c := newTestCluster(t, 1, 0)
 	c.join("b", 3)
 	old := c.join("c", 3)
 	c.wantMembers(5, "voters=1,2,3", 3)
@@ -210,27 +210,27 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 // An observer that has been down for longer than the setting dead_after is removed from the
 // cluster. It must be able to rejoin later with its old data.
 func TestObserverExpires(t *testing.T) {
-	c := newTrio(t, 1, 2)
+	c := newTestCluster(t, 1, 2)
 	c.changeSetting("dead_after", 10)
-	o := c.member(2)
-	o.down = true
+	observer := c.member(2)
+	observer.down = true
 	c.wantMembers(9, "voters=1 observers=2,3", 1)
 	c.wantMembers(3, "voters=1 observers=3", 1)
 	c.inc(1)
-	o.start(raft.Configuration{})
-	o.r.cfg.Self.Role = raft.Observer
+	observer.start(raft.Configuration{})
+	observer.r.cfg.Self.Role = raft.Observer
 	c.tickUntil("its return", func() bool {
-		if me := o.r.JoinRequest(); me != nil {
-			o.send(1, wire.PeerMessage{Join: me})
+		if me := observer.r.JoinRequest(); me != nil {
+			observer.send(1, wire.PeerMessage{Join: me})
 		}
-		return o.r.Applied().Index == c.leader().r.Applied().Index
+		return observer.r.Applied().Index == c.leader().r.Applied().Index
 	})
 	c.wantMembers(12, "voters=1 observers=2,3", 1)
-	c.wantEqual()
+	c.wantEqualStates()
 }
 
 func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
-	c := newTrio(t, 1, 1)
+	c := newTestCluster(t, 1, 1)
 	c.changeSetting("dead_after", 10)
 	c.member(2).down = true
 	c.leader().r.cfg.Runs++
@@ -240,7 +240,7 @@ func TestObserverDoesNotExpireDuringAnUpgrade(t *testing.T) {
 // When a cluster has the maximum number of members, a new node replaces the observer that has been
 // down longest. If no observer is down, the node is told why it can't join.
 func TestFullCluster(t *testing.T) {
-	c := newTrio(t, 1, 127)
+	c := newTestCluster(t, 1, 127)
 	l := c.leader()
 	c.members = append(c.members, &member{c: c, id: 129, fs: persist.NewMemFS()})
 	c.member(129).start(raft.Configuration{})
@@ -248,9 +248,9 @@ func TestFullCluster(t *testing.T) {
 		t.Errorf("while all respond: %v", err)
 	}
 	c.member(50).down = true
-	c.tickN(secondTicks)
+	c.tickN(ticksPerSecond)
 	c.member(7).down = true
-	c.tickN(2 * secondTicks)
+	c.tickN(2 * ticksPerSecond)
 	c.join("new", 0)
 	config := l.r.Committed()
 	_, oldest := config.Member(50)
@@ -263,13 +263,13 @@ func TestFullCluster(t *testing.T) {
 // watches, the leader must instead notify that follower immediately, so that it applies the call
 // without delay.
 func TestWatchedFollowerHearsOfCommits(t *testing.T) {
-	c := newTrio(t, 3, 0)
+	c := newTestCluster(t, 3, 0)
 	c.member(2).r.SetWatched(true)
 	// Make member 2 the leader and then a follower again. It must still be notified of commits
 	// afterwards.
 	for _, ids := range [][2]raft.ID{{1, 2}, {2, 1}} {
 		c.mustRequest(ids[0], wire.OpTransfer, wire.AppendTransfer(nil, ids[1]))
-		c.tickN(secondTicks)
+		c.tickN(ticksPerSecond)
 	}
 	res, _ := c.request(1, wire.Request{Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 0, "counter", "inc", nil)})
 	if watched, other := c.member(2).r.Applied().Index, c.member(3).r.Applied().Index; uint64(watched) != res.Index || other >= watched {
@@ -278,8 +278,8 @@ func TestWatchedFollowerHearsOfCommits(t *testing.T) {
 }
 
 func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
-	const days = 24 * 3600 * 1000
-	c := newTrio(t, 3, 0)
+	const dayMs = 24 * 3600 * 1000
+	c := newTestCluster(t, 3, 0)
 	c.join("spare", 3)
 	c.changeSetting("dead_after", 10)
 	c.member(3).down = true
@@ -295,13 +295,14 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	c.member(2).down = true
 	c.wantMembers(12, "voters=1,3,4 learners=2", 3)
 
-	// A demoted member is removed after three days. That countdown survives snapshots, restarts and
-	// leader changes.
+	// A demoted member that stays down is removed after three days. Advance the time by two days
+	// and then by one more, and snapshot and restart the other members after each step. The
+	// restarts must not reset the three-day countdown.
 	for _, step := range []struct {
-		ms   int64
-		want string
-	}{{2 * days, "voters=1,3,4 learners=2"}, {1 * days, "voters=1,3,4 removed=2"}} {
-		c.now += step.ms
+		advanceMs  int64
+		wantConfig string
+	}{{2 * dayMs, "voters=1,3,4 learners=2"}, {1 * dayMs, "voters=1,3,4 removed=2"}} {
+		c.now += step.advanceMs
 		for _, id := range []raft.ID{1, 3, 4} {
 			c.member(id).r.Submit(c.member(id), wire.Request{ID: 1 << 40, Op: wire.OpSnapshot})
 		}
@@ -309,8 +310,8 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 		for _, id := range []raft.ID{1, 3, 4} {
 			c.member(id).start(raft.Configuration{})
 		}
-		c.wantMembers(15, step.want, 3)
+		c.wantMembers(15, step.wantConfig, 3)
 	}
 	c.members = slices.Delete(c.members, 1, 2)
-	c.wantEqual()
+	c.wantEqualStates()
 }

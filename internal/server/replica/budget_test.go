@@ -40,8 +40,9 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	}
 }
 
-// A member without a disk drops its snapshot to make room for an incoming one. If it becomes the
-// leader before the transfer completes, it writes a new snapshot for its followers.
+// A member without a disk keeps its snapshot in memory, and drops that snapshot to make room for
+// one that it is receiving. If the member becomes the leader before the transfer completes, it must
+// take a new snapshot, so that it has one to send to its followers.
 func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// callsUntilDump applies calls, each of which takes the given time, until the replica starts a
+// callsUntilSnapshot applies calls, each of which takes the given time, until the replica starts a
 // snapshot. It returns the number of calls.
-func (d *dumper) callsUntilDump(perCall time.Duration) int {
+func (d *snapshotLeader) callsUntilSnapshot(perCall time.Duration) int {
 	d.t.Helper()
 	for n := 1; n < 1000; n++ {
 		d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(perCall)})
@@ -37,11 +37,11 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 		{"explicit entries, large state", false, 1000 * ms, ms, 20},
 		{"explicit entries, expensive calls", false, ms, 1000 * ms, 20},
 	} {
-		d := newDumper(t, Config{SnapshotEntries: 20})
+		d := newSnapshotLeader(t, Config{SnapshotEntries: 20})
 		d.r.cfg.SnapshotByCost = c.byCost
 		d.r.DumpTook(int64(c.dump))
 		for range 2 {
-			if got := d.callsUntilDump(c.call); got != c.want {
+			if got := d.callsUntilSnapshot(c.call); got != c.want {
 				t.Errorf("%s: a dump after %d calls, want %d", c.name, got, c.want)
 			}
 			d.finishSnapshot(nil)
@@ -53,36 +53,36 @@ func TestSnapshotsFollowTheirCost(t *testing.T) {
 // takes 15 s to write. The worst time for a restart is just before a snapshot is complete. Even
 // then, replaying the log must take at most three times as long as writing a snapshot.
 func TestReplayOfAHugeStateIsBounded(t *testing.T) {
-	const dump, call = 15 * time.Second, 500 * time.Millisecond
-	d := newDumper(t, Config{SnapshotEntries: 100_000})
+	const snapshotTime, callTime = 15 * time.Second, 500 * time.Millisecond
+	d := newSnapshotLeader(t, Config{SnapshotEntries: 100_000})
 	d.r.cfg.SnapshotByCost = true
-	var replay time.Duration
-	// The first round follows a restart, so the replica does not yet know how long a snapshot
-	// takes.
+	var replayTime time.Duration
+	// Each round applies calls until a snapshot has been started and written. In the first round,
+	// as after a restart, the replica does not yet know how long a snapshot takes.
 	for round := range 4 {
-		replay += time.Duration(d.callsUntilDump(call)) * call
+		replayTime += time.Duration(d.callsUntilSnapshot(callTime)) * callTime
 		meta := d.works[len(d.works)-1].Meta
-		for range dump / call {
-			d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(call)})
+		for range snapshotTime / callTime {
+			d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(callTime)})
 			d.call()
 		}
-		d.wantDumps("while one is being written", 1)
-		if replay += dump; replay > 3*dump {
-			t.Errorf("round %d: %v to replay, more than three times the %v of a snapshot", round, replay, dump)
+		d.wantSnapshots("while one is being written", 1)
+		if replayTime += snapshotTime; replayTime > 3*snapshotTime {
+			t.Errorf("round %d: %v to replay, more than three times the %v of a snapshot", round, replayTime, snapshotTime)
 		}
-		d.r.DumpTook(int64(dump))
+		d.r.DumpTook(int64(snapshotTime))
 		d.r.Dumped(meta, nil)
-		d.works, replay = nil, dump
+		d.works, replayTime = nil, snapshotTime
 	}
 }
 
 func TestFailedSnapshotSavesNoReplay(t *testing.T) {
-	d := newDumper(t, Config{SnapshotEntries: 20})
+	d := newSnapshotLeader(t, Config{SnapshotEntries: 20})
 	d.r.cfg.SnapshotByCost = true
-	d.callsUntilDump(time.Second)
+	d.callsUntilSnapshot(time.Second)
 	d.finishSnapshot(errors.New("no space"))
 	d.r.dumpWait = 0
-	if got := d.callsUntilDump(0); got != 1 {
+	if got := d.callsUntilSnapshot(0); got != 1 {
 		t.Errorf("the retry came after %d more calls", got)
 	}
 }

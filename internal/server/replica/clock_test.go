@@ -13,19 +13,19 @@ const (
 )
 
 // deliverClockReport delivers a member's report of its wall clock.
-func (o *testReplica) deliverClockReport(from raft.ID, clock int64) {
+func (o *testReplica) deliverClockReport(from raft.ID, clockMs int64) {
 	o.t.Helper()
-	if err := o.r.Step(wire.PeerMessage{From: from, Report: &wire.Report{ClockMs: clock}}, nil); err != nil {
+	if err := o.r.Step(wire.PeerMessage{From: from, Report: &wire.Report{ClockMs: clockMs}}, nil); err != nil {
 		o.t.Fatal(err)
 	}
 	o.processOutput()
 }
 
-// clockAhead makes a call, and returns how many milliseconds the call's timestamp in the log is
-// ahead of the simulation's true time.
-func (c *trio) clockAhead() int64 {
+// logClockErrorMs makes a call, and returns how many milliseconds the call's timestamp in the log
+// is ahead of the simulation's true time.
+func (c *testCluster) logClockErrorMs() int64 {
 	c.t.Helper()
-	c.tickN(3 * secondTicks)
+	c.tickN(3 * ticksPerSecond)
 	c.inc(c.leader().id)
 	return c.leader().r.Applied().Clock - c.now
 }
@@ -34,22 +34,22 @@ func (c *trio) clockAhead() int64 {
 // whether that member is the leader or a follower. The test checks this after an election, a minute
 // later, and after all nodes were down overnight.
 func TestOneWrongClock(t *testing.T) {
-	for skew, alarm := range map[int64]string{yearMs: " is 365 days ahead", -yearMs: " is 365 days behind", 30_000: " is 30 s ahead"} {
-		for _, wrong := range []raft.ID{2, 3} {
-			c := newTrio(t, 3, 1)
-			c.member(wrong).skew = skew
+	for skew, wantAlarm := range map[int64]string{yearMs: " is 365 days ahead", -yearMs: " is 365 days behind", 30_000: " is 30 s ahead"} {
+		for _, skewedMember := range []raft.ID{2, 3} {
+			c := newTestCluster(t, 3, 1)
+			c.member(skewedMember).clockSkewMs = skew
 			wantRight := func(when string) {
 				t.Helper()
-				if ahead := c.clockAhead(); ahead < -agreeMs || ahead > 0 {
-					t.Errorf("clock %d off by %d ms, %s: the log clock is %d ms ahead", wrong, skew, when, ahead)
+				if ahead := c.logClockErrorMs(); ahead < -agreeMs || ahead > 0 {
+					t.Errorf("clock %d off by %d ms, %s: the log clock is %d ms ahead", skewedMember, skew, when, ahead)
 				}
-				if got, want := c.leader().r.ClockSkew(), "the clock of "+wrong.String()+alarm; got != want {
+				if got, want := c.leader().r.ClockSkew(), "the clock of "+skewedMember.String()+wantAlarm; got != want {
 					t.Errorf("%s: the alarm is %q, want %q", when, got, want)
 				}
 			}
 			c.mustRequest(1, wire.OpTransfer, wire.AppendTransfer(nil, 2))
 			wantRight("after an election")
-			c.tickN(60 * secondTicks)
+			c.tickN(60 * ticksPerSecond)
 			wantRight("a minute later")
 			c.now += nightMs
 			for _, m := range c.members {
@@ -57,8 +57,8 @@ func TestOneWrongClock(t *testing.T) {
 			}
 			c.member(2).campaign()
 			wantRight("after a night")
-			c.member(wrong).skew = 0
-			if c.clockAhead(); c.leader().r.ClockSkew() != "" {
+			c.member(skewedMember).clockSkewMs = 0
+			if c.logClockErrorMs(); c.leader().r.ClockSkew() != "" {
 				t.Errorf("the alarm stays: %s", c.leader().r.ClockSkew())
 			}
 		}
@@ -70,10 +70,10 @@ func TestOneWrongClock(t *testing.T) {
 // only by the elapsed time, without jumping to either wall clock.
 func TestTwoClocksThatDisagree(t *testing.T) {
 	for _, skew := range []int64{yearMs, -yearMs} {
-		c := newTrio(t, 3, 0)
-		c.member(1).down, c.member(2).skew = true, skew
-		c.tickN(60 * secondTicks)
-		if ahead := c.clockAhead(); ahead < -agreeMs || ahead > 0 || c.leader().r.ClockSkew() == "" {
+		c := newTestCluster(t, 3, 0)
+		c.member(1).down, c.member(2).clockSkewMs = true, skew
+		c.tickN(60 * ticksPerSecond)
+		if ahead := c.logClockErrorMs(); ahead < -agreeMs || ahead > 0 || c.leader().r.ClockSkew() == "" {
 			t.Errorf("skew %d: the log clock is %d ms ahead, the alarm is %q", skew, ahead, c.leader().r.ClockSkew())
 		}
 	}
@@ -83,7 +83,7 @@ func TestTwoClocksThatDisagree(t *testing.T) {
 // new leader makes it jump forward once another member has confirmed the time. Calls must wait for
 // that jump, because the jump would cut short any TTL that was set before it.
 func TestCallsWaitForTheJump(t *testing.T) {
-	for name, hears := range map[string]func(*testReplica){
+	for name, endWait := range map[string]func(*testReplica){
 		"a report": func(o *testReplica) { o.deliverClockReport(2, o.now) },
 		"a wrong clock first": func(o *testReplica) {
 			if o.deliverClockReport(2, o.now-yearMs); o.r.admission.queued.count != 1 {
@@ -104,7 +104,7 @@ func TestCallsWaitForTheJump(t *testing.T) {
 		if o.call(1); o.r.Status().LastIndex != before || o.r.admission.queued.count != 1 {
 			t.Errorf("%s: the call did not wait", name)
 		}
-		hears(o)
+		endWait(o)
 		o.ackAll(2)
 		if got := o.callTimestamp() - last; got < nightMs || o.r.admission.queued.count != 0 {
 			t.Errorf("%s: the log clock advanced by %d ms, %d calls wait", name, got, o.r.admission.queued.count)

@@ -16,12 +16,12 @@ import (
 // requests, and can fill its disk. The test also performs the member's disk writes, and so controls
 // when they complete.
 type voter struct {
-	t     *testing.T
-	disk  *persist.MemFS
-	store *Store
-	d     *Driver
-	votes []raft.Term // the term of each vote that was sent
-	beats int         // the number of heartbeat responses that were sent
+	t                *testing.T
+	disk             *persist.MemFS
+	store            *Store
+	driver           *Driver
+	voteTerms        []raft.Term // the term of each vote that was sent
+	heartbeatReplies int         // the number of heartbeat responses that were sent
 }
 
 func newVoter(t *testing.T) *voter {
@@ -34,7 +34,7 @@ func newVoter(t *testing.T) *voter {
 	}
 	v.must(v.store.Found(rec, config))
 	var err error
-	v.d, _, err = Start(Config{Self: config.Members[0], Raft: raft.Config{ID: 1, ElectionTicks: 30, HeartbeatTicks: 5}}, v.store, rec, v.send, &testReplica{})
+	v.driver, _, err = Start(Config{Self: config.Members[0], Raft: raft.Config{ID: 1, ElectionTicks: 30, HeartbeatTicks: 5}}, v.store, rec, v.send, &testReplica{})
 	v.must(err)
 	v.nextSave()
 	return v
@@ -49,10 +49,10 @@ func (v *voter) must(err error) {
 
 func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	if m.Raft != nil && m.Raft.Kind == raft.MsgVoteReply && !m.Raft.Reject {
-		v.votes = append(v.votes, m.Raft.Term)
+		v.voteTerms = append(v.voteTerms, m.Raft.Term)
 	}
 	if m.Raft != nil && m.Raft.Kind == raft.MsgHeartbeatReply {
-		v.beats++
+		v.heartbeatReplies++
 	}
 	return true
 }
@@ -62,7 +62,7 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 func (v *voter) nextSave() raft.Save {
 	v.t.Helper()
 	for {
-		out, err := v.d.Next()
+		out, err := v.driver.Next()
 		v.must(err)
 		if out == nil || !out.Save.Empty() {
 			if out == nil {
@@ -77,7 +77,7 @@ func (v *voter) nextSave() raft.Save {
 // returns the pending disk write that records the vote.
 func (v *voter) requestVote(term raft.Term) raft.Save {
 	v.t.Helper()
-	v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
+	v.must(v.driver.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
 	save := v.nextSave()
 	if save.HardState == nil || save.HardState.Vote != 2 || save.HardState.Term != term {
 		v.t.Fatalf("asked for a vote in term %d, it saves %+v", term, save.HardState)
@@ -87,8 +87,8 @@ func (v *voter) requestVote(term raft.Term) raft.Save {
 
 func (v *voter) want(when string, votes ...raft.Term) {
 	v.t.Helper()
-	if !slices.Equal(v.votes, votes) {
-		v.t.Fatalf("%s: votes of terms %v have left, want %v", when, v.votes, votes)
+	if !slices.Equal(v.voteTerms, votes) {
+		v.t.Fatalf("%s: votes of terms %v have left, want %v", when, v.voteTerms, votes)
 	}
 }
 
@@ -99,11 +99,11 @@ func TestVoteIsSentWhenDurable(t *testing.T) {
 	first, second := v.requestVote(2), v.requestVote(3)
 	v.nextSave()
 	v.want("before a write")
-	v.must(v.d.Saved(first.LSN, v.store.Save(first)))
+	v.must(v.driver.Saved(first.LSN, v.store.Save(first)))
 	v.want("behind the first write", 2)
 	v.nextSave()
 	v.want("behind the first write and another turn", 2)
-	v.must(v.d.Saved(second.LSN, v.store.Save(second)))
+	v.must(v.driver.Saved(second.LSN, v.store.Save(second)))
 	v.want("behind both", 2, 3)
 }
 
@@ -115,31 +115,31 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	term, full := raft.Term(2), error(nil)
 	for ; full == nil; term++ {
 		save := v.requestVote(term)
-		was := len(v.votes)
+		was := len(v.voteTerms)
 		full = v.store.Save(save)
-		v.must(v.d.Saved(save.LSN, full))
-		if left := len(v.votes) > was; left != (full == nil) {
+		v.must(v.driver.Saved(save.LSN, full))
+		if left := len(v.voteTerms) > was; left != (full == nil) {
 			t.Fatalf("term %d: the vote left: %v; the write: %v", term, left, full)
 		}
 	}
-	if !errors.Is(full, persist.ErrNoSpace) || v.d.Full() == nil || v.d.Refusal() == "" {
-		t.Fatalf("%v; the driver says %v, callers are told %q", full, v.d.Full(), v.d.Refusal())
+	if !errors.Is(full, persist.ErrNoSpace) || v.driver.Full() == nil || v.driver.Refusal() == "" {
+		t.Fatalf("%v; the driver says %v, callers are told %q", full, v.driver.Full(), v.driver.Refusal())
 	}
-	left := fmt.Sprint(v.votes)
+	left := fmt.Sprint(v.voteTerms)
 	v.disk.SetSpace(-1)
 	for range spaceEveryMs / TickMs {
-		v.must(v.d.Tick())
+		v.must(v.driver.Tick())
 	}
-	if v.d.Full() != nil || v.d.Refusal() != "" {
-		t.Fatalf("with space again: %v", v.d.Full())
+	if v.driver.Full() != nil || v.driver.Refusal() != "" {
+		t.Fatalf("with space again: %v", v.driver.Full())
 	}
-	if fmt.Sprint(v.votes) != left {
-		t.Fatalf("a vote of long ago leaves: %v, before %v", v.votes, left)
+	if fmt.Sprint(v.voteTerms) != left {
+		t.Fatalf("a vote of long ago leaves: %v, before %v", v.voteTerms, left)
 	}
 	last := v.requestVote(term)
-	v.must(v.d.Saved(last.LSN, v.store.Save(last)))
-	if v.votes[len(v.votes)-1] != term {
-		t.Fatalf("no vote in term %d: %v", term, v.votes)
+	v.must(v.driver.Saved(last.LSN, v.store.Save(last)))
+	if v.voteTerms[len(v.voteTerms)-1] != term {
+		t.Fatalf("no vote in term %d: %v", term, v.voteTerms)
 	}
 }
 
@@ -154,27 +154,27 @@ func TestFullDiskDropsDependentMessages(t *testing.T) {
 		term++
 		save := v.requestVote(term)
 		full = v.store.Save(save)
-		v.must(v.d.Saved(save.LSN, full))
+		v.must(v.driver.Saved(save.LSN, full))
 	}
 	heartbeat := func() {
-		v.must(v.d.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgHeartbeat, From: 2, To: 1, Term: term, Round: 1}}, nil))
+		v.must(v.driver.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgHeartbeat, From: 2, To: 1, Term: term, Round: 1}}, nil))
 		if save := v.nextSave(); !save.Empty() {
 			t.Fatalf("a heartbeat makes it save %+v", save)
 		}
 	}
-	was := v.beats
+	was := v.heartbeatReplies
 	for range 10 {
 		heartbeat()
 	}
-	if n := len(v.d.waiting); n != 0 || v.beats != was {
-		t.Fatalf("%d messages wait for space, %d have left", n, v.beats-was)
+	if n := len(v.driver.waiting); n != 0 || v.heartbeatReplies != was {
+		t.Fatalf("%d messages wait for space, %d have left", n, v.heartbeatReplies-was)
 	}
 	v.disk.SetSpace(-1)
 	for range spaceEveryMs / TickMs {
-		v.must(v.d.Tick())
+		v.must(v.driver.Tick())
 	}
 	heartbeat()
-	if v.beats != was+1 {
-		t.Fatalf("with space again %d heartbeats are answered, want 1", v.beats-was)
+	if v.heartbeatReplies != was+1 {
+		t.Fatalf("with space again %d heartbeats are answered, want 1", v.heartbeatReplies-was)
 	}
 }

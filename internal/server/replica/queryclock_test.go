@@ -10,7 +10,7 @@ import (
 )
 
 // queryTime returns the value of now(), in ms, in a query sent to a member.
-func (c *trio) queryTime(id raft.ID, mode wire.Mode) int64 {
+func (c *testCluster) queryTime(id raft.ID, mode wire.Mode) int64 {
 	c.t.Helper()
 	res, ok := c.request(id, wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
 	if !ok || res.Code != command.CodeOK {
@@ -21,8 +21,8 @@ func (c *trio) queryTime(id raft.ID, mode wire.Mode) int64 {
 	return r.Int()
 }
 
-func newClockTrio(t *testing.T, voters, observers int) *trio {
-	c := newTrio(t, voters, observers)
+func newClockCluster(t *testing.T, voters, observers int) *testCluster {
+	c := newTestCluster(t, voters, observers)
 	c.mustRequest(1, wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{
 		{Name: "clock.lua", Source: `local C = object "clock" function C.query:ms() return math.floor(now() * 1000 + 0.5) end`},
 	}))
@@ -33,13 +33,13 @@ func newClockTrio(t *testing.T, voters, observers int) *trio {
 // clock is wrong. This must not add entries to the log. The next call must not get a timestamp
 // earlier than a time that a query has seen.
 func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
-	for _, c := range []*trio{newClockTrio(t, 1, 0), newClockTrio(t, 3, 1)} {
+	for _, c := range []*testCluster{newClockCluster(t, 1, 0), newClockCluster(t, 3, 1)} {
 		if len(c.members) > 1 {
-			c.member(3).skew = yearMs
+			c.member(3).clockSkewMs = yearMs
 		}
-		c.tickN(secondTicks)
+		c.tickN(ticksPerSecond)
 		last, latest := c.leader().r.Status().LastIndex, int64(0)
-		c.tickN(7 * secondTicks)
+		c.tickN(7 * ticksPerSecond)
 		for _, m := range c.members {
 			for _, mode := range []wire.Mode{wire.Linearizable, wire.Stale} {
 				seen := c.queryTime(m.id, mode)
@@ -62,13 +62,13 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 // timestamp. The call could be the renewal of a lease, which the query would wrongly see as
 // expired.
 func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
-	c := newClockTrio(t, 3, 0)
-	c.tickN(secondTicks)
+	c := newClockCluster(t, 3, 0)
+	c.tickN(ticksPerSecond)
 	c.member(2).down, c.member(3).down = true, true
 	stamped := c.now
 	c.member(1).r.Submit(c.member(1), wire.Request{Op: wire.OpPropose, Payload: inc()})
 	c.settle()
-	c.tickN(2 * secondTicks)
+	c.tickN(2 * ticksPerSecond)
 	if seen := c.queryTime(1, wire.Stale); seen > stamped {
 		t.Errorf("a query sees a time %d ms after an entry that it lacks", seen-stamped)
 	}
@@ -77,8 +77,8 @@ func TestQueryClockWaitsForUncommittedEntries(t *testing.T) {
 // Queries get the current time from the leader's periodic announcements. A member that has just
 // restarted has missed those, but its first linearizable query must still see the current time.
 func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
-	c := newClockTrio(t, 3, 0)
-	c.tickN(10 * secondTicks)
+	c := newClockCluster(t, 3, 0)
+	c.tickN(10 * ticksPerSecond)
 	m := c.member(3)
 	m.start(raft.Configuration{})
 	// Tick only the leader, so that the restarted member learns who leads but sends no clock
@@ -97,22 +97,22 @@ func TestConfirmedReadSeesTheTimeAfterARestart(t *testing.T) {
 // entry until the other members have reported their wall clocks. A linearizable query must wait for
 // those reports instead of seeing the outdated time.
 func TestConfirmedReadWaitsForTheLeadersClock(t *testing.T) {
-	for _, through := range []raft.ID{1, 2} {
-		c := newClockTrio(t, 3, 0)
-		c.tickN(10 * secondTicks)
+	for _, queriedMember := range []raft.ID{1, 2} {
+		c := newClockCluster(t, 3, 0)
+		c.tickN(10 * ticksPerSecond)
 		before := c.now
 		for _, m := range c.members {
 			m.start(raft.Configuration{})
 		}
 		c.member(1).campaign()
-		m := c.member(through)
+		m := c.member(queriedMember)
 		m.r.Submit(m, wire.Request{ID: 1, Op: wire.OpQuery, Payload: command.AppendQuery(nil, "clock", "ms", codec.AppendArrayLen(nil, 0))})
 		c.settle()
 		c.tickN(5)
-		r := codec.NewReader(m.answers[1].Values)
+		r := codec.NewReader(m.responses[1].Values)
 		r.Array(1)
 		if seen := r.Int(); seen < before || seen > c.now {
-			t.Errorf("the query through member %d is %d ms behind: %+v", through, c.now-seen, m.answers[1])
+			t.Errorf("the query through member %d is %d ms behind: %+v", queriedMember, c.now-seen, m.responses[1])
 		}
 	}
 }

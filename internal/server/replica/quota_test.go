@@ -4,7 +4,7 @@ import "testing"
 
 func TestDefaultQuotaFollowsTheSmallestVoter(t *testing.T) {
 	const gib = 1 << 30
-	c := newTrio(t, 3, 1)
+	c := newTestCluster(t, 3, 1)
 	expect := func(when string, want int64) {
 		t.Helper()
 		c.tickN(2 * quotaRetryMs / TickMs)
@@ -26,7 +26,7 @@ func TestDefaultQuotaFollowsTheSmallestVoter(t *testing.T) {
 
 	c.member(3).down = true
 	c.member(2).r.cfg.Priority = 1
-	c.ticksUntilLeads(2)
+	c.ticksUntilLeader(2)
 	expect("a new leader has not heard of the smallest voter", gib/2)
 	c.member(3).down, c.member(3).r.cfg.Memory = false, 16*gib
 	expect("the smallest voter has grown", gib)

@@ -8,36 +8,36 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// reader wraps a testReplica with helpers for testing reads. The replica's monotonic clock advances
-// only when the test calls setTime.
-type reader struct {
+// readReplica wraps a testReplica with helpers for testing reads. The replica's monotonic clock
+// advances only when the test calls setTime.
+type readReplica struct {
 	*testReplica
-	id uint64
+	lastQueryID uint64
 }
 
-func newReader(t *testing.T) *reader {
-	o := &reader{testReplica: newTestReplicaWith(t, 3, raft.Config{PromiseMs: 600, LeaseMs: 480})}
-	o.pace = 0
+func newReadReplica(t *testing.T) *readReplica {
+	o := &readReplica{testReplica: newTestReplicaWith(t, 3, raft.Config{PromiseMs: 600, LeaseMs: 480})}
+	o.msPerTick = 0
 	o.setTime(600)
 	return o
 }
 
-func (o *reader) setTime(ms uint64) { o.r.SetClocks(0, ms) }
+func (o *readReplica) setTime(ms uint64) { o.r.SetClocks(0, ms) }
 
 // submitQuery submits a query and reports whether it is served immediately.
-func (o *reader) submitQuery(mode wire.Mode) bool {
+func (o *readReplica) submitQuery(mode wire.Mode) bool {
 	o.works, o.messages = nil, nil
-	o.id++
-	o.r.Submit(o, wire.Request{ID: o.id, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
+	o.lastQueryID++
+	o.r.Submit(o, wire.Request{ID: o.lastQueryID, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
 	o.processOutput()
-	return o.served()
+	return o.lastQueryServed()
 }
 
-// served reports whether the last query has been passed to the applier.
-func (o *reader) served() bool {
+// lastQueryServed reports whether the last query has been passed to the applier.
+func (o *readReplica) lastQueryServed() bool {
 	for _, w := range o.works {
 		for _, q := range w.Queries {
-			if w.Kind == WorkRead && q.Ticket.ID == o.id {
+			if w.Kind == WorkRead && q.Ticket.ID == o.lastQueryID {
 				return true
 			}
 		}
@@ -45,8 +45,8 @@ func (o *reader) served() bool {
 	return false
 }
 
-// ackHeartbeats makes member 2 respond to the heartbeats in flight.
-func (o *reader) ackHeartbeats() {
+// ackHeartbeats makes member 2 respond to the heartbeats that the leader has sent to it.
+func (o *readReplica) ackHeartbeats() {
 	o.t.Helper()
 	messages := o.messages
 	o.messages = nil
@@ -57,9 +57,9 @@ func (o *reader) ackHeartbeats() {
 	}
 }
 
-// answerReadIndex simulates the leader, member 2, responding to all pending read index requests
-// with the given index.
-func (o *reader) answerReadIndex(index raft.Index) {
+// respondWithReadIndex simulates the leader, member 2, responding to all pending read index
+// requests with the given index.
+func (o *readReplica) respondWithReadIndex(index raft.Index) {
 	o.t.Helper()
 	messages := o.messages
 	o.messages = nil
@@ -72,7 +72,7 @@ func (o *reader) answerReadIndex(index raft.Index) {
 
 // advanceHeartbeat advances time until the leader sends its next heartbeat, and makes member 2
 // acknowledge that heartbeat.
-func (o *reader) advanceHeartbeat() {
+func (o *readReplica) advanceHeartbeat() {
 	o.t.Helper()
 	o.messages = nil
 	o.tickN(5)
@@ -84,7 +84,7 @@ func (o *reader) advanceHeartbeat() {
 // process gets no ticks. A leader that was paused past the expiry must therefore confirm its
 // leadership again (scenarios 32 and 72 in docs/EVIDENCE.md).
 func TestLeaseReads(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.becomeLeader()
 	o.setTime(1000)
 	o.advanceHeartbeat()
@@ -95,7 +95,7 @@ func TestLeaseReads(t *testing.T) {
 		t.Error("a linearizable read was answered without a round")
 	}
 	o.ackHeartbeats()
-	if !o.served() {
+	if !o.lastQueryServed() {
 		t.Error("no answer after the round")
 	}
 	o.setTime(1479)
@@ -107,7 +107,7 @@ func TestLeaseReads(t *testing.T) {
 		t.Fatal("answered by a lease that was over")
 	}
 	o.ackHeartbeats()
-	if !o.served() {
+	if !o.lastQueryServed() {
 		t.Error("no answer after the round that stood in for the lease")
 	}
 	if !o.submitQuery(wire.Lease) {
@@ -118,7 +118,7 @@ func TestLeaseReads(t *testing.T) {
 // A deposed leader that resumes after a pause serves no lease reads, even before it hears of the
 // new leader (scenarios 29 and 32 in docs/EVIDENCE.md).
 func TestLeaseOfTheDeposed(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.becomeLeader()
 	o.advanceHeartbeat()
 	if !o.submitQuery(wire.Lease) {
@@ -129,14 +129,14 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 		t.Fatal("answered by a lease that was over")
 	}
 	o.becomeFollower()
-	if o.served() {
+	if o.lastQueryServed() {
 		t.Fatal("answered by a lease that was over")
 	}
 	o.tickN(1)
 	// The replica asks the new leader for a read index, and serves the read once it has the
 	// response.
-	o.answerReadIndex(2)
-	if !o.served() {
+	o.respondWithReadIndex(2)
+	if !o.lastQueryServed() {
 		t.Error("no answer by the new leader's word")
 	}
 }
@@ -145,7 +145,7 @@ func TestLeaseOfTheDeposed(t *testing.T) {
 // from its lease. The follower must not serve the read until it has applied that index (scenario 31
 // in docs/EVIDENCE.md).
 func TestLeaseAtAFollower(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	if o.submitQuery(wire.Lease) {
 		t.Fatal("answered without the leader's word")
@@ -160,12 +160,12 @@ func TestLeaseAtAFollower(t *testing.T) {
 		t.Fatalf("questions %+v", asked)
 	}
 	o.step(raft.Message{Kind: raft.MsgReadReply, From: 2, Term: 2, Round: asked[0].Round, LogIndex: 2, Lease: true})
-	if o.served() {
+	if o.lastQueryServed() {
 		t.Fatal("answered below the read index")
 	}
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: 2, LogIndex: 1, LogTerm: 1, Commit: 2,
 		Entries: []raft.Entry{{Index: 2, Term: 2, Span: 1, Kind: raft.EntryNoop}}})
-	if !o.served() {
+	if !o.lastQueryServed() {
 		t.Error("no answer at the read index")
 	}
 }
@@ -177,7 +177,7 @@ func TestLeaseAtAFollower(t *testing.T) {
 func TestBoundedReads(t *testing.T) {
 	const bound = 500
 	bounded := wire.Bounded(bound * time.Millisecond)
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	o.setTime(1000)
 	if o.submitQuery(bounded) {
@@ -186,8 +186,8 @@ func TestBoundedReads(t *testing.T) {
 	// The read index was requested at 1000 ms and arrives at 1300 ms. Its age must be counted from
 	// the request, not from the response.
 	o.setTime(1300)
-	o.answerReadIndex(1)
-	if !o.served() {
+	o.respondWithReadIndex(1)
+	if !o.lastQueryServed() {
 		t.Fatal("no answer after the round")
 	}
 	o.setTime(1499)
@@ -204,14 +204,14 @@ func TestBoundedReads(t *testing.T) {
 	if o.submitQuery(bounded) {
 		t.Error("answered behind the bound")
 	}
-	o.answers = nil
+	o.responses = nil
 	o.r.LostPeer(2)
 	o.processOutput()
 	o.tickN(1)
-	if len(o.answers) == 0 {
+	if len(o.responses) == 0 {
 		t.Error("reads whose bound can't be met wait without a leader")
 	}
-	for _, a := range o.answers {
+	for _, a := range o.responses {
 		if a[len(a)-len("no_leader"):] != "no_leader" {
 			t.Errorf("answer %q", a)
 		}
@@ -224,14 +224,14 @@ func TestBoundedReads(t *testing.T) {
 // A follower may be unable to catch up for a long time, for example because its disk is full. It
 // then fails waiting reads with no_leader, so that their clients try another member.
 func TestReadAtLaggingFollower(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	o.submitQuery(wire.Linearizable)
-	o.answerReadIndex(9)
+	o.respondWithReadIndex(9)
 	o.setTime(600 + behindMs)
 	o.tickN(100 / TickMs)
-	if len(o.answers) != 0 {
-		t.Fatalf("answered at once: %q", o.answers)
+	if len(o.responses) != 0 {
+		t.Fatalf("answered at once: %q", o.responses)
 	}
 	o.setTime(600 + behindMs + expireEveryMs)
 	o.tickN(100 / TickMs)
@@ -241,7 +241,7 @@ func TestReadAtLaggingFollower(t *testing.T) {
 // TestBoundedReadsIgnoreLeases checks that bounded reads do not reuse a lease-based read index, because they
 // must not depend on other members' clocks.
 func TestBoundedReadsIgnoreLeases(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.becomeLeader()
 	o.advanceHeartbeat()
 	if !o.submitQuery(wire.Lease) {
@@ -254,19 +254,19 @@ func TestBoundedReadsIgnoreLeases(t *testing.T) {
 
 // If the Raft core has too many reads in flight, it drops the next read immediately. The replica
 // must retry that read, but not before the next tick, because immediate retries would loop forever.
-func TestReadLostAtOnce(t *testing.T) {
-	for name, c := range map[string]struct{ begin, answer func(*reader) }{
-		"leader":   {func(o *reader) { o.becomeLeader() }, (*reader).ackHeartbeats},
-		"follower": {func(o *reader) { o.becomeFollower() }, func(o *reader) { o.answerReadIndex(1) }},
+func TestDroppedReadIsRetriedOnNextTick(t *testing.T) {
+	for name, c := range map[string]struct{ setUp, confirmReads func(*readReplica) }{
+		"leader":   {func(o *readReplica) { o.becomeLeader() }, (*readReplica).ackHeartbeats},
+		"follower": {func(o *readReplica) { o.becomeFollower() }, func(o *readReplica) { o.respondWithReadIndex(1) }},
 	} {
 		for _, mode := range []wire.Mode{wire.Linearizable, wire.Lease} {
-			o := newReader(t)
-			c.begin(o)
+			o := newReadReplica(t)
+			c.setUp(o)
 			for range 1 << 16 {
 				o.r.raft.Read()
 			}
-			o.id++
-			o.r.Submit(o, wire.Request{ID: o.id, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
+			o.lastQueryID++
+			o.r.Submit(o, wire.Request{ID: o.lastQueryID, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
 			for n := 0; ; n++ {
 				if out, err := o.r.Next(); err != nil || n == 100 {
 					t.Fatalf("%s, %v: the turn goes on after %d outputs: %v", name, mode, n, err)
@@ -274,13 +274,13 @@ func TestReadLostAtOnce(t *testing.T) {
 					break
 				}
 			}
-			c.answer(o) // completes the older reads, which makes room for the retry
-			if o.served() {
+			c.confirmReads(o) // completes the reads in flight, which makes room for the retry
+			if o.lastQueryServed() {
 				t.Fatalf("%s, %v: an answer to older reads serves this one", name, mode)
 			}
 			o.tickN(1)
-			c.answer(o)
-			if !o.served() {
+			c.confirmReads(o)
+			if !o.lastQueryServed() {
 				t.Errorf("%s, %v: the read is not asked again", name, mode)
 			}
 		}
@@ -324,21 +324,21 @@ func TestLaggingApplier(t *testing.T) {
 // The total size of the queries that wait for a read index is limited. A query must stop counting
 // towards that limit when it is served or times out.
 func TestReadBytesAreBounded(t *testing.T) {
-	o := newReader(t)
+	o := newReadReplica(t)
 	o.becomeLeader()
 	size := o.r.budget.Queue()/4 + 1
 	submit := func(mode wire.Mode) {
-		o.id++
-		o.r.Submit(o, wire.Request{ID: o.id, Op: wire.OpQuery, Mode: mode, TimeoutMs: 100, Payload: make([]byte, size)})
+		o.lastQueryID++
+		o.r.Submit(o, wire.Request{ID: o.lastQueryID, Op: wire.OpQuery, Mode: mode, TimeoutMs: 100, Payload: make([]byte, size)})
 	}
 	fill := func() {
-		o.answers = nil
+		o.responses = nil
 		for range 4 {
 			submit(wire.Linearizable)
 		}
 		o.processOutput()
-		if len(o.answers) != 1 || o.r.reads.bytes != 3*size {
-			t.Fatalf("answers %v, %d bytes wait", o.answers, o.r.reads.bytes)
+		if len(o.responses) != 1 || o.r.reads.bytes != 3*size {
+			t.Fatalf("answers %v, %d bytes wait", o.responses, o.r.reads.bytes)
 		}
 	}
 	fill()

@@ -10,7 +10,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// openSmallStore opens a directory with segments so small that a few saves fill one.
+// openSmallStore opens a data directory whose log segment files are only 4 KiB long, so that a few
+// writes fill a segment.
 func openSmallStore(t *testing.T, m *persist.MemFS) (*persist.Dir, *persist.Recovered) {
 	t.Helper()
 	d, err := persist.Open("/data", persist.Options{FS: m, Sync: true, SegmentBytes: 4096})

@@ -21,16 +21,16 @@ import (
 // writes count as durable immediately.
 type testReplica struct {
 	Effects
-	t        *testing.T
-	r        *Driver
-	store    *Store
-	now      int64
-	mono     uint64
-	pace     uint64 // how many milliseconds each tick adds to the monotonic clock
-	messages []raft.Message
-	peer     []peerSend
-	works    []Work
-	answers  []string // responses as "id code", in order
+	t            *testing.T
+	r            *Driver
+	store        *Store
+	now          int64
+	monotonicMs  uint64
+	msPerTick    uint64 // how many milliseconds each tick adds to the monotonic clock
+	messages     []raft.Message
+	peerMessages []peerSend
+	works        []Work
+	responses    []string // responses as "id code", in order
 }
 
 const wallStart = 1_800_000_000_000
@@ -39,19 +39,19 @@ func newTestReplica(t *testing.T, voters int) *testReplica {
 	return newTestReplicaWith(t, voters, raft.Config{})
 }
 
-// newTestReplicaWith is like newTestReplica, with extra settings for the Raft core.
-func newTestReplicaWith(t *testing.T, voters int, core raft.Config) *testReplica {
+// newTestReplicaWith is like newTestReplica, but takes additional Raft settings from raftConfig.
+func newTestReplicaWith(t *testing.T, voters int, raftConfig raft.Config) *testReplica {
 	var config raft.Configuration
 	for i := 1; i <= voters; i++ {
 		config.Members = append(config.Members, raft.Member{ID: raft.ID(i), Role: raft.Voter})
 	}
-	return newTestReplicaIn(t, config, core)
+	return newTestReplicaIn(t, config, raftConfig)
 }
 
 // newTestReplicaIn starts a replica as the first member of the given configuration. That member
 // must have the id 1.
 func newTestReplicaIn(t *testing.T, config raft.Configuration, core raft.Config) *testReplica {
-	o := &testReplica{t: t, now: wallStart, pace: TickMs}
+	o := &testReplica{t: t, now: wallStart, msPerTick: TickMs}
 	var err error
 	core.ID, core.ElectionTicks, core.HeartbeatTicks, core.UncommittedBytesMax = 1, 30, 5, 4<<20
 	dir, rec := openSmallStore(t, persist.NewMemFS())
@@ -79,20 +79,22 @@ func (o *testReplica) Reply(id uint64, result []byte) {
 	if err != nil {
 		o.t.Fatalf("answer to %d: %v", id, err)
 	}
-	o.answers = append(o.answers, fmt.Sprintf("%d %v", id, res.Code))
+	o.responses = append(o.responses, fmt.Sprintf("%d %v", id, res.Code))
 }
 
-// send records the replica's messages to its peers.
+// send records a message from the replica to a peer, instead of delivering it. Raft messages are
+// appended to o.messages, and all others to o.peerMessages.
 func (o *testReplica) send(to raft.ID, m wire.PeerMessage) bool {
 	if m.Raft != nil {
 		o.messages = append(o.messages, *m.Raft)
 	} else {
-		o.peer = append(o.peer, peerSend{to, m})
+		o.peerMessages = append(o.peerMessages, peerSend{to, m})
 	}
 	return true
 }
 
-// processOutput executes the replica's output.
+// processOutput drains the replica's pending output. It saves new log data to the store, and
+// appends the work items for the applier to o.works.
 func (o *testReplica) processOutput() {
 	o.t.Helper()
 	for out, err := o.r.Next(); out != nil; out, err = o.r.Next() {
@@ -126,14 +128,14 @@ func (o *testReplica) tick() {
 func (o *testReplica) tickN(n int) {
 	for range n {
 		o.now += TickMs
-		o.mono += o.pace
-		o.r.SetClocks(o.now, o.mono)
+		o.monotonicMs += o.msPerTick
+		o.r.SetClocks(o.now, o.monotonicMs)
 		o.tick()
 		o.processOutput()
 	}
 }
 
-// becomeLeader wins an election and commits the first entry of the term.
+// becomeLeader makes the replica win an election and commit the first entry of its term.
 func (o *testReplica) becomeLeader() {
 	o.t.Helper()
 	o.winElection()
@@ -187,7 +189,8 @@ func (o *testReplica) ackAll(from raft.ID) {
 	}
 }
 
-// becomeFollower makes member 2 the leader in a later term.
+// becomeFollower turns the replica into a follower, by sending it a heartbeat from member 2 as the
+// leader of a later term.
 func (o *testReplica) becomeFollower() {
 	o.t.Helper()
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term() + 1})
@@ -205,18 +208,18 @@ func (o *testReplica) call(id uint64) {
 }
 
 // wantResponses checks the responses that the replica has sent since the previous check.
-func (o *testReplica) wantResponses(answers ...string) {
+func (o *testReplica) wantResponses(want ...string) {
 	o.t.Helper()
 	o.processOutput()
-	if !slices.Equal(o.answers, answers) {
-		o.t.Errorf("answers %q, want %q", o.answers, answers)
+	if !slices.Equal(o.responses, want) {
+		o.t.Errorf("answers %q, want %q", o.responses, want)
 	}
-	o.answers = nil
+	o.responses = nil
 }
 
-// waitingIDs returns the ids of the client requests whose entries have been committed and passed to
-// the applier, in log order.
-func (o *testReplica) waitingIDs() (ids []uint64) {
+// committedRequestIDs returns the ids of the client requests whose entries have been committed and
+// passed to the applier, in log order.
+func (o *testReplica) committedRequestIDs() (ids []uint64) {
 	for _, w := range o.works {
 		for _, t := range w.Tickets {
 			if t.To != nil {
@@ -236,7 +239,7 @@ func TestCallsOfOneTurnShareAnEntry(t *testing.T) {
 	}
 	o.processOutput()
 	o.ackAll(2)
-	if len(o.works) != 1 || o.works[0].Entry.Span != 5 || !slices.Equal(o.waitingIDs(), []uint64{0, 1, 2, 3, 4}) {
+	if len(o.works) != 1 || o.works[0].Entry.Span != 5 || !slices.Equal(o.committedRequestIDs(), []uint64{0, 1, 2, 3, 4}) {
 		t.Errorf("works %+v", o.works)
 	}
 	o.wantResponses()
@@ -258,8 +261,8 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 		o.submit(id, 1000, command.AppendCall(nil, 0, 0, "o", "m", big))
 	}
 	o.processOutput()
-	if len(o.works) != 2 || len(o.waitingIDs()) != 3 {
-		t.Errorf("%d entries for %d calls", len(o.works), len(o.waitingIDs()))
+	if len(o.works) != 2 || len(o.committedRequestIDs()) != 3 {
+		t.Errorf("%d entries for %d calls", len(o.works), len(o.committedRequestIDs()))
 	}
 }
 
@@ -300,30 +303,30 @@ func TestForwardedOnce(t *testing.T) {
 	o.becomeFollower()
 	o.call(2)
 	o.processOutput()
-	if len(o.peer) != 1 || o.peer[0].to != 2 || o.peer[0].msg.Forward == nil {
-		t.Fatalf("sent %+v", o.peer)
+	if len(o.peerMessages) != 1 || o.peerMessages[0].to != 2 || o.peerMessages[0].msg.Forward == nil {
+		t.Fatalf("sent %+v", o.peerMessages)
 	}
-	id := o.peer[0].msg.Forward.ID
+	id := o.peerMessages[0].msg.Forward.ID
 	ok := command.AppendOK(nil, 7, nil)
-	answer := func(from raft.ID) {
+	respondFrom := func(from raft.ID) {
 		if err := o.r.Step(wire.PeerMessage{From: from, ForwardReply: &wire.ForwardReply{ID: id, Result: ok}}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	answer(3) // a response from a member that never received the call is ignored
+	respondFrom(3) // a response from a member that never received the call is ignored
 	o.wantResponses()
-	answer(2)
-	answer(2)
+	respondFrom(2)
+	respondFrom(2)
 	o.wantResponses("2 ok")
 	// A request forwarded by another member is not forwarded again.
-	o.peer = nil
+	o.peerMessages = nil
 	req := wire.Request{ID: 3, Op: wire.OpPropose, Payload: command.AppendCall(nil, 0, 3, "o", "m", nil)}
 	if err := o.r.Step(wire.PeerMessage{From: 3, Forward: &req}, o); err != nil {
 		t.Fatal(err)
 	}
 	o.wantResponses("3 no_leader")
-	if len(o.peer) > 0 {
-		t.Errorf("sent %+v", o.peer)
+	if len(o.peerMessages) > 0 {
+		t.Errorf("sent %+v", o.peerMessages)
 	}
 }
 
@@ -357,7 +360,7 @@ func TestForwardedTransferOutlivesTheTerm(t *testing.T) {
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpTransfer, TimeoutMs: 1000, Payload: wire.AppendTransfer(nil, 3)})
 	o.call(2)
 	o.processOutput()
-	id := o.peer[0].msg.Forward.ID
+	id := o.peerMessages[0].msg.Forward.ID
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 3, Term: o.r.Term() + 1})
 	o.wantResponses("2 timeout")
 	reply := wire.ForwardReply{ID: id, Result: command.AppendOK(nil, 1, nil)}
@@ -435,10 +438,10 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 	const day, minute = 24 * 3_600_000, 60_000
 	o := newTestReplica(t, 1)
 	for _, c := range []struct {
-		name           string
-		jump           int64 // how far the wall clock jumps, in ms
-		ticks          int
-		passes, within int64 // the log clock's expected advance, and the tolerance
+		name                       string
+		jumpMs                     int64 // how far the wall clock jumps
+		ticks                      int
+		wantAdvanceMs, toleranceMs int64 // the log clock must advance by wantAdvanceMs ± toleranceMs
 	}{
 		{"right", 0, 50, 1000, 0},
 		{"a day ahead for one batch", day, 1, 20, 1},
@@ -452,10 +455,10 @@ func TestLogClockFollowsTheWallClockSlowly(t *testing.T) {
 		{"they agree", 0, 50, 1000, 0},
 	} {
 		before := o.callTimestamp()
-		o.now += c.jump
+		o.now += c.jumpMs
 		o.tickN(c.ticks)
-		if got := o.callTimestamp() - before; got < c.passes-c.within || got > c.passes+c.within {
-			t.Errorf("%s: %d ms pass, want %d", c.name, got, c.passes)
+		if got := o.callTimestamp() - before; got < c.wantAdvanceMs-c.toleranceMs || got > c.wantAdvanceMs+c.toleranceMs {
+			t.Errorf("%s: %d ms pass, want %d", c.name, got, c.wantAdvanceMs)
 		}
 	}
 }
@@ -468,25 +471,25 @@ func TestNewLeadersClock(t *testing.T) {
 	const hour = 3_600_000
 	for _, c := range []struct {
 		name string
-		// The field wall is the wall clock time at the election, and the field began is the
-		// expected first timestamp of the new leader. Both are in ms after the last timestamp in
-		// the log.
-		wall, began int64
+		// wallClockMs is the wall clock time at the election, and wantTimestampMs is the first
+		// timestamp that the new leader must assign. Both are relative to the last timestamp in the
+		// log.
+		wallClockMs, wantTimestampMs int64
 	}{{"ahead", 8 * hour, 8 * hour}, {"behind", -hour, 20_000}} {
 		o := newTestReplica(t, 3)
 		o.becomeLeader()
-		last := o.callTimestamp()
+		lastTimestamp := o.callTimestamp()
 		o.now += 24 * hour // a follower must ignore this jump of its wall clock
 		o.becomeFollower()
 		for range 1000 {
 			o.tickN(1)
 			o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
 		}
-		o.now = last + c.wall
+		o.now = lastTimestamp + c.wallClockMs
 		o.becomeLeader()
 		// Allow up to 5 s for the election.
-		if got := o.callTimestamp() - last; got < c.began || got > c.began+5000 {
-			t.Errorf("%s: the clock goes on %d ms behind the last stamp, want %d", c.name, got, c.began)
+		if got := o.callTimestamp() - lastTimestamp; got < c.wantTimestampMs || got > c.wantTimestampMs+5000 {
+			t.Errorf("%s: the clock goes on %d ms behind the last stamp, want %d", c.name, got, c.wantTimestampMs)
 		}
 	}
 }
@@ -536,8 +539,8 @@ func TestCallsOutliveTheTerm(t *testing.T) {
 	o.wantResponses()
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term + 1, Stream: 1, LogIndex: last, LogTerm: term,
 		Commit: last + 1, Entries: []raft.Entry{{Index: last + 1, Term: term + 1, Span: 1, Kind: raft.EntryNoop}}})
-	if !slices.Equal(o.waitingIDs(), []uint64{1}) {
-		t.Errorf("%v wait for %+v", o.waitingIDs(), o.works)
+	if !slices.Equal(o.committedRequestIDs(), []uint64{1}) {
+		t.Errorf("%v wait for %+v", o.committedRequestIDs(), o.works)
 	}
 	o.wantResponses()
 }
@@ -552,7 +555,7 @@ func TestOverwrittenCallsDidNotHappen(t *testing.T) {
 	o.becomeFollower()
 	o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term + 1, Stream: 1, LogIndex: before, LogTerm: term,
 		Commit: before + 1, Entries: []raft.Entry{{Index: before + 1, Term: term + 1, Span: 1, Kind: raft.EntryNoop}}})
-	if ids := o.waitingIDs(); len(ids) > 0 {
+	if ids := o.committedRequestIDs(); len(ids) > 0 {
 		t.Errorf("%v wait for another's entry", ids)
 	}
 	o.wantResponses("1 no_leader")
@@ -569,8 +572,10 @@ func (o *testReplica) deliverSnapshot(index raft.Index, term raft.Term) raft.Sna
 	return meta
 }
 
-// If a pending call's index is covered by an installed snapshot, the call has an unknown outcome
-// (scenario 26 in docs/EVIDENCE.md). Seed 102 of internal/test/simulator found this case.
+// A former leader has an uncommitted call in its log, and then installs a snapshot that goes past
+// that call's index. The snapshot does not reveal whether the call was executed, so the client must
+// get a timeout, which means "outcome unknown" (scenario 26 in docs/EVIDENCE.md). Seed 102 of
+// internal/test/simulator found this case.
 func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
@@ -588,7 +593,7 @@ func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 // must not queue the new snapshot until the installation has finished, because the installation
 // changes the state machine's log index. Seed 29 of internal/test/simulator found this case.
 func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
-	dumps := func(o *testReplica) (n int) {
+	countQueuedSnapshots := func(o *testReplica) (n int) {
 		for _, w := range o.works {
 			if w.Kind == WorkDump {
 				n++
@@ -603,12 +608,12 @@ func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	o.deliverSnapshot(100, o.r.Term())
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpSnapshot})
 	o.processOutput()
-	if dumps(o) != 0 {
+	if countQueuedSnapshots(o) != 0 {
 		t.Fatal("a dump is asked for behind the installation")
 	}
 	o.r.Done(Done{Applied: Applied{Index: 100}, Installed: &Installed{Meta: o.works[len(o.works)-1].Meta}})
 	o.processOutput()
-	if n := len(o.works); dumps(o) != 1 || o.works[n-1].Meta.Index != 100 {
+	if n := len(o.works); countQueuedSnapshots(o) != 1 || o.works[n-1].Meta.Index != 100 {
 		t.Fatalf("works %+v", o.works)
 	}
 	o.r.Dumped(o.works[len(o.works)-1].Meta, nil)
@@ -656,21 +661,21 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	o.becomeLeader()
 	join := func(id raft.ID, name string) []peerSend {
 		t.Helper()
-		o.peer = nil
+		o.peerMessages = nil
 		if err := o.r.Step(wire.PeerMessage{From: id, Join: &raft.Member{ID: id, Role: raft.Learner, Name: name}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		o.processOutput()
 		o.ackAll(2)
-		return o.peer
+		return o.peerMessages
 	}
-	member := func(id raft.ID) bool { _, in := o.r.Configuration().Member(id); return in }
-	if join(8, "x"); !member(8) {
+	isMember := func(id raft.ID) bool { _, in := o.r.Configuration().Member(id); return in }
+	if join(8, "x"); !isMember(8) {
 		t.Fatal("8 was not let in")
 	}
 	// Member 8 has only just joined, so it counts as responsive, and node 9 can't take its name.
 	got := join(9, "x")
-	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || member(9) {
+	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || isMember(9) {
 		t.Fatalf("9 with the name of 8: told %+v, config %v", got, o.r.Configuration())
 	}
 	// Let two election timeouts pass, in which member 2 responds and member 8 does not.
@@ -683,7 +688,7 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 			}
 		}
 	}
-	if got := join(9, "x"); len(got) != 0 || !member(9) || member(8) {
+	if got := join(9, "x"); len(got) != 0 || !isMember(9) || isMember(8) {
 		t.Errorf("9 after 8 is gone: told %+v, config %v", got, o.r.Configuration())
 	}
 }
@@ -751,15 +756,15 @@ func TestTransferToAny(t *testing.T) {
 	o.messages = nil
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpTransfer, Payload: wire.AppendTransfer(nil, 0)})
 	o.wantResponses("1 ok")
-	var told []raft.ID
+	var transferTargets []raft.ID
 	for _, m := range o.messages {
 		if m.Kind == raft.MsgTimeoutNow {
-			told = append(told, m.To)
+			transferTargets = append(transferTargets, m.To)
 		}
 	}
 	// Member 2 is the most up to date, because member 3 has acknowledged nothing.
-	if !slices.Equal(told, []raft.ID{2}) {
-		t.Errorf("told to campaign: %v", told)
+	if !slices.Equal(transferTargets, []raft.ID{2}) {
+		t.Errorf("told to campaign: %v", transferTargets)
 	}
 	o.call(2)
 	o.wantResponses("2 no_leader")
@@ -771,7 +776,7 @@ func TestTransferToAny(t *testing.T) {
 func TestDryRunsAreBounded(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
-	o.works, o.answers = nil, nil
+	o.works, o.responses = nil, nil
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "a.lua"}})
 	submit := func(op wire.Op, payload []byte) {
 		o.r.Submit(o, wire.Request{ID: 1, Op: op, Payload: payload})
@@ -780,13 +785,13 @@ func TestDryRunsAreBounded(t *testing.T) {
 	for i := range DryRunsMax {
 		submit([]wire.Op{wire.OpCheck, wire.OpDeploy}[i%2], deploy)
 	}
-	if len(o.works) != DryRunsMax || len(o.answers) != 0 {
-		t.Fatalf("%d works, answers %v", len(o.works), o.answers)
+	if len(o.works) != DryRunsMax || len(o.responses) != 0 {
+		t.Fatalf("%d works, answers %v", len(o.works), o.responses)
 	}
 	submit(wire.OpDeploy, deploy)
 	submit(wire.OpCheck, deploy)
-	if want := []string{"1 overloaded", "1 overloaded"}; len(o.works) != DryRunsMax || !slices.Equal(o.answers, want) {
-		t.Fatalf("%d works, answers %v, want %v", len(o.works), o.answers, want)
+	if want := []string{"1 overloaded", "1 overloaded"}; len(o.works) != DryRunsMax || !slices.Equal(o.responses, want) {
+		t.Fatalf("%d works, answers %v, want %v", len(o.works), o.responses, want)
 	}
 	for _, w := range o.works {
 		w.DryRun.Propose = false
@@ -794,12 +799,12 @@ func TestDryRunsAreBounded(t *testing.T) {
 		o.r.Done(Done{Applied: Applied{Index: 1}, DryRuns: []DryRun{w.DryRun}})
 	}
 	o.processOutput()
-	o.works, o.answers = nil, nil
+	o.works, o.responses = nil, nil
 	large := append(deploy, make([]byte, OpenBytesMax)...)
 	submit(wire.OpCheck, large)
 	submit(wire.OpCheck, deploy)
-	if want := []string{"1 overloaded"}; len(o.works) != 1 || !slices.Equal(o.answers, want) {
-		t.Errorf("beside one of %d bytes: %d works, answers %v, want %v", len(large), len(o.works), o.answers, want)
+	if want := []string{"1 overloaded"}; len(o.works) != 1 || !slices.Equal(o.responses, want) {
+		t.Errorf("beside one of %d bytes: %d works, answers %v, want %v", len(large), len(o.works), o.responses, want)
 	}
 	o.r.Done(Done{Applied: Applied{Index: 1}, DryRuns: []DryRun{{Ticket: Ticket{To: o}, Payload: large, Result: command.AppendOK(nil, 1, nil)}}})
 	if o.r.dryRuns.count != 0 || o.r.dryRuns.bytes != 0 {
@@ -813,7 +818,7 @@ func TestDryRunsAreBounded(t *testing.T) {
 func TestTooLargeToForward(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
-	o.peer, o.answers = nil, nil
+	o.peerMessages, o.responses = nil, nil
 	call := func(n int) []byte {
 		return append(command.AppendCall(nil, 0, 0, "a", "b", nil), make([]byte, n)...)
 	}
@@ -821,24 +826,24 @@ func TestTooLargeToForward(t *testing.T) {
 		o.r.Submit(o, wire.Request{ID: 1, Op: op, Payload: call(OpenBytesMax)})
 	}
 	o.processOutput()
-	if want := []string{"1 bad_argument", "1 bad_argument"}; len(o.peer) != 0 || !slices.Equal(o.answers, want) {
-		t.Errorf("%d forwarded, answers %v, want %v", len(o.peer), o.answers, want)
+	if want := []string{"1 bad_argument", "1 bad_argument"}; len(o.peerMessages) != 0 || !slices.Equal(o.responses, want) {
+		t.Errorf("%d forwarded, answers %v, want %v", len(o.peerMessages), o.responses, want)
 	}
 	o.r.Submit(o, wire.Request{ID: 2, Op: wire.OpPropose, Payload: call(OpenBytesMax)[:OpenBytesMax]})
 	o.processOutput()
-	if len(o.peer) != 1 {
-		t.Fatalf("%d forwarded", len(o.peer))
+	if len(o.peerMessages) != 1 {
+		t.Fatalf("%d forwarded", len(o.peerMessages))
 	}
-	if n := len(wire.AppendPeer(nil, o.peer[0].msg)); n > wire.FrameBytesMax {
+	if n := len(wire.AppendPeer(nil, o.peerMessages[0].msg)); n > wire.FrameBytesMax {
 		t.Errorf("a forwarded frame of %d bytes, the other side takes %d", n, wire.FrameBytesMax)
 	}
 	l := newTestReplica(t, 3)
 	l.becomeLeader()
-	l.answers = nil
+	l.responses = nil
 	l.r.Submit(l, wire.Request{ID: 1, Op: wire.OpPropose, Payload: call(OpenBytesMax)})
 	l.processOutput()
-	if want := []string{"1 bad_argument"}; !slices.Equal(l.answers, want) {
-		t.Errorf("at the leader: answers %v, want %v", l.answers, want)
+	if want := []string{"1 bad_argument"}; !slices.Equal(l.responses, want) {
+		t.Errorf("at the leader: answers %v, want %v", l.responses, want)
 	}
 }
 
@@ -847,14 +852,15 @@ func TestSnapshotRequestsAreBounded(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
-	o.answers = nil
-	// The first request starts a snapshot. The following requests wait, up to the limit
-	// DumpAsksMax. The last two requests exceed that limit and must be rejected.
+	o.responses = nil
+	// The first request starts a snapshot. The following requests wait, up to DumpAsksMax (the
+	// limit on waiting snapshot requests). The last two requests exceed that limit and must be
+	// rejected.
 	for i := range uint64(DumpAsksMax + 3) {
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}
 	o.processOutput()
-	if want := []string{"1025 overloaded", "1026 overloaded"}; !slices.Equal(o.answers, want) {
-		t.Errorf("answers %v, want %v", o.answers, want)
+	if want := []string{"1025 overloaded", "1026 overloaded"}; !slices.Equal(o.responses, want) {
+		t.Errorf("answers %v, want %v", o.responses, want)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// applyTicks simulates applying the committed entries, which hold tick commands. Each tick command
-// fires one timer, and decrements *due, the number of timers that are waiting to fire. The result
-// is the number of tick commands in each entry.
-func (o *testReplica) applyTicks(due *int, done Applied) (ticks []int) {
+// applyTickCommands simulates applying the committed entries. They hold tick commands, which the
+// leader proposes to fire timers. Each tick command fires one timer, and so decrements *dueTimers.
+// The result lists the number of tick commands in each entry.
+func (o *testReplica) applyTickCommands(dueTimers *int, applied Applied) (ticksPerEntry []int) {
 	o.t.Helper()
 	for len(o.works) > 0 {
 		w := o.works[0]
@@ -24,18 +24,18 @@ func (o *testReplica) applyTicks(due *int, done Applied) (ticks []int) {
 		if err != nil {
 			o.t.Fatal(err)
 		}
-		ticks = append(ticks, head.Count)
-		*due -= min(head.Count, *due)
-		done.Index = w.Entry.Index
-		done.NextTimer = 0
-		if *due > 0 {
-			done.NextTimer = 1
+		ticksPerEntry = append(ticksPerEntry, head.Count)
+		*dueTimers -= min(head.Count, *dueTimers)
+		applied.Index = w.Entry.Index
+		applied.NextTimer = 0
+		if *dueTimers > 0 {
+			applied.NextTimer = 1
 		}
-		o.r.Done(Done{Applied: done})
+		o.r.Done(Done{Applied: applied})
 		o.processOutput()
 		o.ackAll(2)
 	}
-	return ticks
+	return ticksPerEntry
 }
 
 // The leader proposes tick commands, each of which fires one due timer. While timers remain due,
@@ -49,7 +49,7 @@ func TestTicksFollowTheTimers(t *testing.T) {
 	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, NextTimer: 1}})
 	o.tickN(1)
 	o.ackAll(2)
-	got := o.applyTicks(&due, Applied{})
+	got := o.applyTickCommands(&due, Applied{})
 	want := []int{1, 2, 4, 8, 16, 32, 64, 128, 256, 256, 256}
 	if len(got) != len(want) {
 		t.Fatalf("entries of %v ticks, want %v", got, want)
@@ -61,7 +61,7 @@ func TestTicksFollowTheTimers(t *testing.T) {
 	}
 	o.tickN(20)
 	o.ackAll(2)
-	if more := o.applyTicks(&due, Applied{}); len(more) > 0 {
+	if more := o.applyTickCommands(&due, Applied{}); len(more) > 0 {
 		t.Errorf("ticks without a timer: %v", more)
 	}
 }
@@ -79,7 +79,7 @@ func TestTickIsNotLost(t *testing.T) {
 	o.tickN(1)
 	o.ackAll(2)
 	due := 1
-	if got := o.applyTicks(&due, Applied{}); len(got) != 1 {
+	if got := o.applyTickCommands(&due, Applied{}); len(got) != 1 {
 		t.Errorf("ticks after the overload: %v", got)
 	}
 }

@@ -15,20 +15,20 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// trio is a test cluster, usually of three replicas, that runs on one goroutine. Its disks and
+// testCluster simulates a cluster, usually of three replicas, on one goroutine. Its disks and
 // network never fail. Its main purpose is to test what happens when one member's state diverges
 // from the others'.
-type trio struct {
-	t       *testing.T
-	members []*member
-	net     []sentMessage
-	now     int64
-	calls   uint64
-	every   uint64 // the members' Config.SnapshotEntries
-	keeps   uint64 // the members' raft.Config.CompactHoldBytes; 0 means 1 byte, not Raft's default
-	// Set lied if the test forges messages from a member. Alarms, malformed responses and snapshot
-	// chunks that can't be stored then do not fail the test.
-	lied bool
+type testCluster struct {
+	t                *testing.T
+	members          []*member
+	inFlight         []sentMessage
+	now              int64
+	lastRequestID    uint64
+	snapshotEntries  uint64 // the members' Config.SnapshotEntries
+	compactHoldBytes uint64 // how much log a leader retains for a lagging follower; 0 means 1 byte
+	// Set forgedMessages if the test forges messages from a member. Alarms, malformed responses and
+	// snapshot chunks that can't be stored then do not fail the test.
+	forgedMessages bool
 }
 
 type sentMessage struct {
@@ -37,22 +37,22 @@ type sentMessage struct {
 }
 
 type member struct {
-	c       *trio
-	id      raft.ID
-	fs      *persist.MemFS
-	store   *Store
-	r       *Driver
-	a       *Applier
-	works   []Work
-	dumped  []func()
-	spoil   raft.Index // if not 0, corrupt the first batch that is applied at or after this index
-	hold    bool       // blocks snapshot installations
-	down    bool
-	skew    int64 // the offset of the member's wall clock, in ms
-	started int64 // the value of trio.now when the member started
-	notes   []string
-	alarms  int
-	answers map[uint64]command.Result
+	c                *testCluster
+	id               raft.ID
+	fs               *persist.MemFS
+	store            *Store
+	r                *Driver
+	a                *Applier
+	works            []Work
+	pendingSnapshots []func()
+	corruptAt        raft.Index // if not 0, the member corrupts the next batch of commands from this index on
+	blockInstalls    bool       // while true, the member installs no snapshot that it has received
+	down             bool
+	clockSkewMs      int64 // how far the member's wall clock is ahead of the true time
+	startedAt        int64 // the value of testCluster.now when the member started
+	notes            []string
+	alarms           int
+	responses        map[uint64]command.Result
 
 	changes  []luafsm.Change // the state changes that the applier has reported
 	replaced []raft.Index
@@ -65,8 +65,8 @@ function Counter.replicated:inc(by) self.value = self.value + (by or 1) return s
 function Counter.query:get() return self.value end
 `
 
-func newTrio(t *testing.T, voters, observers int) *trio {
-	c := &trio{t: t, now: wallStart}
+func newTestCluster(t *testing.T, voters, observers int) *testCluster {
+	c := &testCluster{t: t, now: wallStart}
 	var config raft.Configuration
 	for i := 1; i <= voters+observers; i++ {
 		role := raft.Voter
@@ -113,24 +113,25 @@ func (m *member) start(config raft.Configuration) {
 	if rec.Snapshot == nil && len(rec.Entries) == 0 && len(config.Members) > 0 {
 		must(m.store.Found(rec, config))
 	}
-	m.started = m.c.now
-	m.works, m.dumped, m.down, m.answers = nil, nil, false, map[uint64]command.Result{}
+	m.startedAt = m.c.now
+	m.works, m.pendingSnapshots, m.down, m.responses = nil, nil, false, map[uint64]command.Result{}
 	m.r, m.a, err = Start(Config{
-		Self: raft.Member{ID: m.id, Role: raft.Voter}, Seed: uint64(m.id) + m.c.calls, SnapshotEntries: m.c.every,
-		Raft: raft.Config{ID: m.id, ElectionTicks: 30, HeartbeatTicks: 5, Seed: uint64(m.id) + m.c.calls,
-			CompactKeepEntries: 2, CompactHoldBytes: max(m.c.keeps, 1), SnapshotChunkBytes: 256},
+		Self: raft.Member{ID: m.id, Role: raft.Voter}, Seed: uint64(m.id) + m.c.lastRequestID, SnapshotEntries: m.c.snapshotEntries,
+		Raft: raft.Config{ID: m.id, ElectionTicks: 30, HeartbeatTicks: 5, Seed: uint64(m.id) + m.c.lastRequestID,
+			CompactKeepEntries: 2, CompactHoldBytes: max(m.c.compactHoldBytes, 1), SnapshotChunkBytes: 256},
 	}, m.store, rec, m.send, m)
 	must(err)
 }
 
-// send puts a message on the network.
+// send queues a message from this member on the simulated network. It reports whether the message
+// was queued.
 func (m *member) send(to raft.ID, msg wire.PeerMessage) bool {
 	if msg.Raft != nil {
 		r := *msg.Raft
 		if r.Kind == raft.MsgSnapshot {
 			chunk := *r.Snapshot
 			if err := m.store.Fill(&chunk); err != nil {
-				if m.c.lied {
+				if m.c.forgedMessages {
 					return false
 				}
 				m.c.t.Fatal(err)
@@ -140,12 +141,12 @@ func (m *member) send(to raft.ID, msg wire.PeerMessage) bool {
 		msg.Raft = &r
 	}
 	msg.From = m.id
-	m.c.net = append(m.c.net, sentMessage{to, msg})
+	m.c.inFlight = append(m.c.inFlight, sentMessage{to, msg})
 	return true
 }
 
 func (m *member) tick() {
-	m.r.SetClocks(m.c.now+m.skew, uint64(m.c.now-m.started))
+	m.r.SetClocks(m.c.now+m.clockSkewMs, uint64(m.c.now-m.startedAt))
 	if err := m.r.Tick(); err != nil {
 		m.c.t.Fatal(err)
 	}
@@ -162,13 +163,13 @@ func (m *member) campaign() {
 func (m *member) Reply(id uint64, result []byte) {
 	d := codec.NewDecoder(slices.Clone(result))
 	res, err := command.DecodeResult(&d)
-	if err != nil && !m.c.lied {
+	if err != nil && !m.c.forgedMessages {
 		m.c.t.Fatal(err)
 	}
-	if old, ok := m.answers[id]; ok {
+	if old, ok := m.responses[id]; ok {
 		m.c.t.Fatalf("request %d was answered twice: %+v, %+v", id, old, res)
 	}
-	m.answers[id] = res
+	m.responses[id] = res
 }
 
 // Read implements Effects.
@@ -179,9 +180,10 @@ func (m *member) Read(v *luafsm.Version, queries []Query) {
 	v.Release()
 }
 
-// Dump implements Effects. It delays writing the snapshot file until the next tick.
+// Dump implements Effects. The replica calls it to take a snapshot. Writing the snapshot file is
+// delayed until the next tick.
 func (m *member) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
-	m.dumped = append(m.dumped, func() {
+	m.pendingSnapshots = append(m.pendingSnapshots, func() {
 		meta, err := m.store.Dump(v, meta)
 		v.Release()
 		m.r.Dumped(meta, err)
@@ -210,21 +212,22 @@ type forwardReplier struct {
 }
 
 func (b forwardReplier) Reply(id uint64, result []byte) {
-	b.m.c.net = append(b.m.c.net, sentMessage{b.to, wire.PeerMessage{From: b.m.id, ForwardReply: &wire.ForwardReply{ID: id, Result: slices.Clone(result)}}})
+	b.m.c.inFlight = append(b.m.c.inFlight, sentMessage{b.to, wire.PeerMessage{From: b.m.id, ForwardReply: &wire.ForwardReply{ID: id, Result: slices.Clone(result)}}})
 }
 
-func (c *trio) member(id raft.ID) *member { return c.members[id-1] }
+func (c *testCluster) member(id raft.ID) *member { return c.members[id-1] }
 
-// settle runs until the cluster is idle.
-func (c *trio) settle() {
+// settle runs the members and delivers their messages until there is nothing left to do. No
+// simulated time passes.
+func (c *testCluster) settle() {
 	c.t.Helper()
 	for range 10_000 {
 		moved := false
 		for _, m := range c.members {
 			moved = m.run() || moved
 		}
-		net := c.net
-		c.net = nil
+		net := c.inFlight
+		c.inFlight = nil
 		for _, s := range net {
 			moved = true
 			if m := c.member(s.to); !m.down && !c.member(s.msg.From).down {
@@ -249,24 +252,24 @@ func (m *member) run() (moved bool) {
 		if err == nil && !out.Save.Empty() {
 			err = m.r.Saved(out.Save.LSN, m.store.Save(out.Save))
 		}
-		if err == nil && !m.c.lied {
+		if err == nil && !m.c.forgedMessages {
 			err = out.Unstored
 		}
 		if err != nil {
 			m.c.t.Fatal(err)
 		}
-		if m.alarms += len(out.Alarms); m.alarms > 0 && !m.c.lied {
+		if m.alarms += len(out.Alarms); m.alarms > 0 && !m.c.forgedMessages {
 			m.c.t.Fatal(out.Alarms)
 		}
 		m.notes = append(m.notes, out.Notes...)
 		m.works = append(m.works, out.Work...)
 	}
-	for len(m.works) > 0 && !(m.hold && m.works[0].Kind == WorkInstall) {
+	for len(m.works) > 0 && !(m.blockInstalls && m.works[0].Kind == WorkInstall) {
 		moved = true
 		w := m.works[0]
 		m.works = m.works[1:]
-		if w.Kind == WorkApply && m.spoil != 0 && w.Entry.Index >= m.spoil && w.Entry.Kind == raft.EntryBatch {
-			m.spoil = 0
+		if w.Kind == WorkApply && m.corruptAt != 0 && w.Entry.Index >= m.corruptAt && w.Entry.Kind == raft.EntryBatch {
+			m.corruptAt = 0
 			w.Entry.Data = corruptBatch(w.Entry)
 		}
 		var done Done
@@ -292,8 +295,9 @@ func corruptBatch(e raft.Entry) []byte {
 	return data
 }
 
-// tickN advances time on all members.
-func (c *trio) tickN(n int) {
+// tickN advances the simulated time by n ticks. After each tick, the running members write their
+// pending snapshots, and the cluster runs until it is idle.
+func (c *testCluster) tickN(n int) {
 	c.t.Helper()
 	for range n {
 		c.now += 20
@@ -302,8 +306,8 @@ func (c *trio) tickN(n int) {
 				continue
 			}
 			m.tick()
-			dumped := m.dumped
-			m.dumped = nil
+			dumped := m.pendingSnapshots
+			m.pendingSnapshots = nil
 			for _, f := range dumped {
 				f()
 			}
@@ -314,19 +318,20 @@ func (c *trio) tickN(n int) {
 
 // request submits a request to a member, runs the cluster until it is idle, and returns the
 // response. No simulated time passes. The result ok is false if there is no response yet.
-func (c *trio) request(id raft.ID, req wire.Request) (res command.Result, ok bool) {
+func (c *testCluster) request(id raft.ID, req wire.Request) (res command.Result, ok bool) {
 	c.t.Helper()
-	c.calls++
+	c.lastRequestID++
 	m := c.member(id)
-	req.ID = c.calls
+	req.ID = c.lastRequestID
 	m.r.Submit(m, req)
 	c.settle()
-	res, ok = m.answers[req.ID]
+	res, ok = m.responses[req.ID]
 	return res, ok
 }
 
-// mustRequest sends a request that must succeed.
-func (c *trio) mustRequest(id raft.ID, op wire.Op, payload []byte) command.Result {
+// mustRequest sends a request to the member with the given id, and returns the response. It fails
+// the test unless the request succeeds.
+func (c *testCluster) mustRequest(id raft.ID, op wire.Op, payload []byte) command.Result {
 	c.t.Helper()
 	res, ok := c.request(id, wire.Request{Op: op, Payload: payload})
 	if !ok || res.Code != command.CodeOK {
@@ -341,7 +346,7 @@ func inc() []byte {
 
 // inc increments the counter through the given member. It then advances time by one tick, so that
 // all members learn that the call is committed.
-func (c *trio) inc(id raft.ID) {
+func (c *testCluster) inc(id raft.ID) {
 	c.t.Helper()
 	c.mustRequest(id, wire.OpPropose, inc())
 	c.tickN(1)
@@ -351,8 +356,9 @@ func getRequest(mode wire.Mode) wire.Request {
 	return wire.Request{Op: wire.OpQuery, Mode: mode, Payload: command.AppendQuery(nil, "counter", "get", codec.AppendArrayLen(nil, 0))}
 }
 
-// wantGet checks a member's response to a query.
-func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
+// wantCounter reads the counter through the member with the given id, using the given read mode,
+// and checks that its value is want.
+func (c *testCluster) wantCounter(id raft.ID, mode wire.Mode, want uint64) {
 	c.t.Helper()
 	res, ok := c.request(id, getRequest(mode))
 	if !ok || res.Code != command.CodeOK {
@@ -367,9 +373,9 @@ func (c *trio) wantGet(id raft.ID, mode wire.Mode, want uint64) {
 	}
 }
 
-// wantRefused checks that a member rejects reads, calls, checks and snapshot requests, because its
-// state has diverged from that of the other members.
-func (c *trio) wantRefused(id raft.ID) {
+// wantRequestsRejected checks that a member rejects reads, calls, checks and snapshot requests,
+// because its state has diverged from that of the other members.
+func (c *testCluster) wantRequestsRejected(id raft.ID) {
 	c.t.Helper()
 	for name, req := range map[string]wire.Request{
 		"stale": getRequest(wire.Stale), "linearizable": getRequest(wire.Linearizable), "call": {Op: wire.OpPropose, Payload: inc()},
@@ -381,7 +387,7 @@ func (c *trio) wantRefused(id raft.ID) {
 	}
 }
 
-func (c *trio) leader() *member {
+func (c *testCluster) leader() *member {
 	for _, m := range c.members {
 		if !m.down && m.r.IsLeader() {
 			return m
@@ -391,8 +397,8 @@ func (c *trio) leader() *member {
 	return nil
 }
 
-// wantEqual checks that all members have the same applied index and state.
-func (c *trio) wantEqual() {
+// wantEqualStates checks that all members have the same applied index and state.
+func (c *testCluster) wantEqualStates() {
 	c.t.Helper()
 	for _, m := range c.members {
 		if a, b := m.a.State(), c.members[0].a.State(); a != b || m.r.Applied() != a {
@@ -401,11 +407,12 @@ func (c *trio) wantEqual() {
 	}
 }
 
-// tickUntil advances time, one tick at a time, until ok returns true.
-func (c *trio) tickUntil(what string, ok func() bool) {
+// tickUntil advances time, one tick at a time, until done returns true. After 500 ticks it fails
+// the test, with description in the message.
+func (c *testCluster) tickUntil(description string, done func() bool) {
 	c.t.Helper()
 	for range 500 {
-		if ok() {
+		if done() {
 			return
 		}
 		c.tickN(1)
@@ -413,5 +420,5 @@ func (c *trio) tickUntil(what string, ok func() bool) {
 	for _, m := range c.members {
 		c.t.Logf("%d %v %+v %+v\n%s", m.id, m.r.State(), m.r.Applied(), m.r.Consistency(), strings.Join(m.notes, "\n"))
 	}
-	c.t.Fatalf("waited for %s", what)
+	c.t.Fatalf("waited for %s", description)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// upgradesProposed returns the machine versions that the replica has proposed since this method was
-// last called.
-func (o *testReplica) upgradesProposed() (out []int) {
+// upgradesProposed returns the state machine versions to which the replica has proposed upgrading
+// the cluster since this method was last called.
+func (o *testReplica) upgradesProposed() (versions []int) {
 	o.t.Helper()
 	o.ackAll(2)
 	for _, w := range o.works {
@@ -30,12 +30,12 @@ func (o *testReplica) upgradesProposed() (out []int) {
 				o.t.Fatal(err)
 			}
 			if to, ok := command.DecodeUpgrade(b); ok {
-				out = append(out, to)
+				versions = append(versions, to)
 			}
 		}
 	}
 	o.works = nil
-	return out
+	return versions
 }
 
 // tickAsLeader advances time by one tick and simulates member 2's responses, so that the replica
@@ -109,26 +109,27 @@ func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o.wantUpgrades("a word is old", runsTicks)
 }
 
-// A follower reports its supported machine version to the leader only.
+// A follower must report the newest state machine version that its binary supports (Config.Runs) to
+// the leader, and to no other member.
 func TestFollowerReportsItsMachineVersion(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = 7
 	o.becomeFollower()
-	o.peer = nil
+	o.peerMessages = nil
 	for range runsTicks {
 		o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: o.r.Term()})
 		o.tickN(1)
 	}
-	told := 0
-	for _, p := range o.peer {
+	reportsSent := 0
+	for _, p := range o.peerMessages {
 		if p.msg.Runs == nil {
 			continue
 		}
-		if told++; p.to != 2 || p.msg.Runs.Machine != 7 {
+		if reportsSent++; p.to != 2 || p.msg.Runs.Machine != 7 {
 			t.Errorf("told %d that it runs %d", p.to, p.msg.Runs.Machine)
 		}
 	}
-	if told == 0 {
+	if reportsSent == 0 {
 		t.Error("told nobody")
 	}
 	o.deliverMachineVersion(2, 9) // ignored, because this replica is not the leader
@@ -142,7 +143,7 @@ func TestFollowerReportsItsMachineVersion(t *testing.T) {
 // or when the leader gives up waiting for a member's report.
 func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 	deploy := wire.Request{ID: 1, Op: wire.OpDeploy, Payload: command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}})}
-	for name, settle := range map[string]func(*testReplica){
+	for name, settleVersion := range map[string]func(*testReplica){
 		"raised": func(o *testReplica) {
 			o.deliverMachineVersion(3, 2)
 			o.wantUpgrades("all run 2", 1, 2)
@@ -167,9 +168,9 @@ func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 		if o.tickAsLeader(); o.dryRunRequested() {
 			t.Errorf("%s: the deploy did not wait", name)
 		}
-		settle(o)
+		settleVersion(o)
 		if o.tickAsLeader(); !o.dryRunRequested() {
-			t.Errorf("%s: the deploy still waits; answers %v", name, o.answers)
+			t.Errorf("%s: the deploy still waits; answers %v", name, o.responses)
 		}
 	}
 }

@@ -29,21 +29,21 @@ func (m *member) reportedUsers() string {
 // must do so at startup and whenever a log entry or an installed snapshot changes the list, and at
 // no other time.
 func TestHostIsNotifiedOfUsers(t *testing.T) {
-	c := newTrio(t, 3, 0)
+	c := newTestCluster(t, 3, 0)
 	m := c.member(3)
-	want := func(when, users string, times int) {
+	wantNotified := func(situation, users string, notifications int) {
 		t.Helper()
-		if m.reportedUsers() != users || len(m.users) != times {
-			t.Fatalf("%s: told of %s, %d times; want %s, %d times", when, m.reportedUsers(), len(m.users), users, times)
+		if m.reportedUsers() != users || len(m.users) != notifications {
+			t.Fatalf("%s: told of %s, %d times; want %s, %d times", situation, m.reportedUsers(), len(m.users), users, notifications)
 		}
 	}
-	want("at the start", "[]", 1)
+	wantNotified("at the start", "[]", 1)
 	c.mustRequest(1, wire.OpPropose, setUser("anna", "call"))
 	c.inc(1)
-	want("added", "[anna]", 2)
+	wantNotified("added", "[anna]", 2)
 	c.mustRequest(1, wire.OpCheck, setUser("ben", "call"))
 	c.inc(1)
-	want("tried out", "[anna]", 2)
+	wantNotified("tried out", "[anna]", 2)
 
 	m.down = true
 	c.mustRequest(1, wire.OpPropose, setUser("ben", "call"))
@@ -54,20 +54,20 @@ func TestHostIsNotifiedOfUsers(t *testing.T) {
 	c.tickN(5)
 	m.down = false
 	c.tickUntil("the snapshot", func() bool { return len(m.replaced) > 0 })
-	want("installed", "[anna ben]", 3)
+	wantNotified("installed", "[anna ben]", 3)
 	c.tickUntil("the rest", func() bool { return m.r.Applied() == c.leader().r.Applied() })
 	c.request(3, wire.Request{Op: wire.OpSnapshot})
 	c.tickN(1)
 	m.start(raft.Configuration{})
-	want("started again", "[anna ben]", 4)
+	wantNotified("started again", "[anna ben]", 4)
 }
 
 // TestCommandsHaveTheirUser sends calls and deploys both through the leader and through a follower.
 // The log must record which user sent each command. The state machine must reject a command if that
 // user lacks the permission for it.
 func TestCommandsHaveTheirUser(t *testing.T) {
-	c := newTrio(t, 3, 0)
-	who := []command.Script{{Name: "who.lua", Source: `local Who = object "who"
+	c := newTestCluster(t, 3, 0)
+	scripts := []command.Script{{Name: "who.lua", Source: `local Who = object "who"
 function Who:init() local _, user = caller() self.by = user end
 function Who.replicated:am_i() local _, user = caller() return user end`}}
 	c.mustRequest(1, wire.OpPropose, setUser("anna", "call:who", "deploy"))
@@ -88,7 +88,7 @@ function Who.replicated:am_i() local _, user = caller() return user end`}}
 		return fmt.Sprintf("%q", res.Values)
 	}
 	amI := command.AppendCall(nil, 0, 0, "who", "am_i", nil)
-	deploy := command.AppendDeploy(nil, 0, 0, who)
+	deploy := command.AppendDeploy(nil, 0, 0, scripts)
 	for _, through := range []raft.ID{1, 2} {
 		for _, step := range []struct {
 			user string
@@ -112,5 +112,5 @@ function Who.replicated:am_i() local _, user = caller() return user end`}}
 		}
 	}
 	c.tickN(1)
-	c.wantEqual()
+	c.wantEqualStates()
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// submitSizedCall submits a session call of about the given size, with a timeout of one second.
-func (o *testReplica) submitSizedCall(session, id uint64, bytes int) {
-	args := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", bytes))
+// submitSizedCall submits a call from the client with the given session id. The call is about size
+// bytes long, and has a timeout of one second.
+func (o *testReplica) submitSizedCall(session, id uint64, size int) {
+	args := codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("x", size))
 	o.submit(id, 1000, command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", "m", args), session, id, 0))
 	o.processOutput()
 }
@@ -23,7 +24,7 @@ func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
 	start := o.r.Status().LastIndex
-	logged := func(want raft.Index) {
+	wantCallsInLog := func(want raft.Index) {
 		t.Helper()
 		if got := o.r.Status().LastIndex - start; got != want {
 			t.Fatalf("%d calls are in the log, want %d", got, want)
@@ -33,15 +34,15 @@ func TestLeaderAdmitsWhatTheLinkCommits(t *testing.T) {
 		o.submitSizedCall(1, 1+id, windowBytesMin/2)
 	}
 	o.submitSizedCall(2, 100, 10)
-	logged(2)
+	wantCallsInLog(2)
 
 	// Committing the first two calls lets the leader accept more. The second client's small call
 	// (id 100) must get into the log ahead of most of the first client's large calls.
 	o.ackAll(2)
-	if got := o.waitingIDs(); slices.Index(got, 100) != 3 {
+	if got := o.committedRequestIDs(); slices.Index(got, 100) != 3 {
 		t.Errorf("committed in the order %v", got)
 	}
-	logged(9)
+	wantCallsInLog(9)
 }
 
 func TestCallsBeyondTheWindowAreRejectedInTime(t *testing.T) {
@@ -60,16 +61,16 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
 	var ids []uint64
-	forwarded := func(want string) {
+	wantForwarded := func(want string) {
 		t.Helper()
 		var serials []uint64
-		for _, p := range o.peer {
+		for _, p := range o.peerMessages {
 			if f := p.msg.Forward; f != nil {
 				h, _, _ := command.Split(f.Payload)
 				serials, ids = append(serials, h.Serial), append(ids, f.ID)
 			}
 		}
-		if o.peer = nil; fmt.Sprint(serials) != want {
+		if o.peerMessages = nil; fmt.Sprint(serials) != want {
 			t.Fatalf("forwarded %v, want %s", serials, want)
 		}
 	}
@@ -79,7 +80,7 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 	o.submitSizedCall(1, 5, 10) // this small call waits behind its own client's large calls
 	o.submitSizedCall(2, 6, 10) // another client's small call overtakes them
 	o.submitSizedCall(3, 7, windowBytesMin)
-	forwarded("[1 6]")
+	wantForwarded("[1 6]")
 
 	reply := func(id uint64) {
 		if err := o.r.Step(wire.PeerMessage{From: 2, ForwardReply: &wire.ForwardReply{ID: id, Result: command.AppendOK(nil, 1, nil)}}, nil); err != nil {
@@ -88,11 +89,11 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 		o.processOutput()
 	}
 	reply(ids[0])
-	forwarded("[2]")
+	wantForwarded("[2]")
 	// The limit on forwarded bytes in flight has doubled by now, so this response makes room for
 	// two calls.
 	reply(ids[2])
-	forwarded("[7 3]")
+	wantForwarded("[7 3]")
 	o.wantResponses("1 ok", "2 ok")
 
 	o.tickN(25)
@@ -132,7 +133,7 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 // last called. They are split into client calls and probes, which are the status requests that
 // measure the link's delay.
 func (o *testReplica) takeForwarded() (calls, probes []*wire.Request) {
-	for _, p := range o.peer {
+	for _, p := range o.peerMessages {
 		switch f := p.msg.Forward; {
 		case f == nil:
 		case f.Op == wire.OpStatus:
@@ -141,7 +142,7 @@ func (o *testReplica) takeForwarded() (calls, probes []*wire.Request) {
 			calls = append(calls, f)
 		}
 	}
-	o.peer = nil
+	o.peerMessages = nil
 	return calls, probes
 }
 
@@ -226,7 +227,7 @@ func TestSlowCallsAreNotASlowLink(t *testing.T) {
 func TestDeadlinesSurviveLostTicks(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
-	o.pace = 200
+	o.msPerTick = 200
 	o.submitSizedCall(1, 1, windowBytesMin)
 	o.submitSizedCall(1, 2, windowBytesMin)
 	o.tickN(3)

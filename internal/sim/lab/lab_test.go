@@ -16,9 +16,9 @@ import (
 )
 
 // newCounterCluster returns a simulated three-node cluster with the counter object deployed.
-func newCounterCluster(t *testing.T, seed uint64, story func(string)) *World {
+func newCounterCluster(t *testing.T, seed uint64, trace func(string)) *World {
 	t.Helper()
-	w := New(Config{Seed: seed, Nodes: 3, Story: story})
+	w := New(Config{Seed: seed, Nodes: 3, Story: trace})
 	s, _ := scripts.Get("counter.lua")
 	must(t, w.NewClient("deploy"), wire.OpDeploy, command.AppendDeploy(nil, 0, 0, []command.Script{s}))
 	return w
@@ -68,11 +68,12 @@ func TestCallsHappenOnce(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameWorld checks that the same seed gives the same trace, and another seed a different one.
+// TestSameSeedSameWorld checks that the simulation is deterministic. The same seed must give the
+// same trace of events, and another seed must give a different trace.
 func TestSameSeedSameWorld(t *testing.T) {
-	tell := func(seed uint64) string {
-		var story []string
-		w := newCounterCluster(t, seed, func(line string) { story = append(story, line) })
+	runTrace := func(seed uint64) string {
+		var trace []string
+		w := newCounterCluster(t, seed, func(line string) { trace = append(trace, line) })
 		w.DumpOften()
 		w.Faults()
 		c := w.NewClient("c")
@@ -82,13 +83,13 @@ func TestSameSeedSameWorld(t *testing.T) {
 		for end := w.Elapsed() + time.Minute; w.Elapsed() < end; {
 			w.Step()
 		}
-		return fmt.Sprintf("%s\n%v %d %v", strings.Join(story, "\n"), w.Elapsed(), w.clock.Count, w.Stats())
+		return fmt.Sprintf("%s\n%v %d %v", strings.Join(trace, "\n"), w.Elapsed(), w.clock.Count, w.Stats())
 	}
-	first := tell(1)
-	if again := tell(1); again != first {
+	first := runTrace(1)
+	if again := runTrace(1); again != first {
 		t.Errorf("seed 1:\n%s\n\nand then\n%s", first, again)
 	}
-	if tell(2) == first {
+	if runTrace(2) == first {
 		t.Error("seeds 1 and 2 tell the same story")
 	}
 }
@@ -132,8 +133,8 @@ func TestControl(t *testing.T) {
 	}
 }
 
-// TestDeadClient checks that a killed client's request may still execute, but its callback does not
-// run.
+// TestDeadClient kills a simulated client while its request is in flight. The request may still
+// execute, but the client's callback for the response must not run.
 func TestDeadClient(t *testing.T) {
 	w := newCounterCluster(t, 1, nil)
 	c := w.NewClient("c")
@@ -153,23 +154,24 @@ func TestDeadClient(t *testing.T) {
 func TestOpenCalls(t *testing.T) {
 	const calls = 20_000
 	w := newCounterCluster(t, 1, nil)
-	c, answered := w.NewClient("c"), 0
+	c, responses := w.NewClient("c"), 0
 	for range calls {
 		c.Do(wire.OpPropose, wire.Linearizable, 10*time.Minute, inc(), func(_ command.Result, err error) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answered++
+			responses++
 		})
 	}
-	for answered < calls && w.Step() {
+	for responses < calls && w.Step() {
 	}
 	if v := must(t, c, wire.OpQuery, get()); v != calls {
 		t.Errorf("%v after %d calls", v, calls)
 	}
 }
 
-// recordingView is a View that records its events.
+// recordingView is a View (an observer of the simulation) that counts the messages sent, the
+// messages lost, and the log entries that each node writes.
 type recordingView struct {
 	sent    map[MessageKind]int
 	lost    int

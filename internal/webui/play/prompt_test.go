@@ -97,8 +97,8 @@ func TestNoHostAccess(t *testing.T) {
 	}
 	// An object's local methods run on the client, so they must not be able to access the host
 	// either.
-	g.ask(Request{Op: "deploy", Name: "evil.lua", Text: fmt.Sprintf("local Evil = object 'evil'\nfunction Evil:go() return os.execute('touch %s') end\nfunction Evil.replicated:x() end", made)})
-	g.advanceUntil("deployed", func() bool { return strings.Contains(g.text.String(), "deployed ") })
+	g.send(Request{Op: "deploy", Name: "evil.lua", Text: fmt.Sprintf("local Evil = object 'evil'\nfunction Evil:go() return os.execute('touch %s') end\nfunction Evil.replicated:x() end", made)})
+	g.advanceUntil("deployed", func() bool { return strings.Contains(g.output.String(), "deployed ") })
 	if got := g.run("evil:go()"); !strings.HasPrefix(got, "error ") {
 		t.Errorf("a local method: %s", got)
 	}
@@ -146,11 +146,11 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	g.run(`every(0.001, function() while true do end end)`)
-	g.text.Reset()
+	g.output.Reset()
 	for range 20 {
-		g.ask(Request{Op: "move", By: 20})
+		g.send(Request{Op: "move", By: 20})
 	}
-	if got := g.text.String(); strings.Count(got, "instructions") > 1 {
+	if got := g.output.String(); strings.Count(got, "instructions") > 1 {
 		t.Errorf("a timer without an end goes on: %s", got)
 	}
 	if got := g.run("for i = 1, 10 do counter:inc() end return counter.value"); got != "out 10\n" {
@@ -161,10 +161,11 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// A live query at the prompt prints each new result.
+// A query that is passed to watch() at the playground's prompt must be reported again whenever its
+// result changes.
 func TestLiveQuery(t *testing.T) {
 	g := openPage(t, 1)
 	g.run(`watch("counter:get()", function(n) print("now", n) end)`)
 	g.run(`counter:inc(41)`)
-	g.advanceUntil("the new result", func() bool { return strings.Contains(g.text.String(), "now\t41") })
+	g.advanceUntil("the new result", func() bool { return strings.Contains(g.output.String(), "now\t41") })
 }
