@@ -204,17 +204,16 @@ func TestTopExits(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Setenv("NO_COLOR", tc.noColor)
 			p, cmd := startREPL(t, "top", "-c", nodes[0].Addr(), "--interval", "100ms")
-			var frame []byte
-			p.awaitFrame("a node", func(lines []string) bool {
-				frame = append([]byte(nil), p.unmatched...)
-				return hasLineWith("n1 ", " ok")(lines)
-			})
+			p.awaitRawMatch(regexp.MustCompile("healthy"))
+			if hasGreen := bytes.Contains(p.unmatched, []byte("\x1b[32m")); hasGreen != (tc.noColor == "") {
+				t.Errorf("NO_COLOR=%s: %q", tc.noColor, p.unmatched)
+			}
 			tc.quit(p, cmd)
 			rest := p.awaitExit(cmd)
 			if !strings.HasSuffix(rest, leftScreen) {
 				t.Errorf("the terminal is left with %q", rest)
 			}
-			if all := string(frame) + rest; strings.Contains(all, "\x1b[32m") != (tc.noColor == "") && strings.Contains(all, "healthy") {
+			if all := string(frame) + rest; strings.Contains(all, "\x1b[32m") != (tc.noColor == "") {
 				t.Errorf("NO_COLOR=%s: %q", tc.noColor, all)
 			}
 		})

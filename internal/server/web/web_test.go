@@ -119,7 +119,8 @@ func (s *site) ask(methodAndPath, body string, headers ...string) (status int, t
 	if err != nil {
 		s.t.Fatalf("%s: %v", methodAndPath, err)
 	}
-	if kind := resp.Header.Get("Content-Type"); resp.StatusCode >= 400 && kind != "application/problem+json" && !strings.Contains(methodAndPath, "z") {
+	isProbe := strings.Contains(methodAndPath, "/livez") || strings.Contains(methodAndPath, "/readyz")
+	if kind := resp.Header.Get("Content-Type"); resp.StatusCode >= 400 && kind != "application/problem+json" && !isProbe {
 		s.t.Errorf("%s: an error as %s", methodAndPath, kind)
 	}
 	return resp.StatusCode, strings.TrimSuffix(string(b), "\n")
