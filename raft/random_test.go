@@ -175,7 +175,7 @@ func (w *world) boot(a *simMember, untrusted bool) {
 	// Each member's clock runs at 0.9 to 1.1 times the real speed. Leases are safe as long as no
 	// clock runs more than 1.25 times as fast as another.
 	if w.leases {
-		cfg.PromiseMs, cfg.LeaseMs = 200, 160
+		cfg.PromiseMs, cfg.LeaseMs = leasePromiseMs, leaseDurationMs
 		a.clockSpeed = 0.9 + 0.2*w.rng.Float64()
 	}
 	r, err := New(cfg, Initial{HardState: a.disk.hs, Snapshot: a.disk.snapshot, Entries: a.disk.entries,

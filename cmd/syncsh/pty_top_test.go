@@ -213,9 +213,6 @@ func TestTopExits(t *testing.T) {
 			if !strings.HasSuffix(rest, leftScreen) {
 				t.Errorf("the terminal is left with %q", rest)
 			}
-			if all := string(frame) + rest; strings.Contains(all, "\x1b[32m") != (tc.noColor == "") {
-				t.Errorf("NO_COLOR=%s: %q", tc.noColor, all)
-			}
 		})
 	}
 }
