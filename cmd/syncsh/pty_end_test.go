@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -17,15 +18,15 @@ import (
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
-// checkExit waits for the terminal's process to exit, and checks its exit code and
-// the state in which it leaves the terminal.
-func (p *terminalUser) checkExit(cmd *exec.Cmd, code int) {
+// checkExit waits for the terminal's process to exit, and checks that its exit code is one of
+// codes and that it has restored the terminal's settings.
+func (p *terminalUser) checkExit(cmd *exec.Cmd, codes ...int) {
 	p.t.Helper()
 	// Kill the process if it hangs. The check of its exit code then fails.
 	defer time.AfterFunc(patience, func() { cmd.Process.Kill() }).Stop()
 	cmd.Wait() // the error is ignored because the exit code is checked below
-	if got := cmd.ProcessState.ExitCode(); got != code {
-		p.t.Fatalf("exit code %d, want %d", got, code)
+	if got := cmd.ProcessState.ExitCode(); !slices.Contains(codes, got) {
+		p.t.Fatalf("exit code %d, want one of %v", got, codes)
 	}
 	fresh, tty, err := pty.Open()
 	if err != nil {

@@ -204,7 +204,9 @@ func TestPromptInterrupts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p.checkExit(cmd, 128+int(syscall.SIGTERM))
+	// The exit code names the signal that the REPL handled last. That can be either one, because
+	// the kernel may deliver the two signals to different threads.
+	p.checkExit(cmd, 128+int(syscall.SIGHUP), 128+int(syscall.SIGTERM))
 }
 
 func TestLostOutputFails(t *testing.T) {
