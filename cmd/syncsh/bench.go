@@ -39,7 +39,7 @@ no longer responds at the end.`,
 				return err
 			}
 			conf.Timeout = o.Timeout
-			o.Config = conf
+			o.Config, o.Warn = conf, func(text string) { warn(cmd, text) }
 			if o.Timeout <= 0 {
 				return errTimeoutFlag
 			}

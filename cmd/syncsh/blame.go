@@ -131,6 +131,9 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	case len(found) == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s\n", place)
 	}
+	if p.Unverified {
+		fmt.Fprintln(tty.Stderr, "syncsh: the newest part of the replay is "+unverified)
+	}
 	return cmp.Or(stopped, err)
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -23,6 +24,7 @@ import (
 
 func newLogin() *cobra.Command {
 	var forget, json bool
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "login [--forget [USER@HOST]]",
 		Short: "Save a connection string for later commands",
@@ -50,13 +52,18 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 	}
 	cmd.Flags().BoolVar(&forget, "forget", false, "remove a saved login")
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
+	cmd.Flags().DurationVar(&timeout, "timeout", client.DefaultTimeout, "timeout for testing the connection string (SYNCSH_TIMEOUT)")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "timeout") }
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		change, done := addLogin, "logged in as"
+		change := func(ctx context.Context, _ string) (client.Target, error) { return addLogin(ctx, timeout) }
+		done := "logged in as"
 		switch {
 		case forget:
 			change, done = forgetLogin, "forgot"
 		case len(args) > 0:
 			return usage("login: pass the connection string on standard input, so that 'ps' does not show it")
+		case timeout <= 0:
+			return errTimeoutFlag
 		}
 		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 			t, err := change(ctx, strings.Join(args, ""))
@@ -70,7 +77,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 	return cmd
 }
 
-func addLogin(ctx context.Context, _ string) (client.Target, error) {
+func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error) {
 	text, err := readSecretly(ctx, "connection string: ")
 	if err != nil {
 		return client.Target{}, err
@@ -85,7 +92,9 @@ func addLogin(ctx context.Context, _ string) (client.Target, error) {
 	if err := checkNodeAddrs("login:", t.Addrs); err != nil {
 		return t, err
 	}
-	c, err := dial(ctx, client.Config{Addrs: t.Addrs, User: t.User, Secret: t.Secret, Timeout: client.DefaultTimeout, Name: "syncsh login"})
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c, err := dial(ctx, client.Config{Addrs: t.Addrs, User: t.User, Secret: t.Secret, Timeout: timeout, Name: "syncsh login"})
 	if err != nil {
 		return t, err
 	}

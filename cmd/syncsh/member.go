@@ -57,15 +57,25 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	}
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		m, err := findMember(ctx, c, args[0])
+		already := "" // the member's state, if the command had nothing to change
 		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == idDigits && do(c, ctx, args[0]) == nil {
 			m, err = client.Member{Name: args[0], ID: args[0]}, nil // the leader confirms that this id was already removed
+			already = "was already removed"
 		} else if err == nil {
+			if name == "promote" && m.Role == "voter" {
+				already = "is already a voter"
+			}
 			err = memberError(do(c, ctx, m.ID), m)
 		}
 		if err != nil {
 			return err
 		}
-		return f.print(map[string]string{done: m.Name, "id": m.ID}, "%s %s (%s)", done, m.Name, m.ID)
+		result := map[string]any{done: m.Name, "id": m.ID}
+		if already != "" {
+			result["unchanged"] = true
+			return f.print(result, "%s %s; nothing to %s", m.Name, already, name)
+		}
+		return f.print(result, "%s %s (%s)", done, m.Name, m.ID)
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd

@@ -57,3 +57,9 @@ func TestInsecureIsReported(t *testing.T) {
 	requireOutput(t, "n1 runs with --insecure", append([]string{"user", "add", "anna", "read"}, admin...)...)
 	requireOutput(t, "anyone who can connect to n1 has full access", append([]string{"status", "--wait", wiretest.Patience.String()}, admin...)...)
 }
+
+// The node measures the snapshot interval in milliseconds. A shorter interval must not be rounded
+// down to zero, which would turn timed snapshots off.
+func TestSnapshotIntervalBelowOneMillisecond(t *testing.T) {
+	startProcess(t, "--data", t.TempDir(), "--snapshot-interval", "500us").AwaitLine(t, "snapshot written")
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -55,6 +56,10 @@ Exit codes:
 			given, files, err := readProject(paths)
 			if err != nil {
 				return err
+			}
+			// At a terminal, the banner says which node this is.
+			if os.Getenv("SYNCSH_CONNECT") != "" && data == "" && !tty.Is(os.Stdin) {
+				warn(cmd, "SYNCSH_CONNECT has no effect: the input runs on a temporary node; to run it on the cluster, use 'syncsh repl'")
 			}
 			var e *repl.Embedded
 			err = startUnlocked(cmd.Context(), lockWaitMax,

@@ -78,6 +78,13 @@ the user that caller() returns. Administrators may act for anybody.`,
 			if err != nil {
 				return err
 			}
+			users, err := c.Users(ctx)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(users, func(u client.UserInfo) bool { return u.Name == name }) {
+				warnings = append(warnings, name+" already existed, so its old secret no longer works; 'syncsh user permit' changes only the permissions")
+			}
 			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, status.Members)}
 			if t.Secret, err = c.AddUser(ctx, name, rights...); err != nil {
 				return err

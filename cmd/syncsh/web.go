@@ -19,7 +19,7 @@ import (
 func newWeb() *cobra.Command {
 	var addr string
 	var supervised bool
-	f := &clientFlags{timeout: client.DefaultTimeout}
+	f := &clientFlags{}
 	cmd := &cobra.Command{
 		Use:   "web",
 		Short: "Serve a web console and a local HTTP proxy",
@@ -40,13 +40,18 @@ your permissions; all other requests are rejected.`,
   curl -u :SECRET http://127.0.0.1:7480/v1/status`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err = fromEnv(cmd.Flags(), "timeout"); err != nil {
+				return err
+			}
 			f.conf, err = f.config(cmd)
+			f.conf.Timeout = max(f.timeout, client.DefaultTimeout) // a lower limit would cut ?timeout= short
 			return err
 		},
 	}
 	f.targetFlags.add(cmd)
 	f.addActing(cmd.Flags())
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:7480", "local host:port to listen on; port 0 picks a free port")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "timeout for each call, unless its request has ?timeout= (SYNCSH_TIMEOUT)")
 	addSupervised(cmd.Flags(), &supervised, "the API's URL")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !node.Loopback(addr) {
@@ -65,8 +70,9 @@ your permissions; all other requests are rejected.`,
 				return startError(err)
 			}
 			s := web.OfClient(c, nil)
-			s.Build = version
+			s.Build, s.Timeout = version, f.timeout
 			console, secret := page.NewConsole(c), rand.Text()
+			console.Timeout = f.timeout
 			defer console.Close()
 			s.Page, s.Secret = page.Handler(page.Running, console, secret), secret
 			defer context.AfterFunc(ctx, s.Close)()

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
@@ -73,7 +74,7 @@ func PermissionWarnings(ctx context.Context, c *client.Client, name string, righ
 		return nil, err
 	}
 	users, err := c.Users(ctx)
-	return append(idle, sharedNames(users, name, rights)...), err
+	return slices.Concat(idle, idleWildcards(ctx, c, rights), sharedNames(users, name, rights)), err
 }
 
 // KeyWarnings returns a warning if a node does not require a login. That is no error, because

@@ -85,6 +85,9 @@ func (k *keyLines) check(row Row, o *Options) {
 	if k.lines == nil || r.Len() < 2 {
 		return
 	}
+	if o.From > o.foundHeader+1 {
+		o.noteOncef("keys are not checked against the rows before line %d, which --resume skips", o.From)
+	}
 	hash := maphash.Bytes(k.seed, r.Raw())
 	switch line, repeated := k.lines[hash]; {
 	case repeated:

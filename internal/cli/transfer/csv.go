@@ -34,6 +34,7 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 		return nil, err
 	}
 	f := &csvFile{layout: l, limit: &io.LimitedReader{R: &quotedCRLF{Reader: file, options: o}}, from: max(o.From, l.headerLine+1), options: o}
+	o.foundHeader = l.headerLine
 	named := l // f.layout keeps the header as written, to recognize a repetition
 	named.header = slices.Clone(l.header)
 	f.handleApostrophes(l.headerLine, named.header)

@@ -56,7 +56,8 @@ type Options struct {
 	// Note, if set, receives warnings.
 	Note func(text string)
 
-	noted map[string]bool // the formats that noteOncef has used
+	noted       map[string]bool // the formats that noteOncef has used
+	foundHeader int             // the line of the CSV header, or 0
 }
 
 func (o *Options) notef(format string, args ...any) {

@@ -2,10 +2,13 @@ package backup
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/syncsh/syncsh/persist"
 )
 
 var (
@@ -30,8 +33,20 @@ func DestinationWarning(location, data string) string {
 		return fmt.Sprintf("the backup destination %s is named like an archive, but backups are not compressed", location)
 	case data != "" && isWithin(path, data):
 		return fmt.Sprintf("the backup destination %s is inside the data directory, so the backups would be lost with it", location)
+	case inDataDirectory(resolve(path)):
+		return fmt.Sprintf("the backup destination %s is inside a node's data directory, so the backups would be lost with it", location)
 	}
 	return ""
+}
+
+// inDataDirectory reports whether the absolute path is any node's data directory or lies below one.
+func inDataDirectory(path string) bool {
+	has := func(name string) bool {
+		info, err := os.Stat(filepath.Join(path, name))
+		return err == nil && info.Mode().IsRegular()
+	}
+	parent := filepath.Dir(path)
+	return has(persist.IdentityFile) && has("lock") || parent != path && inDataDirectory(parent)
 }
 
 // isWithin reports whether the absolute path is dir or lies below it.

@@ -39,8 +39,8 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 	p.expect(upTo)
 	found, err := p.changes(ctx, object, path, raft.Index(upTo), n)
 	if ctx.Err() == nil { // changes verifies all intervals but the newest
-		_, stopped := p.Check(ctx, upTo)
-		err = cmp.Or(stopped, err)
+		verified, stopped := p.Check(ctx, upTo)
+		p.Unverified, err = !verified, cmp.Or(stopped, err)
 	}
 	found = found[:min(n, len(found))]
 	for i := range found {

@@ -23,6 +23,8 @@ type Past struct {
 	Doubts []string
 	// Inexact is set once a replay has not matched a snapshot.
 	Inexact bool
+	// Unverified is set by Blame if no snapshot confirms the newest interval that it searched.
+	Unverified bool
 
 	files *persist.Past
 	last  raft.Index // last index in the log

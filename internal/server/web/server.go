@@ -43,6 +43,8 @@ type Server struct {
 	Build  string       // program version, for the OpenAPI document
 	Page   http.Handler // serves / and /ask; may be nil
 	Secret string       // password required by a server from OfClient
+	// Timeout, if set, replaces the default for requests without ?timeout=.
+	Timeout time.Duration
 
 	log   *slog.Logger
 	http  http.Server
@@ -218,6 +220,9 @@ func (s *Server) asUser(serve handler, others ...string) http.Handler {
 			if err = errNoRoom; !surplus(r) || a.getsIn(r) {
 				var o *options
 				if o, err = optionsOf(r, others...); err == nil {
+					if s.Timeout > 0 && !r.URL.Query().Has("timeout") {
+						o.timeout = s.Timeout
+					}
 					err = s.checkIgnored(w, r, a, o)
 				}
 				if err == nil {

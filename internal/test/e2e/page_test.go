@@ -239,6 +239,8 @@ var (
 	startNode      = regexp.MustCompile(`\bsyncsh node .*&( \w+=\$!)?$`)
 	pollingCommand = regexp.MustCompile(`^(cat|grep) `)
 	fileName       = regexp.MustCompile(`^\w+\.\w+$`)
+	// embeddedREPL matches a command that opens a REPL on its own node instead of a cluster.
+	embeddedREPL = regexp.MustCompile(`^(make run|(bin/)?syncsh( \S+\.lua)*)$`)
 	// externalToolCommand matches a command in a document that runs an external program, such as
 	// curl or python3. The document's test is skipped if such a program is missing. In CI, the
 	// script .ci/run installs all of them.
@@ -412,6 +414,11 @@ func (p *page) runStep(s step) bool {
 		p.nodesStarted++
 	} else {
 		p.awaitNodes()
+	}
+	if embeddedREPL.MatchString(s.command) {
+		// Only this test sets SYNCSH_CONNECT, not the document's reader. The REPL would warn that
+		// it ignores the variable.
+		s.command = "SYNCSH_CONNECT= " + s.command
 	}
 	got := p.shell.run(s.command, s.input)
 	deadline := time.Now().Add(patience)

@@ -27,6 +27,9 @@ const (
 
 // A Console serves the pages for a real cluster, with the permissions of its client.
 type Console struct {
+	// Timeout limits each call at the prompt; zero means the default. Set it before use.
+	Timeout time.Duration
+
 	client      *client.Client
 	idleMax     time.Duration
 	lookTimeout time.Duration
@@ -181,7 +184,7 @@ func (c *Console) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last++
-	p := play.NewPrompt(c.client, shell.Config{}, nil)
+	p := play.NewPrompt(c.client, shell.Config{Timeout: c.Timeout}, nil)
 	c.pages[c.last] = &tab{Prompt: p, idle: time.AfterFunc(c.idleMax, p.Abandon)}
 	if old := c.pages[c.last-pagesMax]; old != nil {
 		delete(c.pages, c.last-pagesMax)
