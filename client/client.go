@@ -100,7 +100,7 @@ type core struct {
 	started time.Time
 	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
-	kicked  chan struct{}  // wakes the keep goroutine
+	kicked  chan struct{}  // wakes the background goroutine, which runs Client.keep
 	running sync.WaitGroup // counts all of the client's goroutines
 	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
 	warned  warner
@@ -126,7 +126,7 @@ type core struct {
 	waiting      []*request // requests waiting for a connection
 	later        []*request // requests waiting for a retry
 	sess         *session   // session for new calls; nil before the first call
-	ended        []finished // callbacks for the keep goroutine to run
+	ended        []finished // ended requests whose callbacks the background goroutine has yet to run
 	free         []*request
 	open         int   // number of requests in flight or waiting
 	openBytes    int   // total size of their payloads
@@ -230,7 +230,7 @@ func (c *Client) Close() error {
 // now returns the client's monotonic clock, in nanoseconds.
 func (c *Client) now() int64 { return int64(time.Since(c.started)) }
 
-// kick wakes the keep goroutine.
+// kick wakes the background goroutine.
 func (c *Client) kick() {
 	select {
 	case c.kicked <- struct{}{}:

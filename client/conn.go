@@ -270,7 +270,7 @@ func (k *conn) read(batch []finished) ([]finished, error) {
 	return batch, nil
 }
 
-// giveUp has the keep goroutine deliver the responses that preceded a bad frame.
+// giveUp has the background goroutine deliver the responses that preceded a bad frame.
 func (k *conn) giveUp(batch []finished) []finished {
 	k.c.ended = append(k.c.ended, batch...)
 	k.c.kick()

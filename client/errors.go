@@ -26,9 +26,9 @@ const (
 	CodeClosed      Code = command.CodeClosed      // the node or the client is closed; nothing happened
 	CodeSession     Code = command.CodeSession     // the client's sessions keep expiring; nothing happened
 	CodeHappened    Code = command.CodeHappened    // the call ran, but its response was lost and its result was too large to keep
-	CodeForgotten   Code = command.CodeForgotten   // the caller has already acknowledged this call; only for callers that assign sequence numbers
+	CodeForgotten   Code = command.CodeForgotten   // the call's result was discarded after the caller acknowledged it; only for callers that assign sequence numbers
 	CodeMismatch    Code = command.CodeMismatch    // the caller assigned this sequence number to a different call; nothing happened
-	CodeStale       Code = command.CodeStale       // a Mirror or Live may be out of date; it recovers automatically
+	CodeStale       Code = command.CodeStale       // a mirror or live query may be out of date; it recovers automatically
 )
 
 // CodeOf returns the Code of the *Error in err's chain. It returns CodeOK if err is nil,

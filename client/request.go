@@ -156,7 +156,7 @@ func millis(d time.Duration) uint32 {
 	return uint32(min(max((d+time.Millisecond-1).Milliseconds(), 1), math.MaxUint32))
 }
 
-// wakeAt makes the keep goroutine check deadlines no later than the given time.
+// wakeAt makes the background goroutine check deadlines no later than the given time.
 func (c *Client) wakeAt(at int64) {
 	if at < c.nextDeadline {
 		c.nextDeadline = at
@@ -190,10 +190,10 @@ func (c *Client) end(r *request, err error) finished {
 	return f
 }
 
-// endLater schedules done to run on the keep goroutine, so that Do never calls it directly.
+// endLater schedules done to run on the background goroutine, so that Do never calls it directly.
 func (c *Client) endLater(done func(command.Result, error), err error) {
 	f := finished{done: done, err: err}
-	if c.closed { // the keep goroutine has exited
+	if c.closed { // the background goroutine has exited
 		go f.call()
 		return
 	}

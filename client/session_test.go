@@ -313,7 +313,8 @@ func TestSessionWindow(t *testing.T) {
 	var unanswered []wire.Request
 	var unansweredSeqs []uint64 // the sequence numbers of the unanswered requests
 	var highest uint64          // the highest sequence number received
-	// Each call has its own method name, which tells the node when the call was made.
+	// Each call has its own method name, which tells the node the call's position in the order of
+	// calls (1 for the first).
 	method := func(position uint64) string { return fmt.Sprintf("call%04d", position) }
 	full := make(chan struct{}, 1)
 	h := func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -438,10 +439,10 @@ func TestCloseInSession(t *testing.T) {
 
 // A query has had no response within the timeout for one attempt. The client must retry it on
 // another node only if its node has gone completely silent (the case "silent"). The client must
-// keep waiting if the node still responds to status requests ("works"), or is in the middle of
-// sending the query's response ("sends").
+// keep waiting if the node still responds to status requests ("answers status"), or is in the
+// middle of sending the query's response ("mid-response").
 func TestOverdueQuery(t *testing.T) {
-	for _, behaviour := range []string{"silent", "works", "sends"} {
+	for _, behaviour := range []string{"silent", "answers status", "mid-response"} {
 		t.Run(behaviour, func(t *testing.T) {
 			var hangs atomic.Bool
 			queryReceived := make(chan func(n int), 9)
@@ -452,7 +453,7 @@ func TestOverdueQuery(t *testing.T) {
 				case r.Op == wire.OpStatus:
 					return answerStatus(b, r, nil)
 				}
-				hangs.Store(behaviour != "works")
+				hangs.Store(behaviour != "answers status")
 				frame, mark := wire.BeginFrame(nil)
 				frame = wire.EndFrame(answerOK(frame, r, "here"), mark)
 				// Give the test a function that sends the next n bytes of the response.
@@ -500,13 +501,13 @@ func TestOverdueQuery(t *testing.T) {
 			switch behaviour {
 			case "silent":
 				want = "[elsewhere] <nil>"
-			case "works":
-				// Wait until the client's own status request has been answered, by sending a second
-				// one, whose response arrives later.
+			case "answers status":
+				// The client sent a status request when the attempt timed out. Wait for its
+				// response by sending a second status request, which is answered after it.
 				if _, err := c.NodeStatus(context.Background()); err != nil {
 					t.Fatal(err)
 				}
-			case "sends":
+			case "mid-response":
 				for sendBytes(9); k.heard.Load() < now; {
 					time.Sleep(time.Millisecond)
 				}

@@ -217,10 +217,11 @@ type watch struct {
 	answered bool
 
 	slow        bool          // the last response took more than two heartbeats
-	repeatAfter time.Duration // how long to tolerate a delayed request before resubscribing
+	repeatAfter time.Duration // a delayed watch request is repeated only once elapsed reaches this backoff
 
-	// shares puts the watch on the client's shared connection, whose reader then calls yield
-	// and the callbacks in o. They must not block.
+	// shares reports whether the watch uses the client's shared connection instead of its own. If
+	// so, the goroutine that reads that connection calls yield and the callbacks in o, so they must
+	// not block.
 	shares bool
 	via    *sharedConn // the shared connection that the watch used last
 

@@ -144,8 +144,8 @@ func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	}
 }
 
-// Machine version 4 added acting on behalf of a user, and changing permissions without new keys.
-// Under version 3 those commands must fail with the same errors as in earlier releases.
+// Version 4 of the state machine added acting on behalf of a user, and changing permissions without
+// new keys. Under version 3 those commands must fail with the same errors as in earlier releases.
 func TestActingInEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	r.apply(command.AppendUpgrade(nil, 3), setUser("app", 1, "call"))

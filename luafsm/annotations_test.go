@@ -310,13 +310,13 @@ func TestVersion3Annotations(t *testing.T) {
 	}
 }
 
-// The rules for type annotations differ between machine versions. After an upgrade, a script keeps
-// the rules of the version under which it was deployed. The new rules apply only once its source
-// changes.
+// The rules for type annotations differ between machine versions (versions of the state machine's
+// behaviour). After an upgrade, a script keeps the rules of the version under which it was
+// deployed. The new rules apply only once its source changes.
 func TestAnnotationRulesFollowTheSource(t *testing.T) {
 	const oldSource = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
-	// The module declares a class with a quoted field name. Machine version 3 does not enforce such
-	// a field, but later versions do.
+	// The module declares a class with a quoted field name. Version 3 accepts an argument that
+	// lacks this field, but later versions reject it.
 	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}"
 	r := newRigV3(t)
 	r.deployAll("m.lua", module, "s.lua", oldSource, "first.lua", "object 'first'")

@@ -192,9 +192,9 @@ function T.replicated:cancel(id) return cancel(id) end`)
 	}
 }
 
-// In machine version 1, setting an item in the middle of a list to nil counts as moving every later
-// item. The call is charged for those moves before the write happens. The charge is doubled if the
-// list is part of the replicated state.
+// In version 1 of the state machine, setting an item in the middle of a list to nil counts as
+// moving every later item. The call is charged for those moves before the write happens. The charge
+// is doubled if the list is part of the replicated state.
 func TestMovesAreCharged(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("t.lua", `local T = object 't'

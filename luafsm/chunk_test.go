@@ -89,7 +89,7 @@ func TestExecFailures(t *testing.T) {
 
 // Lua code that is run by the exec command gets the same instruction budget as a deploy, and is
 // subject to the state quota like any call. The code must not be able to use an object that is
-// being migrated. The command itself must be rejected before machine version 4.
+// being migrated. The command itself must be rejected before version 4 of the state machine.
 func TestExecLimits(t *testing.T) {
 	r := newBank(t)
 	if got := r.exec(`for _ = 1, 3e6 do end return "done"`); got != "done" {

@@ -101,7 +101,8 @@ func TestTimersWaitForTheirMethod(t *testing.T) {
 	}
 }
 
-// Dropping an object frees its timers, including those that were set under machine version 1.
+// Dropping an object frees its timers, including those that were set under version 1 of the state
+// machine.
 func TestDropFreesTimers(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("jobs.lua", jobsScript)

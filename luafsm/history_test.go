@@ -64,8 +64,8 @@ func TestPreviousSourcesAreBounded(t *testing.T) {
 	}
 }
 
-// Machine version 3 added per-method permissions, object(self), strict objects and the replace
-// command. These features must not work under version 2, so that older log entries replay
+// Version 3 of the state machine added per-method permissions, object(self), strict objects and the
+// replace command. These features must not work under version 2, so that older log entries replay
 // unchanged. After the upgrade they must take effect, even in a script or permission that was
 // stored before it.
 func TestVersion3FeaturesAcrossUpgrade(t *testing.T) {

@@ -18,8 +18,8 @@ function Late:init() self.value, self.timer = 0, after(2, "set", 5) end
 function Late.replicated:set(value) self.value = value end`
 
 // If the init method of one object uses a second object, the second object's init must run first,
-// and only once. Machine version 3 ran it afterwards, which overwrote the first object's writes.
-// That behaviour is kept under version 3, so that old logs replay unchanged.
+// and only once. Version 3 of the state machine ran it afterwards, which overwrote the first
+// object's writes. That behaviour is kept under version 3, so that old logs replay unchanged.
 func TestInitRunsBeforeFirstUse(t *testing.T) {
 	for version, want := range map[int]string{3: "nil 0", MachineVersion: "0 1000"} {
 		r := rigAt(t, version)

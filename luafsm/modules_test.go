@@ -68,9 +68,9 @@ func TestCaughtModuleError(t *testing.T) {
 	}
 }
 
-// Machine version 1 does not support require. A script written for that version may try to load an
-// optional module, and carry on without the module if that fails. Such a script must still load and
-// behave the same under later machine versions.
+// Version 1 of the state machine does not support require. A script written for that version may
+// try to load an optional module, and carry on without the module if that fails. Such a script must
+// still load and behave the same under later versions.
 func TestRequireBeforeVersion2(t *testing.T) {
 	const optionalRequireScript = `local lpeg = require and require("lpeg") local ok = pcall(require, "bit32")
 local A = object "a" function A.replicated:has() return lpeg, ok end`

@@ -62,7 +62,7 @@ end`)
 	}
 }
 
-// Machine version 2 changed how the state machine finds the object that owns a timer or an event.
+// Version 2 of the state machine changed how it finds the object that owns a timer or an event.
 // That must not cost extra steps, so that a call that fit its budget under version 1 still fits.
 func TestOwnerCostsNoMore(t *testing.T) {
 	r := newRigV1(t)

@@ -23,7 +23,7 @@ func (v *Version) page(d *codec.Decoder, dst []byte) ([]byte, error) {
 	if q.Index != 0 && q.Index != uint64(v.index) {
 		return dst, &failure{command.CodeNotFound, fmt.Sprintf("the state at index %d is no longer available on this node", q.Index)}
 	}
-	value, err := v.place(&location)
+	value, err := v.lookUpPath(&location)
 	if err != nil {
 		return dst, err
 	}
@@ -103,7 +103,7 @@ func (v *Version) entries(t *state.Table, q command.PageQuery) (next func() (key
 func (v *Version) TableKeys(object string, path command.Path) func(yield func([]byte) bool) {
 	return func(yield func([]byte) bool) {
 		d := codec.NewDecoder(path.Append(codec.AppendString(nil, object)))
-		value, err := v.place(&d)
+		value, err := v.lookUpPath(&d)
 		if err != nil {
 			return
 		}

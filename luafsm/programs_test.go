@@ -52,12 +52,13 @@ type generatedProgram struct {
 }
 
 // upgradeEntryPos is the position, in generatedProgram.entries, of the entry that upgrades the
-// state machine to the machine version under test. The entries before that position create the
-// initial state.
+// state machine to the version under test. The entries before that position create the initial
+// state.
 const upgradeEntryPos = 2
 
-// generate returns a random program. The seed also selects the machine version that the program
-// runs under: half of the seeds select the current version, and the rest select an older one.
+// generate returns a random program. The seed also selects the version of the state machine that
+// the program runs under: half of the seeds select the current version, and the rest select an
+// older one.
 func generate(seed uint64) generatedProgram {
 	return generateAt(seed, min(1+int(seed%(2*MachineVersion-2)), MachineVersion))
 }

@@ -380,8 +380,8 @@ func TestSessionRejectsAnotherRequest(t *testing.T) {
 	r.expect("counter", r.counterValue(), "5")
 }
 
-// A call is executed under machine version 1, and then retried after an upgrade to version 2. The
-// retry must get the original result instead of executing the call again.
+// A call is executed under version 1 of the state machine, and then retried after an upgrade to
+// version 2. The retry must get the original result instead of executing the call again.
 func TestSessionSurvivesTheUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))

@@ -42,8 +42,8 @@ type Source struct {
 
 	text    string // without any byte order mark or #! line
 	tokens  []ast.Token
-	docs    map[int]string // --- comments, keyed by the line that follows them
-	columns map[spot][]int // columns of identifiers; built on demand by Column
+	docs    map[int]string       // doc comments (those that start with "---"), keyed by the line that follows them
+	columns map[nameOnLine][]int // columns of identifiers; built on demand by Column
 }
 
 // Parse parses a script as a deploy does, without running it.
@@ -270,8 +270,8 @@ func endsOperand(t int) bool {
 	return false
 }
 
-// readDocs collects the --- comments, keyed by the line that follows them. Every definition
-// on that line gets the comment as its documentation.
+// readDocs collects the doc comments (those that start with "---"), keyed by the line that follows
+// them. Every definition on that line gets the comment as its documentation.
 func (s *Source) readDocs() {
 	s.docs = make(map[int]string)
 	code := make(map[int]bool)
@@ -301,22 +301,22 @@ func (s *Source) Doc(line int) string { return s.docs[line] }
 // Column returns the column of the nth occurrence of an identifier on a line, or 1 if none.
 func (s *Source) Column(name string, line, nth int) int {
 	if s.columns == nil { // build an index, since a script may have a finding at every token
-		s.columns = map[spot][]int{}
+		s.columns = map[nameOnLine][]int{}
 		for _, t := range s.tokens {
 			if t.Type == parse.TIdent {
-				at := spot{t.Str, t.Pos.Line}
+				at := nameOnLine{t.Str, t.Pos.Line}
 				s.columns[at] = append(s.columns[at], t.Pos.Column)
 			}
 		}
 	}
-	if l := s.columns[spot{name, line}]; nth < len(l) {
+	if l := s.columns[nameOnLine{name, line}]; nth < len(l) {
 		return l[nth]
 	}
 	return 1
 }
 
-// spot is an identifier on a line.
-type spot struct {
+// A nameOnLine is an identifier and the number of a line on which it appears.
+type nameOnLine struct {
 	name string
 	line int
 }

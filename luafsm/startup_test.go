@@ -13,7 +13,7 @@ import (
 // Each case is a list of steps, in which capital letters stand for variants of one script. The step
 // "n1 A B" means that node n1 starts with variant A, after which the cluster must be running
 // variant B. In the step "deploy A B", an operator deploys variant A instead. The step "upgrade"
-// raises the machine version to 2, and "current" raises it to the latest.
+// raises the version of the state machine to 2, and "current" raises it to the latest.
 func TestStartupNeverUndoesADeploy(t *testing.T) {
 	for name, steps := range map[string]string{
 		"restart with the old file":  "upgrade; n1 A A; n2 A A; deploy B B; n1 A B; n1 A B; n3 A B",

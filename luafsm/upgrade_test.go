@@ -10,9 +10,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// An upgrade command permanently raises the machine version, starting at the command's log index.
-// An upgrade to a version that this binary does not support stops the state machine, which would
-// otherwise diverge from the other replicas.
+// An upgrade command permanently raises the machine version (the version of the state machine's
+// behaviour), starting at the command's log index. An upgrade to a version that this binary does
+// not support stops the state machine, which would otherwise diverge from the other replicas.
 func TestUpgrade(t *testing.T) {
 	r := newRigV1(t)
 	const next = MachineVersion + 1

@@ -128,8 +128,8 @@ func TestUsersAreBoundedInBytes(t *testing.T) {
 	r := rigAt(t, 2)
 	r.set(command.DerivedQuota, shareBaseMin)
 	add := func(name string, rights ...string) string { return show(r.apply(setUser(name, 1, rights...))[0]) }
-	// Machine version 2 does not limit the memory that users take. Add enough users to exceed the
-	// limit that will apply after the upgrade.
+	// Version 2 of the state machine does not limit the memory that users take. Add enough users to
+	// exceed the limit that will apply after the upgrade.
 	for i := range 50 {
 		if got := add(fmt.Sprint("u", i), rights...); got != "" {
 			t.Fatal(got)
@@ -358,9 +358,9 @@ func TestSessionsOfAUser(t *testing.T) {
 	}
 }
 
-// Old logs must replay unchanged, so earlier machine versions keep their own rules for users. They
-// return their original error messages, and accept a permission that matches no valid object name.
-// A user with such a permission must survive a restore from a snapshot.
+// Old logs must replay unchanged, so earlier versions of the state machine keep their own rules for
+// users. They return their original error messages, and accept a permission that matches no valid
+// object name. A user with such a permission must survive a restore from a snapshot.
 func TestUsersOfEarlierVersions(t *testing.T) {
 	r := newRigV1(t)
 	for _, c := range []struct {

@@ -40,8 +40,8 @@ func TestJSONKeepsValues(t *testing.T) {
 
 // In Lua, an empty list looks the same as an empty map, and a list looks the same as a map with the
 // keys 1..n. A value that was sent as a list must still be returned as a list, and a map as a map,
-// even after it is copied or restored from a snapshot. Machine version 1 does not record the
-// difference, and guesses from the keys instead.
+// even after it is copied or restored from a snapshot. Version 1 of the state machine does not
+// record the difference, and guesses from the keys instead.
 func TestTablesKeepTheirForm(t *testing.T) {
 	emptyList, emptyMap := codec.AppendArrayLen(nil, 0), codec.AppendMapLen(nil, 0)
 	list := codec.AppendBool(codec.AppendArrayLen(nil, 1), true)

@@ -376,8 +376,9 @@ func (q *Querier) runMethod() {
 	}
 }
 
-// place decodes an object name and a path, and returns the value there.
-func (v *Version) place(d *codec.Decoder) (lua.LValue, error) {
+// lookUpPath decodes an object name and a path of keys, and returns the value at that path in the
+// object's state.
+func (v *Version) lookUpPath(d *codec.Decoder) (lua.LValue, error) {
 	name, err := d.Bytes()
 	if err != nil {
 		return nil, err
@@ -420,7 +421,7 @@ const (
 // keys appends the first string keys at a path that start with a prefix. Its work is
 // bounded regardless of the table's size.
 func (q *Querier) keys(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
-	value, err := v.place(d)
+	value, err := v.lookUpPath(d)
 	if err != nil {
 		return dst, err
 	}
@@ -451,7 +452,7 @@ func (q *Querier) keys(v *Version, d *codec.Decoder, dst []byte) ([]byte, error)
 
 // get appends the value at a path under an object's state.
 func (q *Querier) get(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
-	value, err := v.place(d)
+	value, err := v.lookUpPath(d)
 	if err != nil {
 		return dst, err
 	}

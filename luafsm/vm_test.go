@@ -14,10 +14,10 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// Machine version 3 introduced a new Lua interpreter, which this test compares with that of version
-// 2. Calls and queries in generated programs must have the same results, errors and tracebacks, and
-// must cost no more steps or bytes. The comparison stops at the first call that exceeds its budget
-// under version 2.
+// Version 3 of the state machine introduced a new Lua interpreter, which this test compares with
+// that of version 2. Calls and queries in generated programs must have the same results, errors and
+// tracebacks, and must cost no more steps or bytes. The comparison stops at the first call that
+// exceeds its budget under version 2.
 func TestVMAgreesOnGeneratedPrograms(t *testing.T) {
 	first, n := programRange(t)
 	compared := 0
@@ -217,7 +217,7 @@ end`)
 }
 
 // BenchmarkMethods runs the Lua workloads of "make compare" on both Lua interpreters: the current
-// one, and the one that machine version 2 uses.
+// one, and the one that version 2 of the state machine uses.
 func BenchmarkMethods(b *testing.B) {
 	source, err := os.ReadFile("../internal/test/compare/workloads/methods.lua")
 	if err != nil {

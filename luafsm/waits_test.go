@@ -131,7 +131,7 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 // Objects "a" and "b" are migrated together, but the migration of "b" never finishes. Object "a"
 // has two timers. The first comes due while "a" is still migrating, so it is postponed. It must
 // then fire before the second timer, without waiting for "b". In one variant of the test, the timer
-// is postponed under machine version 2, and the order must survive the upgrade.
+// is postponed under version 2 of the state machine, and the order must survive the upgrade.
 func TestTimersOfFinishedObjectKeepTheirOrder(t *testing.T) {
 	for _, version := range []int{2, MachineVersion} {
 		r := rigAt(t, version)

@@ -20,7 +20,8 @@ import (
 // effects.
 //
 // The warm machine keeps its caches. The test also exposes it to activity that could leave traces
-// in them: dry runs, queries, other scripts, and versions published in the middle of an entry.
+// in them: dry runs, queries, other scripts, and versions of the state that are published between
+// two commands of the same entry.
 //
 // The cold machine has its fast paths disabled, and is restored from a snapshot before every entry.
 // It therefore always starts with empty caches, including any that are added in the future.
@@ -245,8 +246,8 @@ function T.query:look()
 end`
 
 // No cache or fast path changes a result, an error, a charge or a digest, even at the exact edge of
-// a limit. Machine version 3 is included, because nodes still replay logs that were written under
-// it.
+// a limit. Version 3 of the state machine is included, because nodes still replay logs that were
+// written under it.
 func TestWarmAgainstCold(t *testing.T) {
 	memo, limitHits, runs := &Memo{}, map[string]int{}, 0
 	cases := warmColdCases

@@ -139,7 +139,9 @@ func TestFormatTables(t *testing.T) {
 		// The first record starts the segment at index 0, with an empty hard state.
 		[]byte{0x93, 5, 0, 0, 0x94, 1, 0, 0, 0},
 		// The second record sets the hard state, resets the log to index 5, and appends one entry
-		// that spans indexes 6 and 7.
+		// that holds a batch of two commands. Each command in a batch has its own log index, so
+		// this entry covers indexes 6 and 7. It is stored with the last of them, 7, and a span of
+		// 2.
 		[]byte{0x94, 1, 2, 3, 5, 0x92, 4, 5, 0x96, 3, 7, 2, 2, 2, 0xc4, 2, 'h', 'i'},
 		// The third record appends an entry at index 8.
 		[]byte{0x96, 3, 8, 2, 1, 1, 0xc4, 0},

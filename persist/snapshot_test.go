@@ -102,12 +102,12 @@ func TestSnapshotTransfer(t *testing.T) {
 	}
 	wantErr(t, receiver.WriteAt([]byte{1}, meta.Bytes), errOffset) // a chunk past the end is rejected
 	if len(files(t, m, snapshotSuffix)) != 0 {
-		t.Fatal("there before Finish")
+		t.Fatal("the snapshot file exists before Finish was called")
 	}
 	must(t, receiver.Finish())
 	wantErr(t, receiver.Finish(), errClosed)
 	if !bytes.Equal(readSnapshot(t, d, meta), body) {
-		t.Fatal("arrived differently")
+		t.Fatal("the received snapshot differs from the one that was sent")
 	}
 	_, err = sender.ReadRaw(meta, meta.Bytes, chunk)
 	wantErr(t, err, io.EOF)

@@ -178,9 +178,9 @@ func TestDamagedTail(t *testing.T) {
 	}
 }
 
-// Load erases a torn record at the end of the log. TestWipeInterrupted makes each file operation of
-// that repair fail in turn, after writing various numbers of bytes. It then simulates a killed
-// process or a power failure. The next Load must always succeed.
+// Load wipes a torn record at the end of the log by overwriting it with zeros. TestWipeInterrupted
+// makes each file operation of the wipe fail in turn, and varies how many bytes a failing write
+// stores. It then simulates a killed process or a power failure. The next Load must always succeed.
 func TestWipeInterrupted(t *testing.T) {
 	for shift := 0; shift < 64; shift += loopStep(7, 31) {
 		x := buildTailLog(t, shift, tailPayloads()["letters"])

@@ -545,7 +545,8 @@ func describeSave(s Save) string {
 // The first argument is the kind of message. The arguments from, to, term, commit, round, stream
 // and sent set the Message fields of the same names, and the words "reject" and "transfer" set
 // those flags. The values of log and hint have the form index/term. Each entry argument adds one
-// entry, given as index/term/span/data.
+// entry, given as index/term/span/data. An entry may cover several consecutive log indexes: span is
+// their number, and index is the last of them.
 func (p *transcriptCluster) deliverMessage(pos []string, arg map[string]string) {
 	m := Message{Kind: MessageKind(slices.Index(kindNames[:], pos[0]))}
 	m.Reject, m.Transfer = slices.Contains(pos, "reject"), slices.Contains(pos, "transfer")

@@ -113,6 +113,10 @@ type entryKey struct {
 	term  Term
 }
 
+// A world is a simulated cluster, with the history that the safety checks need.
+//
+// Unlike in the Raft paper, an entry may cover several consecutive log indexes, one for each
+// command in a batch. The maps below identify an entry by the last of them, Entry.Index.
 type world struct {
 	rng           *rand.Rand
 	members       []*simMember
@@ -121,9 +125,9 @@ type world struct {
 	leaders       map[Term]ID
 	entries       map[entryKey]Entry
 	prevTerm      map[entryKey]Term
-	committed     map[Index]committedEntry // committed entries, by their last index
+	committed     map[Index]committedEntry // committed entries, keyed by Entry.Index
 	highestCommit Index                    // the highest index that any member has committed
-	proposalCount int                      // a counter that makes each proposal unique
+	proposalCount int                      // the number of proposals so far, used to make each one unique
 	eventCounts   map[string]int
 	eventLog      []string
 	step          int

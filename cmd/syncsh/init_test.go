@@ -22,18 +22,20 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// nameListers is Lua code that defines two helpers for finding the names available to a script. The
-// Lua function "list" reports the names in a table, such as the globals, and in its subtables. The
-// Lua function "known" reports which of the given field names exist on a handle, which is the value
-// that represents a timer, a watch and so on.
-const nameListers = `
+// luaNameHelpers is Lua code that defines two functions for finding the names available to a
+// script. Both pass each name that they find to the callback "say".
+//
+// "list" finds the names in a table, such as the globals, and in its subtables. "listPresentFields"
+// finds which of the given fields a handle has. A handle is the value that a script gets when it
+// starts a timer, a watch or an asynchronous call.
+const luaNameHelpers = `
 local function list(say, prefix, t)
   for name, v in pairs(t) do
     if tostring(name):match("^%a[%w_]*$") then say(prefix .. name) end
     if type(v) == "table" and prefix == "" and name ~= "_G" then list(say, name .. ".", v) end
   end
 end
-local function known(say, prefix, handle, names)
+local function listPresentFields(say, prefix, handle, names)
   for name in names:gmatch("%a+") do
     if handle[name] ~= nil then say(prefix .. name) end
   end
@@ -112,11 +114,11 @@ func clientNames(t *testing.T) string {
 	var b bytes.Buffer
 	s := shell.New(shell.Config{Cluster: shelltest.New(), Out: &b, Err: io.Discard})
 	defer s.Close()
-	err := s.Run(t.Context(), "names", nameListers+`
+	err := s.Run(t.Context(), "names", luaNameHelpers+`
 list(print, "", _G)
 local timer, call = every(1, print), counter.async:inc(1)
-known(print, "syncsh.Timer.", timer, "stop await wait")
-known(print, "syncsh.Call.", call, "stop await wait")
+listPresentFields(print, "syncsh.Timer.", timer, "stop await wait")
+listPresentFields(print, "syncsh.Call.", call, "stop await wait")
 timer:stop()
 `, nil)
 	if err != nil {
@@ -133,7 +135,7 @@ func specNames(t *testing.T) string {
 	if err := os.WriteFile(filepath.Join(filepath.Dir(file), "names.lua"), []byte(failing), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(nameListers+`
+	if err := os.WriteFile(file, []byte(luaNameHelpers+`
 test("names", function(t)
   local function say(name) t:log(name) end
   list(say, "", _G)
@@ -142,10 +144,10 @@ test("names", function(t)
   counter:inc()
   local watch = watch(counter)
   watch:wait(1)
-  known(say, "syncsh.Watch.", watch, "stop stopped index lagged wait value blind await")
+  listPresentFields(say, "syncsh.Watch.", watch, "stop stopped index lagged wait value blind await")
   local failing = _G.watch("failing:get()")
   t:eventually(function() return failing.problem end)
-  known(say, "syncsh.Watch.", failing, "problem")
+  listPresentFields(say, "syncsh.Watch.", failing, "problem")
   t:fail()
 end)`), 0o600); err != nil {
 		t.Fatal(err)

@@ -86,25 +86,26 @@ func AppendRequest(b []byte, r Request) []byte { return AppendSplitRequest(b, r,
 
 // AppendSplitRequest appends a request whose payload is head followed by r.Payload.
 func AppendSplitRequest(b []byte, r Request, head []byte) []byte {
-	return appendRequest(appendFrameHead(b, r.values(6), FrameRequest), r, head)
+	return appendRequest(appendFrameHead(b, r.frameValueCount(6), FrameRequest), r, head)
 }
 
-// values returns the length of a frame for r, given its length without r.As.
-func (r *Request) values(plain int) int {
+// frameValueCount returns the number of values in a frame that carries r. baseCount is the number
+// of values without the optional last one, r.As.
+func (r *Request) frameValueCount(baseCount int) int {
 	if r.As != "" {
-		return plain + 1
+		return baseCount + 1
 	}
-	return plain
+	return baseCount
 }
 
-// openRequest is like openFrame for a frame that carries a request. It reports whether the
-// frame has one more value than plain: the name to act for.
-func openRequest(r *codec.Reader, plain int, frameType uint64) (acts bool) {
+// openRequest is like openFrame for a frame that carries a request. It reports whether the usual
+// baseCount values are followed by one more, the name of the user to act for.
+func openRequest(r *codec.Reader, baseCount int, frameType uint64) (acts bool) {
 	ahead := *r
-	if acts = ahead.Len() == plain+1; acts {
-		plain++
+	if acts = ahead.Len() == baseCount+1; acts {
+		baseCount++
 	}
-	openFrame(r, plain, frameType)
+	openFrame(r, baseCount, frameType)
 	return acts
 }
 

@@ -92,7 +92,7 @@ func AppendPeer(b []byte, m PeerMessage) []byte {
 	case m.Raft != nil:
 		return appendRaft(b, m.Raft)
 	case m.Forward != nil:
-		return appendRequest(codec.AppendString(appendFrameHead(b, m.Forward.values(7), FrameForward), m.Forward.Login), *m.Forward, nil)
+		return appendRequest(codec.AppendString(appendFrameHead(b, m.Forward.frameValueCount(7), FrameForward), m.Forward.Login), *m.Forward, nil)
 	case m.ForwardReply != nil:
 		return appendReply(b, FrameForwardReply, m.ForwardReply.ID, m.ForwardReply.Result)
 	case m.Join != nil:

@@ -30,9 +30,11 @@ func (c *renewalSpy) Do(op wire.Op, mode wire.Mode, timeout time.Duration, paylo
 }
 
 // A lease renewal bypasses the client session, so it may execute twice. An ordinary call must
-// therefore never be sent as a renewal. Here a renewal finds that the lock was lost, which runs a
-// callback. The call that the callback makes must be sent as an ordinary call. So must the call of
-// a later timer, which may run on the task that made the renewal.
+// therefore never be sent as a renewal.
+//
+// The script makes two ordinary calls that could be mistaken for renewals. The first is in the
+// callback that runs when a renewal finds that the lock was lost. The second is in a timer
+// callback, for which the shell may reuse the task that sent the renewal.
 func TestOnlyRenewalsBypassTheSession(t *testing.T) {
 	c := &renewalSpy{Client: newLibraryClient(t)}
 	out := shelltest.NewBuffer()

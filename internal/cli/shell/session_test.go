@@ -95,8 +95,9 @@ func TestReadAfterAsync(t *testing.T) {
 		}
 		respond()
 	}
-	// Respond to the read of counter.value. A read waits only for earlier writes, so the script
-	// must have sent it even though the query counter.async:get() has no response yet.
+	// Respond to the request for counter.value. Reading a field waits only for earlier calls that
+	// change the state, and both inc calls have finished. The script must therefore have sent this
+	// request, even though counter.async:get(), which changes nothing, has no response yet.
 	(<-f.Held)()
 	if err := <-done; err != nil {
 		t.Fatal(err)

@@ -30,8 +30,9 @@ func TestJSONAgrees(t *testing.T) {
 	}
 }
 
-// Client code still accepts the JSON that it accepted in earlier releases.
-func TestClientJSONAcceptsMore(t *testing.T) {
+// In client-side Lua, which runs in the shell rather than in the state machine, the json library
+// must still accept what it did in earlier releases: duplicate keys, boolean keys and deep nesting.
+func TestClientSideJSONStaysLenient(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()
 	const script = `print(json.decode('{"a":1,"a":2}').a, json.encode({[true] = 1}), #json.decode(("["):rep(101) .. ("]"):rep(101)))`

@@ -12,11 +12,11 @@ import (
 type linker struct {
 	*resolver
 	types    Types
-	variants map[string][]*variant // by declared name
-	keys     map[string]bool       // those of all variants
-	pending  []*variant            // have a key, but no entry in types yet
-	work     int                   // types made or compared
-	flaw     string                // the first reason why a linked type can't be checked
+	variants map[string][]*variant // the variants of each declared name
+	keys     map[string]bool       // the keys that have been assigned to variants
+	pending  []*variant            // variants that have been assigned a key but are not in types yet
+	work     int                   // the number of types created or compared so far; see workMax
+	flaw     string                // a message about the first linked type that can't be checked, or "" if there is none
 }
 
 // workMax bounds a linker's memory and time, which inheritance and type arguments multiply.

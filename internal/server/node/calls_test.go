@@ -222,22 +222,23 @@ func TestFailedCalls(t *testing.T) {
 	}
 }
 
-// The calls in flight on one connection may finish in any order. A node measures the latency of at
-// most openCallsMax of them at once. It must still count the others, but without a latency.
+// The open calls of a connection (those that have no response yet) may finish in any order. A node
+// measures the latency of at most openCallsMax of them at once. Any further call must still be
+// added to the call count, although its latency is not measured.
 func TestOpenCalls(t *testing.T) {
 	c := newCalls()
 	recordCall(c, "o", "m", 0, 0, okResult)
-	inFlight := &openCalls{}
+	open := &openCalls{}
 	const n = openCallsMax + 100
 	for id := range uint64(n) {
-		c.begin(inFlight, c.arrive(nil, singleCallRequest(id, "o", "m"), 0))
+		c.begin(open, c.arrive(nil, singleCallRequest(id, "o", "m"), 0))
 	}
-	if len(*inFlight) > openCallsMax {
-		t.Fatalf("%d calls are timed at once", len(*inFlight))
+	if len(*open) > openCallsMax {
+		t.Fatalf("%d calls are timed at once", len(*open))
 	}
 	for i := range uint64(n) {
 		id := i * 577 % n // visits every id once, out of order, because 577 and n are coprime
-		if call, ok := inFlight.take(id); ok {
+		if call, ok := open.take(id); ok {
 			if call.id != id {
 				t.Fatalf("call %d is taken for %d", call.id, id)
 			}
@@ -247,7 +248,7 @@ func TestOpenCalls(t *testing.T) {
 	if calls, _, timed := callCounts(t, c.report(0), "o", "m"); calls != n+1 || timed != openCallsMax+1 {
 		t.Errorf("%d calls, %d timed", calls, timed)
 	}
-	if _, ok := inFlight.take(n - 1); ok {
+	if _, ok := open.take(n - 1); ok {
 		t.Error("a call ends twice")
 	}
 }

@@ -280,16 +280,16 @@ func (l *loop) peer(id raft.ID) *peer {
 // also closes the outbound link, which may have been opened only to reject a join request.
 func (l *loop) lost(id raft.ID) {
 	l.replica.LostPeer(id)
-	l.leaveOthers(func(p *peer) bool { return p.id == id })
+	l.closeNonMemberLinks(func(p *peer) bool { return p.id == id })
 }
 
-// leaveOthers closes the link to each peer that matches the predicate and is neither a
-// member nor the leader.
-func (l *loop) leaveOthers(which func(*peer) bool) {
+// closeNonMemberLinks closes the link to each peer for which matches returns true, unless that peer
+// is a member or the leader.
+func (l *loop) closeNonMemberLinks(matches func(*peer) bool) {
 	config := l.replica.Configuration()
 	for id, p := range l.peers {
 		_, in := config.Member(id)
-		if which(p) && !in && !slices.Contains(config.Outgoing, id) && len(config.Members) > 0 && id != l.replica.Leader() {
+		if matches(p) && !in && !slices.Contains(config.Outgoing, id) && len(config.Members) > 0 && id != l.replica.Leader() {
 			p.cancel()
 			delete(l.peers, id)
 		}
@@ -321,7 +321,7 @@ func (l *loop) changed() {
 		l.log.Info("role", "role", role, "term", st.Term, "leader", leader)
 		l.publishMeta()
 	}
-	l.leaveOthers(func(*peer) bool { return true })
+	l.closeNonMemberLinks(func(*peer) bool { return true })
 	l.tellRemoved()
 	l.confirmCaughtUp()
 	for _, m := range config.Members {

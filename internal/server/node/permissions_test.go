@@ -303,8 +303,8 @@ func TestAdminActionsAreLogged(t *testing.T) {
 	}
 }
 
-// Only a holder of the cluster key may connect to a node as a peer (another node). A user who logs
-// in and then sends a peer's hello must get no response.
+// Only a process that has the cluster key may connect to a node as a peer (another node). A user
+// who logs in and then sends a peer's hello must get no response.
 func TestUserCannotConnectAsPeer(t *testing.T) {
 	key, addr := secure.NewKey(), wiretest.Addrs(t, 1)[0]
 	file := keyFile(t, "", key)

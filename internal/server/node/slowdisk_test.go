@@ -70,6 +70,8 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	})
 }
 
+// A leader is too slow if the other voters can form a majority without it, using only nodes whose
+// disks are at least 8 times faster than its own.
 func TestTooSlow(t *testing.T) {
 	ms := func(n ...int) (d []time.Duration) {
 		for _, v := range n {
@@ -83,10 +85,10 @@ func TestTooSlow(t *testing.T) {
 		want   bool
 	}{
 		{ownMs: 128, others: []int{1, 16}, want: true},
-		{ownMs: 128, others: []int{1, 32}},                      // a new majority needs two peers that are 8 times faster, but only one is
+		{ownMs: 128, others: []int{1, 32}},                      // a majority without the leader needs both peers, but only one is 8 times faster
 		{ownMs: 128, others: []int{1, 1, 16, 1000}, want: true}, // three of the five nodes are 8 times faster, which is a majority
 		{ownMs: 128, others: []int{1, 1, 32, 1000}},
-		{ownMs: 8, others: []int{0, 0}}, // a latency below the minimum, paceFloor, is never too slow
+		{ownMs: 8, others: []int{0, 0}}, // a disk latency below 16 ms (paceFloor) is never too slow
 		{ownMs: 16, others: []int{0, 0}, want: true},
 		{ownMs: 1000, others: []int{0}}, // with two members, every majority includes the slow node
 		{ownMs: 1000},

@@ -168,13 +168,13 @@ func TestBlameFindsRevertedChange(t *testing.T) {
 }
 
 // A point in history can be given as a log index or as a time. Past.At must return the state at any
-// log index, even in the middle of an entry with several calls. Past.IndexAt must convert a
-// timestamp to the last index at or before that time.
+// log index, even in the middle of an entry (an entry may hold several calls, each with its own
+// index). Past.IndexAt must convert a timestamp to the last index at or before that time.
 func TestLookupByIndexAndTime(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newFakeNode(t, "n1", fs)
 	w.deploy(builtinScript(t, "counter"))
-	// Commit entries of three calls each, so that some indexes fall inside an entry.
+	// Commit entries of three calls each, so that each entry covers three log indexes.
 	for i := range 300 {
 		w.commit(call("counter", "inc"), call("counter", "inc"), call("counter", "inc"))
 		if i%40 == 39 {

@@ -202,9 +202,11 @@ func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o.wantResponses("2 overloaded")
 }
 
-// A forwarded call gets no response for a long time, as if the leader were slow to execute it, but
-// the leader responds promptly to the probes that measure the link's delay. The follower must
-// conclude that the link is fast, and still forward a call with a short timeout.
+// A follower rejects a call if the link to the leader is too slow for the call to meet its
+// deadline. It must not mistake a slow call for a slow link. Here one forwarded call gets no
+// response for a long time, but the leader responds promptly to the probes that measure the link's
+// delay. The follower must therefore forward the next call, even though that call's timeout is only
+// 100 ms.
 func TestSlowCallsAreNotASlowLink(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()

@@ -129,9 +129,9 @@ func TestResetClock(t *testing.T) {
 		}
 	}
 
-	// The lock and the scheduler's timer were both 20 seconds from their deadlines at the time of
-	// the backup. After the restore, advance the clock by 19 seconds, when neither may be due yet.
-	// Then advance it by 2 more seconds, after which both must be due.
+	// At the time of the backup, the lock was due to expire and the scheduler's timer was due to
+	// fire in 20 seconds. Both must still be pending 19 seconds after the restore. After 2 more
+	// seconds, the lock must have expired and the timer must have fired.
 	for _, step := range []struct {
 		advanceSeconds time.Duration
 		wantDue        bool

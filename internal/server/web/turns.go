@@ -33,8 +33,10 @@ type turn struct {
 	stalled bool     // a line has timed out or failed to reach the cluster
 }
 
-// errStalled is the result of the lines that follow a stalled turn. Without it, a batch
-// would wait for an unavailable cluster once per turn.
+// errStalled is the result of a batch's remaining lines after a line has timed out or failed to
+// reach the cluster. A batch is sent in turns (groups of consecutive lines of one kind), and the
+// later turns fail without being sent. Otherwise, each would wait for the unavailable cluster
+// again.
 var errStalled = &client.Error{Code: client.CodeOverloaded, Message: "an earlier line of the batch timed out or did not reach the cluster, so this line was not sent"}
 
 func isObjectLine(text []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) }

@@ -272,7 +272,8 @@ func (s *appServer) request() (string, error) {
 	return string(text), err
 }
 
-// stop shuts the server down gracefully, unless it has failed.
+// stop shuts the server down gracefully. If the server has failed, stop leaves its remaining
+// processes for the test's cleanup to kill.
 func (s *appServer) stop() {
 	s.awaitReplacedWorkers()
 	for _, cmd := range slices.Backward(s.processes) {

@@ -294,8 +294,8 @@ func (r *helperRun) runProbeLoop(ctx context.Context) {
 		r.addRecords(record{at: time.Now(), driver: "test", kind: "emit", n: n})
 		// The call of probe:tick held each of these locks at some unknown time while it was in
 		// flight. Record the latest possible time for acquiring the lock, and the earliest possible
-		// time for releasing it. The checks then report an overlap with another holder only if it
-		// is certain.
+		// time for releasing it. The checks then report that two clients held a lock at once only
+		// if the overlap is certain.
 		for lock, token := range tokens {
 			r.addRecords(record{at: time.Now(), driver: "test", kind: "enter", subject: lock, n: token}, record{at: began, driver: "test", kind: "leave", subject: lock, n: token})
 		}

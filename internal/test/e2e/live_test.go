@@ -52,10 +52,10 @@ func openShelfQuery(t *testing.T, cl *client.Client, method string) *client.Live
 	return l
 }
 
-// openImpatiently opens the live query shelf:count() through a new client with a short timeout. A
-// client keeps looking for its cluster for that long before it gives up. On a busy host the timeout
-// may also expire while the query is being opened, so openImpatiently retries.
-func openImpatiently(t *testing.T, addrs ...string) *client.Live {
+// openCountWithShortTimeout opens the live query shelf:count() through a new client. The client has
+// a short timeout, so that it gives up quickly once it cannot find its cluster. On a busy host,
+// opening the query may itself time out, so this function retries.
+func openCountWithShortTimeout(t *testing.T, addrs ...string) *client.Live {
 	t.Helper()
 	cl := nodetest.Dial(t.Context(), t, client.Config{Addrs: addrs, Timeout: time.Second / 2})
 	t.Cleanup(func() { cl.Close() })
@@ -115,10 +115,10 @@ func TestLiveQueryAcrossARestore(t *testing.T) {
 	c.syncsh("backup", backup, "-c", p.addr)
 	callShelf(t, cl, "add", 1)
 	old := map[string]*client.Live{
-		"one address": openImpatiently(t, p.addr),
+		"one address": openCountWithShortTimeout(t, p.addr),
 		// A restored cluster begins with a single node, so the addresses of the old cluster's other
 		// nodes are usually dead.
-		"a dead address too": openImpatiently(t, p.addr, wiretest.Addrs(t, 1)[0]),
+		"a dead address too": openCountWithShortTimeout(t, p.addr, wiretest.Addrs(t, 1)[0]),
 	}
 	changed := map[string]<-chan struct{}{}
 	var index uint64

@@ -74,6 +74,9 @@ end`
 
 // A memoryStress is a test cluster under memory pressure. The test sends its nodes ten times as
 // much data as their memory limits allow, so they are expected to refuse some requests.
+//
+// A node's memory budget is divided into parts called holders. Each limits the memory used for one
+// kind of data, such as client sessions, scripts or the Raft log.
 type memoryStress struct {
 	*cluster
 	ctx    context.Context // canceled when a node dies
@@ -84,7 +87,7 @@ type memoryStress struct {
 	acked, unknown atomic.Int64 // counts of hog:inc calls by outcome: acknowledged or unknown
 
 	mu        sync.Mutex
-	peaks     map[string]client.HolderUsage // each holder's peak usage on any node during the current phase
+	peaks     map[string]client.HolderUsage // the peak memory use of each holder, on any node, in the current phase
 	openConns []net.Conn                    // connections to close at the end of the current phase
 }
 
@@ -280,9 +283,10 @@ func TestMemory(t *testing.T) {
 }
 
 // overloadLiveQueries opens live queries whose results add up to the given number of bytes on each
-// node, and never reads those results. Live queries use the holder "watches". The first half of the
-// queries are opened with small results, which then grow, so the node has to evict queries. The
-// second half have large results from the start, so the node has to refuse queries.
+// node, and never reads those results. Their results count against the part of the memory budget
+// named "watches". The first half of the queries are opened with small results, which then grow, so
+// the node has to evict queries. The second half have large results from the start, so the node has
+// to refuse queries.
 func (s *memoryStress) overloadLiveQueries(bytes int64) {
 	const resultBytes = 500_000
 	var ids, refused atomic.Int64 // each query gets its own id as an argument, so that none share a result

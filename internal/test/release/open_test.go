@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// A current node starts from a past release's data directory and key file. It must raise the
-// machine version, deploy the current built-in objects over the old state, and accept a login
-// created by that release.
+// A current node starts from a past release's data directory and key file. It must upgrade the
+// state machine to the current version, deploy the current built-in objects over the old state, and
+// accept a login created by that release.
 func TestNodeStarts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: make test")
@@ -95,7 +95,7 @@ func TestLargeCallAfterUpgrade(t *testing.T) {
 		defer n.Stop(context.Background())
 		for deadline := time.Now().Add(wiretest.Patience); !strings.Contains(string(must(os.ReadFile(log.Name()))), "lower call_bytes"); time.Sleep(10 * time.Millisecond) {
 			// The warning takes a moment, because the node logs it only after it has upgraded the
-			// machine version and set the quota.
+			// state machine and set the quota.
 			if time.Now().After(deadline) {
 				t.Fatal("no warning about the limits")
 			}

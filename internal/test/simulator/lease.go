@@ -15,9 +15,9 @@ import (
 const (
 	trapTime      = 3 * time.Second // maximum duration of a trap
 	trapReadEvery = 30 * time.Millisecond
-	// trapPromise is roughly the time from the leader's last heartbeat until its followers'
-	// lease promises expire.
-	trapPromise = 600 * time.Millisecond
+	// leasePromiseTime is roughly how long after the leader's last heartbeat its followers keep
+	// their promise not to elect another leader. The leader's lease relies on that promise.
+	leasePromiseTime = 600 * time.Millisecond
 )
 
 // trapLease tries to make the leader serve a stale read under an expired lease.
@@ -38,19 +38,21 @@ func (w *world) trapLease() {
 		w.After(w.between(0, 20*time.Millisecond), func() { w.net.deafen(l) })
 	case 1: // the leader's outgoing messages are dropped first, and later its incoming ones
 		w.net.silence(l)
-		w.After(w.between(trapPromise/4, trapPromise), func() { w.net.deafen(l) })
+		w.After(w.between(leasePromiseTime/4, leasePromiseTime), func() { w.net.deafen(l) })
 	case 3: // the leader is partitioned together with one follower, through which clients read
 		reader = w.anyMember()
 		w.net.isolate([]*member{l, reader})
 	default: // the leader is paused, and is isolated when it resumes
 		w.net.isolate([]*member{l})
-		l.PausedTo = w.Now + w.between(trapPromise, trapTime)
+		l.PausedTo = w.Now + w.between(leasePromiseTime, trapTime)
 		w.stats.Pauses++
 	}
-	if kind > 0 && w.rng.IntN(2) == 0 { // the others detect the failure as early as possible
-		w.After(w.between(0, trapPromise), func() { w.allLose(l, reader) })
+	if kind > 0 && w.rng.IntN(2) == 0 {
+		// Tell the members other than the reader that their connections to the leader have broken,
+		// so that they notice the failure without waiting for a timeout.
+		w.After(w.between(0, leasePromiseTime), func() { w.reportPeerLost(l, reader) })
 	}
-	end := w.Now + w.between(trapPromise, trapTime)
+	end := w.Now + w.between(leasePromiseTime, trapTime)
 	w.After(end-w.Now, w.net.heal)
 	w.bait(reader, end)
 }

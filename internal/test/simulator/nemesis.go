@@ -55,11 +55,12 @@ func (w *world) rivals() {
 	}
 	w.stats.Rivals++
 	w.log("all lose their connections to %v", l)
-	w.allLose(l)
+	w.reportPeerLost(l)
 }
 
-// allLose notifies the other members that their connection to l has broken.
-func (w *world) allLose(l *member, except ...*member) {
+// reportPeerLost tells every member, apart from l and those in except, that its connection to l has
+// broken.
+func (w *world) reportPeerLost(l *member, except ...*member) {
 	for _, m := range w.members {
 		if m != l && !slices.Contains(except, m) {
 			m.losePeerLater(l.id)
@@ -127,7 +128,7 @@ func (w *world) cut() {
 		w.net.isolate([]*member{a})
 		w.log("network: %v is alone", a)
 		if w.rng.IntN(2) == 0 { // the others notice immediately, while the leader may still hold a lease
-			w.allLose(a)
+			w.reportPeerLost(a)
 		}
 	case x == 3:
 		var group []*member
