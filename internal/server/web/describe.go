@@ -73,7 +73,7 @@ func (a *account) describeBy(ctx context.Context, by time.Time, o *options, obje
 func (a *account) describe(ctx context.Context, o *options, object string, fresh bool) (*description, error) {
 	if !fresh {
 		if a.recheckDue.Load() {
-			a.recheck(ctx, object)
+			a.recheck(ctx, o, object)
 		}
 		if d := a.cached(object); d != nil {
 			return d, nil

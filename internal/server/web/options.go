@@ -37,6 +37,9 @@ type options struct {
 // timeoutMax is the longest timeout that a request may set. No proxy waits longer.
 const timeoutMax = time.Hour
 
+// stalenessMax is the largest max-staleness that a request may set.
+const stalenessMax = 24 * time.Hour
+
 // optionsOf parses a request's query parameters, such as ?read=bounded&timeout=2s, and its
 // Prefer, Syncsh-As and Idempotency-Key headers. The variadic arguments name extra valid
 // parameters.
@@ -69,7 +72,7 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 		case "timeout":
 			o.timeout, err = duration(q.Get(name), timeoutMax)
 		case "max-staleness":
-			if within, err = duration(q.Get(name), 24*time.Hour); err == nil && read != "bounded" {
+			if within, err = duration(q.Get(name), stalenessMax); err == nil && read != "bounded" {
 				err = badArgument("max-staleness requires read=bounded")
 			}
 		default:

@@ -23,14 +23,28 @@ import (
 //   - The parameters also decide which arguments get a warning. For that it is enough to
 //     compare the cache with the local replica once per recheckEvery.
 
-const recheckEvery = time.Second
+const (
+	recheckEvery = time.Second
+	// recheckTimeout limits how long a recheck may delay the request that makes it.
+	recheckTimeout = 100 * time.Millisecond
+)
 
 // recheck refreshes the cache from the local replica. The caller has seen that this is due.
-func (a *account) recheck(ctx context.Context, object string) {
-	if a.recheckDue.Swap(false) {
-		_, _ = a.describe(ctx, &options{mode: client.Stale}, object, true) // on failure, the cache serves as before
-		a.scheduleRecheck()
+//
+// It makes a stale read only for a request that is one. After a stale read, the node expects
+// more and keeps a version of the state for them, which makes every write copy tree nodes.
+func (a *account) recheck(ctx context.Context, o *options, object string) {
+	if !a.recheckDue.Swap(false) {
+		return
 	}
+	defer a.scheduleRecheck()
+	mode := client.Bounded(stalenessMax)
+	if o.mode == client.Stale {
+		mode = client.Stale
+	}
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	_, _ = a.describe(ctx, &options{mode: mode}, object, true) // on failure, the cache serves as before
 }
 
 func (l *loginState) scheduleRecheck() {
