@@ -8,6 +8,7 @@
 local Barrier = object("barrier", {version = 2})
 
 local expire = require("lib.expiry")
+local check_type = require("lib.ids")("barrier")
 
 local names_most, parties_most, ended_most, ended_seconds = 1000, 1000, 1000000, 3600
 
@@ -107,6 +108,8 @@ end
 function Barrier.replicated:leave(name, party)
   local b = self.gathering[name]
   if not b or not b.arrived[party] then
+    check_type("leave(name, party)", "name", name, "string")
+    check_type("leave(name, party)", "party", party, "string")
     return false
   end
   b.arrived[party] = nil
@@ -149,6 +152,7 @@ end
 ---@param generation integer
 ---@return "open"|"broken"|nil outcome
 function Barrier.query:outcome(generation)
+  check_type("outcome(generation)", "generation", generation, "number")
   local ended = self.ended[generation]
   return ended and ended.outcome
 end
@@ -160,6 +164,7 @@ end
 function Barrier.query:status(name)
   local b = self.gathering[name]
   if not b then
+    check_type("status(name)", "name", name, "string")
     return 0, 0
   end
   return b.count, b.parties

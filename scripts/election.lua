@@ -17,6 +17,7 @@ function Election:init()
 end
 
 local guards = require("lib.guard")
+local check_type = require("lib.ids")("election")
 
 local function check(method, name, candidate)
   if type(name) ~= "string" or name == "" or #name > 256 then
@@ -117,6 +118,8 @@ end
 ---@param ttl number
 ---@return boolean leads
 function Election.replicated:prolong(name, token, ttl)
+  check_type("prolong(name, token, ttl)", "name", name, "string")
+  check_type("prolong(name, token, ttl)", "token", token, "number")
   check_ttl("prolong(name, token, ttl)", ttl)
   local office = settle(self, name)
   return office ~= nil and office.token == token and self:stand(name, office.leader, ttl) == token
@@ -127,6 +130,8 @@ end
 ---@param token integer
 ---@return boolean led
 function Election.replicated:step_down(name, token)
+  check_type("step_down(name, token)", "name", name, "string")
+  check_type("step_down(name, token)", "token", token, "number")
   local office = settle(self, name)
   return office ~= nil and office.token == token and self:resign(name, office.leader)
 end
@@ -154,6 +159,7 @@ end
 function Election.query:leader(name)
   local office = self.offices[name]
   if not office or office.expires <= now() then
+    check_type("leader(name)", "name", name, "string")
     return nil
   end
   return office.leader, office.expires - now(), office.token

@@ -14,6 +14,7 @@ local Lease = object "lease"
 ---@field release fun(self: lease.Handle): boolean
 
 local guards = require("lib.guard")
+local check_type = require("lib.ids")("lease")
 
 local leases_most, keys_most = 100000, 1000
 
@@ -86,6 +87,7 @@ end
 function Lease.replicated:prolong(id)
   local lease = current(self, id)
   if not lease then
+    check_type("prolong(id)", "id", id, "number")
     return false
   end
   lease.expires = now() + lease.ttl          -- the timer finds that out
@@ -97,6 +99,7 @@ end
 ---@return boolean ended
 function Lease.replicated:revoke(id)
   if not current(self, id) then
+    check_type("revoke(id)", "id", id, "number")
     return false
   end
   finish(self, id, "revoked")
@@ -113,6 +116,7 @@ function Lease.replicated:attach(id, key, value)
   check_key("attach(id, key, value)", key)
   local lease = current(self, id)
   if not lease then
+    check_type("attach(id, key, value)", "id", id, "number")
     return false
   end
   if value ~= nil and lease.count >= keys_most and not lease.keys[key] then
@@ -161,6 +165,7 @@ end
 function Lease.query:left(id)
   local lease = self.leases[id]
   if not lease or lease.expires <= now() then
+    check_type("left(id)", "id", id, "number")
     return nil
   end
   return lease.expires - now(), lease.count

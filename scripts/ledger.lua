@@ -11,6 +11,7 @@
 local Ledger = object("ledger", {version = 2})
 
 local expire = require("lib.expiry")
+local check_type = require("lib.ids")("ledger")
 
 local accounts_most, text_most, total_most = 1000000, 256, 2 ^ 53
 local defaults = {key_ttl = 86400, keys = 10000000}
@@ -109,6 +110,7 @@ end
 ---@param account string
 ---@return boolean closed
 function Ledger.replicated:close(account)
+  check_type("close(account)", "account", account, "string")
   local balance = self.accounts[account]
   if not balance then
     return false
@@ -230,7 +232,7 @@ end
 ---@param account string
 ---@return integer? balance
 function Ledger.query:balance(account)
-  return self.accounts[account]
+  return self.accounts[account] or check_type("balance(account)", "account", account, "string")
 end
 
 --- Returns the sum of all balances (deposits minus withdrawals) and the number of
@@ -245,6 +247,7 @@ end
 ---@param key string
 ---@return boolean
 function Ledger.query:known(key)
+  check_type("known(key)", "key", key, "string")
   return self.keys[key] ~= nil
 end
 

@@ -22,6 +22,7 @@ end
 
 local line = require("lib.line")
 local hold = require("lib.hold")
+local check_type = require("lib.ids")("lock")
 
 local text_most = 256
 
@@ -168,6 +169,7 @@ function Lock.replicated:release(name, owner, token)
   check("release", name, owner)
   local lock = settle(self, name)
   if token and not (lock and lock.token == token) then
+    check_type("release(name, owner, token)", "token", token, "number")
     return false
   end
   if lock and lock.owner == owner then
@@ -209,6 +211,7 @@ end
 function Lock.query:is_acquired(name)
   local lock = current(self, name)
   if not lock then
+    check_type("is_acquired(name)", "name", name, "string")
     return nil
   end
   return lock.owner, lock.expires - now(), lock.token

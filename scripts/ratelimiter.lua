@@ -6,6 +6,7 @@
 local RateLimiter = object "ratelimiter"
 
 local tables = require("lib.tables")
+local check_type = require("lib.ids")("ratelimiter")
 
 local rules_most, rule_buckets_most, buckets_most = 1000, 100000, 500000
 local sweep_batch = 500                      -- buckets per call, to stay within its budget
@@ -91,6 +92,7 @@ end
 ---@return boolean removed
 function RateLimiter.replicated:remove(name)
   if not self.rules[name] or self.buckets[name] then
+    check_type("remove(name)", "name", name, "string")
     return false
   end
   self.rules[name] = nil
@@ -182,6 +184,7 @@ end
 ---@return number rate
 ---@return number burst
 function RateLimiter.query:left(name, key)
+  check_type("left(name, key)", "key", key, "string")
   local rule = rule_of(self, "left(name, key)", name)
   return tokens(rule, self.buckets[name] and self.buckets[name][key]), rule.rate, rule.burst
 end

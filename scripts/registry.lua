@@ -21,6 +21,7 @@ local Registry = object "registry"
 
 local guards = require("lib.guard")
 local tables = require("lib.tables")
+local check_type = require("lib.ids")("registry")
 
 local service_most, instances_most, data_most = 100000, 500000, 4096
 
@@ -68,11 +69,14 @@ local function current(self, service, id)
 end
 
 -- Returns the instance if it belongs to the claim. A claim is the token that it began with.
-local function claimed(self, service, id, claim)
+local function claimed(self, method, service, id, claim)
   local instance = current(self, service, id)
   if instance and (instance.claim or instance.token) == claim then
     return instance
   end
+  check_type(method, "service", service, "string")
+  check_type(method, "id", id, "string")
+  check_type(method, "claim", claim, "number")
 end
 
 local function next_token(self)
@@ -139,6 +143,8 @@ function Registry.replicated:renew(service, id, ttl)
   check_ttl("renew(service, id, ttl)", ttl)
   local instance = current(self, service, id)
   if not instance then
+    check_type("renew(service, id, ttl)", "service", service, "string")
+    check_type("renew(service, id, ttl)", "id", id, "string")
     return nil
   end
   prolong(instance, service, id, ttl)
@@ -151,6 +157,8 @@ end
 ---@return boolean removed
 function Registry.replicated:remove(service, id)
   if not current(self, service, id) then
+    check_type("remove(service, id)", "service", service, "string")
+    check_type("remove(service, id)", "id", id, "string")
     return false
   end
   drop(self, service, id, "removed")
@@ -190,7 +198,7 @@ end
 ---@param claim integer
 ---@return integer? token
 function Registry.replicated:refresh(service, id, ttl, claim)
-  return claimed(self, service, id, claim) and self:renew(service, id, ttl)
+  return claimed(self, "refresh(service, id, ttl, claim)", service, id, claim) and self:renew(service, id, ttl)
 end
 
 --- Like `remove`, but only for the instance of `claim`.
@@ -199,7 +207,7 @@ end
 ---@param claim integer
 ---@return boolean removed
 function Registry.replicated:withdraw(service, id, claim)
-  return claimed(self, service, id, claim) ~= nil and self:remove(service, id)
+  return claimed(self, "withdraw(service, id, claim)", service, id, claim) ~= nil and self:remove(service, id)
 end
 
 --- Removes an instance that was not renewed. Called by a timer.
@@ -226,6 +234,8 @@ end
 function Registry.query:get(service, id)
   local instance = find(self, service, id)
   if not instance or instance.expires <= now() then
+    check_type("get(service, id)", "service", service, "string")
+    check_type("get(service, id)", "id", id, "string")
     return nil
   end
   return copy(instance.data), instance.token
@@ -238,6 +248,7 @@ end
 ---@param after_id? string
 ---@return registry.Instance[] instances
 function Registry.query:find(service, limit, after_id)
+  check_type("find(service, limit, after_id)", "service", service, "string")
   local out, instances = {}, self.services[service] or {}
   local id, instance = next(instances, after_id)
   while id and #out < (limit or 1000) do
@@ -257,6 +268,7 @@ end
 function Registry.query:pick(service)
   local instances = self.services[service]
   if not instances then
+    check_type("pick(service)", "service", service, "string")
     return nil
   end
   local id

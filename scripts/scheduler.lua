@@ -22,6 +22,7 @@ local Scheduler = object "scheduler"
 ---@field stop fun(self: scheduler.Worker)
 
 local cron = require("lib.cron")
+local check_type = require("lib.ids")("scheduler")
 
 local jobs_most = 10000
 
@@ -133,6 +134,7 @@ end
 function Scheduler.replicated:remove(name)
   local job = self.jobs[name]
   if not job then
+    check_type("remove(name)", "name", name, "string")
     return false
   end
   if job.timer then
@@ -172,6 +174,7 @@ end
 function Scheduler.replicated:claim(name)
   local job = self.jobs[name]
   if not job or job.claimed >= job.runs then
+    check_type("claim(name)", "name", name, "string")
     return nil
   end
   job.claimed = job.runs
@@ -185,6 +188,7 @@ end
 ---@param name string
 ---@return boolean
 function Scheduler.query:pending(name)
+  check_type("pending(name)", "name", name, "string")
   local job = self.jobs[name]
   return job ~= nil and job.claimed < job.runs
 end
@@ -193,6 +197,7 @@ end
 ---@param name string
 ---@return scheduler.Job? job
 function Scheduler.query:get(name)
+  check_type("get(name)", "name", name, "string")
   local job = self.jobs[name]
   return job and {spec = job.spec, zone = job.zone, data = copy(job.data), due = job.due, last = job.last, runs = job.runs}
 end

@@ -55,11 +55,8 @@ Exits with 1 if a call or timer fails only with the new scripts, if migrate lose
 data, or if no call could be compared. Chunks of 'syncsh exec' never run again, so
 they are listed apart and may fail.
 
-Other differences between calls never change the exit code, since they may be the
-point of the new scripts. In a pipeline, read them from --json.
-
-A warning, such as for a script that no call went to or a migrated state that
-differs from the copy, changes the exit code only with --strict.
+Other differences may be the point of the new scripts, so they change the exit code
+only with --strict. So does a warning, such as for a script that no call went to.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -71,7 +68,7 @@ differs from the copy, changes the exit code only with --strict.
 	cmd.Flags().StringVar(&last, "last", "", "replay this much recent history, such as 1h (default: all since the last gap)")
 	cmd.Flags().StringVar(&from, "from", "", "replay calls after this point: a log index, a time, or an age such as 10m")
 	cmd.Flags().StringVar(&to, "to", "now", "replay calls up to this point")
-	cmd.Flags().BoolVar(&strict, "strict", false, "also exit with 1 if the report has warnings")
+	cmd.Flags().BoolVar(&strict, "strict", false, "also exit with 1 if calls or timers differ, or the report has warnings")
 	cmd.RunE = func(cmd *cobra.Command, files []string) error {
 		if last != "" && from != "" {
 			return usage("--last and --from are mutually exclusive")
@@ -117,7 +114,7 @@ differs from the copy, changes the exit code only with --strict.
 				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
 			loses := r.Migration != nil && len(r.Migration.Losses) > 0
-			return failUnless(!failsNow(r) && !loses && !(strict && len(allWarnings(r)) > 0), err)
+			return failUnless(!failsNow(r) && !loses && !(strict && (differs(r) || len(allWarnings(r)) > 0)), err)
 		})
 	}
 	return cmd
@@ -164,6 +161,12 @@ func (c pastCluster) Describe(ctx context.Context) (command.Description, error) 
 
 func failsNow(r *past.Rehearsal) bool {
 	return len(r.Pending.Failures) > 0 || slices.ContainsFunc(r.Methods, func(m *past.Method) bool { return !m.OneOff() && m.Failures() > 0 })
+}
+
+// differs reports whether a call or a pending timer has other effects with the new scripts.
+// Chunks of exec don't count, because they never run again.
+func differs(r *past.Rehearsal) bool {
+	return len(r.Pending.Differences) > 0 || slices.ContainsFunc(r.Methods, func(m *past.Method) bool { return !m.OneOff() && len(m.Differences) > 0 })
 }
 
 // rehearsalWarnings returns what may be wrong with the scripts, although nothing failed.

@@ -2,6 +2,8 @@
 --
 -- Methods put their calls in parentheses: at machine version 1, after a tail call, `after`
 -- and `emit` would bind to the calling object.
+local ids = require("lib.ids")
+
 local least = {capacity = 1, tries = 1, dead = 0}
 local most = {capacity = 100000, tries = 1000, dead = 100000}
 local seconds_most, lag_most, key_most, backoff_max = 86400, 100000, 256, 3600
@@ -11,7 +13,7 @@ local seconds_most, lag_most, key_most, backoff_max = 86400, 100000, 256, 3600
 ---@param key_of fun(job: table): number|string
 ---@return table jobs
 return function(kind, key_of)
-  local jobs = {}
+  local jobs, check_type = {}, ids(kind)
 
   local function fail(method, text)
     error(kind .. ":" .. method .. ": " .. text, 0)
@@ -164,6 +166,7 @@ return function(kind, key_of)
 
   function jobs.release(self, receipt)
     if not self.taken[receipt] then
+      check_type("release(receipt)", "receipt", receipt, "number")
       return false
     end
     local job = take_back(self, receipt)
@@ -174,6 +177,7 @@ return function(kind, key_of)
 
   function jobs.ack(self, receipt)
     if not self.taken[receipt] then
+      check_type("ack(receipt)", "receipt", receipt, "number")
       return false
     end
     take_back(self, receipt)
@@ -185,6 +189,7 @@ return function(kind, key_of)
     delay = delay or 0
     check_seconds("fail(receipt, delay)", delay, 0)
     if not self.taken[receipt] then
+      check_type("fail(receipt, delay)", "receipt", receipt, "number")
       return false
     end
     local job = take_back(self, receipt)
@@ -203,6 +208,7 @@ return function(kind, key_of)
     check_seconds("extend(receipt, seconds)", seconds, 0.001)
     local job = self.taken[receipt]
     if not job then
+      check_type("extend(receipt, seconds)", "receipt", receipt, "number")
       return false
     end
     cancel(job.timer)
@@ -227,6 +233,7 @@ return function(kind, key_of)
   function jobs.revive(self, id)
     local job = self.dead[id]
     if not job or self.count >= self.options.capacity then
+      check_type("revive(id)", "id", id, "number")
       return nil
     end
     jobs.forget(self, id)
@@ -235,6 +242,7 @@ return function(kind, key_of)
 
   function jobs.forget(self, id)
     if not self.dead[id] then
+      check_type("forget(id)", "id", id, "number")
       return false
     end
     self.dead[id] = nil

@@ -4,6 +4,7 @@
 -- Methods put their calls in parentheses: at machine version 1, after a tail call, `after`
 -- and `emit` would bind to the calling object.
 local line = require("lib.line")
+local ids = require("lib.ids")
 
 local text_most, ttl_most = 256, 86400
 
@@ -12,7 +13,7 @@ local text_most, ttl_most = 256, 86400
 ---@param fits fun(self: table, room: table, name: string, mode?: string): boolean
 ---@return table rooms
 return function(kind, fits)
-  local rooms = {}
+  local rooms, check_type = {}, ids(kind)
 
   local function need(ok, method, what)
     if not ok then
@@ -151,6 +152,8 @@ return function(kind, fits)
     rooms.check_ttl("prolong(name, owner, ttl)", "ttl", ttl)
     local holder = current(self, name, owner)
     if not holder then
+      check_type("prolong(name, owner, ttl)", "name", name, "string")
+      check_type("prolong(name, owner, ttl)", "owner", owner, "string")
       return nil
     end
     rooms.settle(self, name)                 -- a dead writer in line no longer blocks readers
@@ -159,7 +162,12 @@ return function(kind, fits)
 
   function rooms.release(self, name, owner, token)
     local holder = current(self, name, owner)
+    if not holder then
+      check_type("release(name, owner, token)", "name", name, "string")
+      check_type("release(name, owner, token)", "owner", owner, "string")
+    end
     if token and not (holder and holder.token == token) then
+      check_type("release(name, owner, token)", "token", token, "number")
       return false
     end
     if holder then

@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -51,11 +52,36 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 	}
 	for i := len(m.Params); i < min(len(args), written(l)-1); i++ {
 		if args[i] != lua.LNil {
-			name := object + ":" + m.Name
-			s.Warn(l, fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", ")))
+			s.warnOfSurplus(l, object, m, i)
 			return
 		}
 	}
+}
+
+// checkQuerySurplus is like checkSurplus, for the arguments of a live query.
+func (s *Session) checkQuerySurplus(l *lua.LState, o client.WatchOptions) {
+	if len(o.Args) == 0 {
+		return
+	}
+	if _, known := s.Object(o.Object); !known && s.lookUp(l, o.Object) != nil {
+		return // starting the watch reports the error
+	}
+	m, err := s.findMethod(o.Object, o.Method)
+	if err != nil || slices.Contains(m.Params, "...") {
+		return
+	}
+	for i := len(m.Params); i < len(o.Args); i++ {
+		if o.Args[i] != nil {
+			s.warnOfSurplus(l, o.Object, m, i)
+			return
+		}
+	}
+}
+
+// warnOfSurplus warns that argument i, counted from 0, has no parameter.
+func (s *Session) warnOfSurplus(l *lua.LState, object string, m command.Method, i int) {
+	name := object + ":" + m.Name
+	s.Warn(l, fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", ")))
 }
 
 // written returns how many of the running function's arguments its caller spelled out. The

@@ -123,6 +123,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	if _, isWatcher := w.proc.cluster.(Watcher); !isInWorld && !isWatcher {
 		l.RaiseError("watch: this connection does not support watches")
 	}
+	s.checkQuerySurplus(l, t.WatchOptions)
 	if t.Method != "" && fn == nil {
 		query, err := client.EncodeQuery(t.Object, t.Method, t.Args...)
 		s.must(l, err)

@@ -74,19 +74,11 @@ func isClientGlobal(name string) bool {
 	})
 }
 
-// cronUsages describes syncsh.cron, which is written in Lua and so has no usages in luastd.
-var cronUsages = []luastd.Usage{
-	{Call: "cron.find(spec, time, zone)"},
-	{Call: "cron.next(spec, time, zone)"},
-	{Call: "cron.offset(time, zone)"},
-	{Call: "cron.date(time, zone)"},
-}
-
 // usages returns what a function of this name may be in the current code. A helper may run in
 // either runtime.
 func (c *checker) usages(name string) (out []luastd.Usage) {
 	kind, _ := c.fn.context()
-	lists := [][]luastd.Usage{luastd.CommonUsages, cronUsages}
+	lists := [][]luastd.Usage{luastd.CommonUsages, luastd.CronUsages}
 	if kind != command.Local || name == "object" { // a local method has the script's own object function
 		lists = append(lists, luastd.ReplicatedUsages)
 	}

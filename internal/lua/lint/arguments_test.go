@@ -57,13 +57,13 @@ func TestIgnoredArguments(t *testing.T) {
 
 func TestCronUsagesMatchTheModule(t *testing.T) {
 	module, _ := scripts.Module(scripts.Cron)
-	for _, u := range cronUsages {
+	for _, u := range luastd.CronUsages {
 		if !strings.Contains(module.Source, "function "+u.Call) {
 			t.Errorf("syncsh.cron does not define %s", u.Call)
 		}
 	}
-	if n := strings.Count(module.Source, "\nfunction cron."); n != len(cronUsages) {
-		t.Errorf("syncsh.cron has %d functions, but %d usages", n, len(cronUsages))
+	if n := strings.Count(module.Source, "\nfunction cron."); n != len(luastd.CronUsages) {
+		t.Errorf("syncsh.cron has %d functions, but %d usages", n, len(luastd.CronUsages))
 	}
 }
 

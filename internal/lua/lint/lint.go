@@ -12,6 +12,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -62,7 +64,23 @@ func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
 	if _, err := textfile.Clean([]byte(s.Source)); err != nil {
 		return nil, &luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: err.Error()}
 	}
-	return luafsm.Parse(s)
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		nameCharacter(f, s.Source)
+	}
+	return src, f
+}
+
+// nameCharacter makes a syntax error at a non-ASCII character name that character. The scanner
+// sees only its first byte, and luafsm's messages are replicated results that must not change.
+func nameCharacter(f *luafsm.Finding, source string) {
+	lines := strings.Split(strings.TrimPrefix(source, "\ufeff"), "\n")
+	if f.Line > len(lines) || f.Col > len(lines[f.Line-1]) {
+		return
+	}
+	if r, size := utf8.DecodeRuneInString(lines[f.Line-1][f.Col-1:]); size > 1 {
+		f.Text = strings.Replace(f.Text, "'\ufffd'", fmt.Sprintf("%#U; only strings and comments may contain non-ASCII characters", r), 1)
+	}
 }
 
 // A pending finding is reported only if its function runs in the state machine.

@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
@@ -16,9 +17,11 @@ func Warnings(scripts []command.Script) []luafsm.Finding {
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
-// the scripts that it carries: their warnings, the calls that it would break, and what strict leaves unchecked.
+// the scripts that it carries: their warnings, the calls that it would break, what strict leaves
+// unchecked, and new modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := Warnings(withModules(scripts, t.After.Scripts()))
+	var notes []string
 	for _, s := range scripts {
 		defined := t.After.Defined(s.Name)
 		for _, object := range defined {
@@ -28,8 +31,12 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			}
 		}
 		replaces := slices.ContainsFunc(t.Before.Scripts(), named(s.Name)) // an empty script is how objects are retired
-		if !replaces && slices.Contains(t.After.Scripts(), s) && len(defined) == 0 && !IsModule(s) {
+		switch {
+		case replaces || !slices.Contains(t.After.Scripts(), s) || len(defined) > 0:
+		case !IsModule(s):
 			warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
+		case !isRequired(s, t.After.Scripts()): // not a warning, since its users may be deployed next
+			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
 	for _, f := range warnings {
@@ -37,7 +44,18 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	return slices.Concat(lines, BrokenCalls(t), Unchecked(scripts))
+	return slices.Concat(lines, BrokenCalls(t), Unchecked(scripts), notes)
+}
+
+// isRequired reports whether any of the scripts requires the module.
+func isRequired(module command.Script, scripts []command.Script) bool {
+	name := strings.TrimSuffix(module.Name, ".lua")
+	for _, s := range scripts {
+		if strings.Contains(s.Source, name) && slices.ContainsFunc(Requires(s), func(r Require) bool { return r.Module == name }) {
+			return true
+		}
+	}
+	return false
 }
 
 // NoObject is the text of the finding for a script that has no effect.

@@ -30,6 +30,14 @@ type Option struct {
 	Type string // as Lua's type function names it, or "" if there are several
 }
 
+// CronUsages describes syncsh.cron, which is written in Lua.
+var CronUsages = []Usage{
+	{Call: "cron.find(spec, time, zone)"},
+	{Call: "cron.next(spec, time, zone)"},
+	{Call: "cron.offset(time, zone)"},
+	{Call: "cron.date(time, zone)"},
+}
+
 // CommonUsages describes the functions that both runtimes have. A module's functions are
 // named after the last part of the module's name.
 var CommonUsages = []Usage{

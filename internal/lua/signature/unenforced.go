@@ -31,6 +31,8 @@ var (
 	punctuation = regexp.MustCompile(`^[,;:.](\s|$)`)
 	// moreSyntax matches a tail that starts like a type or an operator.
 	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|(extends|implements)\s|or\s+["'])`)
+	// bound matches a tail that starts with a comparison, as in ">= 0" and "(< 100)".
+	bound = regexp.MustCompile(`^[,;(]?\s*([<>]=?|[~!]=|≤|≥)\s*-?\d`)
 	// moreTypes matches a tail that ends with its first possible type name, as in "or string",
 	// "of Item", "(Parent)" and ", next integer".
 	moreTypes = regexp.MustCompile(`^(?:[,;]\s*(?:\w+\??\s+)?|(?:or|and|of)\s+|[(/]\s*)?([\w.]+)(?:\[\]|[?)])*\s*(?:#|--|$)`)
@@ -60,8 +62,12 @@ func (c *checker) tails(s *script, r *run) {
 			advice = "write ---@class " + a.name + ": Parent to inherit"
 		}
 		for _, t := range a.tails {
-			if c.continuesType(t) {
-				c.report(s, t.position, "@%s: '%.40s' is only a remark, and is not checked; %s, or start the remark with #", a.tag, t.text, advice)
+			const text = "@%s: '%.40s' is only a remark, and is not checked; %s, or start the remark with #"
+			switch {
+			case bound.MatchString(t.text):
+				c.report(s, t.position, text, a.tag, t.text, "check the range in the method")
+			case c.continuesType(t):
+				c.report(s, t.position, text, a.tag, t.text, advice)
 			}
 		}
 	}

@@ -48,12 +48,43 @@ func (p *testRun) raise(l *lua.LState, n int, format string, args ...any) {
 func (p *testRun) stop(l *lua.LState, text string) {
 	text = p.where(l) + " " + text
 	p.asserted = text
-	for f := luacode.Caller(l); f.Exists() && p.hidden == ""; f = f.Parent() {
-		if fn := f.Function(); !fn.IsG && p.file.has(fn.Proto.SourceName) {
-			p.hidden = text
-		}
+	if p.hidden == "" && p.inLocalMethod(l) {
+		p.hidden = text
 	}
 	l.Error(lua.LString(text), 0)
+}
+
+// inLocalMethod reports whether code of a deployed script is on the call stack.
+func (p *testRun) inLocalMethod(l *lua.LState) bool {
+	for f := luacode.Caller(l); f.Exists(); f = f.Parent() {
+		if fn := f.Function(); !fn.IsG && p.file.has(fn.Proto.SourceName) {
+			return true
+		}
+	}
+	return false
+}
+
+// observeAssert wraps Lua's assert, to record a failure in a callback of a local method. That
+// is only worth a warning, because a spec may use assert to make a job fail.
+func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		p.active = true
+		if !lua.LVAsBool(l.Get(1)) && p.caughtAssert == "" && p.inLocalMethod(l) && p.isOwn(luacode.Caller(l).Function()) {
+			p.caughtAssert = p.where(l)
+		}
+		return assert(l)
+	}
+}
+
+// conditionalCheck matches code with which a spec may check something without calling anything.
+var conditionalCheck = regexp.MustCompile(`\berror\s*[("']|\bt:fail\b|\bt\.seed\b`)
+
+// checkActivity warns about a test that has passed without doing anything that could fail it.
+func (p *testRun) checkActivity() {
+	usedObjects := len(p.session.Description().Objects) > 0
+	if !p.active && !usedObjects && !conditionalCheck.MatchString(p.file.Source) && !p.run.IsG {
+		p.warn(fmt.Sprintf("%s:%d: the test made no assertion and no call; use t:skip if it is unfinished", p.run.Proto.SourceName, p.run.Proto.LineDefined))
+	}
 }
 
 // where returns "file:line:" for the innermost Lua function.
@@ -153,6 +184,9 @@ func (p *testRun) truthy(l *lua.LState) int {
 
 // checkMessage warns if the message of an assertion on one value looks like a second value.
 func (p *testRun) checkMessage(l *lua.LState, name string) {
+	if written, known := luacode.Written(l, 1); known && written < 3 { // it is a further result of the checked call
+		return
+	}
 	_, textFirst := l.Get(2).(lua.LString)
 	if kind := l.Get(3).Type(); kind == lua.LTNumber || kind == lua.LTBool && textFirst {
 		p.session.Warn(l, name+": the second argument is only a message, but is a "+kind.String()+"; the value comes first, and t:equal compares two")

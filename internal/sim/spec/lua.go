@@ -22,9 +22,10 @@ const (
 	leaderEvery    = 10 * time.Millisecond
 )
 
-// open defines the global Lua function "test".
+// open defines the global Lua function "test", and observes "assert".
 func (p *testRun) open(s *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(s.Checked(luastd.Usage{Call: "test(name, f)"}, p.define)))
+	l.SetGlobal("assert", l.NewFunction(p.observeAssert(l.GetGlobal("assert").(*lua.LFunction).GFunction)))
 }
 
 // define implements test(name, f).
@@ -94,6 +95,7 @@ func (p *testRun) guard(l *lua.LState, t *lua.LTable, name string, methods map[s
 			if l.Get(1) != t {
 				p.raise(l, 0, "%s.%s(...) must be called with a colon: write %s:%s(...)", name, m, name, m)
 			}
+			p.active = p.active || m != "log"
 			return checked(l)
 		}))
 		names = append(names, m)

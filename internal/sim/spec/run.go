@@ -98,6 +98,8 @@ type testRun struct {
 	// asserted is the message of the last failed assertion. hidden is the message of the first one
 	// that a local method could have caught.
 	asserted, hidden string
+	caughtAssert     string // "file:line:" of the first assert that failed in a local method's callback
+	active           bool   // the test has called assert, or a method of t other than t:log
 	out              outcome
 }
 
@@ -179,6 +181,7 @@ func (p *testRun) test(l *lua.LState) error {
 	if p.run == nil {
 		return fmt.Errorf("the spec does not define this test when run with this seed; the set of tests must not depend on randomness")
 	}
+	p.active = false
 	results, err := shell.Call(l, p.run, p.newT(l))
 	if err != nil {
 		return p.locate(err)
@@ -187,7 +190,11 @@ func (p *testRun) test(l *lua.LState) error {
 		p.warn(fmt.Sprintf("%s: the test returned false, which does not fail it; use t:truthy", p.file.Path))
 	}
 	p.checkUsers()
-	return p.finish()
+	if err := p.finish(); err != nil {
+		return err
+	}
+	p.checkActivity()
+	return nil
 }
 
 // judge records the outcome of a test that ended with err. A failure outweighs a skip.
@@ -205,6 +212,9 @@ func (p *testRun) judge(err error) {
 	p.out.skipped = p.skipped
 	if p.asserted != "" {
 		p.warn(p.asserted + "; this assertion failed, but the spec caught its error")
+	}
+	if p.caughtAssert != "" {
+		p.warn(p.caughtAssert + " assert failed in a callback, and its error was caught; use t:truthy to fail the test, or error to fail only the callback")
 	}
 }
 
