@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.js";
 import { after, now, sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 import { type _Wait, until } from "./waiting.js";
-import { _checkOptions, _warnOfRefusal } from "./warnings.js";
+import { _checkOptions, _warnOnce } from "./warnings.js";
 
 export interface HoldOptions {
   /** Default: a name that is unique to this call. */
@@ -278,5 +278,12 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
       }
     }
     await settle("ack");
+  }
+}
+
+/** Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages, so those are not reported. */
+function _warnOfRefusal(call: string, error: unknown, consequence: string) {
+  if (error instanceof SyncshError && ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)) {
+    _warnOnce(`${call} failed, so ${consequence}: ${error.message}`);
   }
 }

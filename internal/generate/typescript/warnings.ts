@@ -1,5 +1,4 @@
 // Warnings about what has had no effect.
-import { SyncshError } from "./values.js";
 
 const _WARNINGS_MAX = 100; // different warnings that a process logs
 const _WARNING_LENGTH = 1000; // characters of each
@@ -19,12 +18,5 @@ export function _checkOptions(what: string, options: unknown, known: string[]) {
   if (typeof options !== "object" || Array.isArray(options)) return _warnOnce(`${what} ignores its last argument; ${takes}`);
   for (const [name, value] of Object.entries(options ?? {})) {
     if (value !== undefined && !known.includes(name)) _warnOnce(`${what} has no option "${name}"; ${takes}`);
-  }
-}
-
-/** Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages, so those are not reported. */
-export function _warnOfRefusal(call: string, error: unknown, consequence: string) {
-  if (error instanceof SyncshError && ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)) {
-    _warnOnce(`${call} failed, so ${consequence}: ${error.message}`);
   }
 }
