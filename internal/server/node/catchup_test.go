@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -94,18 +95,14 @@ func TestCatchUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	var log logLines
+	configs[2].Logger = slog.New(slog.NewTextHandler(&log, nil))
 	nodes[2] = startNode(t, configs[2])
 	nodes[3] = startNode(t, configs[3])
 	awaitStatus(t, cl, "four equal nodes", converged(4))
-	s, err := cl.Status(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range s.Nodes[2:] {
-		if n.LogFirst < 10 {
-			t.Logf("%s has its log from %d on", n.Name, n.LogFirst)
-		}
-	}
+	awaitCondition(t, "n3 to log that it has installed a snapshot", func() bool {
+		return strings.Contains(log.String(), "installed the leader's snapshot")
+	})
 	deadline := time.Now().Add(patience)
 	for err := cl.PromoteMember(ctx, nodes[3].ID().String()); err != nil; err = cl.PromoteMember(ctx, nodes[3].ID().String()) {
 		if time.Now().After(deadline) {

@@ -16,8 +16,9 @@ function Spin:init() end
 function Spin.query:loop() while true do end end
 `
 
-// One client queues thousands of slow queries. Another client must still be served, both during
-// that flood and after the flooding client has disconnected.
+// One client queues thousands of slow queries. Another client must still be served during that
+// flood. When the flooding client disconnects, the node must drop that client's queued queries
+// instead of running them.
 func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	ctx := context.Background()
 	n := startNode(t, Config{Name: "solo", Single: true})
@@ -33,7 +34,8 @@ func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	const queries = 5000 // running all of them would take minutes
 	var ended atomic.Int64
 	for range queries {
-		flood.Do(wire.OpQuery, client.Stale, patience, command.AppendQuery(nil, "spin", "loop", nil),
+		// The timeout is so long that no query can leave the queue by expiring.
+		flood.Do(wire.OpQuery, client.Stale, 10*patience, command.AppendQuery(nil, "spin", "loop", nil),
 			func(command.Result, error) { ended.Add(1) })
 	}
 	for queued := 0; queued < queries/2; {
@@ -59,11 +61,9 @@ func TestQueryFloodDelaysOnlyItsClient(t *testing.T) {
 	if got := mustSingleValue(t, v, err); got != int64(20) {
 		t.Fatalf("get gave %v", got)
 	}
-	n.readers.mu.Lock()
-	defer n.readers.mu.Unlock()
-	for from, c := range n.readers.clients {
-		if len(c.reads) > readsTurnMax && !from.(gone).Gone() {
-			t.Errorf("%d queries wait for a client that is here", len(c.reads))
-		}
-	}
+	awaitCondition(t, "the disconnected client's queries to be dropped", func() bool {
+		n.readers.mu.Lock()
+		defer n.readers.mu.Unlock()
+		return n.readers.queued == 0
+	})
 }
