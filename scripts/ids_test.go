@@ -9,8 +9,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// Every method rejects an id or a name of the wrong type, such as "5" for 5, instead of
-// responding that it does not exist. The methods' annotations give the right types.
+// Every replicated method rejects an id or a name of the wrong type, such as "5" for 5, instead
+// of silently changing nothing. The methods' annotations give the right types.
 func TestIDsOfTheWrongTypeAreRejected(t *testing.T) {
 	idParams := strings.Fields("id receipt token generation claim name key owner account player service party candidate")
 	timerMethods := strings.Fields("expire fire refill sweep")
@@ -22,7 +22,7 @@ func TestIDsOfTheWrongTypeAreRejected(t *testing.T) {
 	for _, object := range describeBuiltins(t).Objects {
 		for _, method := range object.Methods {
 			name := object.Name + ":" + method.Name
-			if method.Kind == command.Local || slices.Contains(timerMethods, method.Name) || name == "barrier:forget" {
+			if method.Kind != command.Replicated || slices.Contains(timerMethods, method.Name) || name == "barrier:forget" {
 				continue
 			}
 			typeOf := map[string]string{}

@@ -8,8 +8,6 @@
 --- Events: `leader` (player, score) when another player takes first place.
 local Leaderboard = object "leaderboard"
 
-local check_type = require("lib.ids")("leaderboard")
-
 local players_most = 1000000
 local block_most, block_least = 512, 128     -- players of a block; fewer are joined with the next
 local last_block = "~"                       -- after all keys of players
@@ -193,7 +191,7 @@ end
 ---@param player string
 ---@return number? score
 function Leaderboard.query:score(player)
-  return self.scores[player] or check_type("score(player)", "player", player, "string")
+  return self.scores[player]
 end
 
 --- Returns a player's rank (one more than the number of higher scores) and score; nil for
@@ -204,7 +202,6 @@ end
 function Leaderboard.query:rank(player)
   local score = self.scores[player]
   if not score then
-    check_type("rank(player)", "player", player, "string")
     return nil
   end
   local key, better = sortable(score), 0

@@ -232,7 +232,7 @@ end
 ---@param account string
 ---@return integer? balance
 function Ledger.query:balance(account)
-  return self.accounts[account] or check_type("balance(account)", "account", account, "string")
+  return self.accounts[account]
 end
 
 --- Returns the sum of all balances (deposits minus withdrawals) and the number of
@@ -247,7 +247,6 @@ end
 ---@param key string
 ---@return boolean
 function Ledger.query:known(key)
-  check_type("known(key)", "key", key, "string")
   return self.keys[key] ~= nil
 end
 

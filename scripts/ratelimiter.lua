@@ -184,7 +184,6 @@ end
 ---@return number rate
 ---@return number burst
 function RateLimiter.query:left(name, key)
-  check_type("left(name, key)", "key", key, "string")
   local rule = rule_of(self, "left(name, key)", name)
   return tokens(rule, self.buckets[name] and self.buckets[name][key]), rule.rate, rule.burst
 end

@@ -234,8 +234,6 @@ end
 function Registry.query:get(service, id)
   local instance = find(self, service, id)
   if not instance or instance.expires <= now() then
-    check_type("get(service, id)", "service", service, "string")
-    check_type("get(service, id)", "id", id, "string")
     return nil
   end
   return copy(instance.data), instance.token
@@ -248,7 +246,6 @@ end
 ---@param after_id? string
 ---@return registry.Instance[] instances
 function Registry.query:find(service, limit, after_id)
-  check_type("find(service, limit, after_id)", "service", service, "string")
   local out, instances = {}, self.services[service] or {}
   local id, instance = next(instances, after_id)
   while id and #out < (limit or 1000) do
@@ -268,7 +265,6 @@ end
 function Registry.query:pick(service)
   local instances = self.services[service]
   if not instances then
-    check_type("pick(service)", "service", service, "string")
     return nil
   end
   local id

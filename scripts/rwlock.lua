@@ -27,7 +27,6 @@ local rooms = require("lib.rooms")("rwlock", function(_, room, _, mode)
   return not room.writer and room.count < readers_most
 end)
 local hold = require("lib.hold")
-local check_type = require("lib.ids")("rwlock")
 
 --- Acquires the lock `name` for `ttl` seconds and returns the token, nil if it is
 --- unavailable. An owner that already holds it renews it and keeps its token.
@@ -100,8 +99,6 @@ end
 function RWLock.query:is_held(name, owner)
   local holder = rooms.holder(self, name, owner)
   if not holder or holder.expires <= now() then
-    check_type("is_held(name, owner)", "name", name, "string")
-    check_type("is_held(name, owner)", "owner", owner, "string")
     return false
   end
   return true, holder.mode, holder.expires - now(), holder.token
@@ -113,7 +110,6 @@ end
 ---@return integer holders
 ---@return integer waiting
 function RWLock.query:status(name)
-  check_type("status(name)", "name", name, "string")
   local room = self.rooms[name]
   local holding, waiting = rooms.counts(self, name)
   return holding > 0 and room.writer or nil, holding, waiting

@@ -188,7 +188,6 @@ end
 ---@param name string
 ---@return boolean
 function Scheduler.query:pending(name)
-  check_type("pending(name)", "name", name, "string")
   local job = self.jobs[name]
   return job ~= nil and job.claimed < job.runs
 end
@@ -197,7 +196,6 @@ end
 ---@param name string
 ---@return scheduler.Job? job
 function Scheduler.query:get(name)
-  check_type("get(name)", "name", name, "string")
   local job = self.jobs[name]
   return job and {spec = job.spec, zone = job.zone, data = copy(job.data), due = job.due, last = job.last, runs = job.runs}
 end

@@ -25,7 +25,6 @@ local rooms = require("lib.rooms")("semaphore", function(self, room, name)
   return room.count < (self.permits[name] or 0)
 end)
 local hold = require("lib.hold")
-local check_type = require("lib.ids")("semaphore")
 
 --- Creates a semaphore with 1 to 500 `permits` or changes their number; 0 removes it.
 --- Holders keep their permits. Returns the previous number.
@@ -120,8 +119,6 @@ end
 function Semaphore.query:is_held(name, owner)
   local holder = rooms.holder(self, name, owner)
   if not holder or holder.expires <= now() then
-    check_type("is_held(name, owner)", "name", name, "string")
-    check_type("is_held(name, owner)", "owner", owner, "string")
     return false
   end
   return true, holder.expires - now(), holder.token
@@ -133,7 +130,6 @@ end
 ---@return integer held
 ---@return integer waiting
 function Semaphore.query:status(name)
-  check_type("status(name)", "name", name, "string")
   return self.permits[name] or 0, rooms.counts(self, name)
 end
 
