@@ -29,8 +29,8 @@ end)
 
 test("what is no number changes nothing", function(t)
   counter:set(1)
-  for _, bad in ipairs {"x", 0 / 0, {}} do
-    t:fails("script", function() counter:inc(bad) end)
-  end
+  t:fails("arithmetic", function() counter:inc("x") end)
+  t:fails("arithmetic", function() counter:inc({}) end)
+  t:fails("must be a number", function() counter:inc(0 / 0) end)
   t:equal(counter:get(), 1)
 end)

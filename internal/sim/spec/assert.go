@@ -246,6 +246,8 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
 	case want == "" && mistake.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
+	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):
+		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method; if it is the expected one, pass a part of its message as the first argument: "+text)
 	}
 	return shell.Return(l, raised)
 }
@@ -253,12 +255,14 @@ func (p *testRun) fails(l *lua.LState) int {
 var (
 	// position matches the start of an error message, such as "lock.lua:12: ".
 	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
-	// mistake matches the errors that a misspelt name causes in client code.
-	mistake = regexp.MustCompile(`^not_found: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
+	// mistake matches the errors that a misspelt name or a wrong argument causes in client code.
+	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
 	// misnamed matches those of them that are about a name, and names the names in them.
 	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to \w+ a nil value`)
 	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)
 	isWord   = regexp.MustCompile(`^\w+$`)
+	// crash matches the errors that Lua itself raises in a method, as opposed to the method's own.
+	crash = regexp.MustCompile(`^script: \S+\.lua:[\d:]+ (attempt to (index|call|compare|concatenate|perform|get length)|bad argument #)`)
 )
 
 // onlyByName reports whether an error is about a misspelt or misused name, and want is only a part

@@ -1,11 +1,14 @@
 package spec
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
@@ -74,4 +77,27 @@ func supports(path string, specs []*File) bool {
 	named := regexp.MustCompile(`\b(require|dofile|loadfile)\b.*["'./]` + regexp.QuoteMeta(strings.ToValidUTF8(stem, "?")) + `(\.lua)?["']`)
 	return deploy.DefinesObjects(string(source)) || lint.IsModule(command.Script{Name: "spec.lua", Source: string(source)}) ||
 		slices.ContainsFunc(specs, func(f *File) bool { return named.MatchString(f.Source) })
+}
+
+// testFunction matches the definition of a function that other frameworks would run because of its
+// name, such as test_b, testB or TestStock:testB. One of its groups is the name's last part.
+var testFunction = regexp.MustCompile(`^\s*(?:local\s+)?(?:function\s+(?:Test\w*[.:])?([Tt]est[_A-Z0-9]\w*)\s*\(|([Tt]est[_A-Z0-9]\w*)\s*=\s*function\b)`)
+
+// checkStrayTests warns about the top-level functions of a spec that are named like tests, and that
+// the spec mentions nowhere else.
+func (p *testRun) checkStrayTests(spec *lua.FunctionProto) {
+	lines := strings.Split(p.file.Source, "\n")
+	for _, fn := range spec.FunctionPrototypes {
+		if fn.LineDefined < 1 || fn.LineDefined > len(lines) {
+			continue
+		}
+		match := testFunction.FindStringSubmatch(lines[fn.LineDefined-1])
+		if match == nil {
+			continue
+		}
+		name := match[1] + match[2]
+		if mentions := regexp.MustCompile(`\b`+name+`\b`).FindAllString(p.file.Source, 2); len(mentions) == 1 {
+			p.warn(fmt.Sprintf("%s:%d: the function %s is never run; to make it a test, pass it to test(name, f)", p.file.Path, fn.LineDefined, name))
+		}
+	}
 }

@@ -178,6 +178,9 @@ func (p *testRun) test(l *lua.LState) error {
 	if p.loaded = true; p.name == "" {
 		return nil
 	}
+	if p.run != nil && p.name == p.names[0] { // once per spec
+		p.checkStrayTests(proto)
+	}
 	if p.run == nil {
 		return fmt.Errorf("the spec does not define this test when run with this seed; the set of tests must not depend on randomness")
 	}
