@@ -48,7 +48,7 @@ func (s *Server) checkIgnored(w http.ResponseWriter, r *http.Request, a *account
 	if s.node != nil && a.user.Name == "" && r.Header["Authorization"] != nil {
 		o.warn("the credentials were not checked: this connection needs no login, and has full access")
 	}
-	if r.Method == http.MethodPut || r.Method == http.MethodDelete {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead { // caches add conditions to reads
 		for _, condition := range []string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
 			if r.Header[condition] != nil {
 				o.warn("the header %s has no effect: requests are unconditional", condition)

@@ -35,13 +35,16 @@ func TestIgnoredInputIsReported(t *testing.T) {
 
 		{200, `/"report":\["vault.lua:2:4: warning: @private has no effect.*"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", private},
 		{200, `/"warnings":\["empty.lua:1:1: the script defines no object`, "PUT /v1/scripts/empty.lua", ""},
-		{200, `/^{"report":\[\],"index":\d+}`, "PUT /v1/scripts/module.lua", "return {}"},
+		{200, `/^{"report":\["module.lua: no deployed script requires this module yet"\],"index":\d+}`, "PUT /v1/scripts/module.lua", "return {}"},
 		{200, `/"index":\d+}`, "PUT /v1/scripts/jobs.lua", `object("jobs", "kv")`},
 		{200, `/"warnings":.*jobs becomes an instance of counter`, "PUT /v1/scripts/jobs.lua", `object("jobs", "counter")`},
 		{200, `/"warnings":\["call:countr allows nothing`, "PUT /v1/users/bob", `{"rights":["call:countr"]}`},
 	} {
 		s.expect(c.status, c.want, c.request, c.body)
 	}
+	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/call/counter/inc", `[1]`, `If-Match: "5"`)
+	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/calls", `["counter","inc",1]`, `If-Match: "5"`)
+	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/exec", `{"source":"return 1"}`, `If-Match: "5"`)
 	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
 	s.expect(200, `/"warnings":.*"Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
 }
