@@ -49,6 +49,7 @@ type Status struct {
 	UpgradeHeldBy []UpgradeBlocker `json:"upgrade_held_by,omitempty"`
 	FailedTimers  int              `json:"failed_timers,omitempty"` // see Client.Timers
 	Migrating     int              `json:"migrating,omitempty"`     // see Client.Migrations
+	VotersTarget  int              `json:"voters_target,omitempty"` // the setting voters; 0 if it is unset
 }
 
 // Health is the overall condition of a cluster.

@@ -246,6 +246,8 @@ type Migration = command.Migration
 //		FailedTimers int
 //		Migrating    int // objects whose stepwise migration is running
 //
+//		VotersTarget int // the setting voters; 0 if it is unset
+//
 //		State *Usage // nil if the node has no state yet, or is too old to report it
 //
 //		Memory []HolderUsage // the parts of the node's memory budget

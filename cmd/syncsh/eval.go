@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
 func newEval() *cobra.Command {
@@ -22,6 +23,9 @@ func newEval() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+		if err := shell.RejectDryRun(args[0]); err != nil { // before any of its lines runs
+			return err
+		}
 		var in io.Reader = strings.NewReader(args[0])
 		name := "eval"
 		if args[0] == "-" {

@@ -200,7 +200,7 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 				o.Method, tty.Count(n, "row"), l.Refused.Lines(warnedLinesMax)))
 		}
 	}
-	if l.Earlier > 0 && l.OnRefusal != transfer.RefusalIgnore && !errors.Is(err, transfer.ErrOtherInput) {
+	if l.Earlier > 0 && l.MayRefuse() && !errors.Is(err, transfer.ErrOtherInput) {
 		result["unchecked"] = l.Earlier
 		o.Note(fmt.Sprintf("the earlier import applied %s whose results are no longer known, so refusals among them are not counted", tty.Count(l.Earlier, "row")))
 	}

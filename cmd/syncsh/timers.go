@@ -66,7 +66,7 @@ retry or discard them.`,
 	cmd.Flags().IntVar(&limit, "limit", 20, "number of pending timers to list")
 	cmd.Flags().StringVar(&after, "after", "", "continue the list of pending timers at the `position` that it printed")
 	cmd.AddCommand(
-		newTimersAction("retry", "retried", "Fire a failed timer again", (*client.Client).RetryTimers),
+		newTimersAction("retry", "retried", "Fire a failed timer again, without waiting for it", (*client.Client).RetryTimers),
 		newTimersAction("discard", "discarded", "Delete a failed timer", (*client.Client).DiscardTimers))
 	return cmd
 }
@@ -94,6 +94,9 @@ func newTimersAction(verb, done, short string, act func(*client.Client, context.
 			n, err := act(c, ctx, id)
 			if err != nil {
 				return err
+			}
+			if verb == "retry" && n > 0 {
+				fmt.Fprintln(tty.Stderr, "syncsh: retry does not wait for the outcome; run 'syncsh timers' to see whether any timer failed again")
 			}
 			return f.print(map[string]any{done: n}, "%s %s", done, tty.Count(int(n), "timer"))
 		})

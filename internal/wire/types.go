@@ -243,6 +243,8 @@ type NodeStatus struct {
 	FailedTimers int    `msgpack:"failed_timers,omitempty" json:"failed_timers,omitempty"`
 	Migrating    int    `msgpack:"migrating,omitempty" json:"migrating,omitempty"` // objects whose stepwise migration is running
 
+	VotersTarget int `msgpack:"voters_target,omitempty" json:"voters_target,omitempty"` // the setting voters; 0 if it is unset
+
 	State *Usage `msgpack:"state,omitempty" json:"state,omitempty"` // nil if the node has no state yet, or is too old to report it
 
 	Memory []HolderUsage `msgpack:"memory,omitempty" json:"memory,omitempty"` // the parts of the node's memory budget

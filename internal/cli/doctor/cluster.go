@@ -71,6 +71,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		return []Check{{"cluster", at, Fail, s.Why, "start as many nodes as --expect specifies, each with --join pointing to another; a single node needs --expect 1"}}
 	}
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
+	checks = append(checks, voters(s)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
 	checks = append(checks, reach(ctx, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
@@ -91,8 +92,8 @@ func cluster(ctx context.Context, o Options) []Check {
 }
 
 // Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
-// not reflect: addresses in conf that don't lead to the cluster s, and members whose settings
-// should agree but differ. conf.Timeout must be set.
+// not reflect: addresses in conf that don't lead to the cluster s, too few voters, and members
+// whose settings should agree but differ. conf.Timeout must be set.
 func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
 	if s.Cluster == "" {
 		return nil
@@ -103,7 +104,7 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return slices.Concat(checks, leaseReads(s.Nodes), authentication(s.Nodes))
+	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes))
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
@@ -134,6 +135,15 @@ func health(s *client.Status) Check {
 		c.Status, c.Advice = Warn, "one more failure will stop the cluster: start the nodes that are down, or promote others"
 	}
 	return c
+}
+
+// voters warns if the cluster has fewer voters than its setting asks for.
+func voters(s *client.Status) []Check {
+	if s.Voters >= s.VotersTarget {
+		return nil
+	}
+	return []Check{{"voters", "", Warn, fmt.Sprintf("the cluster has %d, but the setting voters is %d", s.Voters, s.VotersTarget),
+		"start more nodes, promote learners if the autopilot is off, or lower the setting"}}
 }
 
 func alarms(nodes []client.StatusNode) (checks []Check) {

@@ -54,6 +54,28 @@ func (c Chunk) check() error {
 	return nil
 }
 
+// trailingFlag returns the flag of "syncsh exec" that the last line of client code has as a
+// comment, or "". Comments on earlier lines, and input that is only a comment, don't count.
+func trailingFlag(source string) string {
+	source = strings.TrimSpace(source)
+	lastLine := source[strings.LastIndexByte(source, '\n')+1:]
+	if !strings.Contains(lastLine, "--") || strings.HasPrefix(strings.TrimSpace(lastLine), "--") {
+		return ""
+	}
+	if flag := lint.CommentedFlag(Chunk{Source: source}.code()); strings.Contains(lastLine, flag) {
+		return flag
+	}
+	return ""
+}
+
+// RejectDryRun returns an error if client code ends in --dry-run, because it would run for real.
+func RejectDryRun(source string) error {
+	if trailingFlag(source) == "--dry-run" {
+		return &UsageError{Text: "--dry-run is only a Lua comment here, so the code was not run; use: syncsh exec --dry-run 'CODE'"}
+	}
+	return nil
+}
+
 // Exec runs a chunk as one replicated call, and prints its results.
 func (s *Session) Exec(ctx context.Context, c Chunk) error {
 	return s.sendChunk(ctx, c, 0, s.printChunkResults)

@@ -210,6 +210,12 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 	if err != nil {
 		return false, err
 	}
+	if err := RejectDryRun(src); err != nil {
+		return false, err
+	}
+	if trailingFlag(src) == "--read-only" { // it may be a real comment, so it is no error
+		fmt.Fprintln(s.conf.Err, command.Warning+"--read-only is only a Lua comment here; use: syncsh exec --read-only 'CODE'")
+	}
 	began := time.Now()
 	var times callTimes
 	err = s.do(ctx, func(t *task) error {

@@ -295,15 +295,21 @@ func (l *Loader) isRefusal(r client.Result, err error) bool {
 	if err != nil || l.OnRefusal == RefusalIgnore {
 		return false
 	}
-	switch values := codec.NewReader(r.Values); {
+	switch {
 	case refuses(r.Values, l.Returns):
 		return true
-	case values.Len() == 0:
+	case onlyNils(r.Values):
 		l.sawNothing.Store(true)
 	default:
 		l.sawAcceptance.Store(true)
 	}
 	return false
+}
+
+// MayRefuse reports whether the method is expected to refuse rows through its results.
+func (l *Loader) MayRefuse() bool {
+	returnsNothing := len(l.Returns) == 1 && succeedsWithNil(l.Returns)
+	return l.OnRefusal != RefusalIgnore && (!returnsNothing || l.Refused.Count > 0)
 }
 
 // MixedResults reports whether the method returned a result for some rows and none for others.

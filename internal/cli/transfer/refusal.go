@@ -37,15 +37,36 @@ func DefaultRefusalMode(script, method string, returns []signature.Field) string
 	switch {
 	case (script == "queue.lua" || script == "pqueue.lua") && method == "put" && first.Name == "id":
 		return RefusalStop
-	case first.Type.Kind == signature.Nil, slices.Contains([]string{"before", "previous", "old"}, first.Name):
+	case slices.Contains([]string{"before", "previous", "old"}, first.Name):
 		return RefusalIgnore
 	}
 	return RefusalWarn
 }
 
+// succeedsWithNil reports whether a method is annotated to return nil when it accepts a row.
+func succeedsWithNil(returns []signature.Field) bool {
+	return len(returns) > 0 && returns[0].Type.Kind == signature.Nil
+}
+
+// onlyNils reports whether the encoded results of a call are all nil, or there are none.
+func onlyNils(values []byte) bool {
+	r := codec.NewReader(values)
+	for range r.Len() {
+		if r.Peek() != codec.KindNil {
+			return false
+		}
+		r.Raw()
+	}
+	return true
+}
+
 // refuses reports whether the encoded results of a call start with nil or false. A bare
-// return counts as nil only if the method is annotated to return something.
+// return counts as nil only if the method is annotated to return something. If nil is the
+// method's normal result, it is a refusal only when a reason follows it.
 func refuses(values []byte, returns []signature.Field) bool {
+	if succeedsWithNil(returns) && onlyNils(values) {
+		return false
+	}
 	r := codec.NewReader(values)
 	if r.Len() == 0 {
 		return len(returns) > 0

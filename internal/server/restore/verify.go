@@ -22,6 +22,9 @@ type Report struct {
 	Notes     []string `json:"notes,omitempty"`
 	Damage    []Damage `json:"damage"`
 
+	// LastIndex is where the log of an intact data directory ends. Nothing records where it should end.
+	LastIndex uint64 `json:"last_index,omitempty"`
+
 	History    *History `json:"history,omitempty"`
 	NotChecked []string `json:"not_checked,omitempty"` // files and subdirectories that OK does not cover
 	Warnings   []string `json:"warnings,omitempty"`    // why a newer backup may have been passed over
@@ -122,7 +125,20 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 		return nil, err
 	}
 	r.OK = len(r.Damage) == 0
+	if r.OK {
+		r.LastIndex = uint64(lastIndex(c))
+	}
 	return r, nil
+}
+
+func lastIndex(c *persist.Contents) raft.Index {
+	switch {
+	case len(c.Entries) > 0:
+		return c.Entries[len(c.Entries)-1].Index
+	case c.Snapshot != nil:
+		return c.Snapshot.Index
+	}
+	return 0
 }
 
 func (r *Report) checkOtherFiles(c *persist.Contents, checks Checks) error {
