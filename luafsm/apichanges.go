@@ -38,7 +38,8 @@ func (p *program) removedBy(next *program) (lines []string) {
 				exposed = append(exposed, was.name)
 			}
 			if now := d.methods[was.name]; now != nil && was.served() && now.served() {
-				changed, unchecked = append(changed, was.breaksCallers(now)...), append(unchecked, was.uncheckedIn(now)...)
+				narrowed, untyped := was.retypedIn(now)
+				changed, unchecked = slices.Concat(changed, was.breaksCallers(now), narrowed), append(unchecked, untyped...)
 			}
 		}
 		list := func(text string, methods []string) {
@@ -56,7 +57,7 @@ func (p *program) removedBy(next *program) (lines []string) {
 }
 
 // breaksCallers describes the differences in a method's next definition that existing callers would
-// notice: another kind, or a parameter that is dropped or moves. Added and renamed ones are harmless.
+// notice: another kind, or a parameter that is dropped, moves, or is new and required.
 func (m *method) breaksCallers(next *method) (changes []string) {
 	if m.kind != next.kind {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
@@ -66,25 +67,46 @@ func (m *method) breaksCallers(next *method) (changes []string) {
 	for i, name := range was {
 		moved = moved || name != "..." && name != "_" && slices.Contains(is, name) && slices.Index(is, name) != i
 	}
-	if moved {
+	if moved || next.required() > len(was) {
 		changes = append(changes, fmt.Sprintf("%s(%s) becomes %[1]s(%[3]s)", m.name, strings.Join(was, ", "), strings.Join(is, ", ")))
 	}
 	return changes
 }
 
-// uncheckedIn lists the parameters that have a type, but lose it in a method's next definition.
-func (m *method) uncheckedIn(next *method) (params []string) {
+// retypedIn lists the parameters of a strict object's method that reject more values in its next
+// definition, and those that lose their type, or a part of it.
+func (m *method) retypedIn(next *method) (narrowed, unchecked []string) {
 	if m.contract == nil || next.contract == nil {
-		return nil
+		return nil, nil
 	}
-	for _, was := range m.contract.Params {
-		for _, is := range next.contract.Params {
-			if is.Name == was.Name && was.Type.Kind != signature.Any && is.Type.Kind == signature.Any {
-				params = append(params, is.Name+" of "+m.name)
-			}
+	old := m.contract.Params
+	for i, is := range next.contract.Params {
+		at := slices.IndexFunc(old, func(was signature.Field) bool { return was.Name == is.Name })
+		if at < 0 && i >= len(old) {
+			continue
+		} else if at < 0 { // renamed
+			at = i
+		}
+		switch fits, loses := signature.Compare(old[at], m.contract.types, is, next.contract.types); {
+		case !fits:
+			narrowed = append(narrowed, is.Name+" of "+m.name+" (rejects values that were valid)")
+		case loses:
+			unchecked = append(unchecked, is.Name+" of "+m.name)
 		}
 	}
-	return params
+	return narrowed, unchecked
+}
+
+// required returns the number of arguments that the method's annotations require.
+func (m *method) required() int {
+	if m.contract != nil {
+		return m.contract.types.Required(m.contract.Params)
+	}
+	params := m.params
+	if m.fn != nil {
+		params = m.arguments()
+	}
+	return signature.Types(nil).Required(signature.Of(command.Method{Params: params, Doc: m.doc}).Params)
 }
 
 // served reports whether a client can ask a node to run the method.

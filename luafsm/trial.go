@@ -18,6 +18,35 @@ type Trial struct {
 	// Preview describes what a deploy's init and migrate methods changed, as lines for its
 	// report.
 	Preview []string
+	// Migrated lists the fields that the deploy's migrations add and remove, by object. It is
+	// set along with Preview.
+	Migrated map[string]FieldChanges
+}
+
+// FieldChanges lists the top-level fields that an object gains and loses.
+type FieldChanges struct{ Added, Removed []string }
+
+// migrated compares the fields of the objects that scripts define and the open dry run has
+// finished migrating.
+func (m *Machine) migrated(before *Version) map[string]FieldChanges {
+	only := func(t *state.Table, in, other *state.Version) (fields []string) {
+		left := previewEntriesMax
+		t.Each(in, func(key, _ lua.LValue) bool {
+			if name, ok := key.(lua.LString); ok && t.GetString(other, string(name)) == lua.LNil {
+				fields = append(fields, string(name))
+			}
+			left--
+			return left > 0
+		})
+		return fields
+	}
+	changes := map[string]FieldChanges{}
+	for name := range m.prog.defs {
+		if was, is := before.roots.named(name), m.roots.named(name); was != nil && is != nil && was.version != is.version && !is.migrating {
+			changes[name] = FieldChanges{Added: only(is.table, nil, before.state), Removed: only(is.table, before.state, nil)}
+		}
+	}
+	return changes
 }
 
 // Try is like DryRun, but reports more about a deploy. Trial.Preview is set only on request.
@@ -32,6 +61,7 @@ func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 	t.Result = m.dryRun(cmd, clock, nil, func() {
 		if t.After = m.outline(); preview && t.After.code != t.Before.code {
 			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer, waiting))
+			t.Migrated = m.migrated(before)
 		}
 	})
 	return t
@@ -182,10 +212,21 @@ func (o Outline) Export(script string, path []string) (kind lua.LValueType, know
 
 // Private reports whether an object has a private method of the given name.
 func (o Outline) Private(object, method string) bool {
-	found := o.roots.named(object)
-	if found == nil {
-		return false
+	m := o.method(object, method)
+	return m != nil && m.private()
+}
+
+// Required returns the number of arguments that a method's annotations require.
+func (o Outline) Required(object, method string) int {
+	if m := o.method(object, method); m != nil {
+		return m.required()
 	}
-	d := o.prog.class(found)
-	return d != nil && d.methods[method] != nil && d.methods[method].private()
+	return 0
+}
+
+func (o Outline) method(object, name string) *method {
+	if found := o.roots.named(object); found != nil && o.prog.class(found) != nil {
+		return o.prog.class(found).methods[name]
+	}
+	return nil
 }

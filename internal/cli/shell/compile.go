@@ -13,6 +13,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
@@ -69,6 +70,20 @@ func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression 
 		return nil, err
 	}
 	return s.compileInScope(stmts, tokens, name, expression)
+}
+
+// warnOfLostChanges warns if an input has changed a copy of an object's state to no effect.
+func (s *Session) warnOfLostChanges(l *lua.LState, src string) {
+	if !strings.Contains(src, "local") && !strings.Contains(src, "pairs") { // no variable holds a copy
+		return
+	}
+	isObject := func(name string) bool {
+		_, ok := s.Object(name)
+		return ok && s.variable(name) == lua.LNil
+	}
+	for _, f := range lint.LostChanges(src, isObject) {
+		s.Warn(l, f.Text)
+	}
 }
 
 // CompileScript compiles a script for use as client code.

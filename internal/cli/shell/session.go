@@ -225,6 +225,7 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 		if err != nil {
 			return err
 		}
+		s.warnOfLostChanges(t.thread, src)
 		if returned = t.returned; len(values) > 0 && values[0] != lua.LNil {
 			s.last = values[0]
 		}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,7 +13,8 @@ import (
 const brokenCallsMax = 20
 
 // BrokenCalls returns a warning for each call from one script to another that a deploy would
-// break: its method or module function is missing, or can't be called from there. Check
+// break: its method or module function is missing, or can't be called from there, or it
+// lacks an argument, or it uses a field that is removed. Check
 // can't see these, because it is given only the scripts being deployed. Calls that were
 // broken before are reported only if the deploy changes their script.
 func BrokenCalls(t *luafsm.Trial) (warnings []string) {
@@ -32,6 +34,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string) {
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
 			found = append(found, brokenModuleCalls(t, s, changed)...)
 		}
+		found = append(found, removedFields(t, s)...)
 		for _, f := range found {
 			if len(warnings) == brokenCallsMax {
 				return append(warnings, command.BrokenCall+"and more")
@@ -94,6 +97,8 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 			text = r.object + " has no method '" + r.member + "'"
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
+		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member) && r.args >= t.Before.Required(r.object, r.member):
+			text = fmt.Sprintf("%s:%s now requires argument #%d", r.object, r.member, t.After.Required(r.object, r.member))
 		default:
 			continue
 		}
@@ -104,13 +109,44 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 	return found
 }
 
-// mentionsLost reports whether s contains the name of a method that is removed, changes its kind
-// or becomes private. This saves parsing the scripts that a deploy can't have broken.
+// removedFields finds the uses in s of fields that a migration removes from another script's
+// object. A script that also uses an added field is taken to be ready for both versions.
+func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	concerned := false
+	for object, fields := range t.Migrated {
+		concerned = concerned || len(fields.Removed) > 0 && strings.Contains(s.Source, object)
+	}
+	if !concerned {
+		return nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	foreign := foreignObjects(t.After, s)
+	uses := checkAmong(src, foreign).reaching
+	for _, r := range uses {
+		fields := t.Migrated[r.object]
+		added := func(other reference) bool {
+			return other.object == r.object && slices.Contains(fields.Added, other.member)
+		}
+		if methods := foreign[r.object]; methods != nil && methods[r.member] == 0 && slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
+			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
+		}
+	}
+	return found
+}
+
+// mentionsLost reports whether s contains the name of a method that is removed, changes its kind,
+// becomes private or requires more arguments. This saves parsing the scripts that a deploy can't have broken.
 func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObject) bool {
 	for object, methods := range before {
 		for name, kind := range methods {
+			if !strings.Contains(s.Source, name) {
+				continue
+			}
 			hidden := t.After.Private(object, name) && !t.Before.Private(object, name)
-			if (after[object][name] != kind || hidden) && strings.Contains(s.Source, name) {
+			if after[object][name] != kind || hidden || t.After.Required(object, name) > t.Before.Required(object, name) {
 				return true
 			}
 		}

@@ -47,6 +47,9 @@ func (c *checker) use(e *ast.IdentExpr) {
 		if l.object != nil && c.dry {
 			l.object.other++
 		}
+		if l.copy != nil {
+			c.readCopy(l, e)
+		}
 		if l.keeps && !c.fn.chunk {
 			c.report(e.Value, e.Line(), "'%s' is an iterator created when the script was loaded, so it would keep its position between calls; call gmatch in the method", e.Value)
 		}
@@ -96,6 +99,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	id, isName := e.Object.(*ast.IdentExpr)
 	k, isField := e.Key.(*ast.StringExpr)
 	if !isName || !isField || c.find(id.Value) != nil || c.objects[id.Value] != nil {
+		c.fn.indexed = e.Object
 		c.expr(e.Object)
 		if o, kind := c.receiver(e.Object); o != nil && isField && (kind != command.Local || k.Value != "replicated" && k.Value != "query") {
 			c.understood(o)

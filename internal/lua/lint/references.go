@@ -18,11 +18,14 @@ type reference struct {
 	member string // empty for the name itself
 	line   int
 	nth    int // which occurrence on the line
+	// counted is true for a method call that is known to pass args arguments.
+	counted bool
+	args    int
 }
 
 func (c *checker) refer(object, member string, line int) {
 	if !c.dry {
-		c.reaching = append(c.reaching, reference{c.fn, object, member, line, c.occurrence(cmp.Or(member, object), line)})
+		c.reaching = append(c.reaching, reference{fn: c.fn, object: object, member: member, line: line, nth: c.occurrence(cmp.Or(member, object), line)})
 	}
 }
 

@@ -1,6 +1,10 @@
 package lint
 
-import "github.com/syncsh/syncsh/internal/command"
+import (
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
 
 // This file describes the variables and functions that are in scope during the walk.
 
@@ -11,6 +15,8 @@ type local struct {
 	object *checked     // set if the variable holds an object definition
 	body   *checkedFunc // set if the variable holds a local function
 	holds  statePlace   // set if the variable is self or is derived from the state
+	copy   *stateCopy   // set if the variable holds what client code read from an object
+	loops  int          // for a copy: the number of loops around the declaration
 	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.
@@ -34,6 +40,13 @@ type checkedFunc struct {
 	literal bool
 	inner   []*checkedFunc // nested functions
 	uses    []moduleField  // the fields of modules that it refers to
+
+	// For finding lost changes:
+	client  bool // it is a chunk of client code
+	copies  []*stateCopy
+	loops   int      // the number of loops around the current statement
+	testing bool     // the current expression is a condition, or the range of a loop
+	indexed ast.Expr // the table of the innermost field access
 }
 
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }

@@ -44,20 +44,21 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 	return statePlace{}
 }
 
-// visits returns the part of the state that a pairs or ipairs loop iterates over.
-func (c *checker) visits(exprs []ast.Expr) statePlace {
+// visits returns the part of the state that a pairs or ipairs loop iterates over, and the
+// expression for its table. For other loops, the expression is nil.
+func (c *checker) visits(exprs []ast.Expr) (statePlace, ast.Expr) {
 	call, ok := exprs[0].(*ast.FuncCallExpr)
 	if !ok || len(exprs) != 1 || len(call.Args) != 1 {
-		return statePlace{}
+		return statePlace{}, nil
 	}
 	f, ok := call.Func.(*ast.IdentExpr)
 	if !ok || f.Value != "pairs" && f.Value != "ipairs" || c.find(f.Value) != nil {
-		return statePlace{}
+		return statePlace{}, nil
 	}
 	if p := c.placeOf(call.Args[0]); p.known() {
-		return statePlace{object: p.object, part: true}
+		return statePlace{object: p.object, part: true}, call.Args[0]
 	}
-	return statePlace{}
+	return statePlace{}, call.Args[0]
 }
 
 // class returns the object that defines o's methods, or nil if no checked script does.

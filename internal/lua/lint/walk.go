@@ -13,7 +13,7 @@ import (
 func (c *checker) block(list []ast.Stmt) {
 	n := len(c.vars)
 	for _, s := range list {
-		c.stmt(s)
+		c.stmtWithCopies(s)
 	}
 	c.vars = c.vars[:n]
 }
@@ -36,43 +36,56 @@ func (c *checker) stmt(s ast.Stmt) {
 	case *ast.DoBlockStmt:
 		c.block(s.Stmts)
 	case *ast.WhileStmt:
-		c.expr(s.Condition)
+		c.fn.loops++
+		c.test(s.Condition)
 		c.block(s.Stmts)
+		c.fn.loops--
 	case *ast.RepeatStmt:
 		n := len(c.vars)
+		c.fn.loops++
 		for _, s := range s.Stmts {
-			c.stmt(s)
+			c.stmtWithCopies(s)
 		}
-		c.expr(s.Condition)
+		c.test(s.Condition)
+		c.fn.loops--
 		c.vars = c.vars[:n]
 	case *ast.IfStmt:
-		c.expr(s.Condition)
+		c.test(s.Condition)
 		c.block(s.Then)
 		c.block(s.Else)
 	case *ast.NumberForStmt:
 		c.note(s.Name, s.Line())
-		c.expr(s.Init)
-		c.expr(s.Limit)
+		c.test(s.Init, s.Limit)
 		if s.Step != nil {
 			c.expr(s.Step)
 		}
 		n := len(c.vars)
 		c.declare(s.Name, 0)
+		c.fn.loops++
 		c.block(s.Stmts)
+		c.fn.loops--
 		c.vars = c.vars[:n]
 	case *ast.GenericForStmt:
 		for _, v := range s.Names {
 			c.note(v, s.Line())
 		}
-		c.exprs(s.Exprs)
-		part := c.visits(s.Exprs)
+		part, table := c.visits(s.Exprs)
+		from := c.variableOf(table)
+		if from != nil {
+			c.test(s.Exprs...)
+		} else {
+			c.exprs(s.Exprs)
+		}
+		c.fn.loops++
 		n := len(c.vars)
 		for i, v := range s.Names {
 			if l := c.declare(v, 0); i == 1 {
 				l.holds = part
+				c.holdCopy(l, from, table)
 			}
 		}
 		c.block(s.Stmts)
+		c.fn.loops--
 		c.vars = c.vars[:n]
 	case *ast.FuncDefStmt:
 		c.funcDef(s)
@@ -94,7 +107,16 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	for _, n := range s.Names {
 		c.note(n, s.Line())
 	}
-	c.exprs(s.Exprs)
+	from := make([]*local, len(s.Exprs))
+	for i, e := range s.Exprs {
+		if from[i] = c.variableOf(e); from[i] != nil {
+			from[i].copy.quiet = true
+		}
+		c.expr(e)
+		if from[i] != nil {
+			from[i].copy.quiet = false
+		}
+	}
 	c.discardedOptions(s)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	builtins := make([]string, len(s.Names))
@@ -110,6 +132,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		l.builtin = builtins[i]
 		l.imported = imported[i]
 		if i < len(s.Exprs) {
+			c.holdCopy(l, from[i], s.Exprs[i])
 			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
 				dry := c.dry
@@ -145,6 +168,9 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 		c.declare(p, f.Line())
 	}
 	c.block(f.Stmts)
+	if len(inner.copies) > 0 {
+		c.ignored = append(c.ignored, inner.lostChanges(c.replicatedHint())...)
+	}
 	c.vars = c.vars[:n]
 	c.fn = inner.outer
 }
@@ -222,6 +248,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.note(e.Method, e.Line())
 	c.referToMember(e.Receiver, e.Method, e.Line())
 	c.useModuleField(c.moduleFieldOf(e.Receiver).field(e.Method))
+	c.omittedArguments(e)
 	c.methodCall(e)
 	c.methodArguments(e)
 	c.exprs(e.Args)

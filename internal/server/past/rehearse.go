@@ -192,7 +192,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			}
 		}
 	}
-	r.listUntested(withDependents(r.Deployed.Scripts, given), methods)
+	r.listUntested(affected(&r.Deployed, given), methods)
 	r.Unreached = unreached(&r.Deployed, given, methods)
 	r.Reached = len(r.Unreached) < len(given)
 	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
@@ -211,7 +211,7 @@ func postponed(call luafsm.Outcome) bool { return decode(call.Result).Code == co
 
 // tryDeploy returns the report that a deploy of the scripts would have.
 func tryDeploy(m *luafsm.Machine, scripts []command.Script) (report []string, err error) {
-	trial := m.Try(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), false)
+	trial := m.Try(command.AppendDeploy(nil, 0, 0, scripts), m.Clock(), true)
 	if report, err = command.ReadReport(decode(trial.Result)); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,149 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// A stateCopy is a value that client code has read from an object, and keeps in a variable.
+// Changing it is legal, but a change that nothing reads was probably meant for the object.
+// The variables that hold parts of the value share its stateCopy.
+type stateCopy struct {
+	owner   *local          // the variable that holds the whole value
+	written *luafsm.Finding // the first change
+	used    bool            // something may see a change
+	shared  bool            // a part may have been stored elsewhere
+	quiet   bool            // the current reads only serve to change the copy, or to name a part
+}
+
+// LostChanges reports the changes that a chunk of client code makes to copies of the state and
+// never reads.
+func LostChanges(source string, isObject func(name string) bool) []luafsm.Finding {
+	src, f := luafsm.Parse(chunkScript(source))
+	if f != nil {
+		return nil
+	}
+	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: isObject, assigned: map[int]bool{}}
+	c.collect()
+	c.dry, c.declared, c.fn = false, 0, &checkedFunc{client: true}
+	c.block(src.Chunk)
+	return c.fn.lostChanges("use exec, or call a replicated method")
+}
+
+// variableOf returns the variable at which the path e starts, if it holds a copy.
+func (c *checker) variableOf(e ast.Expr) *local {
+	if l := c.find(rootName(e)); l != nil && l.copy != nil {
+		return l
+	}
+	return nil
+}
+
+// holdCopy records whether the new variable l holds a copy. Its value is e, or an element of e.
+// The from argument is the result of variableOf(e) before l was declared.
+func (c *checker) holdCopy(l, from *local, e ast.Expr) {
+	l.loops = c.fn.loops
+	if from != nil {
+		l.copy = from.copy
+		return
+	}
+	if kind, _ := c.fn.context(); c.dry || kind != command.Local && !c.fn.client {
+		return
+	}
+	copied := l.holds.part
+	if call, ok := e.(*ast.FuncCallExpr); ok && call.Receiver != nil {
+		if p := c.placeOf(call.Receiver); p.root && c.class(p.object) != nil {
+			kind := c.class(p.object).methods[call.Method]
+			copied = kind == command.Replicated || kind == command.QueryOnly
+		}
+	}
+	// Arguments takes every global for an object, even one such as "package".
+	if name := rootName(e); copied && !luafsm.IsGlobal(name) && missing(name) == "" {
+		l.copy = &stateCopy{owner: l}
+		c.fn.copies = append(c.fn.copies, l.copy)
+	}
+}
+
+// readCopy records a use of a variable that holds a copy.
+func (c *checker) readCopy(l *local, e *ast.IdentExpr) {
+	switch s := l.copy; {
+	case s.owner.fn != c.fn: // a nested function may run at any time
+		s.used = true
+	case s.quiet:
+	case s.written != nil || c.fn.loops > l.loops: // in a loop, an earlier line sees the change too
+		s.used = true
+	case c.fn.testing:
+	case c.fn.indexed == e:
+		s.shared = true
+	default:
+		s.used = true
+	}
+}
+
+// test walks expressions whose values only steer an if statement or a loop.
+func (c *checker) test(list ...ast.Expr) {
+	c.fn.testing = true
+	c.exprs(list)
+	c.fn.testing = false
+}
+
+// changedTables returns the tables that a statement changes, if that is all it does.
+func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
+	switch s := s.(type) {
+	case *ast.AssignStmt:
+		for _, e := range s.Lhs {
+			field, ok := e.(*ast.AttrGetExpr)
+			if !ok {
+				return nil
+			}
+			tables = append(tables, field.Object)
+		}
+	case *ast.FuncCallStmt:
+		if call, ok := s.Expr.(*ast.FuncCallExpr); ok && len(call.Args) > 0 && luacode.Writers[c.builtinName(call.Func)] {
+			return call.Args[:1]
+		}
+	}
+	return tables
+}
+
+// stmtWithCopies walks a statement, and records the changes that it makes to copies.
+func (c *checker) stmtWithCopies(s ast.Stmt) {
+	tables := c.changedTables(s)
+	if slices.ContainsFunc(tables, func(e ast.Expr) bool { l := c.variableOf(e); return l == nil || c.assigned[l.n] }) {
+		tables = nil
+	}
+	for _, e := range tables {
+		l := c.variableOf(e)
+		_, direct := e.(*ast.IdentExpr)
+		l.copy.quiet = true
+		l.copy.used = l.copy.used || l.copy.shared && (!direct || l != l.copy.owner)
+		if l.copy.written == nil {
+			c.note(l.name, s.Line()) // for the column; the walk below notes it again
+			at := c.spot(l.name, s.Line())
+			c.seen[fmt.Sprintf("%d %s", s.Line(), l.name)]--
+			at.Text = "'" + l.name + "' is a copy of the state, so this change does not reach the object; "
+			l.copy.written = &at
+		}
+	}
+	c.stmt(s)
+	for _, e := range tables {
+		c.variableOf(e).copy.quiet = false
+	}
+}
+
+// lostChanges returns a finding for each copy that f changes in vain.
+func (f *checkedFunc) lostChanges(hint string) (out []luafsm.Finding) {
+	for _, s := range f.copies {
+		if s.written != nil && !s.used {
+			lost := *s.written
+			lost.Text += hint
+			out = append(out, lost)
+		}
+	}
+	return out
+}
