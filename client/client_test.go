@@ -412,11 +412,11 @@ func TestRetriesEnd(t *testing.T) {
 // When the configured address is unreachable, the client uses one that it
 // learned from a node's status.
 func TestLearnedAddress(t *testing.T) {
-	one := func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, 1) }
-	b := startFakeNode(t, &wiretest.Node{}, nil, one)
+	respondOK := func(_ *wiretest.Conn, r wire.Request, b []byte) []byte { return answerOK(b, r, 1) }
+	learned := startFakeNode(t, &wiretest.Node{}, nil, respondOK)
 	n := &wiretest.Node{}
-	a := startFakeNode(t, n, &NodeStatus{Members: []Member{{Name: "n2", Addr: b}}}, one)
-	c := dial(t, Config{Addrs: []string{a}})
+	configured := startFakeNode(t, n, &NodeStatus{Members: []Member{{Name: "n2", Addr: learned}}}, respondOK)
+	c := dial(t, Config{Addrs: []string{configured}})
 	if _, err := c.NodeStatus(context.Background()); err != nil {
 		t.Fatal(err)
 	}

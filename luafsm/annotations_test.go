@@ -161,9 +161,9 @@ const (
 )
 
 // nearMisses lists script fragments whose annotations are slightly wrong, or only look wrong. Each
-// entry pairs a fragment, which is appended to a script that declares a strict object S, with the
-// start of the error that the deploy must report. An empty error means that the deploy must
-// succeed.
+// fragment is appended to a script that declares the object S with strict = true, which enforces
+// annotations. The second string of an entry is the start of the error that the deploy must report,
+// or is empty if the deploy must succeed.
 var nearMisses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},

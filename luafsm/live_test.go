@@ -131,9 +131,9 @@ func TestEveryReadIsRecorded(t *testing.T) {
 		// Iter.Next records nothing, because Table.Iter has already recorded a read of the whole
 		// table.
 		"*Iter.Next": "",
-		// These functions need not record reads, because they don't affect what a query sees. The
-		// encoder's methods are false positives: the scan looks for calls of Table.at by name, and
-		// the encoder has an unrelated method that is also named "at".
+		// The following functions need not record reads, because they don't affect what a query
+		// sees. The two methods of encoder are listed only because this test finds calls of Table.at
+		// by name, and encoder has an unrelated method named "at".
 		"*Table.at": "", "*Store.NoteLookup": "", "loadRecords": "", "*encoder.fail": "", "*encoder.noData": "",
 		// These functions write, snapshot or fork the state, which a live query never does.
 		"*Table.mut": "", "*Table.trim": "", "*Store.NewTable": "", "*Store.Sweep": "", "*Store.retainOverwritten": "", "*entry.maySee": "",

@@ -550,7 +550,7 @@ func describeSave(s Save) string {
 func (p *transcriptCluster) deliverMessage(pos []string, arg map[string]string) {
 	m := Message{Kind: MessageKind(slices.Index(kindNames[:], pos[0]))}
 	m.Reject, m.Transfer = slices.Contains(pos, "reject"), slices.Contains(pos, "transfer")
-	pair := func(s string) (uint64, uint64, []string) {
+	parseIndexAndTerm := func(s string) (uint64, uint64, []string) {
 		f := strings.Split(s, "/")
 		return parseNumber(f[0]), parseNumber(f[1]), f[2:]
 	}
@@ -571,19 +571,19 @@ func (p *transcriptCluster) deliverMessage(pos []string, arg map[string]string) 
 		case "sent":
 			m.Sent = parseNumber(v)
 		case "log":
-			i, t, _ := pair(v)
+			i, t, _ := parseIndexAndTerm(v)
 			m.LogIndex, m.LogTerm = Index(i), Term(t)
 		case "hint":
-			i, t, _ := pair(v)
+			i, t, _ := parseIndexAndTerm(v)
 			m.Hint, m.HintTerm = Index(i), Term(t)
 		case "chunk": // the value has the form index/term/offset/length
-			i, t, f := pair(v)
+			i, t, f := parseIndexAndTerm(v)
 			m.Snapshot = &SnapshotChunk{Meta: SnapshotMeta{Index: Index(i), Term: Term(t), Bytes: 40, Config: Configuration{Members: []Member{{ID: 1, Role: Voter}}}},
 				Offset: parseNumber(f[0]), Length: uint32(parseNumber(f[1]))}
 			m.Snapshot.Data = make([]byte, m.Snapshot.Length)
 		case "entry":
 			for _, e := range strings.Split(v, ";") {
-				i, t, f := pair(e)
+				i, t, f := parseIndexAndTerm(e)
 				m.Entries = append(m.Entries, Entry{Index: Index(i), Term: Term(t), Span: uint32(parseNumber(f[0])), Kind: EntryBatch, Data: []byte(f[1])})
 			}
 		}

@@ -225,7 +225,7 @@ func TestRefusedEntries(t *testing.T) {
 func TestAppendEntriesGap(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("entry 9 was written behind index 7")
+			t.Error("no panic, although entry 9 directly follows index 7")
 		}
 	}()
 	AppendPeer(nil, PeerMessage{Raft: &raft.Message{Kind: raft.MsgAppend, LogIndex: 7, Entries: []raft.Entry{{Index: 9, Span: 1, Kind: raft.EntryBatch}}}})

@@ -7,9 +7,9 @@ import (
 
 // This file has slow, high-precision reference versions of the math functions, computed as series
 // in big.Float. The tests use them to generate tables.go and to measure the rounding error of the
-// functions in math.go. The constant refBits is their precision in bits. That is far more than the
-// 53 bits of a float64, so a reference value rounds to the correct float64 unless it lies halfway
-// between two.
+// functions in math.go. The reference versions have a precision of refBits bits. That is far more
+// than the 53 bits of a float64, so a reference value rounds to the correct float64 unless it lies
+// halfway between two adjacent ones.
 
 const refBits = 320
 

@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// snapshotLeader is a leader for testing when snapshots are taken. (The replica's API calls a
+// snapshotLeader is a leader for the tests of the snapshot schedule. (The replica's API calls a
 // snapshot a "dump".) Initially, its latest snapshot covers its whole log.
 type snapshotLeader struct {
 	*testReplica

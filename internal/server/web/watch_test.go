@@ -262,8 +262,8 @@ func TestQuietTopic(t *testing.T) {
 			t.Errorf("after event 50: %+v", r)
 		}
 
-		// A client that reads the state and then subscribes from the index of that read misses no
-		// event, even if the server has to replay them in several batches.
+		// A client reads the state, and later subscribes from the log index of that read. It must get
+		// all events since then, even if the server needs several batches to replay them.
 		if err := s.member.SetSetting(ctx, "events", 10_000); err != nil {
 			t.Fatal(err)
 		}
