@@ -224,6 +224,19 @@ func (o Outline) Required(object, method string) int {
 	return 0
 }
 
+// Strict reports whether a method checks the arguments of clients' calls.
+func (o Outline) Strict(object, method string) bool {
+	m := o.method(object, method)
+	return m != nil && m.contract != nil
+}
+
+// KeepsCode reports whether the deploy certainly leaves a method's code as it is, along with the
+// variables and functions of its script that it uses. Its annotations may change.
+func (t *Trial) KeepsCode(object, method string) bool {
+	was, is := t.Before.method(object, method), t.After.method(object, method)
+	return was != nil && is != nil && was.fn != nil && is.fn != nil && sameCode(was.fn.Proto, is.fn.Proto) && sameHelpers(was, is)
+}
+
 func (o Outline) method(object, name string) *method {
 	if found := o.roots.named(object); found != nil && o.prog.class(found) != nil {
 		return o.prog.class(found).methods[name]

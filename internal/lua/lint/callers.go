@@ -98,6 +98,10 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
 		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member) && r.args >= t.Before.Required(r.object, r.member):
+			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
+			if !checked && t.KeepsCode(r.object, r.member) { // an annotation alone doesn't affect this call
+				continue
+			}
 			text = fmt.Sprintf("%s:%s now requires argument #%d", r.object, r.member, t.After.Required(r.object, r.member))
 		default:
 			continue
