@@ -39,7 +39,7 @@ node.`,
 				err = c.SetSetting(ctx, args[0], value)
 			}
 			if len(args) == 2 && err == nil {
-				err = warnOfIdleSetting(ctx, cmd, c, args[0], value)
+				warnOfIdleSetting(ctx, cmd, c, args[0], value)
 			}
 			if err == nil {
 				err = printSettings(ctx, c, f.json, args)
@@ -53,18 +53,20 @@ node.`,
 	return cmd
 }
 
-// warnOfIdleSetting warns if a setting of the autopilot was changed, but won't be acted on.
-func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client, name string, value float64) error {
+// warnOfIdleSetting warns if a setting of the autopilot was changed, but won't be acted on. The
+// change has been made, so a failed lookup is only a warning too.
+func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client, name string, value float64) {
 	if name != "voters" && name != "dead_after" {
-		return nil
+		return
 	}
 	settings, err := c.Settings(ctx)
-	if err != nil {
-		return err
+	var members []client.Member
+	if err == nil {
+		members, err = c.Members(ctx)
 	}
-	members, err := c.Members(ctx)
 	if err != nil {
-		return err
+		warn(cmd, "could not check whether the autopilot will act on "+name+": "+err.Error())
+		return
 	}
 	voters := len(slices.DeleteFunc(members, func(m client.Member) bool { return m.Role != "voter" }))
 	switch {
@@ -73,7 +75,6 @@ func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client
 	case name == "voters" && value > 0 && value < float64(voters):
 		warn(cmd, fmt.Sprintf("the cluster keeps its %d voters, because the autopilot demotes no healthy node; use 'syncsh member remove'", voters))
 	}
-	return nil
 }
 
 // printSettings prints the setting named by args[0], or all settings if args is empty.

@@ -20,12 +20,9 @@ func newSnapshot() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		status, err := c.NodeStatus(ctx)
-		if err != nil {
-			return err
-		}
 		var warnings []string
-		if status.Durability == "memory" {
+		// The snapshot exists, so a failure of this lookup must not fail the command.
+		if status, err := c.NodeStatus(ctx); err == nil && status.Durability == "memory" {
 			warnings = append(warnings, status.Name+" keeps its snapshots in memory; to save the state, use 'syncsh backup'")
 		}
 		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
