@@ -35,7 +35,8 @@ type Config struct {
 	Scripts []client.Script
 	// Backups is the backup schedule. It is disabled if its Store is nil.
 	Backups backup.Schedule
-	// Advice receives the warnings about this Config and its Scripts. The default is Logger.
+	// Advice receives the warnings about this Config and its Scripts, and those of Client. The
+	// default is Logger.
 	Advice *slog.Logger
 }
 
@@ -135,7 +136,12 @@ func (s *Service) run() {
 // dial returns a client that connects to this node in-process, and to other nodes with
 // member credentials.
 func (s *Service) dial(ctx context.Context, name string) (*client.Client, error) {
-	return client.Dial(ctx, client.Config{Addrs: []string{cmp.Or(s.node.Addr(), s.node.Name())}, Name: name, Dial: s.node.DialMember})
+	return client.Dial(ctx, client.Config{
+		Addrs:     []string{cmp.Or(s.node.Addr(), s.node.Name())},
+		Name:      name,
+		Dial:      s.node.DialMember,
+		OnWarning: func(text string) { s.cfg.Advice.Warn(text) },
+	})
 }
 
 // Client waits until the cluster is ready and the scripts are deployed, and returns a client
