@@ -133,10 +133,10 @@ func TestResetClock(t *testing.T) {
 	// fire in 20 seconds. Both must still be pending 19 seconds after the restore. After 2 more
 	// seconds, the lock must have expired and the timer must have fired.
 	for _, step := range []struct {
-		advanceSeconds time.Duration
-		wantDue        bool
-	}{{19, false}, {2, true}} {
-		m.advanceClock(step.advanceSeconds * time.Second)
+		advance time.Duration
+		wantDue bool
+	}{{19 * time.Second, false}, {2 * time.Second, true}} {
+		m.advanceClock(step.advance)
 		if expired := !strings.Contains(m.state("lock"), "owner:a"); expired != step.wantDue {
 			t.Errorf("due: %v, the lock is %s", step.wantDue, m.state("lock"))
 		}
