@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 func newMembers() *cobra.Command {
@@ -28,6 +30,9 @@ Exits with 3 if no node responds.`,
 			m, err := c.Members(ctx)
 			if err != nil {
 				return err
+			}
+			if len(m) == 0 && !watch {
+				fmt.Fprintln(cmd.ErrOrStderr(), command.Warning+"this node has no cluster yet; 'syncsh status' says why")
 			}
 			if f.json {
 				return api.WriteJSON(w, m)

@@ -2,14 +2,21 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/command"
 )
+
+// mayReadArguments matches a script that mentions its arguments, or can reach them indirectly.
+var mayReadArguments = regexp.MustCompile(`\.\.\.|\b(args?|require|dofile|load|loadfile|loadstring|getfenv|_G)\b`)
 
 func newRun() *cobra.Command {
 	cmd := &cobra.Command{
@@ -37,6 +44,9 @@ script's return value is printed only with --json, as one JSON value.`,
 		}
 		if deploy.DefinesObjects(string(source)) {
 			return usage("%s defines objects: use 'syncsh %s' to try them in a REPL, or 'syncsh deploy %s' to deploy them", args[0], args[0], args[0])
+		}
+		if len(args) > 1 && !mayReadArguments.Match(source) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s never reads its arguments, so %q has no effect\n", command.Warning, args[0], strings.Join(args[1:], " "))
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			s := f.session(c)

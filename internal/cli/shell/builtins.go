@@ -101,7 +101,7 @@ var builtins = []builtin{
 	{inMethods, "object(name [, {version = n}])", `Defines an object: local Stock = object "stock"; then function Stock:init(), function Stock.replicated:add(item, n), function Stock.query:left(item). In the REPL, '.edit new' opens an example.`},
 	{inClient, "object(name, prototype)", `Creates an object with the methods of an existing one: object("hits", "counter").`},
 	{inClient, "help([what])", "Shows the documentation for an object, method or function: help(counter.inc), or ?counter.inc for short."},
-	{inClient, "exit([code])", "Exits the program."},
+	{inClient, "exit([code])", "Exits the program, once its asynchronous replicated calls have finished."},
 	{inClient, "http.get(url [, options])", "Sends an HTTP GET request. Returns {status, ok, body, headers}. Options: timeout (in seconds), headers."},
 	{inClient, "http.post(url, body [, options])", "Sends an HTTP POST request. Options and result are as for http.get."},
 	{everywhere, "json.encode(v)", "Encodes a value as JSON."},

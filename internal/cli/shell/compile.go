@@ -13,9 +13,11 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/textfile"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // ErrIncomplete is returned when the input ends in the middle of a statement.
@@ -72,18 +74,21 @@ func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression 
 	return s.compileInScope(stmts, tokens, name, expression)
 }
 
-// warnOfLostChanges warns if an input has changed a copy of an object's state to no effect.
-func (s *Session) warnOfLostChanges(l *lua.LState, src string) {
-	if !strings.Contains(src, "local") && !strings.Contains(src, "pairs") { // no variable holds a copy
-		return
+// lostChanges finds the changes that src has made to a copy of an object's state to no effect.
+// It must be called after src has run, because only then are its objects in the catalog.
+func (s *Session) lostChanges(src string) []luafsm.Finding {
+	if !slices.ContainsFunc([]string{"local", "pairs", ").", ")["}, func(part string) bool { return strings.Contains(src, part) }) {
+		return nil // nothing holds a copy
 	}
 	isObject := func(name string) bool {
 		_, ok := s.Object(name)
 		return ok && s.variable(name) == lua.LNil
 	}
-	for _, f := range lint.LostChanges(src, isObject) {
-		s.Warn(l, f.Text)
+	isRemote := func(object, method string) bool {
+		o, _ := s.Object(object)
+		return slices.ContainsFunc(o.Methods, func(m command.Method) bool { return m.Name == method && m.Kind != command.Local })
 	}
+	return lint.LostChanges(src, isObject, isRemote)
 }
 
 // CompileScript compiles a script for use as client code.

@@ -530,10 +530,24 @@ func (s *Session) luaExit(l *lua.LState) int {
 	} else {
 		s.exit.CompareAndSwap(nil, &ExitError{code})
 	}
+	s.finishChanges()
 	s.cancel()
 	<-s.sched.current.ctx.Done() // wait for the cancellation, so that an enclosing pcall cannot continue
 	l.RaiseError("exit")
 	return 0
+}
+
+// finishChanges waits for the asynchronous writes that an exit would otherwise drop. The exit
+// code is already decided, so a failure is only a warning.
+func (s *Session) finishChanges() {
+	failed := s.unawaited.count
+	if err := s.afterChanges(); err != nil {
+		if s.writes.Load() > 0 {
+			fmt.Fprintln(s.conf.Err, command.Warning+"exiting with asynchronous calls in flight, which may or may not run")
+		}
+	} else if s.unawaited.count > failed {
+		fmt.Fprintln(s.conf.Err, command.Warning+ErrorText(s.unawaited.err(), false))
+	}
 }
 
 func (s *Session) luaHelp(l *lua.LState) int {

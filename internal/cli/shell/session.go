@@ -16,6 +16,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -225,7 +226,9 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 		if err != nil {
 			return err
 		}
-		s.warnOfLostChanges(t.thread, src)
+		for _, f := range s.lostChanges(src) {
+			s.Warn(t.thread, f.Text)
+		}
 		if returned = t.returned; len(values) > 0 && values[0] != lua.LNil {
 			s.last = values[0]
 		}
@@ -276,6 +279,11 @@ func (s *Session) Run(ctx context.Context, name, src string, args []string) erro
 		s.setGlobal("arg", table)
 		s.setGlobal("args", table)
 		returned, err := s.callProto(t, proto, values...)
+		if err == nil || s.exit.Load() != nil {
+			for _, f := range s.lostChanges(deploy.PlainSource(src)) {
+				fmt.Fprintf(s.conf.Err, "%s%s:%d: %s\n", command.Warning, name, f.Line, f.Text)
+			}
+		}
 		if err != nil || !s.JSON.Load() {
 			return err
 		}

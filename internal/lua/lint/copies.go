@@ -23,17 +23,33 @@ type stateCopy struct {
 }
 
 // LostChanges reports the changes that a chunk of client code makes to copies of the state and
-// never reads.
-func LostChanges(source string, isObject func(name string) bool) []luafsm.Finding {
+// never reads. The results of the methods for which isRemote is true are copies too.
+func LostChanges(source string, isObject func(name string) bool, isRemote func(object, method string) bool) []luafsm.Finding {
 	src, f := luafsm.Parse(chunkScript(source))
 	if f != nil {
 		return nil
 	}
 	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: isObject, assigned: map[int]bool{}}
+	c.isRemote = isRemote
 	c.collect()
 	c.dry, c.declared, c.fn = false, 0, &checkedFunc{client: true}
 	c.block(src.Chunk)
-	return c.fn.lostChanges("use exec, or call a replicated method")
+	return c.fn.lostChanges("call a replicated method, or assign to the object's field in exec")
+}
+
+// remoteCall returns "object:method" if the path e starts at the result of a call that the
+// cluster runs, and otherwise "".
+func (c *checker) remoteCall(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.AttrGetExpr:
+		return c.remoteCall(e.Object)
+	case *ast.FuncCallExpr:
+		o, ok := e.Receiver.(*ast.IdentExpr)
+		if ok && c.isRemote != nil && c.find(o.Value) == nil && c.known(o.Value) && c.isRemote(o.Value, e.Method) {
+			return o.Value + ":" + e.Method
+		}
+	}
+	return ""
 }
 
 // variableOf returns the variable at which the path e starts, if it holds a copy.
@@ -55,7 +71,7 @@ func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 	if kind, _ := c.fn.context(); c.dry || kind != command.Local && !c.fn.client {
 		return
 	}
-	copied := l.holds.part
+	copied := l.holds.part || c.remoteCall(e) != ""
 	if call, ok := e.(*ast.FuncCallExpr); ok && call.Receiver != nil {
 		if p := c.placeOf(call.Receiver); p.root && c.class(p.object) != nil {
 			kind := c.class(p.object).methods[call.Method]
@@ -114,6 +130,12 @@ func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
 // stmtWithCopies walks a statement, and records the changes that it makes to copies.
 func (c *checker) stmtWithCopies(s ast.Stmt) {
 	tables := c.changedTables(s)
+	for _, e := range tables {
+		if call := c.remoteCall(e); call != "" {
+			text := "the result of " + call + " is a copy of the state, so this change does not reach the object; "
+			c.fn.copies = append(c.fn.copies, &stateCopy{written: &luafsm.Finding{Line: s.Line(), Text: text}})
+		}
+	}
 	if slices.ContainsFunc(tables, func(e ast.Expr) bool { l := c.variableOf(e); return l == nil || c.assigned[l.n] }) {
 		tables = nil
 	}

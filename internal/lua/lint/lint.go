@@ -122,6 +122,8 @@ type checker struct {
 	dry        bool                      // first pass: only collect definitions
 	applied    ast.Expr                  // the callee of the innermost call
 	looked     map[string]bool           // unavailable names that the script has tested for, keyed by their hint
+
+	isRemote func(object, method string) bool // nil except in LostChanges
 }
 
 const findingsMax = 100
