@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -73,11 +74,20 @@ const previewEntriesMax = 1 << 20
 // preview describes the writes of the open dry run, which started from the given version.
 func (m *Machine) preview(before *Version) []string {
 	s := &summary{before: before.state}
-	d := &previewed{differ{before: before.state, found: s.add, left: previewEntriesMax}}
+	changed := map[string]bool{} // objects that differ, and their definitions
+	found := func(path []lua.LValue, old, now lua.LValue) {
+		if o := m.roots.named(path[0].String()); o != nil {
+			changed[o.name], changed[o.class] = true, true
+		}
+		s.add(path, old, now)
+	}
+	d := &previewed{differ{before: before.state, found: found, left: previewEntriesMax}}
 	m.store.Report(d)
 	lines := s.lines()
 	if d.left <= 0 {
 		lines = append(lines, fmt.Sprintf("  the counts are incomplete: only %d entries were compared", previewEntriesMax))
+	} else {
+		lines = append(lines, m.idleMigrations(before, changed)...)
 	}
 	running, unstarted := m.store.Section(sectionMigrating), 0
 	running.Each(nil, func(name, _ lua.LValue) bool {
@@ -94,6 +104,21 @@ func (m *Machine) preview(before *Version) []string {
 	})
 	if unstarted > 0 {
 		lines = append(lines, fmt.Sprintf("  instances whose stepwise migration was not tried: %d", unstarted))
+	}
+	return lines
+}
+
+// idleMigrations returns a line for each defined object that the open dry run has migrated
+// without changing it. An empty migrate declares that this is intended.
+func (m *Machine) idleMigrations(before *Version, changed map[string]bool) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(m.prog.defs)) {
+		was, is := before.roots.named(name), m.roots.named(name)
+		if was == nil || is == nil || was.version == is.version || is.migrating || changed[name] {
+			continue
+		}
+		if d := m.prog.class(is); d != nil && d.migrate != nil && len(d.migrate.fn.Proto.Code) > 1 { // an empty function only returns
+			lines = append(lines, fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, was.version))
+		}
 	}
 	return lines
 }
