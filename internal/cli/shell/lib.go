@@ -217,6 +217,8 @@ type timer struct {
 	unset   func()         // cancels the next firing
 	running bool           // t.run has not returned yet
 	ended   bool
+
+	fired bool // it has run at least once
 }
 
 // stop cancels the timer. It must be called from a task or a scheduler event.
@@ -296,7 +298,7 @@ func (t *timer) fire() {
 			return
 		}
 	}
-	t.running = true
+	t.running, t.fired = true, true
 	t.s.background(t.proc, t.name, func(k *task) error {
 		defer func() { t.running = false }()
 		err := t.run(k)

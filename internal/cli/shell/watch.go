@@ -94,6 +94,8 @@ type subscription struct {
 	problem *command.Error // the error that a live query currently raises
 	onError *lua.LFunction
 	live    *liveResult // set for a live query without a callback
+
+	called bool // fn has run at least once
 }
 
 // stop ends the watch. It must be called from a task or a scheduler event.
@@ -251,7 +253,7 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 	case client.WatchEmitted:
 		args, err := luaValues(e.Event.Values)
 		if err == nil {
-			err = t.callBack(w.fn, args...)
+			err = w.callBack(t, args...)
 		}
 		return err
 	case client.WatchResult:
@@ -269,7 +271,7 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 		if err != nil {
 			return err
 		}
-		if err := t.callBack(w.fn, v, lua.LString(strings.TrimPrefix(pathText(path), ".")), lua.LNumber(e.Index)); err != nil {
+		if err := w.callBack(t, v, lua.LString(strings.TrimPrefix(pathText(path), ".")), lua.LNumber(e.Index)); err != nil {
 			return err
 		}
 	}
@@ -292,7 +294,7 @@ func (w *subscription) callWithResult(t *task, e client.WatchEvent) error {
 	if err != nil {
 		return err
 	}
-	return t.callBack(w.fn, args...)
+	return w.callBack(t, args...)
 }
 
 // deliverInWorld returns the event handler for a simulated watch. It queues events and
@@ -318,4 +320,10 @@ func (w *subscription) deliverInWorld(fail func(error)) func(client.WatchEvent, 
 			w.s.sched.post(next)
 		}
 	}
+}
+
+// callBack calls the watch's function in a task.
+func (w *subscription) callBack(t *task, args ...lua.LValue) error {
+	w.called = true
+	return t.callBack(w.fn, args...)
 }

@@ -154,6 +154,25 @@ func (s *Session) Unfinished(p *Process) (out []*lua.LFunction) {
 	return out
 }
 
+// Uncalled returns the functions of the live processes' periodic timers and watches that have
+// not run yet, in no particular order. It must be called from a task.
+func (s *Session) Uncalled() (out []*lua.LFunction) {
+	for t := range s.timers {
+		if t.period != 0 && t.fn != nil && !t.fired && !t.proc.Dead() {
+			out = append(out, t.fn)
+		}
+	}
+	for w := range s.watches {
+		if w.fn != nil && !w.called && !w.proc.Dead() {
+			out = append(out, w.fn)
+		}
+	}
+	return out
+}
+
+// IsObject reports whether v refers to a replicated object.
+func IsObject(v lua.LValue) bool { return proxyIn(v) != nil }
+
 // Main returns the process that runs the session's inputs.
 func (s *Session) Main() *Process { return s.main }
 

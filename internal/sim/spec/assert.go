@@ -65,15 +65,27 @@ func (p *testRun) inLocalMethod(l *lua.LState) bool {
 }
 
 // observeAssert wraps Lua's assert, to record a failure in a callback of a local method. That
-// is only worth a warning, because a spec may use assert to make a job fail.
+// is only worth a warning, because a spec may use assert to make a job fail. It also records a
+// failure in the spec's file for t:fails.
 func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		p.active = true
 		if !lua.LVAsBool(l.Get(1)) && p.caughtAssert == "" && p.inLocalMethod(l) && p.isOwn(luacode.Caller(l).Function()) {
 			p.caughtAssert = p.where(l)
 		}
+		if caller := luacode.Caller(l); !lua.LVAsBool(l.Get(1)) && caller.Exists() && p.inSpec(caller.Function()) {
+			p.failedAssert = lua.LVAsString(l.Get(2))
+			if l.Get(2) == lua.LNil {
+				p.failedAssert = "assertion failed!"
+			}
+		}
 		return assert(l)
 	}
+}
+
+// inSpec reports whether fn is defined in the spec's file, rather than in a script or module.
+func (p *testRun) inSpec(fn *lua.LFunction) bool {
+	return !fn.IsG && fn.Proto.SourceName == p.file.Path
 }
 
 // conditionalCheck matches code with which a spec may check something without calling anything.
@@ -150,9 +162,21 @@ func (p *testRun) checkResult(l *lua.LState, assertion string, v lua.LValue) {
 	}
 }
 
+// checkIdentity warns if an object is compared with an object or a table, which ignores its state.
+func (p *testRun) checkIdentity(l *lua.LState, assertion string) {
+	a, b := l.Get(2), l.Get(3)
+	if shell.IsObject(b) {
+		a, b = b, a
+	}
+	if shell.IsObject(a) && (shell.IsObject(b) || b.Type() == lua.LTTable) {
+		p.session.Warn(l, assertion+": an object is compared by identity, not by its state; compare its fields or the result of a query")
+	}
+}
+
 // equal implements t:equal(got, want [, why]).
 func (p *testRun) equal(l *lua.LState) int {
 	p.checkOperands(l, "t:equal")
+	p.checkIdentity(l, "t:equal")
 	if got, want := l.Get(2), l.Get(3); !same(got, want, 0) {
 		p.raise(l, 4, "got %s, want %s", show(got), show(want))
 	}
@@ -162,6 +186,7 @@ func (p *testRun) equal(l *lua.LState) int {
 // differ implements t:differ(got, other [, why]).
 func (p *testRun) differ(l *lua.LState) int {
 	p.checkOperands(l, "t:differ")
+	p.checkIdentity(l, "t:differ")
 	if l.Get(2).Type() != l.Get(3).Type() {
 		p.checkResult(l, "t:differ", l.Get(2))
 		p.checkResult(l, "t:differ", l.Get(3))
@@ -226,6 +251,7 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails: the function has no parameter for the arguments after it; the expected error goes before the function")
 	}
 	earlier := p.asserted
+	p.failedAssert = ""
 	_, err := shell.Call(l, fn, shell.Args(l, at+1)...)
 	var api *lua.ApiError
 	if err == nil {
@@ -244,6 +270,8 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.raise(l, 0, "got error %s%s", text, wanted(want))
 	case want != "" && onlyByName(text, want):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
+	case want == "" && p.failedAssert != "" && strings.HasSuffix(text, p.failedAssert):
+		p.session.Warn(l, "t:fails accepted a failed assert of the spec; if it is the expected error, pass a part of it as the first argument: "+text)
 	case want == "" && mistake.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):

@@ -88,11 +88,24 @@ func (p *testRun) finish() error {
 			left = append(left, fmt.Sprintf("%s:%d: this timer or callback had not finished when the test ended; wait for it, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))
 		}
 	}
+	for _, fn := range p.session.Uncalled() {
+		if p.isOwn(fn) && hasAssertion(fn) {
+			left = append(left, fmt.Sprintf("%s:%d: this callback never ran, so its assertions were not checked; wait for it, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))
+		}
+	}
 	slices.Sort(left)
 	for _, text := range left {
 		p.warn(text)
 	}
 	return p.session.Unawaited()
+}
+
+// hasAssertion reports whether fn's own code names an assertion. t:fail does not count, because
+// a callback that calls it is meant never to run.
+func hasAssertion(fn *lua.LFunction) bool {
+	return slices.ContainsFunc(fn.Proto.Constants, func(v lua.LValue) bool {
+		return slices.Contains([]string{"assert", "equal", "differ", "truthy", "falsy", "near", "fails", "eventually"}, v.String())
+	})
 }
 
 // isOwn reports whether fn is the spec's code. Local methods, such as lock:hold, leave timers

@@ -99,6 +99,7 @@ type testRun struct {
 	// that a local method could have caught.
 	asserted, hidden string
 	caughtAssert     string // "file:line:" of the first assert that failed in a local method's callback
+	failedAssert     string // the message of the spec's last failed assert since t:fails was called
 	active           bool   // the test has called assert, or a method of t other than t:log
 	out              outcome
 }
