@@ -30,7 +30,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh diff":             "0 1 2 json",
 	"syncsh doctor":           "0 1 2 130 json",
 	"syncsh drop":             "0 1 2 3 4 5 130 json",
-	"syncsh eval":             "0 1 2 3 4 5 130 143 json",
+	"syncsh eval":             "0 1 2 3 4 5 7 130 143 json",
 	"syncsh exec":             "0 1 2 3 4 5 130 json",
 	"syncsh export":           "0 1 2 3 4 5 130 json",
 	"syncsh generate":         "2",
