@@ -182,6 +182,22 @@ func TestFailedScriptRaisesAlarm(t *testing.T) {
 	awaitStatus(t, c, func(s *client.NodeStatus) bool { return len(s.Alarms) == 0 })
 }
 
+// Startup files are rejected together. Correcting one ends the alarm, so the node must name the others.
+func TestCorrectionNamesUndeployedScripts(t *testing.T) {
+	var log strings.Builder
+	files := fstest.MapFS{"a.lua": {Data: []byte(`local A = object "a" function A:init() error("no way") end`)}, "b.lua": {Data: []byte(`object "b"`)}}
+	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Scripts: files, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c := dial(t, n)
+	awaitStatus(t, c, (*client.NodeStatus).Ready)
+	if _, _, err := c.Deploy(t.Context(), []client.Script{{Name: "a.lua", Source: `object "a"`}}); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, func(s *client.NodeStatus) bool { return len(s.Alarms) == 0 })
+	if err := n.Shutdown(t.Context()); err != nil || !strings.Contains(log.String(), "b.lua is still not deployed") || strings.Contains(log.String(), "a.lua is still") {
+		t.Errorf("%v\n%s", err, &log)
+	}
+}
+
 func TestBackups(t *testing.T) {
 	c := clientOf(t, startNode(t, syncsh.Config{Library: []string{"counter"}, BackupTo: t.TempDir(), BackupEvery: time.Second}))
 	s := awaitStatus(t, c, func(s *client.NodeStatus) bool { return s.Backup != nil && s.Backup.Verified })

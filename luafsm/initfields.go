@@ -1,7 +1,9 @@
 package luafsm
 
 import (
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -18,24 +20,31 @@ type fieldTree map[string]fieldTree
 
 // InitFields runs each init on a new instance, which it then rolls back.
 func (m *Machine) InitFields() InitFields {
+	return m.initFields(slices.Sorted(maps.Keys(m.prog.defs)))
+}
+
+// initFields is like InitFields, for the given definitions only.
+func (m *Machine) initFields(definitions []string) InitFields {
 	name := "instance"
 	for m.roots.named(name) != nil {
 		name += "_"
 	}
-	fields := InitFields{}
-	for _, definition := range slices.Sorted(maps.Keys(m.prog.defs)) {
-		if m.prog.defs[definition].prototype != "" {
+	fields, tried := InitFields{}, map[string]bool{}
+	for _, definition := range definitions {
+		d := m.prog.class(&object{class: definition}) // the prototype, if it is an instance
+		if d == nil {
 			continue
 		}
-		m.dryRun(command.AppendCreate(nil, 0, 0, name, definition), m.clock, nil, func() {
-			if o := m.roots.named(name); o != nil && m.store.Root().GetString(nil, name) != lua.LNil {
-				fields[definition] = fieldsOf(o.table)
-			}
-		})
-	}
-	for name, d := range m.prog.defs {
-		if shared, ok := fields[d.prototype]; ok {
-			fields[name] = shared
+		if !tried[d.name] {
+			tried[d.name] = true
+			m.dryRun(command.AppendCreate(nil, 0, 0, name, d.name), m.clock, nil, func() {
+				if o := m.roots.named(name); o != nil && m.store.Root().GetString(nil, name) != lua.LNil {
+					fields[d.name] = fieldsOf(o.table)
+				}
+			})
+		}
+		if tree, ok := fields[d.name]; ok {
+			fields[definition] = tree
 		}
 	}
 	return fields
@@ -60,31 +69,142 @@ func fieldsOf(t *state.Table) fieldTree {
 // migration, since methods may remove it. Instances that lack the same field are reported once.
 // unknown lists the definitions whose new init failed.
 func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []string) (paths, unknown []string) {
-	reported := map[string]bool{}
+	g := gapFinder{before: before, after: after.state, left: math.MaxInt}
 	for _, name := range objects {
-		definition := after.roots.named(name).class
-		var visit func(path []lua.LValue, old, now fieldTree)
-		visit = func(path []lua.LValue, old, now fieldTree) {
-			for _, field := range slices.Sorted(maps.Keys(now)) {
-				path := append(slices.Clip(path), lua.LString(field))
-				if valueAt(after.state, path) != lua.LNil {
-					visit(path, old[field], now[field])
-					continue
-				}
-				if _, wasSet := old[field]; wasSet && valueAt(before.state, path) == lua.LNil {
-					continue
-				}
-				if key := briefPath(append([]lua.LValue{lua.LString(definition)}, path[1:]...)); !reported[key] {
-					reported[key] = true
-					paths = append(paths, briefPath(path))
-				}
-			}
-		}
-		if fields, ok := newInit[definition]; ok {
-			visit([]lua.LValue{lua.LString(name)}, oldInit[definition], fields)
-		} else if !slices.Contains(unknown, definition) {
-			unknown = append(unknown, definition)
+		o := after.roots.named(name)
+		if fields, ok := newInit[o.class]; ok {
+			g.search(o, fields)
+		} else if !slices.Contains(unknown, o.class) {
+			unknown = append(unknown, o.class)
 		}
 	}
+	for _, gap := range g.unexplained(oldInit) {
+		paths = append(paths, briefPath(gap.path))
+	}
 	return paths, unknown
+}
+
+// A gap is a path that an object's new init sets, but that is nil after its migration.
+type gap struct {
+	definition string
+	path       []lua.LValue // starts with the object's name
+	wasNil     bool         // before the migration too
+}
+
+// field identifies the gap among the instances of its definition.
+func (g gap) field() string {
+	return briefPath(append([]lua.LValue{lua.LString(g.definition)}, g.path[1:]...))
+}
+
+// A gapFinder compares migrated objects with the fields that their init sets.
+type gapFinder struct {
+	before *Version
+	after  *state.Version // nil for the open dry run
+	left   int            // fields that may still be looked up
+
+	gaps []gap
+	seen map[gapKey]bool
+}
+
+type gapKey struct {
+	field  string
+	wasNil bool
+}
+
+// search adds the gaps of an object, unless another instance has the same.
+func (f *gapFinder) search(o *object, fields fieldTree) {
+	if f.seen == nil {
+		f.seen = map[gapKey]bool{}
+	}
+	var visit func(path []lua.LValue, t *state.Table, fields fieldTree)
+	visit = func(path []lua.LValue, t *state.Table, fields fieldTree) {
+		for _, field := range slices.Sorted(maps.Keys(fields)) {
+			f.left--
+			path := append(slices.Clip(path), lua.LString(field))
+			if t != nil && t.GetString(f.after, field) != lua.LNil {
+				inner, _ := state.TableOf(t.GetString(f.after, field))
+				visit(path, inner, fields[field])
+				continue
+			}
+			g := gap{o.class, path, valueAt(f.before.state, path) == lua.LNil}
+			if key := (gapKey{g.field(), g.wasNil}); !f.seen[key] {
+				f.seen[key] = true
+				f.gaps = append(f.gaps, g)
+			}
+		}
+	}
+	visit([]lua.LValue{lua.LString(o.name)}, o.table, fields)
+}
+
+// unexplained returns one gap for each field, except for those that the old init set too and
+// that were gone before the migration.
+func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
+	reported := map[string]bool{}
+	for _, g := range f.gaps {
+		tree, wasSet := oldInit[g.definition]
+		for _, field := range g.path[1:] {
+			tree, wasSet = tree[field.String()]
+		}
+		if !(wasSet && g.wasNil) && !reported[g.field()] {
+			reported[g.field()] = true
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps
+}
+
+// findGaps searches the objects that the open dry run has finished migrating. The notes say
+// what it could not search.
+func (m *Machine) findGaps(before *Version) (f *gapFinder, notes []string) {
+	var objects []*object
+	var definitions []string
+	for _, name := range m.roots.names() {
+		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating {
+			if objects = append(objects, is); !slices.Contains(definitions, is.class) {
+				definitions = append(definitions, is.class)
+			}
+		}
+	}
+	newInit := m.initFields(definitions)
+	for _, name := range definitions {
+		if _, ok := newInit[name]; !ok {
+			notes = append(notes, name+": the migrated state was not compared with the fields of init, because a new instance fails or exceeds the quota")
+		}
+	}
+	f = &gapFinder{before: before, left: previewEntriesMax}
+	for i, o := range objects {
+		if f.left <= 0 {
+			return f, append(notes, fmt.Sprintf("migrated objects that were not compared with the fields of init: %d", len(objects)-i))
+		}
+		f.search(o, newInit[o.class])
+	}
+	return f, notes
+}
+
+// gapsShown limits the warnings about gaps in a deploy's report.
+const gapsShown = 10
+
+// gapWarnings returns the warnings about what f has found in a dry run that has been rolled back.
+// They are placed at the init of next, the program that was tried.
+func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
+	var definitions []string
+	for _, g := range f.gaps {
+		if g.wasNil {
+			definitions = append(definitions, g.definition)
+		}
+	}
+	gaps := f.unexplained(m.initFields(definitions))
+	for _, g := range gaps[:min(len(gaps), gapsShown)] {
+		init := next.class(&object{class: g.definition}).init
+		lines = append(lines, command.LintWarning(init.script, init.line, 1, ForgottenText(briefPath(g.path))))
+	}
+	if more := len(gaps) - gapsShown; more > 0 {
+		lines = append(lines, fmt.Sprintf("more fields of init that are nil after the migration: %d", more))
+	}
+	return lines
+}
+
+// ForgottenText returns the warning about a path that Forgotten has returned.
+func ForgottenText(path string) string {
+	return "init sets " + path + ", but it is nil after the migration; set it in migrate"
 }

@@ -19,33 +19,56 @@ type Trial struct {
 	// Preview describes what a deploy's init and migrate methods changed, as lines for its
 	// report.
 	Preview []string
-	// Migrated lists the fields that the deploy's migrations add and remove, by object. It is
-	// set along with Preview.
+	// Migrated lists the fields that the deploy's migrations add and remove, by object.
 	Migrated map[string]FieldChanges
+	// Forgotten names the fields that a new init sets, but that are nil after the migration,
+	// as lines for the deploy's report.
+	Forgotten []string
 }
 
 // FieldChanges lists the top-level fields that an object gains and loses.
-type FieldChanges struct{ Added, Removed []string }
+type FieldChanges struct {
+	Added, Removed []string
+	// Opaque lists the fields whose changes are not known: the tables that the object keeps, or
+	// all its fields if the migration continues in steps.
+	Opaque []string
+}
 
 // migrated compares the fields of the objects that scripts define and the open dry run has
-// finished migrating.
+// begun to migrate.
 func (m *Machine) migrated(before *Version) map[string]FieldChanges {
-	only := func(t *state.Table, in, other *state.Version) (fields []string) {
+	each := func(t *state.Table, in *state.Version, f func(field string, value lua.LValue)) {
 		left := previewEntriesMax
-		t.Each(in, func(key, _ lua.LValue) bool {
-			if name, ok := key.(lua.LString); ok && t.GetString(other, string(name)) == lua.LNil {
-				fields = append(fields, string(name))
+		t.Each(in, func(key, value lua.LValue) bool {
+			if name, ok := key.(lua.LString); ok {
+				f(string(name), value)
 			}
 			left--
 			return left > 0
 		})
-		return fields
 	}
 	changes := map[string]FieldChanges{}
 	for name := range m.prog.defs {
-		if was, is := before.roots.named(name), m.roots.named(name); was != nil && is != nil && was.version != is.version && !is.migrating {
-			changes[name] = FieldChanges{Added: only(is.table, nil, before.state), Removed: only(is.table, before.state, nil)}
+		was, is := before.roots.named(name), m.roots.named(name)
+		if was == nil || is == nil || was.version == is.version {
+			continue
 		}
+		var c FieldChanges
+		each(is.table, before.state, func(field string, value lua.LValue) {
+			_, isTable := state.TableOf(value)
+			switch {
+			case !is.migrating && is.table.GetString(nil, field) == lua.LNil:
+				c.Removed = append(c.Removed, field)
+			case is.migrating || isTable:
+				c.Opaque = append(c.Opaque, field)
+			}
+		})
+		each(is.table, nil, func(field string, _ lua.LValue) {
+			if is.table.GetString(before.state, field) == lua.LNil {
+				c.Added = append(c.Added, field)
+			}
+		})
+		changes[name] = c
 	}
 	return changes
 }
@@ -53,18 +76,23 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 // Try is like DryRun, but reports more about a deploy. Trial.Preview is set only on request.
 func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 	t := Trial{Before: m.outline()}
-	var before *Version
-	if preview {
-		before = m.Publish()
-		defer before.Release()
-	}
+	before := m.Publish()
+	defer before.Release()
 	lastTimer, waiting := m.timers()
+	var gaps *gapFinder
 	t.Result = m.dryRun(cmd, clock, nil, func() {
-		if t.After = m.outline(); preview && t.After.code != t.Before.code {
-			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer, waiting))
-			t.Migrated = m.migrated(before)
+		if t.After = m.outline(); t.After.code == t.Before.code {
+			return
 		}
+		if preview {
+			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer, waiting))
+		}
+		t.Migrated = m.migrated(before)
+		gaps, t.Forgotten = m.findGaps(before) // last, because running init discards the deploy's events
 	})
+	if gaps != nil {
+		t.Forgotten = append(m.gapWarnings(gaps, t.After.prog), t.Forgotten...)
+	}
 	return t
 }
 
@@ -93,8 +121,11 @@ func (m *Machine) preview(before *Version) []string {
 	running.Each(nil, func(name, _ lua.LValue) bool {
 		g, _ := readMigration(running, nil, name.String())
 		earlier, ran := readMigration(running, before.state, name.String())
+		halted, wasHalted := readMigration(m.store.Section(sectionHalted), before.state, name.String())
 		switch o := before.roots.named(name.String()); {
 		case o == nil || ran && earlier.steps == g.steps: // the deploy does not touch this migration
+		case wasHalted && halted.steps == g.steps:
+			lines = append(lines, fmt.Sprintf("  %s: the step that halted its migration was not tried", o.name))
 		case g.steps == 0:
 			unstarted++
 		default:

@@ -171,3 +171,15 @@ func readProject(paths []string) (given []command.Script, files []string, err er
 	}
 	return given, files, err
 }
+
+// readForPrompt is like readProject, but also names the object scripts that it leaves out of
+// the directories. It doesn't name client scripts and modules, which nobody expects to run.
+func readForPrompt(cmd *cobra.Command, paths []string) (given []command.Script, files []string, err error) {
+	if given, files, err = readProject(paths); err != nil {
+		return nil, nil, err
+	}
+	if omitted := deploy.Omitted(paths, given); len(omitted) > 0 {
+		warn(cmd, "not deployed: "+strings.Join(omitted, ", ")+"; to deploy them, pass them as arguments")
+	}
+	return given, files, nil
+}

@@ -12,8 +12,10 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -31,7 +33,7 @@ A deploy warns if it removes a method that pending timers or other scripts call,
 takes strict from an object, or raises a version without a migrate function.
 --dry-run exits with 1 on such a warning, and also shows what init and migrate
 would change in the state, and their timers and events. Warnings that start with
-a position in a file are those of 'syncsh check', and don't affect the exit code.
+a position in a file, such as those of 'syncsh check', don't affect the exit code.
 The last line of a dry run counts both kinds, and --json lists them as "warnings".
 
 A name such as queue refers to the built-in object, unless a file of that name
@@ -51,7 +53,7 @@ the rollback.`,
 	}
 	f := addClientFlags(cmd)
 	var o deployFlags
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do; exit with 1 if the report has warnings (those of 'syncsh check' don't count)")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "report what the deploy would do; exit with 1 if the report has warnings (those that start with a position don't count)")
 	cmd.Flags().BoolVar(&o.diff, "diff", false, "print a unified diff against the deployed sources before deploying")
 	cmd.Flags().BoolVar(&o.previous, "previous", false, "roll these scripts back to their previously deployed sources")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -119,6 +121,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	if err != nil {
 		return err
 	}
+	warnings = lint.Unreported(warnings, report)
 	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(without(report, warnings), notes)
 	listWarnings(out, warnings, report)
@@ -129,7 +132,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 			fmt.Fprintln(tty.Stdout, line)
 		}
 	}
-	if err := awaitMigrations(ctx, c, report); err != nil {
+	if err := repl.AwaitMigrations(ctx, c, report, tty.Stderr); err != nil {
 		return err
 	}
 	if out["deployed"], out["report"] = deploy.ScriptNames(given), report; o.json {
@@ -199,6 +202,7 @@ func (o *deployFlags) printDryRun(ctx context.Context, c *client.Client, given [
 	if err != nil {
 		return err
 	}
+	warnings = lint.Unreported(warnings, report)
 	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(without(report, warnings), notes)
 	warned := listWarnings(out, warnings, report)
@@ -229,5 +233,8 @@ func deployFirst(ctx context.Context, c *client.Client, given []command.Script) 
 			report = append(report, line)
 		}
 	})
+	if err == nil {
+		err = repl.FollowMigrations(ctx, c, report, tty.Stderr)
+	}
 	return report, err
 }

@@ -22,8 +22,9 @@ func newDev() *cobra.Command {
 a REPL with commands to control them: .kill n2, .restart n2, .partition n1,
 .heal, .status. The nodes' data is deleted on exit.
 
-Given a directory, deploys the scripts in it that define objects. In a terminal,
-scripts and their modules are redeployed when you save them; the state is kept.`,
+Given a directory, deploys the scripts in it that define objects, and names those
+in subdirectories, which it leaves out. In a terminal, scripts and their modules
+are redeployed when you save them; the state is kept.`,
 		Example: `  syncsh dev
   syncsh dev .
   syncsh dev --nodes 5 counter.lua`,
@@ -33,7 +34,7 @@ scripts and their modules are redeployed when you save them; the state is kept.`
 			if nodes < 1 || nodes > devNodesMax {
 				return usage("--nodes %d: must be between 1 and %d", nodes, devNodesMax)
 			}
-			given, files, err := readProject(paths)
+			given, files, err := readForPrompt(cmd, paths)
 			if err != nil {
 				return err
 			}

@@ -90,3 +90,25 @@ func TestSavingRestoresDroppedObject(t *testing.T) {
 	p.enterLine("n:six()", "\n6\n")
 	p.exitREPL(cmd)
 }
+
+// While it watches a directory, dev saves an edit to a file that is new since its start. It
+// reports a migration that halts, an edit that has no file, and a file that disappears.
+func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
+	dir, editor := t.TempDir(), t.TempDir()+"/editor"
+	writeFile(t, editor, "echo '-- mine' >>\"$1\"\n")
+	t.Setenv("EDITOR", "sh "+editor)
+	writeFile(t, dir+"/a.lua", "object 'a'\n")
+	p, cmd := startREPL(t, "dev", "--nodes", "1", dir, "counter")
+	p.awaitText("> ")
+	writeFile(t, dir+"/b.lua", "object 'b'\n")
+	p.awaitText("deployed b.lua\n")
+	p.enterLine(".edit b", "written to ")
+	p.enterLine(".edit counter", "the edit is lost on exit")
+	writeFile(t, dir+"/a.lua", "local A = object('a', {version = 2, stepwise = true})\nfunction A:migrate(_, c) assert(not c) return 1 end\n")
+	p.awaitText("a: halted after 1 step")
+	if err := os.Remove(dir + "/b.lua"); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitText("b.lua is gone or defines no object")
+	p.exitREPL(cmd)
+}

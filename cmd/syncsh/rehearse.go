@@ -17,6 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // These constants limit the text report; JSON has more.
@@ -173,7 +174,7 @@ func differs(r *past.Rehearsal) bool {
 func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 	if g := r.Migration; g != nil {
 		for _, path := range g.Forgotten[:min(len(g.Forgotten), forgottenShown)] {
-			warnings = append(warnings, "init sets "+path+", but it is nil after the migration; set it in migrate")
+			warnings = append(warnings, luafsm.ForgottenText(path))
 		}
 		if more := len(g.Forgotten) - forgottenShown; more > 0 {
 			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))

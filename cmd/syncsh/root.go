@@ -53,7 +53,7 @@ Exit codes:
 			if err := noSuchCommand(cmd, paths); err != nil {
 				return err
 			}
-			given, files, err := readProject(paths)
+			given, files, err := readForPrompt(cmd, paths)
 			if err != nil {
 				return err
 			}

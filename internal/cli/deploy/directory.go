@@ -85,7 +85,29 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 	return skipped
 }
 
-// holdsObjects reports whether a file that is named like a spec is an object script instead.
+// omittedMax limits the files that Omitted names.
+const omittedMax = 10
+
+// Omitted returns the object scripts below the directories among paths that Expand leaves out,
+// such as those in subdirectories. It skips a file that is named like a script that was read,
+// since that is another version of it. If there are more than omittedMax, the last is "...".
+func Omitted(paths []string, read []command.Script) (omitted []string) {
+	for _, dir := range paths {
+		files, _ := FilesBelow(dir)
+		for _, file := range files {
+			if !strings.EqualFold(filepath.Ext(file), ".lua") || slices.Contains(ScriptNames(read), filepath.Base(file)) || !needsCheck(file, read) || !holdsObjects(file) {
+				continue
+			}
+			if len(omitted) == omittedMax {
+				return append(omitted, "...")
+			}
+			omitted = append(omitted, file)
+		}
+	}
+	return omitted
+}
+
+// holdsObjects reports whether a file is an object script, even if it is named like a spec.
 func holdsObjects(file string) bool {
 	source, _ := os.ReadFile(file)
 	words, _ := WordsOf(string(source))

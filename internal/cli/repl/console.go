@@ -41,6 +41,8 @@ type Console struct {
 	terminal *os.File  // nil without a terminal
 	history  *history  // nil without a terminal
 	reloader *reloader // nil outside a development cluster
+	// background ends with the session. It is nil without a terminal.
+	background context.Context
 	// confirm asks a yes-or-no question. It is nil without a terminal.
 	confirm func(question string) bool
 

@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A DotCommand is a REPL command such as .help.
@@ -68,7 +69,10 @@ func dotNamed(dots []DotCommand, name string) (d DotCommand, ok bool) {
 func (c *Console) dot(ctx context.Context, line string) error {
 	name, arg, _ := strings.Cut(line, " ")
 	if d, ok := dotNamed(c.dots, name); ok {
-		return d.Run(ctx, c, strings.TrimSpace(arg))
+		if arg = strings.TrimSpace(arg); d.Args == "" && arg != "" && !strings.HasPrefix(arg, "-- ") { // a Lua comment is fine
+			fmt.Fprintf(c.err, "%s%s takes no argument, so '%s' is ignored\n", command.Warning, name, arg)
+		}
+		return d.Run(ctx, c, arg)
 	}
 	var names []string
 	for _, d := range c.dots {

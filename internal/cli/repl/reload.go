@@ -39,11 +39,28 @@ func (r *reloader) add(file string) {
 	r.paths = append(r.paths, file)
 }
 
+// files returns the files to deploy, without their modules.
+func (r *reloader) files() ([]string, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return deploy.Expand(r.paths)
+}
+
+// fileOf returns the absolute path of the file that is watched for a script.
+func (r *reloader) fileOf(script string) (path string, ok bool) {
+	files, _ := r.files() // run reports the error
+	for _, file := range slices.Backward(files) {
+		if filepath.Base(file) == script && isFile(file) {
+			path, err := filepath.Abs(file)
+			return path, err == nil
+		}
+	}
+	return "", false
+}
+
 // read returns the scripts, and the modification times of the files by script name.
 func (r *reloader) read() (scripts []command.Script, saved map[string]int64, err error) {
-	r.mu.Lock()
-	files, err := deploy.Expand(r.paths)
-	r.mu.Unlock()
+	files, err := r.files()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -99,10 +116,16 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 	if len(changed) > 0 {
 		err = r.console.deploy(ctx, r.console.node, changed)
 	}
-	if err == nil {
-		r.deployed, r.saved = scripts, saved
+	if err != nil {
+		return err
 	}
-	return err
+	for _, s := range r.deployed {
+		if _, stays := deploy.Deployed(&d, s.Name); stays && !slices.Contains(deploy.ScriptNames(scripts), s.Name) && deploy.DefinesObjects(s.Source) {
+			fmt.Fprintf(r.console.err, "%s%s is gone or defines no object, but its last version stays deployed; .drop removes an object\n", command.Warning, s.Name)
+		}
+	}
+	r.deployed, r.saved = scripts, saved
+	return nil
 }
 
 // lacksObjects reports whether the cluster lacks an object that s defines.

@@ -141,6 +141,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	t.console.background = ctx
 	go t.follow(ctx)
 	if conf.Reload != nil {
 		t.console.reloader = &reloader{console: t.console, paths: conf.Reload}

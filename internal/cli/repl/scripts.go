@@ -144,6 +144,9 @@ func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []comm
 	lines = slices.DeleteFunc(lines, deploy.IsWarning)
 	lines = append(lines, "deployed "+strings.Join(deploy.ScriptNames(scripts), ", "))
 	fmt.Fprintln(c.out, strings.Join(lines, "\n"))
+	if err := c.followMigrations(ctx, lines); err != nil {
+		return err
+	}
 	return c.Session.Refresh(ctx)
 }
 
@@ -240,6 +243,11 @@ func edit(name string, text []byte) (edited []byte, err error) {
 // alone if the contents differ from the previously deployed source.
 func (c *Console) writeBack(script command.Script, edited []byte) error {
 	file, ok := c.files[script.Name]
+	if c.reloader != nil {
+		if file, ok = c.reloader.fileOf(script.Name); !ok {
+			fmt.Fprintln(c.err, command.Warning+"this script has no file, so the edit is lost on exit")
+		}
+	}
 	if !ok {
 		return nil
 	}

@@ -102,7 +102,7 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 			if !checked && t.KeepsCode(r.object, r.member) { // an annotation alone doesn't affect this call
 				continue
 			}
-			text = fmt.Sprintf("%s:%s now requires argument #%d", r.object, r.member, t.After.Required(r.object, r.member))
+			text = fmt.Sprintf("%s:%s%s%d", r.object, r.member, nowRequires, t.After.Required(r.object, r.member))
 		default:
 			continue
 		}
@@ -116,29 +116,57 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 // removedFields finds the uses in s of fields that a migration removes from another script's
 // object. A script that also uses an added field is taken to be ready for both versions.
 func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
-	concerned := false
-	for object, fields := range t.Migrated {
-		concerned = concerned || len(fields.Removed) > 0 && strings.Contains(s.Source, object)
-	}
-	if !concerned {
-		return nil
-	}
-	src, f := luafsm.Parse(s)
-	if f != nil {
-		return nil
-	}
-	foreign := foreignObjects(t.After, s)
-	uses := checkAmong(src, foreign).reaching
+	src, uses := migratedFields(t, s)
 	for _, r := range uses {
 		fields := t.Migrated[r.object]
 		added := func(other reference) bool {
 			return other.object == r.object && slices.Contains(fields.Added, other.member)
 		}
-		if methods := foreign[r.object]; methods != nil && methods[r.member] == 0 && slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
+		if slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
 			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
 		}
 	}
 	return found
+}
+
+// opaqueFields returns a note for each script that uses fields of another script's object which
+// a migration may have changed in ways that removedFields can't see.
+func opaqueFields(t *luafsm.Trial) (notes []string) {
+	for _, s := range t.After.Scripts() {
+		var fields []string
+		_, uses := migratedFields(t, s)
+		for _, r := range uses {
+			if name := r.object + "." + r.member; slices.Contains(t.Migrated[r.object].Opaque, r.member) && !slices.Contains(fields, name) {
+				fields = append(fields, name)
+			}
+		}
+		if len(fields) > 0 {
+			notes = append(notes, "not checked: whether the migration changes what "+s.Name+" uses of "+strings.Join(fields, ", "))
+		}
+	}
+	return notes
+}
+
+// migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
+// migrates.
+func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses []reference) {
+	concerned := false
+	for object := range t.Migrated {
+		_, script := t.After.Methods(object)
+		concerned = concerned || script != s.Name && strings.Contains(s.Source, object)
+	}
+	if !concerned {
+		return nil, nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil, nil
+	}
+	foreign := foreignObjects(t.After, s)
+	return src, slices.DeleteFunc(checkAmong(src, foreign).reaching, func(r reference) bool {
+		_, migrated := t.Migrated[r.object]
+		return !migrated || foreign[r.object] == nil || foreign[r.object][r.member] != 0
+	})
 }
 
 // mentionsLost reports whether s contains the name of a method that is removed, changes its kind,

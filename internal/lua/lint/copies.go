@@ -64,6 +64,7 @@ func (c *checker) variableOf(e ast.Expr) *local {
 // The from argument is the result of variableOf(e) before l was declared.
 func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 	l.loops = c.fn.loops
+	e = withoutDefault(e)
 	if from != nil {
 		l.copy = from.copy
 		return
@@ -71,7 +72,7 @@ func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 	if kind, _ := c.fn.context(); c.dry || kind != command.Local && !c.fn.client {
 		return
 	}
-	copied := l.holds.part || c.remoteCall(e) != ""
+	copied := l.holds.part || c.placeOf(e).part || c.remoteCall(e) != ""
 	if call, ok := e.(*ast.FuncCallExpr); ok && call.Receiver != nil {
 		if p := c.placeOf(call.Receiver); p.root && c.class(p.object) != nil {
 			kind := c.class(p.object).methods[call.Method]
@@ -83,6 +84,34 @@ func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 		l.copy = &stateCopy{owner: l}
 		c.fn.copies = append(c.fn.copies, l.copy)
 	}
+}
+
+// withoutDefault returns x if e is "x or {}", or has another new table as its default, and
+// otherwise e.
+func withoutDefault(e ast.Expr) ast.Expr {
+	if or, ok := e.(*ast.LogicalOpExpr); ok && or.Operator == "or" && isNewTable(or.Rhs) {
+		return or.Lhs
+	}
+	return e
+}
+
+// isNewTable reports whether e makes a table that shares no part with another value.
+func isNewTable(e ast.Expr) bool {
+	t, ok := e.(*ast.TableExpr)
+	return ok && !slices.ContainsFunc(t.Fields, func(f *ast.Field) bool {
+		switch f.Value.(type) {
+		case *ast.NumberExpr, *ast.StringExpr, *ast.TrueExpr, *ast.FalseExpr:
+			return false
+		}
+		return !isNewTable(f.Value)
+	})
+}
+
+// givesDefault reports whether assigning value to a variable leaves it with its old value or a
+// new table, as in "r = r or {}". A change to it is then lost as before.
+func givesDefault(variable *ast.IdentExpr, value ast.Expr) bool {
+	old, ok := withoutDefault(value).(*ast.IdentExpr)
+	return isNewTable(value) || ok && old.Value == variable.Value
 }
 
 // readCopy records a use of a variable that holds a copy.
@@ -129,6 +158,13 @@ func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
 
 // stmtWithCopies walks a statement, and records the changes that it makes to copies.
 func (c *checker) stmtWithCopies(s ast.Stmt) {
+	if a, ok := s.(*ast.AssignStmt); ok && len(a.Lhs) == 1 && len(a.Rhs) == 1 {
+		if id, ok := a.Lhs[0].(*ast.IdentExpr); ok && givesDefault(id, a.Rhs[0]) && c.variableOf(id) != nil {
+			held := c.variableOf(id).copy
+			held.quiet = true
+			defer func() { held.quiet = false }()
+		}
+	}
 	tables := c.changedTables(s)
 	for _, e := range tables {
 		if call := c.remoteCall(e); call != "" {
@@ -136,7 +172,10 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 			c.fn.copies = append(c.fn.copies, &stateCopy{written: &luafsm.Finding{Line: s.Line(), Text: text}})
 		}
 	}
-	if slices.ContainsFunc(tables, func(e ast.Expr) bool { l := c.variableOf(e); return l == nil || c.assigned[l.n] }) {
+	if slices.ContainsFunc(tables, func(e ast.Expr) bool {
+		l := c.variableOf(e)
+		return l == nil || c.replaced[l.n] || c.replaced[l.copy.owner.n]
+	}) {
 		tables = nil
 	}
 	for _, e := range tables {

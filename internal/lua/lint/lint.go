@@ -103,6 +103,7 @@ type checker struct {
 	vars       []*local // in scope, innermost last
 	declared   int
 	assigned   map[int]bool    // numbers of the variables that are reassigned
+	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
 	pending    []pending
 	calls      []helperCall
@@ -135,6 +136,9 @@ func (c *checker) collect() {
 }
 
 func (c *checker) walk() {
+	if c.replaced == nil {
+		c.replaced = map[int]bool{}
+	}
 	c.fn = &checkedFunc{chunk: true}
 	c.vars, c.declared, c.seen, c.looked = nil, 0, map[string]int{}, map[string]bool{}
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}

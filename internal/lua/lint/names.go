@@ -25,6 +25,7 @@ func (c *checker) assign(e, value ast.Expr) {
 	l := c.find(id.Value)
 	if l != nil {
 		c.assigned[l.n] = true
+		c.replaced[l.n] = c.replaced[l.n] || !givesDefault(id, value)
 		c.discardedSelf(id, l, value)
 	}
 	o := c.class(c.fn.within().object)

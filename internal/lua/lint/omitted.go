@@ -3,13 +3,32 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/luafsm"
 )
+
+// These are parts of the two warnings about an omitted argument: the linter's, and that of a
+// deploy which breaks the call.
+const (
+	isMissing   = " is missing; the usage is "
+	nowRequires = " now requires argument #"
+)
+
+// Unreported removes from warnings those that a deploy's report already has as a broken call.
+func Unreported(warnings []luafsm.Finding, report []string) []luafsm.Finding {
+	return slices.DeleteFunc(warnings, func(w luafsm.Finding) bool {
+		place := command.BrokenCall + luafsm.Finding{File: w.File, Line: w.Line, Col: w.Col}.String()
+		return strings.Contains(w.Text, isMissing) && slices.ContainsFunc(report, func(line string) bool {
+			return strings.HasPrefix(line, place) && strings.Contains(line, nowRequires)
+		})
+	})
+}
 
 // omittedArguments checks that self:m(...) or object:m(...) passes the arguments that the
 // method's annotations require.
@@ -31,7 +50,7 @@ func (c *checker) omittedArguments(e *ast.FuncCallExpr) {
 	params := signature.Of(command.Method{Params: d.params(), Doc: d.src.Doc(d.fn.Line())}).Params
 	if len(e.Args) < signature.Types(nil).Required(params) {
 		name := object + ":" + e.Method
-		c.ignore(e.Method, e.Line(), fmt.Sprintf("%s: argument #%d is missing; the usage is %s(%s)", name, len(e.Args)+1, name, strings.Join(d.params(), ", ")))
+		c.ignore(e.Method, e.Line(), fmt.Sprintf("%s: argument #%d%s%s(%s)", name, len(e.Args)+1, isMissing, name, strings.Join(d.params(), ", ")))
 	}
 }
 

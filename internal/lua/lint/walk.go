@@ -109,7 +109,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	}
 	from := make([]*local, len(s.Exprs))
 	for i, e := range s.Exprs {
-		if from[i] = c.variableOf(e); from[i] != nil {
+		if from[i] = c.variableOf(withoutDefault(e)); from[i] != nil {
 			from[i].copy.quiet = true
 		}
 		c.expr(e)

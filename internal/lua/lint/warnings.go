@@ -17,7 +17,7 @@ func Warnings(scripts []command.Script) []luafsm.Finding {
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
-// the scripts that it carries: their warnings, the calls that it would break, what strict leaves
+// the scripts that it carries: their warnings, the calls that it would break, what is left
 // unchecked, and new modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := Warnings(withModules(scripts, t.After.Scripts()))
@@ -39,12 +39,13 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
-	for _, f := range warnings {
+	broken := BrokenCalls(t)
+	for _, f := range Unreported(warnings, broken) {
 		if slices.ContainsFunc(scripts, named(f.File)) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	return slices.Concat(lines, BrokenCalls(t), Unchecked(scripts), notes)
+	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), notes)
 }
 
 // isRequired reports whether any of the scripts requires the module.

@@ -27,6 +27,7 @@ type annotation struct {
 	generics []Field // type parameters, each with its constraint
 	used     []use   // type names that the annotation refers to
 	tails    []tail
+	moot     *use // a type such as string that already allows a choice below it
 
 	visibility string // of a @field, such as "private"
 	nilable    bool   // the type of a parameter allows nil; "..." is optional even if it doesn't
@@ -244,12 +245,17 @@ func (p *parser) choices(of []Type) (t Type, remark string) {
 		p.noteTail()
 		remark = trimSpace(strings.TrimLeft(p.rest(), "#@ "))
 	}
+	first := union(of) // nil if the annotation's own line has no type
 	for row := p.nextChoice(); row >= 0; row = p.nextChoice() {
 		p.moveTo(row)
+		at := p.here()
 		p.take("|")
 		for p.take(">") || p.take("+") { // LuaLS's markers for the default and for additions
 		}
 		of = append(of, p.union())
+		if wide, ok := covering(first, of[len(of)-1]); ok && p.moot == nil {
+			p.moot = &use{wide.String(), at}
+		}
 		p.record()
 		p.noteTail()
 	}

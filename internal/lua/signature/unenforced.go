@@ -1,6 +1,7 @@
 package signature
 
 import (
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,11 +52,34 @@ func (c *checker) continuesType(t tail) bool {
 	return isBuiltin || len(c.declared[m[1]]) > 0
 }
 
-// tails reports the remarks in a run that seem to be part of a type.
+// covering returns the basic type in t that allows choice, if choice is a literal.
+func covering(t, choice Type) (wide Type, ok bool) {
+	if t.Kind == Union {
+		for _, part := range t.Of {
+			if wide, ok = covering(part, choice); ok {
+				break
+			}
+		}
+		return wide, ok
+	}
+	switch value := choice.Value.(type) {
+	case string:
+		ok = t.Kind == String
+	case float64:
+		ok = t.Kind == Number || t.Kind == Integer && value == math.Trunc(value)
+	}
+	return t, ok || t.Kind == Any && choice.Kind == Literal
+}
+
+// tails reports the remarks in a run that seem to be part of a type, and the choices that seem
+// to narrow one. As in LuaLS, choices only add to the type above them.
 func (c *checker) tails(s *script, r *run) {
 	for _, a := range r.annotations {
 		if a.tag == "return" || a.fault != nil {
 			continue
+		}
+		if a.moot != nil {
+			c.report(s, a.moot.position, "@%s: these choices are not enforced, because they only add to the type %s; remove it, or write them on its line to allow any value", a.tag, a.moot.name)
 		}
 		advice := "join alternatives with |"
 		if a.tag == "class" {

@@ -172,7 +172,7 @@ func (a *Applier) dryRun(payload []byte, clock int64, preview bool) []byte {
 		if err != nil {
 			return trial.Result
 		}
-		return command.AppendReport(nil, r.Index, slices.Concat(lint.Report(&trial, c.Scripts), report, trial.Preview))
+		return command.AppendReport(nil, r.Index, slices.Concat(lint.Report(&trial, c.Scripts), report, trial.Forgotten, trial.Preview))
 	}
 	lines := make([]string, len(findings))
 	for i, f := range findings {

@@ -93,7 +93,8 @@ func (s *Service) offer(ctx context.Context, c *client.Client) error {
 }
 
 // awaitCorrection clears the alarm once another deploy has changed one of the startup
-// scripts. It does not resubmit them, because that could undo the correction.
+// scripts. It does not resubmit them, because that could undo the correction. It names those
+// that were rejected along with that one, and are still not deployed.
 func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before *client.Description) {
 	for known := uint64(0); pause(ctx, deployRetry); {
 		d, index, err := c.DescribeSince(ctx, client.Stale, known)
@@ -102,10 +103,23 @@ func (s *Service) awaitCorrection(ctx context.Context, c *client.Client, before 
 		}
 		known, before = index, cmp.Or(before, d)
 		if !slices.Equal(s.deployedOf(d), s.deployedOf(before)) {
+			for _, own := range s.cfg.Scripts {
+				if !slices.Contains(d.Scripts, own) && sourceIn(d, own.Name) == sourceIn(before, own.Name) {
+					s.cfg.Advice.Warn("the startup file " + own.Name + " is still not deployed, because the files were rejected together; deploy it, or restart the node")
+				}
+			}
 			s.node.StartupFailed(nil)
 			return
 		}
 	}
+}
+
+// sourceIn returns the source of a deployed script, or "" if there is none.
+func sourceIn(d *client.Description, name string) string {
+	if i := slices.IndexFunc(d.Scripts, func(s client.Script) bool { return s.Name == name }); i >= 0 {
+		return d.Scripts[i].Source
+	}
+	return ""
 }
 
 // deployedOf returns the deployed scripts that share a name with a startup script.

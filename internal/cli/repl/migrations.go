@@ -1,0 +1,94 @@
+package repl
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
+)
+
+const (
+	migrationPoll     = 100 * time.Millisecond
+	migrationProgress = time.Second // interval between progress lines
+)
+
+// AwaitMigrations waits for the stepwise migrations in a deploy report to finish or halt,
+// and writes their progress to w.
+func AwaitMigrations(ctx context.Context, c *client.Client, report []string, w io.Writer) error {
+	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
+		return nil
+	}
+	for printed := (time.Time{}); ; {
+		list, err := c.Migrations(ctx)
+		switch {
+		case err != nil && ctx.Err() == nil:
+			return fmt.Errorf("the scripts are deployed and the migration continues, but its progress is unknown: %w", err)
+		case err != nil:
+		case list.Pending == 0 && len(list.Migrations) > 0:
+			return &client.Error{Code: client.CodeScript, Message: Progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
+				"; the object stays unavailable until you deploy a corrected script, which resumes the migration"}
+		case list.Pending == 0:
+			return nil
+		case time.Since(printed) >= migrationProgress:
+			if i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" }); i >= 0 {
+				fmt.Fprintf(w, "%s, %s left\n", Progress(list.Migrations[i]), tty.Count(int(list.Pending), "object"))
+			}
+			printed = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			fmt.Fprintln(w, "the scripts are deployed and the migration continues: see 'syncsh status'")
+			return shell.ErrInterrupted
+		case <-time.After(migrationPoll):
+		}
+	}
+}
+
+// FollowMigrations is like AwaitMigrations, but writes a failure to w as a warning, because
+// the input that follows may correct it. It fails only if it is interrupted.
+func FollowMigrations(ctx context.Context, c *client.Client, report []string, w io.Writer) error {
+	err := AwaitMigrations(ctx, c, report, w)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	fmt.Fprintln(w, command.Warning+err.Error())
+	return nil
+}
+
+// followMigrations reports how the stepwise migrations of a deploy end. On a terminal it does so
+// in the background, so that the user can watch a migration, or replace one that never ends.
+func (c *Console) followMigrations(ctx context.Context, report []string) error {
+	cl, ok := c.node.(*client.Client)
+	switch {
+	case !ok:
+		return nil
+	case c.background == nil:
+		return FollowMigrations(ctx, cl, report, c.err)
+	}
+	go func() {
+		if err := AwaitMigrations(c.background, cl, report, io.Discard); err != nil && c.background.Err() == nil {
+			fmt.Fprintln(c.err, command.Warning+err.Error())
+		}
+	}()
+	return nil
+}
+
+// Progress describes how far a migration has come.
+func Progress(m client.Migration) string {
+	verb, at := "migrating", ""
+	if m.Error != "" {
+		verb = "halted"
+	}
+	if text, err := jsonvalue.Append(nil, m.Cursor); err == nil && len(m.Cursor) > 0 {
+		at = fmt.Sprintf(", cursor %.80s", text)
+	}
+	return fmt.Sprintf("%s: %s after %s%s", m.Object, verb, tty.Count(int(m.Steps), "step"), at)
+}
