@@ -70,6 +70,7 @@ func (p *testRun) inLocalMethod(l *lua.LState) bool {
 func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		p.active = true
+		p.assertions++
 		if !lua.LVAsBool(l.Get(1)) && p.caughtAssert == "" && p.inLocalMethod(l) && p.isOwn(luacode.Caller(l).Function()) {
 			p.caughtAssert = p.where(l)
 		}
@@ -96,6 +97,8 @@ func (p *testRun) checkActivity() {
 	usedObjects := len(p.session.Description().Objects) > 0
 	if !p.active && !usedObjects && !conditionalCheck.MatchString(p.file.Source) && !p.run.IsG {
 		p.warn(fmt.Sprintf("%s:%d: the test made no assertion and no call; use t:skip if it is unfinished", p.run.Proto.SourceName, p.run.Proto.LineDefined))
+	} else if p.assertions == 0 && !p.run.IsG && hasAssertion(p.run) {
+		p.out.vacuous = fmt.Sprintf("%s:%d: none of the test's assertions ran; check that its loops and branches are entered", p.run.Proto.SourceName, p.run.Proto.LineDefined)
 	}
 }
 
@@ -250,7 +253,7 @@ func (p *testRun) fails(l *lua.LState) int {
 	if !fn.IsG && fn.Proto.IsVarArg == 0 && l.GetTop() > at+int(fn.Proto.NumParameters) {
 		p.session.Warn(l, "t:fails: the function has no parameter for the arguments after it; the expected error goes before the function")
 	}
-	earlier := p.asserted
+	earlier, assertions := p.asserted, p.assertions
 	p.failedAssert = ""
 	_, err := shell.Call(l, fn, shell.Args(l, at+1)...)
 	var api *lua.ApiError
@@ -276,6 +279,8 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method; if it is the expected one, pass a part of its message as the first argument: "+text)
+	case p.assertions == assertions && p.inSpec(fn) && hasAssertion(fn):
+		p.session.Warn(l, "t:fails: the error came before the assertions in the function, so they did not run; move them after t:fails")
 	}
 	return shell.Return(l, raised)
 }

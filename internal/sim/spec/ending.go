@@ -100,12 +100,13 @@ func (p *testRun) finish() error {
 	return p.session.Unawaited()
 }
 
-// hasAssertion reports whether fn's own code names an assertion. t:fail does not count, because
-// a callback that calls it is meant never to run.
+// assertionNames lists the functions that check something. t:fail does not count, because code
+// that calls it is meant never to run.
+var assertionNames = []string{"assert", "equal", "differ", "truthy", "falsy", "near", "fails", "eventually"}
+
+// hasAssertion reports whether fn's own code names an assertion.
 func hasAssertion(fn *lua.LFunction) bool {
-	return slices.ContainsFunc(fn.Proto.Constants, func(v lua.LValue) bool {
-		return slices.Contains([]string{"assert", "equal", "differ", "truthy", "falsy", "near", "fails", "eventually"}, v.String())
-	})
+	return slices.ContainsFunc(fn.Proto.Constants, func(v lua.LValue) bool { return slices.Contains(assertionNames, v.String()) })
 }
 
 // isOwn reports whether fn is the spec's code. Local methods, such as lock:hold, leave timers

@@ -83,21 +83,29 @@ func supports(path string, specs []*File) bool {
 // name, such as test_b, testB or TestStock:testB. One of its groups is the name's last part.
 var testFunction = regexp.MustCompile(`^\s*(?:local\s+)?(?:function\s+(?:Test\w*[.:])?([Tt]est[_A-Z0-9]\w*)\s*\(|([Tt]est[_A-Z0-9]\w*)\s*=\s*function\b)`)
 
-// checkStrayTests warns about the top-level functions of a spec that are named like tests, and that
-// the spec mentions nowhere else.
+// hookFunction is like testFunction, for the functions that other frameworks run around each test.
+var hookFunction = regexp.MustCompile(`(?i)^\s*(?:local\s+)?(?:function\s+(` + hookName + `)\s*\(|(` + hookName + `)\s*=\s*function\b)`)
+
+const hookName = `set_?up|tear_?down|(?:before|after)_?(?:each|all)`
+
+// checkStrayTests warns about the top-level functions of a spec that are named like tests or hooks,
+// and that the spec mentions nowhere else.
 func (p *testRun) checkStrayTests(spec *lua.FunctionProto) {
 	lines := strings.Split(p.file.Source, "\n")
 	for _, fn := range spec.FunctionPrototypes {
 		if fn.LineDefined < 1 || fn.LineDefined > len(lines) {
 			continue
 		}
-		match := testFunction.FindStringSubmatch(lines[fn.LineDefined-1])
+		match, advice := testFunction.FindStringSubmatch(lines[fn.LineDefined-1]), "to make it a test, pass it to test(name, f)"
+		if match == nil {
+			match, advice = hookFunction.FindStringSubmatch(lines[fn.LineDefined-1]), "call it in each test"
+		}
 		if match == nil {
 			continue
 		}
 		name := match[1] + match[2]
 		if mentions := regexp.MustCompile(`\b`+name+`\b`).FindAllString(p.file.Source, 2); len(mentions) == 1 {
-			p.warn(fmt.Sprintf("%s:%d: the function %s is never run; to make it a test, pass it to test(name, f)", p.file.Path, fn.LineDefined, name))
+			p.warn(fmt.Sprintf("%s:%d: the function %s is never run; %s", p.file.Path, fn.LineDefined, name, advice))
 		}
 	}
 }

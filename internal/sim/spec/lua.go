@@ -96,6 +96,9 @@ func (p *testRun) guard(l *lua.LState, t *lua.LTable, name string, methods map[s
 				p.raise(l, 0, "%s.%s(...) must be called with a colon: write %s:%s(...)", name, m, name, m)
 			}
 			p.active = p.active || m != "log"
+			if slices.Contains(assertionNames, m) {
+				p.assertions++
+			}
 			return checked(l)
 		}))
 		names = append(names, m)

@@ -181,7 +181,7 @@ func (c *Config) result(ctx context.Context, r *Report, j *job, seeds []uint64) 
 			res.Warnings = addWarning(res.Warnings, text)
 		}
 	}
-	reason := ""
+	var reason, vacuous string
 	for i, seed := range seeds {
 		o := &j.outcomes[i]
 		r.Worlds++
@@ -203,12 +203,18 @@ func (c *Config) result(ctx context.Context, r *Report, j *job, seeds []uint64) 
 			reason = cmp.Or(reason, o.skipped)
 			continue
 		}
+		if res.Seeds == 0 || o.vacuous == "" {
+			vacuous = o.vacuous
+		}
 		if res.Seeds++; res.Seeds == 1 && c.Verbose {
 			res.Output = o.output
 		}
 	}
 	if res.Seeds == 0 {
 		res.Skipped = reason
+	}
+	if vacuous != "" {
+		res.Warnings = addWarning(res.Warnings, vacuous)
 	}
 	return res
 }

@@ -101,6 +101,7 @@ type testRun struct {
 	caughtAssert     string // "file:line:" of the first assert that failed in a local method's callback
 	failedAssert     string // the message of the spec's last failed assert since t:fails was called
 	active           bool   // the test has called assert, or a method of t other than t:log
+	assertions       int    // calls of the functions in assertionNames
 	out              outcome
 }
 
@@ -108,6 +109,7 @@ type outcome struct {
 	failure  *failure // nil if the test passed
 	skipped  string   // the reason for skipping
 	timer    string   // the error of the first timer that failed
+	vacuous  string   // a warning that applies if it is set for every seed that passed
 	warnings []string
 	output   string
 	took     time.Duration // virtual time
