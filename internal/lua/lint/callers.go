@@ -113,62 +113,6 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 	return found
 }
 
-// removedFields finds the uses in s of fields that a migration removes from another script's
-// object. A script that also uses an added field is taken to be ready for both versions.
-func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
-	src, uses := migratedFields(t, s)
-	for _, r := range uses {
-		fields := t.Migrated[r.object]
-		added := func(other reference) bool {
-			return other.object == r.object && slices.Contains(fields.Added, other.member)
-		}
-		if slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
-			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
-		}
-	}
-	return found
-}
-
-// opaqueFields returns a note for each script that uses fields of another script's object which
-// a migration may have changed in ways that removedFields can't see.
-func opaqueFields(t *luafsm.Trial) (notes []string) {
-	for _, s := range t.After.Scripts() {
-		var fields []string
-		_, uses := migratedFields(t, s)
-		for _, r := range uses {
-			if name := r.object + "." + r.member; slices.Contains(t.Migrated[r.object].Opaque, r.member) && !slices.Contains(fields, name) {
-				fields = append(fields, name)
-			}
-		}
-		if len(fields) > 0 {
-			notes = append(notes, "not checked: whether the migration changes what "+s.Name+" uses of "+strings.Join(fields, ", "))
-		}
-	}
-	return notes
-}
-
-// migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
-// migrates.
-func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses []reference) {
-	concerned := false
-	for object := range t.Migrated {
-		_, script := t.After.Methods(object)
-		concerned = concerned || script != s.Name && strings.Contains(s.Source, object)
-	}
-	if !concerned {
-		return nil, nil
-	}
-	src, f := luafsm.Parse(s)
-	if f != nil {
-		return nil, nil
-	}
-	foreign := foreignObjects(t.After, s)
-	return src, slices.DeleteFunc(checkAmong(src, foreign).reaching, func(r reference) bool {
-		_, migrated := t.Migrated[r.object]
-		return !migrated || foreign[r.object] == nil || foreign[r.object][r.member] != 0
-	})
-}
-
 // mentionsLost reports whether s contains the name of a method that is removed, changes its kind,
 // becomes private or requires more arguments. This saves parsing the scripts that a deploy can't have broken.
 func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObject) bool {

@@ -105,6 +105,8 @@ type checker struct {
 	assigned   map[int]bool    // numbers of the variables that are reassigned
 	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
+	sets       map[string]bool // those that this script may create outside migrate
+	setsAny    bool            // it assigns to an object's field by a computed name
 	pending    []pending
 	calls      []helperCall
 	effects    []helperCall                     // calls to emit, after and cancel
@@ -130,15 +132,13 @@ type checker struct {
 const findingsMax = 100
 
 func (c *checker) collect() {
+	c.replaced, c.sets = map[int]bool{}, map[string]bool{}
 	c.dry = true
 	c.walk()
 	c.dry = false
 }
 
 func (c *checker) walk() {
-	if c.replaced == nil {
-		c.replaced = map[int]bool{}
-	}
 	c.fn = &checkedFunc{chunk: true}
 	c.vars, c.declared, c.seen, c.looked = nil, 0, map[string]int{}, map[string]bool{}
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}

@@ -94,6 +94,7 @@ func (c *checker) change(e, value ast.Expr) {
 	if !ok {
 		return
 	}
+	c.noteSet(a, value)
 	k, isField := a.Key.(*ast.StringExpr)
 	if o, kind := c.receiver(a.Object); o != nil && kind != 0 {
 		// X.replicated.m = f also defines a method. X.replicated[name] = f cannot be

@@ -23,6 +23,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := Warnings(withModules(scripts, t.After.Scripts()))
 	var notes []string
 	for _, s := range scripts {
+		warnings = append(warnings, retiredFields(t, s)...)
 		defined := t.After.Defined(s.Name)
 		for _, object := range defined {
 			if was, is := t.Before.Prototype(object), t.After.Prototype(object); was != "" && is != "" && was != is && is != object {

@@ -1,0 +1,123 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// This file finds the uses of fields that a deploy's migrations remove.
+
+// removedFields finds the uses in s of fields that a migration removes from another script's
+// object. A script that also uses an added field is taken to be ready for both versions.
+func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	src, uses := migratedFields(t, s)
+	for _, r := range uses {
+		fields := t.Migrated[r.object]
+		added := func(other reference) bool {
+			return other.object == r.object && slices.Contains(fields.Added, other.member)
+		}
+		if slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
+			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
+		}
+	}
+	return found
+}
+
+// opaqueFields returns a note for each script that uses fields of another script's object which
+// a migration may have changed in ways that removedFields can't see.
+func opaqueFields(t *luafsm.Trial) (notes []string) {
+	for _, s := range t.After.Scripts() {
+		var fields []string
+		_, uses := migratedFields(t, s)
+		for _, r := range uses {
+			if name := r.object + "." + r.member; slices.Contains(t.Migrated[r.object].Opaque, r.member) && !slices.Contains(fields, name) {
+				fields = append(fields, name)
+			}
+		}
+		if len(fields) > 0 {
+			notes = append(notes, "not checked: whether the migration changes what "+s.Name+" uses of "+strings.Join(fields, ", "))
+		}
+	}
+	return notes
+}
+
+// migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
+// migrates.
+func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses []reference) {
+	concerned := false
+	for object := range t.Migrated {
+		_, script := t.After.Methods(object)
+		concerned = concerned || script != s.Name && strings.Contains(s.Source, object)
+	}
+	if !concerned {
+		return nil, nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil, nil
+	}
+	foreign := foreignObjects(t.After, s)
+	return src, slices.DeleteFunc(checkAmong(src, foreign).reaching, func(r reference) bool {
+		_, migrated := t.Migrated[r.object]
+		return !migrated || foreign[r.object] == nil || foreign[r.object][r.member] != 0
+	})
+}
+
+// retiredFields finds the uses in s of fields that a migration removes from an object of s itself.
+// It accepts a field that other code may set again, and the methods that migrate calls.
+func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	if !slices.ContainsFunc(t.After.Defined(s.Name), func(object string) bool { return len(t.Migrated[object].Removed) > 0 }) {
+		return nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	c := checkAmong(src, nil)
+	migrating := map[string]bool{"migrate": true} // by the name of the method
+	for grew := true; grew; {
+		grew = false
+		for _, r := range c.reaching {
+			if r.member != "" && migrating[r.fn.within().name] && !migrating[r.member] {
+				migrating[r.member], grew = true, true
+			}
+		}
+	}
+	for _, r := range c.reaching {
+		method := r.fn.within()
+		if method.method == 0 || migrating[method.name] || c.setsAny || c.sets[r.member] || c.objects[r.object] == nil {
+			continue
+		}
+		if c.objects[r.object].methods[r.member] == 0 && slices.Contains(t.Migrated[r.object].Removed, r.member) && len(found) < brokenCallsMax {
+			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member+", and no method sets it again"))
+		}
+	}
+	return found
+}
+
+// noteSet records that an assignment outside migrate may create a field. "self.n = self.n + 1"
+// can't, because it fails without the field.
+func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
+	if kind, _ := c.fn.context(); c.dry || kind == kindMigrate {
+		return
+	}
+	switch value := value.(type) {
+	case *ast.NilExpr:
+		return
+	case *ast.ArithmeticOpExpr:
+		if path := luacode.Path(field); path != "" && path == luacode.Path(value.Lhs) {
+			return
+		}
+	}
+	if name, ok := field.Key.(*ast.StringExpr); ok {
+		c.sets[name.Value] = true
+	} else if c.placeOf(field.Object).root {
+		c.setsAny = true
+	}
+}
