@@ -48,6 +48,7 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 		if err == nil {
 			keys.check(row, o)
 			o.checkFields(row)
+			o.checkNulls(row)
 		}
 		if !first {
 			return row, err
@@ -137,6 +138,38 @@ func (o *Options) checkFields(row Row) {
 			}
 		}
 	}
+}
+
+// checkNulls warns if an array in the row contains null, which a Lua table can't hold.
+func (o *Options) checkNulls(row Row) {
+	r := codec.NewReader(row.Args)
+	for range r.Len() {
+		if hasNullElement(&r) {
+			o.noteOncef("line %d has null in an array; a table can't hold nil, so the list gets a gap or becomes shorter; later cases are not listed", row.Line)
+			return
+		}
+	}
+}
+
+// hasNullElement reads a value, and stops early if it finds nil in an array at any depth.
+func hasNullElement(r *codec.Reader) bool {
+	switch r.Peek() {
+	case codec.KindArray:
+		for range r.Len() {
+			if r.Peek() == codec.KindNil || hasNullElement(r) {
+				return true
+			}
+		}
+	case codec.KindMap:
+		for range 2 * r.MapLen() {
+			if hasNullElement(r) {
+				return true
+			}
+		}
+	default:
+		r.Raw()
+	}
+	return false
 }
 
 // resembles reports whether name is probably a misspelling of field.

@@ -96,6 +96,9 @@ func (f *csvFile) next() (Row, error) {
 		if isTotal(cells[0]) {
 			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
+		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
+			f.options.notef("line %d looks like a row of units, and is imported like any other row; if it is one, delete it", f.line)
+		}
 		f.warnIfMerged(cells)
 		for i := range f.columns {
 			if c := &f.columns[i]; c.typ == typeJSON {

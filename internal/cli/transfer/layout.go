@@ -31,6 +31,7 @@ type layout struct {
 	fitting  int      // number of sample records as wide as the header, including the header
 	unfit    int      // number of sample records below the header that differ from it in width
 	detached bool     // a blank line follows the header
+	below    []record // the sample records below the header
 }
 
 // A record is a non-blank row of the sample.
@@ -137,7 +138,7 @@ func (l *layout) take(records []record, at int) bool {
 		return false
 	}
 	head := records[at]
-	*l = layout{delimiter: l.delimiter, headerLine: head.line, titles: records[:at], padded: len(head.cells) > 1 && l.delimiter != '\t'}
+	*l = layout{delimiter: l.delimiter, headerLine: head.line, titles: records[:at], below: records[at+1:], padded: len(head.cells) > 1 && l.delimiter != '\t'}
 	for i, cell := range head.cells {
 		l.padded = l.padded && (i == 0 || strings.HasPrefix(cell, " "))
 		l.header = append(l.header, columnName(cell))

@@ -134,7 +134,7 @@ func TestRows(t *testing.T) {
 }
 
 func TestDoubtfulLayoutsAreNoted(t *testing.T) {
-	for file, want := range map[string]string{
+	checkNotes(t, Options{}, map[string]string{
 		"last, first;price, EUR\nLee, Ann;1,50\n": "the delimiter is taken to be ',', but may be ';'",
 		"id,lat|lon\n1,2|3\n":                     "the delimiter is taken to be ',', but may be '|'",
 		"id;name;price, EUR\n1;tea;1,50\n":        "",
@@ -143,13 +143,58 @@ func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 		"ann@x.org,Ann\nbob@x.org,Bob\n":          `line 1 is taken as the header`,
 		"ann,2024-01-01\nbob,2024-01-02\n":        `line 1 is taken as the header`,
 		"name,2nd line\nann,x\n":                  "",
-	} {
+	})
+}
+
+// checkNotes reads each file, whose notes must start with the given text. If that is empty,
+// there must be none.
+func checkNotes(t *testing.T, o Options, files map[string]string) {
+	t.Helper()
+	for file, want := range files {
 		var got string
-		rows := readRows(strings.NewReader(file), Options{Note: func(text string) { got += text }})
+		o.Note = func(text string) { got += text }
+		rows := readRows(strings.NewReader(file), o)
 		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}
+}
+
+func TestRowOfUnitsIsNoted(t *testing.T) {
+	const units = "line 2 looks like a row of units"
+	checkNotes(t, Options{}, map[string]string{
+		"name,weight,height\n,kg,cm\nann,61.5,170\nbob,80,\ncy,70,181\n": units,
+		"time;speed\ns;m/s\n0;1,5\n1;2,5\n":                              units,
+		"day,rain\nyyyy-mm-dd,l/m2\n2026-01-01,3\n2026-01-02,0\n":        units,
+		"name,price\n[-],[€]\ntea,3\ncake,4\n":                           units,
+		"name,price\nUnit,EUR\ntea,3\ncake,4\n":                          units,
+		"name,price\n-----,-----\ntea,3\ncake,4\n":                       units,
+
+		"name,price\nwater,free\ntea,3\ncake,4\n": "",
+		"name,price\nwater,\ntea,3\ncake,4\n":     "",
+		"x,y\nNaN,N/A\n1,2\n3,4\n":                "",
+		"x,y\n0,none\n1,2\n3,4\n":                 "",
+		"x,y\n,5\n1,2\n3,4\n":                     "",
+		"x,y\n$1,<5\n1,2\n3,4\n":                  "",
+		"size,code\nXL,b\n42,1\nS,c\n":            "",
+		"size\nXL\n42\n44\n":                      "",
+		"a,b\nx,y\n1,2\n":                         "",
+	})
+	checkNotes(t, Options{From: 3}, map[string]string{"time,speed\ns,m/s\n0,1\n1,2\n": ""})
+}
+
+func TestNullInArrayIsNoted(t *testing.T) {
+	checkNotes(t, Options{}, map[string]string{
+		`{"v":[1,null,3]}`:                       "line 1 has null in an array",
+		"{}\n" + `{"a":{"b":[{"c":[1,null]}]}}`:  "line 2 has null in an array",
+		`{"$key":1,"$value":[null]}`:             "line 1 has null in an array",
+		`{"$key":1,"$value":null}`:               "",
+		`{"a":null,"v":["null",{"b":null},192]}`: "",
+	})
+	checkNotes(t, Options{Types: map[string]string{"v": "json"}}, map[string]string{
+		"id,v\na,\"[1,null]\"\n": "line 2 has null in an array",
+		"id,v\na,null\n":         "",
+	})
 }
 
 // endlessReader is a reader that returns one line of infinite length.
