@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +11,6 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/watch"
-	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // The service port also accepts HTTP. The node tracks and limits those connections, and
@@ -151,66 +147,4 @@ func (n *Node) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 		return n.Dial(ctx)
 	}
 	return n.dialNode(ctx, addr)
-}
-
-// certificate holds the server certificate for HTTPS.
-type certificate struct {
-	config *tls.Config // nil if there is no certificate
-	now    atomic.Pointer[tls.Certificate]
-	unread string // last error reading the files; owned by watchKeys
-}
-
-// loadCertificate reads the certificate files at startup.
-func (n *Node) loadCertificate() error {
-	c := &n.certificate
-	if n.cfg.Cert == "" {
-		return nil
-	}
-	loaded, err := tls.LoadX509KeyPair(n.cfg.Cert, n.cfg.CertKey)
-	if err != nil {
-		return badConfig("Cert", "certificate: %v", err)
-	}
-	c.now.Store(&loaded)
-	c.config = &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", "http/1.0"},
-		SessionTicketsDisabled: true, // as in the initial TLS config, which has no ticket keys
-		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.now.Load(), nil },
-	}
-	return nil
-}
-
-// webConfig returns the TLS config for a client that offers the given protocols. If there
-// are too many unauthenticated HTTP/2 connections, it selects HTTP/1.1. Evicting a
-// connection instead could close one that the same client has just opened.
-func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
-	config := n.certificate.config
-	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
-		config = config.Clone()
-		config.NextProtos = []string{"http/1.1"}
-	}
-	return config
-}
-
-// rereadCertificate adopts a renewed certificate. If the files can't be read, perhaps
-// because they are being replaced, the current one stays in use.
-func (n *Node) rereadCertificate() {
-	c := &n.certificate
-	if c.config == nil {
-		return
-	}
-	loaded, err := tls.LoadX509KeyPair(n.cfg.Cert, n.cfg.CertKey)
-	if err == nil {
-		c.unread = ""
-		c.now.Store(&loaded)
-		if leaf := loaded.Leaf; leaf != nil && n.cfg.Now().After(leaf.NotAfter) {
-			n.setAlarm(wire.AlarmCertificate, fmt.Sprintf("%s expired at %s", n.cfg.Cert, leaf.NotAfter.Format(time.RFC3339)))
-		} else {
-			n.clearAlarm(wire.AlarmCertificate)
-		}
-	} else if why := err.Error(); why != c.unread {
-		c.unread = why
-		n.log.Warn("failed to read the certificate; keeping the current one", "err", err)
-	} else { // the same error twice means that the files are not just being replaced
-		n.setAlarm(wire.AlarmCertificate, why)
-	}
 }
