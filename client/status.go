@@ -315,7 +315,9 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 		}
 		s.Index.Applied = max(s.Index.Applied, n.Applied)
 		if b := n.Backup; b != nil && (s.Backup == nil || cmp.Or(cmp.Compare(b.Index, s.Backup.Index), cmp.Compare(b.CheckedMs, s.Backup.CheckedMs)) > 0) {
-			s.Backup = b
+			shared := *b
+			shared.EverySeconds, shared.Keep, shared.Elsewhere = 0, 0, false
+			s.Backup = &shared
 		}
 		if n.Alive && n.Name == newest.Leader {
 			s.Leader = n.Name

@@ -359,5 +359,11 @@ type HolderUsage = wire.HolderUsage
 //		// The time elapsed since TakenMs and CheckedMs, by the reporting node's clock.
 //		AgeSeconds        float64
 //		CheckedAgeSeconds float64
+//
+//		// The reporting node's own schedule. These fields are zero in the status of the cluster,
+//		// and in that of a node whose release predates them.
+//		EverySeconds float64
+//		Keep         int
+//		Elsewhere    bool // the backup is not in the node's destination
 //	}
 type BackupStatus = wire.BackupStatus

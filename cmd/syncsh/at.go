@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,12 +13,13 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
 func newAt() *cobra.Command {
-	var backup string
+	var file string
 	cmd := &cobra.Command{
 		Use:   "at WHEN [LUA]",
 		Short: "Query the state at a point in time",
@@ -44,12 +44,12 @@ new cluster.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	f := addPastFlags(cmd)
-	cmd.Flags().StringVar(&backup, "backup", "", "write the state to this file, which must not exist")
+	cmd.Flags().StringVar(&file, "backup", "", "write the state to this file, which must not exist")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if backup == "" && cmd.Flags().Changed("backup") { // an unset shell variable must not pass for a backup
+		if file == "" && cmd.Flags().Changed("backup") { // an unset shell variable must not pass for a backup
 			return usage("--backup is empty: specify a file name")
 		}
-		if backup != "" && len(args) > 1 {
+		if file != "" && len(args) > 1 {
 			return usage("--backup can't be combined with a Lua argument")
 		}
 		var v *luafsm.Version
@@ -59,8 +59,8 @@ new cluster.`,
 			if err != nil {
 				return err
 			}
-			if backup != "" {
-				return f.backup(ctx, p, index, backup)
+			if file != "" {
+				return f.backup(ctx, p, index, file)
 			}
 			m, verified, err := p.verifiedAt(ctx, index)
 			if err != nil {
@@ -136,8 +136,18 @@ func (f *pastFlags) eval(ctx context.Context, v *luafsm.Version, text string) er
 }
 
 func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file string) error {
-	if _, err := os.Lstat(file); !errors.Is(err, os.ErrNotExist) {
-		return usage("%v", cmp.Or(err, fmt.Errorf("%s already exists", file)))
+	if isURL(file) {
+		return usage("--backup %s: expected a file, not a URL", file)
+	}
+	switch store, _, err := backupDestination(file); {
+	case err != nil:
+		return err
+	case store != nil:
+		return usage("--backup %s: expected a file, not a directory", file)
+	}
+	warnings := backup.Warnings(nil, file, "")
+	for _, text := range warnings {
+		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
 	}
 	m, meta, err := p.Backup(ctx, index, file)
 	if err != nil {
@@ -153,7 +163,8 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 			File  string `json:"file"`
 			Bytes uint64 `json:"bytes"`
 			momentView
-		}{file, meta.Bytes, momentOf(m, verified)})
+			Warnings []string `json:"warnings,omitempty"`
+		}{file, meta.Bytes, momentOf(m, verified), warnings})
 	}
 	_, err = fmt.Fprintf(tty.Stdout, "%s: the state after index %d, %s, digest %s, %d bytes\n", file, m.Index(), logTime(m.Clock()), m.Digest(), meta.Bytes)
 	if !verified {

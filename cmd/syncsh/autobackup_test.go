@@ -50,6 +50,11 @@ func backUpLoseRestore(t *testing.T, backupLocation string, env []string) {
 	expect(`deployed`, "deploy", "counter")
 	expect(locationPattern+`/syncsh-.*-manual\.snap: the state after`, "backup", backupLocation)
 	expect(locationPattern+`/named\.snap: the state after`, "backup", backupLocation+"/named.snap")
+	if !isURL(backupLocation) {
+		os.Mkdir(filepath.Join(backupLocation, "2026"), 0o700) // if this fails, so does the next command
+	}
+	expect(`the state after`, "backup", backupLocation+"/2026/nested.snap")
+	expect(`warning: ignoring subdirectories: 2026`, "verify", backupLocation)
 	expect(`named\.snap already exists`, "backup", backupLocation+"/named.snap")
 	expect(`^42\n`, "call", "counter", "inc", "42")
 	first.AwaitLine(t, "expired backup deleted")

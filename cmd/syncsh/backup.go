@@ -45,10 +45,7 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		if err != nil {
 			return err
 		}
-		result := map[string]any{}
-		if text := backup.DestinationWarning(location, ""); text != "" {
-			withWarnings(cmd, result, []string{text})
-		}
+		result := withWarnings(cmd, map[string]any{}, backup.Warnings(store, location, ""))
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			var info client.BackupInfo
 			if store == nil {

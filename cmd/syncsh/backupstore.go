@@ -74,7 +74,6 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 			if name, err = found.choose(ctx, backup.Dir(arg), files); name != "" {
 				found.path = filepath.Join(arg, name)
 				found.location = found.path
-				found.warnIgnored("subdirectories", subdirectories(arg))
 			}
 		}
 		return found, err
@@ -82,6 +81,9 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 	store, name, err := openURL(arg)
 	if err != nil {
 		return found, err
+	}
+	for _, text := range backup.SettingsWarnings(store) {
+		found.warn(text)
 	}
 	err = repl.Interruptible(ctx, func(ctx context.Context) error {
 		if name == "" {
@@ -120,6 +122,9 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 	if choice.File != "" {
 		b.warnIgnored("files that can't be read as backups", choice.Foreign)
 	}
+	if choice.File != "" || isURL(store.Location("")) { // a local directory without backups may be anything
+		b.warnIgnored("subdirectories", choice.Nested)
+	}
 	if choice.Ambiguous {
 		w := newTable(tty.Stderr)
 		fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
@@ -134,18 +139,6 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 	}
 	b.others = choice.Others
 	return choice.File, nil
-}
-
-// subdirectories returns the names of the directories in dir that a user may have put
-// backups in.
-func subdirectories(dir string) (names []string) {
-	entries, _ := os.ReadDir(dir) // the caller has just listed it
-	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" {
-			names = append(names, e.Name())
-		}
-	}
-	return names
 }
 
 // warnIgnored names the entries that the choice of a backup did not consider. One of them may

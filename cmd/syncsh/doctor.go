@@ -28,7 +28,8 @@ nearest existing parent directory.
 Then checks the cluster at --connect: whether every given address leads to it,
 whether each member is reachable from here over TCP and UDP and through gossip,
 whether there is a leader, clock skew, and mixed versions, architectures or
-durability modes.
+durability modes. It does not read the data or the backups ('syncsh verify'
+does), and does not test HTTPS.
 
 Prints one line per check, with the result (ok, warn or fail), the finding and the
 fix. Exits with 1 if a check failed. Without --connect, an unreachable cluster is

@@ -52,9 +52,9 @@ disk, a diverged state, or a member that contradicts the others. It is shown whi
 the condition lasts, or for an hour after it last occurred.
 
 A warning follows if an address in --connect does not respond or belongs to another
-cluster, if the members differ in --durability or --lease-reads, or if a member of
-a cluster with a key runs with --insecure. Warnings don't change the health or the
-exit code. 'syncsh doctor' checks more.
+cluster, if the members differ in --durability, --lease-reads or their --backup-*
+flags, or if a member of a cluster with a key runs with --insecure. Warnings don't
+change the health or the exit code. 'syncsh doctor' checks more.
 
 --wait waits until the cluster is no longer unhealthy, its nodes have deployed
 their startup files and, with --tolerates N, it could survive the failure of N

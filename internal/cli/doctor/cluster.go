@@ -77,6 +77,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
+	checks = append(checks, backups(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
@@ -104,7 +105,7 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes))
+	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), backups(s.Nodes))
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
@@ -378,6 +379,31 @@ func authentication(nodes []client.StatusNode) []Check {
 	}
 	return []Check{{"authentication", "", Warn, "anyone who can connect to " + strings.Join(open, " ") + " has full access",
 		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
+}
+
+// backups warns if the backups would change when another node takes them over.
+func backups(nodes []client.StatusNode) (checks []Check) {
+	schedules := groups(nodes, func(n client.StatusNode) string {
+		if n.Backup == nil || n.Backup.Keep == 0 {
+			return ""
+		}
+		return fmt.Sprintf("every %v keeping %d", time.Duration(n.Backup.EverySeconds*float64(time.Second)), n.Backup.Keep)
+	})
+	if len(schedules) > 1 {
+		checks = append(checks, Check{"backups", "", Warn, strings.Join(schedules, ", "),
+			"the node that takes a backup deletes all beyond its own limit: use the same --backup-every and --backup-keep on all nodes"})
+	}
+	var apart []string
+	for _, n := range nodes {
+		if n.Backup != nil && n.Backup.Elsewhere {
+			apart = append(apart, n.Name)
+		}
+	}
+	if len(apart) > 0 {
+		checks = append(checks, Check{"backups", "", Warn, "the newest backup is not in the destination of " + strings.Join(apart, " "),
+			"a restore from there would miss it: give all nodes the same --backup-to, on shared storage"})
+	}
+	return checks
 }
 
 // groups partitions the live nodes by the value of(node), and formats each group as "value

@@ -157,6 +157,29 @@ func TestLeaseReads(t *testing.T) {
 	}
 }
 
+func TestBackups(t *testing.T) {
+	usual := client.BackupStatus{EverySeconds: 3600, Keep: 24}
+	for _, c := range []struct {
+		second *client.BackupStatus
+		want   string
+	}{
+		{&usual, ""},
+		{nil, ""},
+		{&client.BackupStatus{}, ""}, // an older release
+		{&client.BackupStatus{EverySeconds: 3600, Keep: 500}, "every 1h0m0s keeping 24 on n1, every 1h0m0s keeping 500 on n2"},
+		{&client.BackupStatus{EverySeconds: 3600, Keep: 24, Elsewhere: true}, "the newest backup is not in the destination of n2"},
+	} {
+		s := &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Name: "n1", Alive: true, Backup: &usual}, {Name: "n2", Alive: true, Backup: c.second}}}
+		got := ""
+		for _, check := range Mismatches(t.Context(), client.Config{}, s) {
+			got += check.Seen
+		}
+		if got != c.want {
+			t.Errorf("%+v: %q, want %q", c.second, got, c.want)
+		}
+	}
+}
+
 func TestHealth(t *testing.T) {
 	for want, s := range map[Status]client.Status{
 		OK:   {Leader: "n1", Health: client.Healthy, Voters: 3, Tolerates: 1},

@@ -38,6 +38,7 @@ type Choice struct {
 	Others    int      // number of backups besides File
 	Ignored   []error  // why older files could not be ranked
 	Foreign   []string // files that have neither the name nor the header of a backup
+	Nested    []string // subdirectories, which are not searched
 }
 
 // Choose finds the backup to restore among a store's files. A cluster's backups are ranked by
@@ -45,19 +46,21 @@ type Choice struct {
 func Choose(ctx context.Context, s Store, files []File) Choice {
 	var backups []Backup
 	var custom []File
-	var foreign []string
+	var foreign, nested []string
 	for _, f := range files {
 		switch n, generated := parseName(f.Name); {
 		case generated:
 			backups = append(backups, Backup{n, f.Name})
-		case hiddenOrTemporary(f.Name):
+		case hiddenOrTemporary(f.Name) || f.Name == "lost+found/":
+		case strings.HasSuffix(f.Name, "/"):
+			nested = append(nested, strings.TrimSuffix(f.Name, "/"))
 		case strings.HasSuffix(f.Name, Suffix) || hasHeader(ctx, s, f):
 			custom = append(custom, f)
 		default:
 			foreign = append(foreign, f.Name)
 		}
 	}
-	c := Choice{Others: max(len(backups)+len(custom)-1, 0), Foreign: foreign}
+	c := Choice{Others: max(len(backups)+len(custom)-1, 0), Foreign: foreign, Nested: nested}
 	identified, unreadable := identify(ctx, s, custom, latestOfEachCluster(backups))
 	backups = append(backups, identified...)
 	var newest Backup

@@ -16,27 +16,97 @@ var (
 	remotePath = regexp.MustCompile(`^[^/\\:]{2,}:`)
 	// timedName matches a file name whose first colon is part of a time of day.
 	timedName = regexp.MustCompile(`^[^:]*\d\d:\d\d`)
+	// shellSyntax matches a variable, and quotes or spaces around a path. They remain in a value
+	// that comes from a service definition or an environment file.
+	shellSyntax = regexp.MustCompile(`(^|/)\$[{(A-Za-z_]|^["'\s]|["'\s]$`)
 )
 
-// DestinationWarning explains why backups to location probably won't end up where the user
-// expects, or returns "". data is the node's data directory, if any.
-func DestinationWarning(location, data string) string {
+// Warnings returns the reasons why backups to location probably won't end up where the user
+// expects. store is the store at location, or nil for a plain file. data is the node's data
+// directory, if any.
+func Warnings(store Store, location, data string) []string {
+	warnings := SettingsWarnings(store)
+	if text := destinationWarning(location, data); text != "" {
+		warnings = append(warnings, text)
+	}
+	return warnings
+}
+
+// SettingsWarnings returns the store's warnings about its settings, if it has any.
+func SettingsWarnings(store Store) []string {
+	if s, ok := store.(interface{ Warnings() []string }); ok {
+		return s.Warnings()
+	}
+	return nil
+}
+
+// DataWarning is like Warnings for the path of a data directory. It returns one warning, or "".
+func DataWarning(data string) string {
+	if strings.Contains(data, "://") {
+		return fmt.Sprintf("the data directory %s is a local path, not a URL", data)
+	}
+	return unexpanded("the data directory", data)
+}
+
+// unexpanded returns a warning if location was written for a shell that never saw it, or "".
+func unexpanded(what, location string) string {
+	switch path, err := filepath.Abs(location); {
+	case strings.HasPrefix(location, "~") && err == nil:
+		return fmt.Sprintf("%s %s is %s, because only a shell expands ~; write the full path", what, location, path)
+	case shellSyntax.MatchString(location):
+		return fmt.Sprintf("%s %q is taken literally, because only a shell expands variables and removes quotes and spaces", what, location)
+	}
+	return ""
+}
+
+// destinationWarning returns the warning about location itself, or "".
+func destinationWarning(location, data string) string {
+	if text := unexpanded("the backup destination", location); text != "" {
+		return text
+	}
+	if strings.Contains(location, "://") {
+		return urlWarning(location)
+	}
 	path, err := filepath.Abs(location)
 	switch {
-	case strings.Contains(location, "://") || err != nil:
+	case err != nil:
 		return ""
-	case strings.HasPrefix(location, "~"):
-		return fmt.Sprintf("the backup destination %s is %s, because only a shell expands ~; write the full path", location, path)
 	case remotePath.MatchString(location) && !timedName.MatchString(location):
 		return fmt.Sprintf("the backup destination %s is the local path %s; to reach another host, use a mounted directory or s3://BUCKET/PREFIX", location, path)
-	case slices.Contains([]string{".gz", ".tgz", ".zip", ".zst", ".xz", ".bz2"}, filepath.Ext(location)):
-		return fmt.Sprintf("the backup destination %s is named like an archive, but backups are not compressed", location)
+	case namesArchive(location):
+		return fmt.Sprintf(archiveWarning, location)
 	case data != "" && isWithin(path, data):
 		return fmt.Sprintf("the backup destination %s is inside the data directory, so the backups would be lost with it", location)
 	case inDataDirectory(resolve(path)):
 		return fmt.Sprintf("the backup destination %s is inside a node's data directory, so the backups would be lost with it", location)
 	}
 	return ""
+}
+
+// urlWarning is destinationWarning for a URL. S3 accepts any key, so nothing else reports these.
+func urlWarning(url string) string {
+	_, rest, _ := strings.Cut(url, "://")
+	_, key, _ := strings.Cut(strings.TrimRight(rest, "/"), "/")
+	isOdd := func(part string) bool {
+		return part == "" || part == "." || part == ".." || part != strings.TrimSpace(part)
+	}
+	switch {
+	case strings.Contains(key, "?"):
+		return fmt.Sprintf("the backup destination %s takes no options, so the ? and what follows are part of the key; use variables such as AWS_REGION and AWS_ENDPOINT_URL", url)
+	case key != "" && slices.ContainsFunc(strings.Split(key, "/"), isOdd):
+		return fmt.Sprintf("the backup destination %q is taken literally, with its //, dots or surrounding spaces; is a shell variable unset?", url)
+	case strings.HasSuffix(url, Suffix+"/"):
+		return fmt.Sprintf("the backup destination %s is named like a file, but is used as a prefix", url)
+	case namesArchive(key):
+		return fmt.Sprintf(archiveWarning, url)
+	}
+	return ""
+}
+
+const archiveWarning = "the backup destination %s is named like an archive, but backups are not compressed"
+
+func namesArchive(location string) bool {
+	return slices.Contains([]string{".gz", ".tgz", ".zip", ".zst", ".xz", ".bz2"}, filepath.Ext(location))
 }
 
 // inDataDirectory reports whether the absolute path is any node's data directory or lies below one.

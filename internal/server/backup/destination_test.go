@@ -13,13 +13,26 @@ func TestDestinationWarning(t *testing.T) {
 		"gs:/backups":                 "is the local path",
 		"data":                        "inside the data directory",
 		"./data/backups/":             "inside the data directory",
+		"$BACKUPS/shop":               "only a shell expands variables",
+		"s3://backups/${NAME}":        "only a shell expands variables",
+		`"/mnt/backups"`:              "removes quotes",
+		"/mnt/c$/ann's backups":       "",
 		"data-backups":                "",
 		".":                           "",
 		"./host:x.snap":               "",
 		"at-2026-11-23T10:30:00.snap": "",
 		"s3://backups/shop":           "",
+		"s3://backups/shop/":          "",
+		"s3://backups.zip":            "",
+		"s3://backups/a.b/x.snap":     "",
+		"s3://backups/shop?region=eu": "takes no options",
+		"s3://backups//shop":          "is taken literally",
+		"s3://backups/shop/../x.snap": "is taken literally",
+		"s3://backups/shop ":          "is taken literally",
+		"s3://backups/x.snap/":        "used as a prefix",
+		"s3://backups/x.snap.gz":      "not compressed",
 	} {
-		if got := DestinationWarning(location, "data"); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := destinationWarning(location, "data"); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", location, got, want)
 		}
 	}

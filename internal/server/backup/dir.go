@@ -23,7 +23,9 @@ func (d Dir) List(context.Context) (files []File, err error) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && !info.IsDir() { // Info fails if another node has just deleted the file
+		if e.IsDir() {
+			files = append(files, File{Name: e.Name() + "/"})
+		} else if info, err := e.Info(); err == nil { // Info fails if another node has just deleted the file
 			files = append(files, File{e.Name(), info.ModTime(), info.Size()})
 		}
 	}

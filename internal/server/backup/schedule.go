@@ -51,12 +51,13 @@ type Schedule struct {
 	retryAt time.Time
 
 	replacedAt time.Time // when this node last replaced a backup that had disappeared
+	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
 }
 
 // Run follows the schedule until ctx ends.
 func (s *Schedule) Run(ctx context.Context, n *node.Node) {
 	s.node = n
-	n.ReportBackup(s.last)
+	s.report()
 	select {
 	case <-n.Ready():
 	case <-ctx.Done():
@@ -76,6 +77,13 @@ func (s *Schedule) Run(ctx context.Context, n *node.Node) {
 	}
 }
 
+// report publishes the last backup, which may be another node's, with this node's schedule.
+func (s *Schedule) report() {
+	status := s.last
+	status.EverySeconds, status.Keep, status.Elsewhere = s.Every.Seconds(), s.Keep, s.elsewhere
+	s.node.ReportBackup(status)
+}
+
 func clusterStatus(ctx context.Context, n *node.Node) (*client.Status, error) {
 	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Name()}, Name: "backup schedule", Dial: n.DialMember})
 	if err != nil {
@@ -89,7 +97,7 @@ func (s *Schedule) pollInterval() time.Duration { return min(s.Every/4, pollMax)
 
 // step makes an attempt if this node is responsible for the backups.
 func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Time) {
-	defer func() { s.node.ReportBackup(s.last) }()
+	defer s.report()
 	for _, n := range status.Nodes {
 		if b := n.Backup; b != nil && b.Index >= s.last.Index && b.CheckedMs > s.last.CheckedMs && b.CheckedMs < now.Add(clockTolerance).UnixMilli() {
 			s.last = *b
@@ -100,7 +108,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	case self == nil:
 		return
 	case self.ID != s.node.ID().String():
-		s.standBy(ctx)
+		s.standBy(ctx, status.Cluster)
 		return
 	case now.Before(s.retryAt):
 		return
@@ -123,11 +131,11 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 
 // standBy checks that this node can list its destination while another node takes the
 // backups. A wrong destination would otherwise go unnoticed until the leader changes.
-func (s *Schedule) standBy(ctx context.Context) {
+func (s *Schedule) standBy(ctx context.Context, cluster string) {
 	s.backoff, s.retryAt = 0, time.Time{}
 	limited, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
-	if _, err := s.list(limited); err == nil {
+	if _, err := s.list(limited, cluster); err == nil {
 		s.node.BackupFailed(nil)
 	} else if ctx.Err() == nil {
 		s.node.BackupFailed(fmt.Errorf("this node could not take over the backups: %w", err))
@@ -172,7 +180,7 @@ func responsible(status *client.Status) (chosen *client.StatusNode) {
 // attempt checks the last backup, and takes a new one if that is due or the last one is
 // unusable.
 func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.StatusNode, now time.Time) error {
-	files, err := s.list(ctx)
+	files, err := s.list(ctx, cluster)
 	if err != nil {
 		return err
 	}
@@ -242,11 +250,13 @@ func (s *Schedule) replaceMissing(ctx context.Context, files []File, cluster str
 	return nil
 }
 
-func (s *Schedule) list(ctx context.Context) ([]File, error) {
+// list lists the store, and notes whether it is the one that holds the last backup.
+func (s *Schedule) list(ctx context.Context, cluster string) ([]File, error) {
 	files, err := s.Store.List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", s.Store.Location(""), err)
 	}
+	s.elsewhere = s.last.Location != "" && !slices.ContainsFunc(scheduled(files, cluster), func(n Name) bool { return n.Index >= s.last.Index })
 	return files, nil
 }
 
@@ -288,7 +298,7 @@ func (s *Schedule) renew(ctx context.Context, files []File, cluster string, now 
 			return fmt.Errorf("delete corrupt backup %s: %w", s.Store.Location(corrupt), err)
 		}
 	}
-	if files, err = s.list(ctx); err != nil {
+	if files, err = s.list(ctx, cluster); err != nil {
 		return err
 	}
 	s.intact = fileOf(files, name)

@@ -177,6 +177,24 @@ func TestFollowerChecksItsDestination(t *testing.T) {
 	r.advanceAndCheck(time.Minute, "", 0)
 }
 
+// A follower whose destination is mistyped can list it, but does not find the leader's backups.
+func TestFollowerReportsAnotherDestination(t *testing.T) {
+	r := newScheduleCluster(t, 2)
+	leader := r.awaitSettled().Leader
+	follower := r.schedules[slices.IndexFunc(r.schedules, func(s *Schedule) bool { return s.node.Name() != leader })]
+	follower.Keep = 7
+	for _, store := range []Store{r.store, Dir(t.TempDir()), r.store} {
+		follower.Store = store
+		r.advanceAndCheck(0, "", 0)
+		for _, n := range r.awaitSettled().Nodes {
+			isFollower := n.Name != leader
+			if b := n.Backup; b.Elsewhere != (isFollower && store != r.store) || (b.Keep == 7) != isFollower || b.EverySeconds != 3600 {
+				t.Errorf("%s reports %+v while the follower uses %s", n.Name, b, store.Location(""))
+			}
+		}
+	}
+}
+
 func TestFailedBackupDeletesNothing(t *testing.T) {
 	r := newScheduleCluster(t, 1)
 	r.advanceAndCheck(0, "", 0)

@@ -23,7 +23,8 @@ import (
 
 // Store is a flat set of named files.
 type Store interface {
-	// List returns the files, in any order. A store not yet created may list as empty.
+	// List returns the files, in any order, and the subdirectories, whose names end with a
+	// slash. A store not yet created may list as empty.
 	List(ctx context.Context) ([]File, error)
 	// Put stores a file atomically and durably.
 	Put(ctx context.Context, name string, content *io.SectionReader) error

@@ -59,14 +59,23 @@ const historyBytesLeast = 200e6
 
 // advise logs settings that are valid but probably unintended.
 func (c *Config) advise() {
-	if info, err := os.Stat(c.KeyFile); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
-		c.Advice.Warn("the key file is accessible to all users on this host; run chmod o= "+c.KeyFile, "mode", info.Mode())
+	for _, file := range []string{c.KeyFile, c.CertKey} {
+		if info, err := os.Stat(file); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
+			c.Advice.Warn("the key file is accessible to all users on this host; run chmod o= "+file, "mode", info.Mode())
+		}
 	}
 	if size := c.History.Bytes; size > 0 && size < historyBytesLeast {
 		c.Advice.Warn("a history below 200MB may keep nothing, because log segments are pruned whole", "bytes", size)
 	}
-	if dir, ok := c.Backups.Store.(backup.Dir); ok {
-		if text := backup.DestinationWarning(string(dir), c.Data); text != "" {
+	if text := backup.DataWarning(c.Data); text != "" {
+		c.Advice.Warn(text)
+	}
+	if store := c.Backups.Store; store != nil {
+		location := store.Location("")
+		if dir, ok := store.(backup.Dir); ok {
+			location = string(dir) // as written: Location drops a leading ./
+		}
+		for _, text := range backup.Warnings(store, location, c.Data) {
 			c.Advice.Warn(text)
 		}
 	}

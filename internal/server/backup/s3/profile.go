@@ -24,10 +24,7 @@ func loadSharedConfig() (sharedConfig, error) {
 
 // loadSections parses the file that a variable names, or else the named file in ~/.aws.
 func loadSections(variable, name string, sectionName func(header string) string) (map[string]settings, error) {
-	path := cmp.Or(os.Getenv(variable), "~/.aws/"+name)
-	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
-		path = filepath.Join(home, path[len("~/"):])
-	}
+	path := expandHome(cmp.Or(os.Getenv(variable), "~/.aws/"+name))
 	text, err := os.ReadFile(path)
 	if err != nil { // ignored, as in the AWS CLI: a service may have no access to its home directory
 		return nil, nil
@@ -37,6 +34,13 @@ func loadSections(variable, name string, sectionName func(header string) string)
 		return nil, fmt.Errorf("%s is not a valid AWS configuration file: %w", path, err)
 	}
 	return sections, nil
+}
+
+func expandHome(path string) string {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		return filepath.Join(home, path[len("~/"):])
+	}
+	return path
 }
 
 // configSection normalizes a header of the config file, in which a name may be quoted and

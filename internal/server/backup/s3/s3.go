@@ -48,7 +48,7 @@ func Open(location string) (*Store, error) {
 	return &Store{client, bucket, prefix}, err
 }
 
-// List implements backup.Store. It does not list nested prefixes.
+// List implements backup.Store. It names nested prefixes, but does not list their content.
 func (s *Store) List(ctx context.Context) ([]backup.File, error) {
 	for attempt := 1; ; attempt++ {
 		files, err := s.list(ctx)
@@ -65,7 +65,7 @@ func (s *Store) list(ctx context.Context) (files []backup.File, err error) {
 		if o.Err != nil {
 			return nil, o.Err
 		}
-		if name := strings.TrimPrefix(o.Key, s.prefix); name != "" && !strings.Contains(name, "/") {
+		if name := strings.TrimPrefix(o.Key, s.prefix); name != "" {
 			files = append(files, backup.File{Name: name, Modified: o.LastModified, Size: o.Size})
 		}
 	}

@@ -42,7 +42,7 @@ func TestStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files, err := s.List(ctx); err != nil || len(files) != 1 || files[0].Name != "multipart.snap" {
+	if files, err := s.List(ctx); err != nil || len(files) != 2 || files[0].Name != "multipart.snap" || files[1].Name != "below/" {
 		t.Errorf("listed %v, %v", files, err)
 	}
 	if _, _, err := s.Open(ctx, "absent.snap"); !errors.Is(err, fs.ErrNotExist) {
