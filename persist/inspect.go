@@ -269,13 +269,23 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		return err
 	}
 	if !fits {
-		c.Notes = append(c.Notes, fmt.Sprintf("the log (up to index %d) does not match the snapshot at %d and will be reset to it at the next start",
-			r.last.end, c.Snapshot.Index))
+		c.Notes = append(c.Notes, misfitNote(r.last.end, c.Snapshot.Index))
 		r.last.end = r.snapshotIndex()
 	}
 	c.Entries = r.entries
 	c.HardState.Commit = max(min(c.HardState.Commit, r.last.end), r.snapshotIndex())
 	return nil
+}
+
+// misfitNote describes a log that does not lead to the newest snapshot. If it ends before the
+// snapshot, that is the only trace that erasing the end of a log can leave, because the hard
+// state is stored in the log too.
+func misfitNote(end, snapshot raft.Index) string {
+	if end >= snapshot {
+		return fmt.Sprintf("the log (up to index %d) does not match the snapshot at %d and will be reset to it at the next start", end, snapshot)
+	}
+	return fmt.Sprintf("the log ends at index %d, before the snapshot at %d, and will be reset to it at the next start; "+
+		"unless the node crashed, its end was erased, with any entries after the snapshot", end, snapshot)
 }
 
 // readSegments replays the segments in r.heads up to the first corrupt or torn record, and

@@ -195,6 +195,9 @@ type logView struct {
 	First   uint64 `json:"first"` // 0 if there are no entries
 	Last    uint64 `json:"last"`  // set even if there are no entries
 	Entries int    `json:"entries"`
+	// LastTerm is the term of the entry at Last. With Last, it ranks the logs of a cluster. It
+	// is 0 if the end of the log is unknown.
+	LastTerm uint64 `json:"last_term,omitempty"`
 	// AtLeast is set if corrupt or missing data may hide further entries.
 	AtLeast bool `json:"at_least,omitempty"`
 }
@@ -257,6 +260,13 @@ func summaryOf(c *persist.Contents) *summary {
 	if len(c.Entries) > 0 {
 		s.Log.First = uint64(c.Entries[0].First())
 	}
+	switch n := len(c.Entries); {
+	case s.Log.AtLeast:
+	case n > 0:
+		s.Log.LastTerm = uint64(c.Entries[n-1].Term)
+	case c.Snapshot != nil:
+		s.Log.LastTerm = uint64(c.Snapshot.Term)
+	}
 	for _, g := range c.Segments {
 		s.Segments = append(s.Segments, segmentView{g.Name, g.Size, g.End, g.Records, uint64(g.First), uint64(g.Last), g.Synced})
 	}
@@ -281,6 +291,9 @@ func (s *summary) write(w io.Writer) error {
 	fmt.Fprintf(w, "identity: node %s, name %s, cluster %s, format %d\n", s.Identity.Node, s.Identity.Name, cluster, s.Identity.Format)
 	fmt.Fprintf(w, "hard state: %s\n", s.HardState)
 	fmt.Fprintf(w, "log: %s\n", &s.Log)
+	if s.Log.LastTerm > 0 {
+		fmt.Fprintf(w, "last entry: term %d, index %d\n", s.Log.LastTerm, s.Log.Last)
+	}
 	t := newTable(w)
 	if len(s.Segments) > 0 {
 		fmt.Fprintln(t, "\nSEGMENT\tBYTES\tUSED\tRECORDS\tFIRST\tLAST")

@@ -35,8 +35,10 @@ id and a new node id.
 
 Every log entry in the directory is kept, committed or not, so calls that timed
 out or were never acknowledged may take effect. Calls stored only on the lost
-members are gone, even if they were acknowledged. Use the directory with the most
-recent log; compare the candidates with 'syncsh inspect'.
+members are gone, even if they were acknowledged. Compare the candidates with
+'syncsh inspect', and use the one whose last entry has the highest term, and then
+the highest index. The command contacts no other member, so make sure that those
+that still run are stopped.
 
 The command shows its plan and asks for confirmation, unless --yes is given. The
 old files are kept in a subdirectory of DIR. If the command is interrupted, run it
@@ -80,6 +82,7 @@ func (f *recoverFlags) run() error {
 	}
 	var old *persist.Contents
 	unused := []restore.Damage{} // corrupt snapshots that are skipped
+	notes := []string{}
 	if !begun {
 		// Check the snapshots' contents too, so that the plan never relies on a corrupt
 		// one.
@@ -97,8 +100,8 @@ func (f *recoverFlags) run() error {
 		if old = c; c.LastIndex() == 0 {
 			return usage("%s: %v", f.data, persist.ErrNothing)
 		}
-		if !f.json {
-			writePlan(tty.Stdout, c)
+		if notes = recoveryNotes(c); !f.json {
+			writePlan(tty.Stdout, c, notes)
 		}
 	} else if !f.json {
 		fmt.Fprintf(tty.Stdout, "%s: resuming an interrupted recovery\n", f.data)
@@ -116,17 +119,35 @@ func (f *recoverFlags) run() error {
 	if err != nil {
 		return err
 	}
+	if after := f.options.AfterIndex; uint64(c.LastIndex()) < after {
+		text := fmt.Sprintf("--after-index %d had no effect, because the interrupted recovery had chosen its indexes; recover again to apply it", after)
+		notes = append(notes, text)
+		fmt.Fprintln(tty.Stderr, "warning:", text)
+	}
 	id := c.Identity
 	if f.json {
 		return printJSON(map[string]any{"data": f.data, "cluster": id.Cluster, "node": id.NodeID.String(), "name": id.Name,
-			"index": c.LastIndex(), "replaced": replaced, "unused": unused})
+			"index": c.LastIndex(), "replaced": replaced, "unused": unused, "notes": notes})
 	}
 	fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter; the log ends at %d\n", id.Cluster, id.NodeID, id.Name, c.LastIndex())
 	fmt.Fprintf(tty.Stdout, "the old files are in %s\n", replaced)
 	return nil
 }
 
-func writePlan(w io.Writer, c *persist.Contents) {
+// recoveryNotes returns the reasons to doubt that c is the directory to recover.
+func recoveryNotes(c *persist.Contents) []string {
+	notes := append([]string{}, c.Notes...)
+	members := c.Configuration()
+	switch self, _ := members.Member(c.Identity.NodeID); {
+	case members.OnlyVoter(self.ID):
+		notes = append(notes, "this node is already the only voter of its cluster, so it can start without a recovery")
+	case self.Role != raft.Voter:
+		notes = append(notes, "this node is not a voter, so no call waited for it, and its log may be far behind")
+	}
+	return notes
+}
+
+func writePlan(w io.Writer, c *persist.Contents, notes []string) {
 	var voters []string
 	for _, m := range c.Configuration().Members {
 		if m.Role == raft.Voter {
@@ -150,11 +171,16 @@ func writePlan(w io.Writer, c *persist.Contents) {
 		}
 		fmt.Fprintf(w, "the state is rebuilt from %s, as it would be at startup\n", from)
 	}
+	for _, text := range notes {
+		fmt.Fprintf(w, "note: %s\n", text)
+	}
 	fmt.Fprintf(w, "recover will make this node the only voter of a new cluster, with a new cluster id and a new node id:\n")
 	fmt.Fprintf(w, "  - all entries up to %d are kept and treated as committed, even those that never were\n", last)
 	fmt.Fprintf(w, "  - entries stored only on other members are lost, even if they were acknowledged\n")
 	fmt.Fprintf(w, "  - sessions end, and the log index jumps past all indexes that the old cluster used\n")
 	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
+	fmt.Fprintf(w, "  - they have not been contacted: if a majority of them still runs, there will be two clusters\n")
+	fmt.Fprintf(w, "  - the history starts anew, so 'syncsh at' and 'blame' find earlier calls only in the old files\n")
 }
 
 func confirmed(in io.Reader) bool {

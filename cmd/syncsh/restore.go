@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
@@ -76,6 +78,13 @@ stored are not changed.`,
 			for _, text := range found.misnamed(v) {
 				found.warn(text)
 			}
+			if last, index := logEndBeside(found.path), v.Snapshots[0].Index; last > index {
+				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: it continues from index %d to %d; 'syncsh recover' keeps those entries",
+					found.location, index, last))
+			}
+			if text := backup.DataWarning(data); text != "" {
+				found.warn(text)
+			}
 			leftOut := 0
 			if !users {
 				leftOut, o.ForgetUsers = v.Snapshots[0].Users, true
@@ -121,6 +130,18 @@ stored are not changed.`,
 	cmd.Flags().BoolVar(&o.ResetClock, "reset-clock", false, "if the log clock is ahead, set it back to this host's time")
 	addAfterIndexFlag(cmd, &o)
 	return cmd
+}
+
+// logEndBeside returns the last index of the data directory that file is a snapshot of, or 0.
+func logEndBeside(file string) uint64 {
+	if !strings.HasPrefix(filepath.Base(file), "snapshot-") {
+		return 0
+	}
+	c, err := persist.Inspect(filepath.Dir(file), persist.InspectOptions{Beside: true})
+	if err != nil || c.Identity.NodeID == 0 { // the snapshot is usable without the rest
+		return 0
+	}
+	return uint64(c.LastIndex())
 }
 
 func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {

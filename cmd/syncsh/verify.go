@@ -35,8 +35,9 @@ choose, and exits with 2 if that choice is ambiguous.
 Exits with 0 if there is no corruption. Otherwise it prints a line 'damaged:
 FILE@OFFSET: why' for each problem and exits with 1. A torn write that a crash left
 at the end of the log is not corruption: the node truncates it on its next start.
-Entries that were erased from the end of the log leave no trace. You can compare
-the printed last index and digest with a running node's in 'syncsh status'.`,
+Entries that were erased from the end of the log leave no trace, unless the log
+now ends before a snapshot, which is noted. You can compare the printed last index
+and digest with a running node's in 'syncsh status'.`,
 		Example: `  syncsh verify ./n1
   syncsh verify backup.snap --json
   syncsh verify s3://backups/shop`,
@@ -143,7 +144,7 @@ func printReport(v *restore.Report) {
 		fmt.Fprintf(tty.Stdout, "%s: state after index %d, digest %s\n", s.File, s.Index, s.Digest)
 	}
 	if v.LastIndex > 0 {
-		fmt.Fprintf(tty.Stdout, "log: ends at index %d; entries that were erased from its end can't be detected\n", v.LastIndex)
+		fmt.Fprintf(tty.Stdout, "log: ends at index %d\n", v.LastIndex)
 	}
 	switch {
 	case !v.OK:

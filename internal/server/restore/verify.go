@@ -126,19 +126,12 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 	}
 	r.OK = len(r.Damage) == 0
 	if r.OK {
-		r.LastIndex = uint64(lastIndex(c))
+		r.LastIndex = uint64(c.LastIndex())
+	}
+	if r.LastIndex > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("entries after index %d that were erased from the end of the log can't be detected", r.LastIndex))
 	}
 	return r, nil
-}
-
-func lastIndex(c *persist.Contents) raft.Index {
-	switch {
-	case len(c.Entries) > 0:
-		return c.Entries[len(c.Entries)-1].Index
-	case c.Snapshot != nil:
-		return c.Snapshot.Index
-	}
-	return 0
 }
 
 func (r *Report) checkOtherFiles(c *persist.Contents, checks Checks) error {
