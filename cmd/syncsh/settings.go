@@ -40,6 +40,7 @@ node.`,
 			}
 			if len(args) == 2 && err == nil {
 				warnOfIdleSetting(ctx, cmd, c, args[0], value)
+				warnOfExceededQuota(ctx, cmd, c, args[0], value)
 			}
 			if err == nil {
 				err = printSettings(ctx, c, f.json, args)
@@ -74,6 +75,17 @@ func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client
 		warn(cmd, name+" has no effect while the setting autopilot is 0")
 	case name == "voters" && value > 0 && value < float64(voters):
 		warn(cmd, fmt.Sprintf("the cluster keeps its %d voters, because the autopilot demotes no healthy node; use 'syncsh member remove'", voters))
+	}
+}
+
+// warnOfExceededQuota warns if a new quota leaves no room, as one that was meant in MB or GB does.
+func warnOfExceededQuota(ctx context.Context, cmd *cobra.Command, c *client.Client, name string, value float64) {
+	if name != "state_bytes" || value == 0 {
+		return
+	}
+	if s, err := c.NodeStatus(ctx); err == nil && s.State != nil && float64(s.State.Bytes) > value { // otherwise the alarm reports it
+		warn(cmd, fmt.Sprintf("the state already takes %s, more than the quota of %s, so calls that grow it now fail",
+			tty.Size(uint64(s.State.Bytes)), tty.Size(uint64(value))))
 	}
 }
 

@@ -73,7 +73,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
 	checks = append(checks, voters(s)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
-	checks = append(checks, reach(ctx, s, own, keys)...)
+	checks = append(checks, reach(ctx, o.Client, s, own, keys)...)
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
@@ -207,8 +207,8 @@ func statusAt(ctx context.Context, addr string, conf client.Config) (*client.Nod
 }
 
 // reach checks that each member is reachable over TCP, UDP and gossip. The TCP results are
-// taken from the status s.
-func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys secure.Keys) []Check {
+// taken from the status s, except for the connected node, which responded at an address in conf.
+func reach(ctx context.Context, conf client.Config, s *client.Status, own *client.NodeStatus, keys secure.Keys) []Check {
 	checks := make([]Check, 0, 2*len(s.Nodes))
 	for _, n := range s.Nodes {
 		of := n.Name + " " + n.Addr
@@ -221,6 +221,13 @@ func reach(ctx context.Context, s *client.Status, own *client.NodeStatus, keys s
 			checks = append(checks, Check{"reach", of + "/tcp", Warn, "not reachable from this host, but reachable from " + n.Via,
 				"this is normal with a port-forward or tunnel; clients here can't fail over to this address"})
 			continue
+		}
+		if n.ID == own.ID && !slices.Equal(conf.Addrs, []string{n.Addr}) {
+			if there, err := statusAt(ctx, n.Addr, conf); err != nil || there.ID != n.ID {
+				checks = append(checks, Check{"reach", of + "/tcp", Warn, "the node responds through --connect, but not at the address that it advertises",
+					"this is normal with a port-forward or tunnel; otherwise correct its --advertise"})
+				continue
+			}
 		}
 		tcp := Check{"reach", of + "/tcp", OK, fmt.Sprintf("responded in %.1f ms", n.RoundTripMs), ""}
 		for _, m := range own.Members {
