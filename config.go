@@ -2,6 +2,7 @@ package syncsh
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -74,8 +75,8 @@ type Config struct {
 	// quota is derived from the smallest Memory of any voter.
 	Memory int64
 
-	// Logger receives the node's log. By default it is discarded, except that warnings about
-	// this Config and its scripts go to slog.Default.
+	// Logger receives the node's log. By default it is discarded, except that errors, alarms
+	// and the warnings about this Config and its scripts go to slog.Default.
 	Logger *slog.Logger
 	// Print, if set, receives the output of Lua's print, which otherwise goes to Logger.
 	// Replicated methods print only on the leader. Print may be called concurrently.
@@ -106,7 +107,7 @@ func (c *Config) service() (service.Config, error) {
 		KeyFile: c.KeyFile, Cert: c.Cert, CertKey: c.CertKey, Insecure: c.Insecure,
 		Observer: c.Observer, Priority: c.Priority, LeaseReads: c.LeaseReads, ElectionTimeout: c.ElectionTimeout,
 		Durability: c.Durability, FlushInterval: c.FlushInterval, SnapshotEntries: c.SnapshotEntries, SnapshotInterval: c.SnapshotInterval,
-		History: c.History, Memory: c.Memory, Logger: c.Logger, Print: c.Print, Build: c.Version, Names: fieldNames,
+		History: c.History, Memory: c.Memory, Logger: c.logger(), Print: c.Print, Build: c.Version, Names: fieldNames,
 	}}, err
 }
 
@@ -126,10 +127,28 @@ func (c *Config) check() error {
 	return nil
 }
 
+// logger returns the logger for the node's log.
+func (c *Config) logger() *slog.Logger {
+	return cmp.Or(c.Logger, slog.New(errorsOnly{slog.Default().Handler()}))
+}
+
+// errorsOnly is a handler that discards all records below slog.LevelError.
+type errorsOnly struct{ slog.Handler }
+
+func (h errorsOnly) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelError && h.Handler.Enabled(ctx, level)
+}
+
+func (h errorsOnly) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return errorsOnly{h.Handler.WithAttrs(attrs)}
+}
+
+func (h errorsOnly) WithGroup(name string) slog.Handler { return errorsOnly{h.Handler.WithGroup(name)} }
+
 // advice returns the logger for warnings about c and its scripts.
 func (c *Config) advice() *slog.Logger { return cmp.Or(c.Logger, slog.Default()) }
 
-// warnOfIgnored logs the fields that have no effect.
+// warnOfIgnored logs the fields that have no effect, and durations that seem to lack a unit.
 func (c *Config) warnOfIgnored() {
 	onDisk := c.Dir != "" && c.Durability != "memory"
 	for _, field := range []struct {
@@ -146,6 +165,14 @@ func (c *Config) warnOfIgnored() {
 	} {
 		if field.ignored {
 			c.advice().Warn(fmt.Sprintf("syncsh: Config.%s has no effect %s", field.name, field.reason))
+		}
+	}
+	for _, field := range []struct {
+		name  string
+		value time.Duration
+	}{{"FlushInterval", c.FlushInterval}, {"SnapshotInterval", c.SnapshotInterval}, {"History.Age", c.History.Age}} {
+		if field.value > 0 && field.value < 100*time.Microsecond {
+			c.advice().Warn(fmt.Sprintf("syncsh: Config.%s is %v; a time.Duration needs a unit, as in 5*time.Second", field.name, field.value))
 		}
 	}
 }

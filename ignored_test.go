@@ -13,7 +13,6 @@ import (
 
 	"github.com/syncsh/syncsh"
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/client/warnings"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -77,28 +76,6 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 	}
 }
 
-func TestPackageWarnings(t *testing.T) {
-	const user = "local U = object 'user'\nfunction U.query:get() return counter:get() end"
-	c, ctx := clientOf(t, startNode(t, syncsh.Config{Library: []string{"counter"}, Scripts: luaFiles("user.lua", user)})), t.Context()
-	expect := func(want ...string) func([]string, error) {
-		return func(got []string, err error) {
-			t.Helper()
-			ok := err == nil && len(got) == len(want)
-			for i := 0; ok && i < len(want); i++ {
-				ok = strings.Contains(got[i], want[i])
-			}
-			if !ok {
-				t.Errorf("got %q, %v; want %q", got, err, want)
-			}
-		}
-	}
-	expect("ignores args", "argument #2", "only a Lua comment")(warnings.ExecLua(ctx, c, "counter:inc(1, 2) --dry-run", 5))
-	expect()(warnings.ExecLua(ctx, c, "counter:inc(...)", 5))
-	expect("user.lua:2")(warnings.Drop(ctx, c, "counter"))
-	expect()(warnings.Drop(ctx, c, "user"))
-	expect("allows nothing", "without a cluster key")(warnings.AddUser(ctx, c, "ann", "call:countr"))
-}
-
 // An embedded node logs the fields and files that it does not use.
 func TestIgnoredConfigIsLogged(t *testing.T) {
 	dir := t.TempDir()
@@ -107,14 +84,15 @@ func TestIgnoredConfigIsLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA"}
+	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "Config.SnapshotInterval is 3.6µs"}
 	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
 		want = append(want, "linked")
 	}
 	var log bytes.Buffer // a handler serialises its writes, and the node has stopped when this is read
 	n := startNode(t, syncsh.Config{
 		History: persist.History{Bytes: 1 << 20}, FlushInterval: time.Second, Insecure: true, Scripts: os.DirFS(dir),
-		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		SnapshotInterval: 3600,
+		Logger:           slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	n.Shutdown(t.Context())
 	for _, text := range want {

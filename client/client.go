@@ -70,11 +70,13 @@ type Config struct {
 
 	// OneShot reduces latency for a client that makes a single call over a slow link. The
 	// client opens its session in the same commit as the call, and fetches the description
-	// of the objects while it connects; see Client.Prefetched.
+	// of the objects while it connects; see Client.Prefetched. It does not check calls for
+	// surplus arguments.
 	OneShot bool
 
-	// OnWarning receives each warning about an option that has no effect, or a failure that no
-	// caller sees, once. It may be called concurrently. By default, warnings go to slog.Default.
+	// OnWarning receives each warning once: about an option or argument that has no effect, a
+	// change that breaks a script, or a failure that no caller sees. It may be called
+	// concurrently, and must not call Close. By default, warnings go to slog.Default.
 	OnWarning func(text string)
 
 	// Dial opens a connection. If it is nil, the client uses TCP.
@@ -104,6 +106,7 @@ type core struct {
 	running sync.WaitGroup // counts all of the client's goroutines
 	written atomic.Uint64  // highest log index of a completed call, which mirrors wait for; updated while holding mu
 	warned  warner
+	advice  adviser
 	shared  sharing // the connection of the mirrors and live queries
 
 	// unreadable is the name of the object whose watch a waiter was denied last. Later waiters
@@ -163,6 +166,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	cfg.Addrs = slices.Clone(cfg.Addrs)
 	c := &Client{core: &core{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}}
+	c.warned.report, c.advice.skipsCalls = cfg.OnWarning, cfg.OneShot
 	c.warnOfConfig()
 	var ahead []byte
 	if cfg.OneShot {
@@ -384,8 +388,18 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 }
 
 // Call calls a replicated method of an object. As in Lua, the method ignores arguments for which
-// it has no parameter, unless its object is strict.
+// it has no parameter, unless its object is strict. The client warns of them.
 func (c *Client) Call(ctx context.Context, object, method string, args ...any) ([]any, error) {
+	values, err := c.call(ctx, object, method, args...)
+	if err == nil {
+		c.checkCall(ctx, Linearizable, object, method, args)
+	}
+	return values, err
+}
+
+// call is Call without the warnings, for the client's own calls. Older versions of the built-in
+// objects lack some of the parameters that these pass.
+func (c *Client) call(ctx context.Context, object, method string, args ...any) ([]any, error) {
 	call, err := EncodeCall(object, method, args...)
 	if err != nil {
 		return nil, err
@@ -425,7 +439,11 @@ func (r Reader) Query(ctx context.Context, object, method string, args ...any) (
 	if err != nil {
 		return nil, err
 	}
-	return r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, call))
+	values, err := r.c.values(r.c.Exec(ctx, wire.OpQuery, r.mode, call))
+	if err == nil {
+		r.c.checkCall(ctx, r.mode, object, method, args)
+	}
+	return values, err
 }
 
 // Get is like [Client.Get] but uses the Reader's mode.
@@ -442,8 +460,12 @@ func (r Reader) GetWithIndex(ctx context.Context, object string, path ...any) (v
 	}
 	res, err := r.c.Exec(ctx, wire.OpQuery, r.mode, command.AppendGet(nil, object, keys))
 	v, err := r.c.values(res, err)
-	if err != nil || len(v) == 0 {
+	if err != nil {
 		return nil, res.Index, err
+	}
+	if len(v) == 0 || v[0] == nil {
+		r.c.warnOfPath(path)
+		return nil, res.Index, nil
 	}
 	return v[0], res.Index, nil
 }
@@ -549,10 +571,12 @@ func (c *Client) Create(ctx context.Context, object, prototype string) error {
 	return err
 }
 
-// Drop removes an object and its state, even if scripts still use it. Package warnings finds
-// those.
+// Drop removes an object and its state. It warns of scripts that still use the object.
 func (c *Client) Drop(ctx context.Context, object string) error {
 	_, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendDrop(nil, 0, 0, object))
+	if err == nil {
+		c.checkDrop(ctx, object)
+	}
 	return err
 }
 

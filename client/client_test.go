@@ -94,6 +94,7 @@ func dial(t *testing.T, cfg Config) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.advice.skipsCalls = true // the fake nodes expect only the test's own requests
 	t.Cleanup(func() { c.Close() })
 	return c
 }

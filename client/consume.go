@@ -61,6 +61,7 @@ func (c *Client) Consume(ctx context.Context, object string, o ConsumeOptions, w
 	if q.ttl < time.Millisecond {
 		return badArgument("ConsumeOptions.TTL is %v; it must be at least 1ms, such as 30*time.Second", q.ttl)
 	}
+	c.warnOfUnit("ConsumeOptions.Delay", o.Delay)
 	ready := waiter{
 		c: c, interval: idlePoll, watch: WatchOptions{Object: object, Path: []any{"ready_count"}},
 		promising: func(count any) bool { return count != int64(0) },
@@ -159,9 +160,9 @@ func (q *consumer) giveBack(ctx context.Context) {
 	if q.job == nil {
 		return
 	}
-	if _, err := q.c.Call(ctx, q.object, "release", q.job.Receipt); unavailable(err) {
-		q.c.Call(ctx, q.object, "fail", q.job.Receipt)
-		q.c.Call(ctx, q.object, "revive", q.job.ID) // the "fail" call may have used up the job's last allowed delivery
+	if _, err := q.c.call(ctx, q.object, "release", q.job.Receipt); unavailable(err) {
+		q.c.call(ctx, q.object, "fail", q.job.Receipt)
+		q.c.call(ctx, q.object, "revive", q.job.ID) // the "fail" call may have used up the job's last allowed delivery
 	}
 }
 
@@ -175,6 +176,7 @@ func (q *consumer) process(ctx context.Context, work func(context.Context, Job) 
 			delay := q.delay
 			if r, ok := errors.AsType[*retryAfter](err); ok {
 				delay = r.delay
+				q.c.warnOfUnit("the delay of RetryAfter", delay)
 			}
 			if delay > delayMax {
 				q.c.warn("%s: the delay of a failed job is limited to %v", q.object, delayMax)
@@ -184,7 +186,7 @@ func (q *consumer) process(ctx context.Context, work func(context.Context, Job) 
 		late, cancel := q.linger(ctx)
 		defer cancel()
 		for {
-			_, err := q.c.Call(late, q.object, method, args...)
+			_, err := q.c.call(late, q.object, method, args...)
 			q.c.warnOfRefusal(q.object, method, err, "the job is delivered again when its reservation expires")
 			if !q.c.outage(err) || valid.Err() != nil || !q.c.pause(late, min(q.ttl/20, retryMax)) {
 				return

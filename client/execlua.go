@@ -13,14 +13,17 @@ import (
 // returns its values. The chunk can read and write any object and call any method. It
 // receives args as "...", so data never has to be pasted into the source.
 //
-// ExecLua and its variants require the deploy permission. They don't check the chunk for
-// arguments and options that have no effect; package warnings does.
+// ExecLua and its variants require the deploy permission. They warn of arguments and options
+// that have no effect.
 func (c *Client) ExecLua(ctx context.Context, source string, args ...any) ([]any, error) {
 	encoded, err := appendCallArgs(nil, args)
 	if err != nil {
 		return nil, err
 	}
 	res, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendExec(nil, source, encoded))
+	if err == nil {
+		c.checkChunk(ctx, Linearizable, source, len(args) > 0, true)
+	}
 	return c.values(res, command.ExecError(err))
 }
 
@@ -56,6 +59,9 @@ func (c *Client) execLuaQuery(ctx context.Context, kind command.QueryKind, sourc
 		return Result{}, err
 	}
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendExecQuery(nil, kind, source, encoded))
+	if err == nil {
+		c.checkChunk(ctx, c.cfg.Mode, source, len(args) > 0, false)
+	}
 	return res, command.ExecError(err)
 }
 

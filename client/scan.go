@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 // Scan copies the results of a call into the variables that dst points to, in order.
@@ -16,7 +18,8 @@ import (
 // Numbers convert to any numeric type that holds them (a float32 rounds), strings to string or
 // []byte, and tables to slices, arrays, maps and structs. A nil or missing result sets the zero value;
 // scan into a pointer to distinguish nil from zero. A nil in dst skips a result. Surplus
-// results, and table entries without a struct field, are ignored.
+// results, and table entries without a struct field, are ignored. If a field is misspelt or not
+// exported, and so misses its entry, slog.Default gets a warning.
 func Scan(values []any, dst ...any) error {
 	for i, d := range dst {
 		if d == nil {
@@ -164,15 +167,16 @@ func scanMap(entries map[any]any, dst reflect.Value) error {
 }
 
 func scanStruct(entries map[any]any, dst reflect.Value) error {
-	fields := fieldsOf(dst.Type())
+	fields := layoutOf(dst.Type()).fields
 	for k, v := range entries {
 		key, _ := k.(string)
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == key })
 		if i < 0 { // fall back to a loose match, such as user_id to UserID
-			loose := strings.ReplaceAll(key, "_", "")
+			loose := withoutUnderscores(key)
 			i = slices.IndexFunc(fields, func(f field) bool { return entries[f.name] == nil && strings.EqualFold(f.name, loose) })
 		}
 		if i < 0 {
+			warnOfMissedField(dst.Type(), key, entries)
 			continue
 		}
 		if err := fields[i].scan(v, dst); err != nil {
@@ -180,6 +184,37 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 		}
 	}
 	return nil
+}
+
+func withoutUnderscores(name string) string { return strings.ReplaceAll(name, "_", "") }
+
+// warnOfMissedField reports the field of t, if any, that seems meant for a key that has no field.
+func warnOfMissedField(t reflect.Type, key string, entries map[any]any) {
+	loose := strings.ToLower(withoutUnderscores(key))
+	l := layoutOf(t)
+	for _, name := range l.unexported {
+		if strings.EqualFold(withoutUnderscores(name), loose) {
+			typeWarner.warn("Scan: the field %s is not exported, so it was not set (in %v)", name, t)
+		}
+	}
+	if len(loose) < 4 || strings.ContainsAny(key, "0123456789") { // "id" and "ip", or "line1" and "line2", are no typos
+		return
+	}
+	for _, f := range l.fields {
+		if signature.Resembles(withoutUnderscores(f.name), loose) && !f.hasEntry(entries) {
+			typeWarner.warn("Scan: the field %s was not set, and the table's key %q has no field (in %v)", f.name, key, t)
+		}
+	}
+}
+
+// hasEntry reports whether a key matches f, exactly or loosely.
+func (f field) hasEntry(entries map[any]any) bool {
+	for k := range entries {
+		if key, _ := k.(string); key == f.name || strings.EqualFold(f.name, withoutUnderscores(key)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (f field) scan(v any, dst reflect.Value) error {

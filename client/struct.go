@@ -21,29 +21,35 @@ type field struct {
 	seconds   bool // the field is a time.Duration that is encoded in seconds
 }
 
+// A layout describes a struct type.
+type layout struct {
+	fields     []field  // sorted by name, like the keys of a table
+	unexported []string // names of the other fields, unless their tag is "-"
+}
+
 var (
-	fieldCache   sync.Map // reflect.Type -> []field
+	layouts      sync.Map // reflect.Type -> *layout
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// fieldsOf returns the fields of a struct type, sorted by name like the keys of a table.
-func fieldsOf(t reflect.Type) []field {
-	if known, ok := fieldCache.Load(t); ok {
-		return known.([]field)
+func layoutOf(t reflect.Type) *layout {
+	if known, ok := layouts.Load(t); ok {
+		return known.(*layout)
 	}
-	fields := appendFields(nil, t, nil, []reflect.Type{t})
+	l := new(layout)
+	l.addFields(t, nil, []reflect.Type{t})
 	// As in Go, the shallowest field with a given name hides the others.
-	slices.SortStableFunc(fields, func(a, b field) int {
+	slices.SortStableFunc(l.fields, func(a, b field) int {
 		return cmp.Or(strings.Compare(a.name, b.name), cmp.Compare(len(a.index), len(b.index)))
 	})
-	fields = slices.CompactFunc(fields, func(a, b field) bool { return a.name == b.name })
-	fieldCache.Store(t, fields)
-	return fields
+	l.fields = slices.CompactFunc(l.fields, func(a, b field) bool { return a.name == b.name })
+	layouts.Store(t, l)
+	return l
 }
 
-// appendFields appends the fields of t, flattening untagged embedded structs. The outer
+// addFields adds the fields of t, flattening untagged embedded structs. The outer
 // argument lists the enclosing structs, to detect one that embeds a pointer to itself.
-func appendFields(fields []field, t reflect.Type, path []int, outer []reflect.Type) []field {
+func (l *layout) addFields(t reflect.Type, path []int, outer []reflect.Type) {
 	for i := range t.NumField() {
 		f, index := t.Field(i), append(slices.Clip(path), i)
 		tag := cmp.Or(f.Tag.Get("syncsh"), f.Tag.Get("json"))
@@ -56,17 +62,29 @@ func appendFields(fields []field, t reflect.Type, path []int, outer []reflect.Ty
 		case tag == "-":
 		case f.Anonymous && options[0] == "" && inner.Kind() == reflect.Struct:
 			if !slices.Contains(outer, inner) {
-				fields = appendFields(fields, inner, index, append(outer, inner))
+				l.addFields(inner, index, append(outer, inner))
 			}
 		case f.IsExported():
-			fields = append(fields, field{
+			warnOfTag(t, f, inner)
+			l.fields = append(l.fields, field{
 				name: cmp.Or(options[0], f.Name), index: index,
 				omitEmpty: slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero"),
 				seconds:   slices.Contains(options[1:], "seconds") && inner == durationType,
 			})
+		case len(outer) == 1: // an embedded struct's private fields are its own business
+			l.unexported = append(l.unexported, f.Name)
 		}
 	}
-	return fields
+}
+
+// warnOfTag reports the options in f's tag "syncsh" that have no effect. inner is f's type without
+// a pointer. The tag "json" may have options for other packages.
+func warnOfTag(t reflect.Type, f reflect.StructField, inner reflect.Type) {
+	for _, option := range strings.Split(f.Tag.Get("syncsh"), ",")[1:] {
+		if option != "" && option != "omitempty" && option != "omitzero" && (option != "seconds" || inner != durationType) {
+			typeWarner.warn("the option %q of the field %s is ignored: expected omitempty, or seconds on a time.Duration (in %v)", option, f.Name, t)
+		}
+	}
 }
 
 // appendStruct encodes a struct as a table, or as a string if it is an
@@ -78,7 +96,7 @@ func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 		text, err := p.Interface().(encoding.TextMarshaler).MarshalText()
 		return codec.AppendStringBytes(b, text), err
 	}
-	fields := fieldsOf(v.Type())
+	fields := layoutOf(v.Type()).fields
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("a value of Go type %s can't be sent: it has no exported fields", v.Type())
 	}

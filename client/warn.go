@@ -3,22 +3,31 @@ package client
 import (
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // warningsMax limits the different warnings that a client reports.
 const warningsMax = 100
 
-// A warner reports each of a client's warnings once.
+// A warner reports each warning once.
 type warner struct {
+	report func(text string) // nil means slog.Default
+
 	mu   sync.Mutex
 	seen map[string]bool
 }
 
+// typeWarner reports the warnings about Go types, which are converted without a client.
+var typeWarner = new(warner)
+
 // warn reports something that has had no effect. The caller must not hold c.mu.
-func (c *Client) warn(format string, args ...any) {
-	text, w := fmt.Sprintf(format, args...), &c.warned
+func (c *Client) warn(format string, args ...any) { c.warned.warn(format, args...) }
+
+func (w *warner) warn(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
 	w.mu.Lock()
 	isNew := !w.seen[text] && len(w.seen) < warningsMax
 	if isNew {
@@ -30,8 +39,8 @@ func (c *Client) warn(format string, args ...any) {
 	w.mu.Unlock()
 	switch {
 	case !isNew:
-	case c.cfg.OnWarning != nil:
-		c.cfg.OnWarning(text)
+	case w.report != nil:
+		w.report(text)
 	default:
 		slog.Warn("syncsh: " + text)
 	}
@@ -47,10 +56,29 @@ func (c *Client) warnOfConfig() {
 	}
 }
 
+// warnOfUnit reports a duration so short that it was probably meant as seconds or milliseconds.
+// A single nanosecond is the usual way to avoid the default that zero selects.
+func (c *Client) warnOfUnit(name string, d time.Duration) {
+	if d > time.Nanosecond && d < 100*time.Microsecond && d != time.Microsecond {
+		c.warn("%s is %v; a time.Duration needs a unit, as in 5*time.Second", name, d)
+	}
+}
+
+// warnOfPath reports a key that no table can have, such as a slice that was passed without "...".
+func (c *Client) warnOfPath(path []any) {
+	for i := range path {
+		if _, err := decodedKeys(path[i : i+1]); err != nil {
+			c.warn("key %d of the path is a %T, so the path has no value; a key is a string, a number or a boolean", i+1, path[i])
+		}
+	}
+}
+
 // warnOfWatch reports the options of a watch that have no effect.
 func (c *Client) warnOfWatch(o WatchOptions) {
 	topic := o.Topic != ""
-	if o.Topic != TopicAll && strings.ContainsAny(o.Topic, "*,") {
+	c.warnOfPath(o.Path)
+	c.warnOfUnit("WatchOptions.Heartbeat", o.Heartbeat)
+	if command.LooksLikePattern(o.Topic) {
 		c.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", o.Topic)
 	}
 	for _, option := range []struct {

@@ -145,6 +145,9 @@ var errStop = errors.New("stopped")
 // slow consumer delays no other request.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
 	c.warnOfWatch(o)
+	if o.Method != "" {
+		c.checkCall(ctx, c.cfg.Mode, o.Object, o.Method, o.Args)
+	}
 	var start *Progress
 	var failed error
 	if o.Topic != "" && !o.Resume && o.AfterEvent == 0 {

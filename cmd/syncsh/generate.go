@@ -77,6 +77,9 @@ func newGenerateOpenAPI() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
+		if server != "" && !strings.Contains(server, "://") && !strings.ContainsAny(server[:1], "/.{") {
+			fmt.Fprintf(tty.Stderr, "syncsh: warning: --server %s has no scheme, so OpenAPI tools take it for a relative path; start it with http:// or https://\n", server)
+		}
 		if bytes.Contains(text, []byte(generate.InstancesOmitted)) {
 			fmt.Fprintln(tty.Stderr, "syncsh: warning: the instances have too many methods for one document, so they are omitted; name the objects to include")
 		}
@@ -159,6 +162,9 @@ results than their '---@return' lines declare.
 If any argument ends in .lua, all arguments are treated as scripts, as in
 'syncsh deploy', and no cluster is needed.`
 
+// languages names the languages of the generated clients, by file extension.
+var languages = map[string]string{".py": "Python", ".ts": "TypeScript", ".go": "Go", ".js": "JavaScript"}
+
 // generator returns a subcommand that prints the code produced by the write function. The
 // subcommand takes object names or script files; the default is all deployed objects.
 func generator(name string, write func([]command.Object, *signature.Signatures) ([]byte, error)) *cobra.Command {
@@ -180,7 +186,10 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 			return err
 		}
 		warnOfObjects(d, objects)
-		if file != "" {
+		if file != "" && file != "-" {
+			if language := languages[filepath.Ext(file)]; language != "" && language != languages["."+name] {
+				fmt.Fprintf(tty.Stderr, "syncsh: warning: %s is named like %s, but gets the output of 'generate %s'\n", file, language, name)
+			}
 			if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // warnOfIgnoredInput makes cmd and its subcommands warn about flags and environment variables
@@ -178,7 +179,7 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	case name == "watch":
 		topics, _ := cmd.Flags().GetStringArray("topic")
 		for _, topic := range topics {
-			if topic != "*" && strings.ContainsAny(topic, "*,") {
+			if command.LooksLikePattern(topic) {
 				warnings = append(warnings, fmt.Sprintf("--topic %s is one literal name, not a pattern or a list; repeat --topic, or pass '*' for all topics", topic))
 			}
 		}

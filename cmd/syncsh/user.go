@@ -143,7 +143,8 @@ func checkUser(ctx context.Context, c *client.Client, name string, rights access
 	if err != nil {
 		return nil, nil, err
 	}
-	warnings, err := api.PermissionWarnings(ctx, c, name, rights)
+	query := func(q []byte) (client.Result, error) { return c.Exec(ctx, client.OpQuery, client.Linearizable, q) }
+	warnings, err := api.PermissionWarnings(query, name, rights)
 	return status, append(warnings, api.KeyWarnings(status, name)...), err
 }
 

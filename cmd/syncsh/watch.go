@@ -117,7 +117,7 @@ func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json
 		started = true
 		printing.Lock()
 		if json {
-			err = printLines(o, e, api.WatchLines, printJSON)
+			err = printLines(o, e, watchLines, printJSON)
 		} else {
 			err = printLines(o, e, shell.WatchTexts, func(line any) error { _, err := fmt.Fprintln(tty.Stdout, line); return err })
 		}

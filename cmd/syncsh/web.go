@@ -31,7 +31,7 @@ as live tables, and lists recent errors, timers, nodes and call rates. It also h
 a Lua prompt, and an editor that shows a diff before it deploys.
 
 The second is the HTTP API (see docs/HTTP.md), for programs that have neither
-credentials nor the node's certificate.
+credentials nor the node's certificate. A request's header Syncsh-As overrides --as.
 
 Both URLs contain a secret that changes with every run. Anyone who knows it has
 your permissions; all other requests are rejected.`,
@@ -70,7 +70,7 @@ your permissions; all other requests are rejected.`,
 				return startError(err)
 			}
 			s := web.OfClient(c, nil)
-			s.Build, s.Timeout = version, f.timeout
+			s.Build, s.Timeout, s.User = version, f.timeout, f.conf.User
 			console, secret := page.NewConsole(c), rand.Text()
 			console.Timeout = f.timeout
 			defer console.Close()

@@ -1,3 +1,3 @@
-// Package api contains the object lookup and JSON output shared by the shell and the HTTP
-// server, so that the server need not import the shell.
+// Package api contains the object lookup, checks and JSON output shared by the Go client, the
+// shell and the HTTP server.
 package api

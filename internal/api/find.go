@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -37,4 +38,19 @@ func FindMethod(d *command.Description, name, method string) (command.Method, er
 // NotFound returns an error with the code command.CodeNotFound.
 func NotFound(format string, args ...any) error {
 	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
+}
+
+// SurplusWarning returns a warning if a call passes a value for which m has no parameter, and
+// otherwise "".
+func SurplusWarning(object string, m command.Method, args []any) string {
+	if len(args) <= len(m.Params) || slices.Contains(m.Params, "...") {
+		return ""
+	}
+	for i := len(m.Params); i < len(args); i++ {
+		if args[i] != nil {
+			name := object + ":" + m.Name
+			return fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", "))
+		}
+	}
+	return ""
 }

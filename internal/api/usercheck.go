@@ -1,19 +1,19 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // idlePermissions returns a warning for each name in rights that allows nothing at present.
 // These are not errors, because users are often created before the scripts are deployed.
-func idlePermissions(ctx context.Context, c *client.Client, rights access.Rights) (warnings []string, err error) {
-	query := func(q []byte) (client.Result, error) { return c.Exec(ctx, client.OpQuery, client.Linearizable, q) }
+func idlePermissions(query QueryFunc, rights access.Rights) (warnings []string, err error) {
 	for _, g := range rights { // one at a time, because a catalog query takes only as many names as a permission has
 		var names []string
 		for _, pattern := range g.Objects {
@@ -36,7 +36,7 @@ func idlePermissions(ctx context.Context, c *client.Client, rights access.Rights
 // sharedNames returns a warning for each case in which caller() could return the same name
 // for a login and for a user that another login acts for, once name has these permissions.
 // It is no error, because a support tool may be meant to act for real logins.
-func sharedNames(users []client.UserInfo, name string, rights access.Rights) (warnings []string) {
+func sharedNames(users []command.UserInfo, name string, rights access.Rights) (warnings []string) {
 	var covered, actors []string
 	for _, u := range users {
 		if u.Name == name {
@@ -68,18 +68,30 @@ func firstOf(names []string) string {
 }
 
 // PermissionWarnings returns the warnings about giving a user these permissions.
-func PermissionWarnings(ctx context.Context, c *client.Client, name string, rights access.Rights) ([]string, error) {
-	idle, err := idlePermissions(ctx, c, rights)
+func PermissionWarnings(query QueryFunc, name string, rights access.Rights) ([]string, error) {
+	idle, err := idlePermissions(query, rights)
 	if err != nil {
 		return nil, err
 	}
-	users, err := c.Users(ctx)
-	return slices.Concat(idle, idleWildcards(ctx, c, rights), sharedNames(users, name, rights)), err
+	users, err := readUsers(query)
+	return slices.Concat(idle, idleWildcards(query, rights), sharedNames(users, name, rights)), err
+}
+
+func readUsers(query QueryFunc) ([]command.UserInfo, error) {
+	r, err := query(command.AppendUsers(nil))
+	if err != nil {
+		return nil, err
+	}
+	d := codec.NewDecoder(r.Values)
+	if err := d.FixedArray(1); err != nil {
+		return nil, err
+	}
+	return command.DecodeUserInfos(&d)
 }
 
 // KeyWarnings returns a warning if a node does not require a login. That is no error, because
 // users are set up before a running cluster is secured.
-func KeyWarnings(s *client.NodeStatus, user string) []string {
+func KeyWarnings(s *wire.NodeStatus, user string) []string {
 	switch {
 	case len(s.Keys) == 0:
 		return []string{fmt.Sprintf("%s runs without a cluster key, so %s can't log in and anyone who can connect has full access; see 'syncsh keygen --help'", s.Name, user)}

@@ -1,22 +1,20 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
 // idleWildcards returns a warning for each wildcard in rights that matches no object. It may be
 // meant for objects that are created later, but it may as well be misspelt.
-func idleWildcards(ctx context.Context, c *client.Client, rights access.Rights) (warnings []string) {
+func idleWildcards(query QueryFunc, rights access.Rights) (warnings []string) {
 	readAll := sync.OnceValues(func() (command.CatalogResult, error) { // only if needed, because it can be large
-		r, err := c.Exec(ctx, client.OpQuery, client.Linearizable, command.AppendCatalogQuery(nil, command.CatalogQuery{Others: command.AllObjects}))
+		r, err := query(command.AppendCatalogQuery(nil, command.CatalogQuery{Others: command.AllObjects}))
 		if err != nil {
 			return command.CatalogResult{}, err
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"go/format"
 	"go/token"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -298,14 +297,11 @@ func (g *goFile) argument(name, typ string, f signature.Field) string {
 	return name
 }
 
-// durationName matches names that suggest a duration in seconds.
-var durationName = regexp.MustCompile(`(^|_)(ttl|seconds|timeout|delay|patience|interval|duration)$`)
-
 // fieldType returns the Go type of a parameter, result or field: a pointer if it may be
 // nil.
 func (g *goFile) fieldType(f signature.Field) string {
 	typ := g.typeOf(f.Type)
-	if typ == "float64" && (durationName.MatchString(f.Name) || f.Type.Kind == signature.Named && f.Type.Text == "seconds") {
+	if typ == "float64" && (command.NamesSeconds(f.Name) || f.Type.Kind == signature.Named && f.Type.Text == "seconds") {
 		typ = "time.Duration"
 	}
 	if mayBeNil(f, g.types) && !goNilable(typ) {

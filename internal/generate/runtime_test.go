@@ -114,6 +114,31 @@ var runtimeCases = []struct {
 		want: "a\u2028b\u2029c",
 	},
 	{
+		name: "a submitted call fails, and its future is never read",
+		py: `import gc, logging
+logging.getLogger("syncsh").addFilter(lambda record: print(record.getMessage()))
+futures = [cluster.submit(object, "m") for object in ("read", "raised", "unread")]
+futures[0].exception()
+pool.submit(futures[1].result).exception()
+cluster.close()
+del futures
+gc.collect()`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			io.WriteString(w, strings.Repeat(refusal("script", 422, "false"), strings.Count(string(body), `"m"`)))
+		},
+		want: "a submitted call to unread failed, and its future was never read: script: a text",
+	},
+	{
+		name: "an empty target",
+		ts:   `console.warn = (text) => console.log(text.slice(8, 27)); new Cluster("")`,
+		py: `import logging
+logging.getLogger("syncsh").addFilter(lambda record: print(record.getMessage()[:19]))
+assert Cluster("").nodes == cluster.nodes`,
+		serve: func(*mockNodes, int, http.ResponseWriter, *http.Request) {},
+		want:  "the target is empty",
+	},
+	{
 		name: "each warning is logged once, up to a limit",
 		ts: `const logged = [];
 console.warn = (text) => logged.push(text);

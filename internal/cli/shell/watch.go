@@ -11,7 +11,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -64,7 +63,7 @@ func WatchTexts(o client.WatchOptions, e client.WatchEvent) (lines []string, err
 		values, err := luaValues(e.Values)
 		return []string{fmt.Sprintf("%d %s = %s", e.Index, WatchName(o), cmp.Or(formatList(values), "nil"))}, err
 	}
-	for _, c := range api.EventChanges(e) {
+	for _, c := range EventChanges(e) {
 		path, err := luaValues(slices.Concat(o.Path, c.Path))
 		if err != nil {
 			return nil, err
@@ -259,7 +258,7 @@ func (w *subscription) call(t *task, e client.WatchEvent) error {
 	case client.WatchResult:
 		return w.callWithResult(t, e)
 	}
-	for _, c := range api.EventChanges(e) {
+	for _, c := range EventChanges(e) {
 		if w.ended {
 			return nil
 		}
@@ -326,4 +325,12 @@ func (w *subscription) deliverInWorld(fail func(error)) func(client.WatchEvent, 
 func (w *subscription) callBack(t *task, args ...lua.LValue) error {
 	w.called = true
 	return t.callBack(w.fn, args...)
+}
+
+// EventChanges returns the changes in e. An initial value counts as one change at the root.
+func EventChanges(e client.WatchEvent) []client.Change {
+	if e.Kind == client.WatchValue {
+		return []client.Change{{Value: e.Value}}
+	}
+	return e.Changes
 }

@@ -186,7 +186,7 @@ func (s *Session) checkWatchTarget(l *lua.LState) (t watchTarget) {
 	if err != nil {
 		l.ArgError(1, err.Error())
 	}
-	if t.Topic != client.TopicAll && strings.ContainsAny(t.Topic, "*,") {
+	if command.LooksLikePattern(t.Topic) {
 		s.Warn(l, fmt.Sprintf(`watch: the topic %.64q is one literal name, not a pattern or a list; "*" means all topics`, t.Topic))
 	}
 	return t

@@ -8,7 +8,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -71,7 +70,7 @@ func (n *news) tell(e client.WatchEvent) {
 	if e.Kind == client.WatchResult {
 		n.value = firstValue(e)
 	}
-	for _, c := range api.EventChanges(e) {
+	for _, c := range EventChanges(e) {
 		if len(c.Path) == 0 {
 			n.value, _ = luaValue(c.Value) // nil on error
 		}

@@ -2,17 +2,50 @@
 
 from __future__ import annotations
 
+import concurrent.futures
+import contextlib
 import threading
 import time
 import typing
+from typing import Any
 
 from .call import _Call
+from .notices import _warn_once
 from .process import _POLL, _UNFINISHED, _delay_exit, _now
 from .threads import _Worker
 from .values import SyncshError
 
 _BACKLOG = 32 << 20  # bytes of a client's submitted writes, and again of its queries
 _OVERHEAD = 2048  # bytes of a call and its future
+
+
+class _Submitted(concurrent.futures.Future[Any]):
+    """The future of a submitted call. It can't be cancelled. Like an asyncio task, it logs an error that nobody has read."""
+
+    _unread: BaseException | None = None
+
+    def __init__(self, object: str):
+        super().__init__()
+        self._object = object
+        self.set_running_or_notify_cancel()
+
+    def set_exception(self, exception: BaseException | None) -> None:
+        self._unread = exception
+        super().set_exception(exception)
+
+    def result(self, timeout: float | None = None) -> Any:
+        self.exception(timeout)
+        return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        error = super().exception(timeout)
+        self._unread = None
+        return error
+
+    def __del__(self) -> None:
+        if self._unread is not None:
+            with contextlib.suppress(Exception):  # logging may be gone at exit
+                _warn_once(f"a submitted call to {self._object} failed, and its future was never read: {self._unread}")
 
 
 class _Backlog:

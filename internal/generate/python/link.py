@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
-from .notices import _warn_of_headers
+from .notices import _warn_of_headers, _warn_once
 from .process import _FORK_AWARE, _from_signal_handler, _in_uwsgi_master, _now
 from .threads import _in_thread, _spawn
 from .values import SyncshError, _problem
@@ -68,6 +68,8 @@ class _Nodes:
     """The addresses of a cluster, and the one that requests currently go to."""
 
     def __init__(self, target: str | None, timeout: float):
+        if target == "":  # often an unset variable; a program may rely on the default, so this is no error
+            _warn_once("the target is empty, so SYNCSH_CONNECT or the default address is used; pass None if that is intended")
         target = (target or os.environ.get("SYNCSH_CONNECT") or "127.0.0.1:7400").strip("\ufeff \t\r\n")
         scheme = target.partition("://")[0] if "://" in target else ""
         login, _, nodes = target.removeprefix(scheme + "://").rpartition("@")

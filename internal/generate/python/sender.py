@@ -10,13 +10,13 @@ import threading
 import time
 from typing import Any
 
-from .backlog import _Backlog
+from .backlog import _Backlog, _Submitted
 from .call import _Call, _complete, _Kind, _wake
 from .copy import _await_copies, _Copy, _request_progress
 from .dispatcher import _Dispatcher
 from .lane import _Lane
 from .process import _POLL, _now, _uses_greenlets
-from .threads import _Bell, _started_future, _Worker
+from .threads import _Bell, _Worker
 
 _SPARE = 4  # idle lanes that are kept for callers
 
@@ -82,7 +82,7 @@ class _Sender:
         return turn
 
     def submit(self, call: _Call) -> concurrent.futures.Future[Any]:
-        future = _started_future()
+        future = _Submitted(call.object)
         call.waiter, call.loop = future, self._backlog
         if self._kind == "write":
             call.caller = threading.get_ident()

@@ -48,6 +48,7 @@ export class _Nodes {
     if (login) this.#login = { Authorization: "Basic " + btoa(login) };
     const protocol = scheme === "https" || (login && scheme !== "http") ? "https" : "http";
     const listed = nodes!.split(",").map((n) => n.trim()).filter((n) => n);
+    if (listed.length === 0) _warnOnce("the target is empty, so every call will fail; pass undefined for SYNCSH_CONNECT or the default address");
     this.#nodes = listed.map((n) => (/^(https?:|\/)/.test(n) ? n : `${protocol}://${n}`).replace(/\/+$/, ""));
   }
 

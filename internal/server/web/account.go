@@ -77,7 +77,10 @@ func (s *Server) use(u access.User) (*account, error) {
 // dialAs opens an in-process connection as u. That takes only a few messages, so callers
 // may hold s.mu.
 func (s *Server) dialAs(u access.User) (*client.Client, error) {
-	return client.Dial(s.ctx, client.Config{Addrs: []string{s.node.Name()}, Name: "http " + u.Name, Dial: s.node.DialAs(u)})
+	return client.Dial(s.ctx, client.Config{
+		Addrs: []string{s.node.Name()}, Name: "http " + u.Name, Dial: s.node.DialAs(u),
+		OnWarning: func(string) {}, // each response has its own warnings
+	})
 }
 
 // bulkClient returns the client for long batches. A session's calls run in order, so a long

@@ -88,7 +88,10 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 		return nil, err
 	}
 	j := &job{returns: returned{declared.Returns, types, o.exact}, d: d, object: c.object, method: c.method, warnings: o.warnings}
-	c.warnOfSurplus(j, m)
+	j.warnOfHoles(c.args)
+	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
+		j.warn(text)
+	}
 	switch m.Kind {
 	case command.QueryOnly:
 		j.op, j.mode, j.payload = wire.OpQuery, o.mode, command.AppendQuery(nil, c.object, c.method, args)

@@ -86,6 +86,7 @@ func (s *Server) postExec(w http.ResponseWriter, r *http.Request, a *account, o 
 		return err
 	}
 	j := &job{op: wire.OpQuery, mode: o.mode, returns: returned{exact: o.exact}, by: time.Now().Add(o.timeout), warnings: o.warnings}
+	j.warnOfHoles(e.args)
 	switch {
 	case e.dryRun:
 		j.payload = command.AppendExecQuery(nil, command.ExecDryRun, e.source, args)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
@@ -48,6 +47,11 @@ func (s *Server) checkIgnored(w http.ResponseWriter, r *http.Request, a *account
 	if s.node != nil && a.user.Name == "" && r.Header["Authorization"] != nil {
 		o.warn("the credentials were not checked: this connection needs no login, and has full access")
 	}
+	if s.node == nil {
+		if name, _, _ := r.BasicAuth(); name != "" && name != s.User {
+			o.warn("the user name %.64q is ignored: requests run with the login of 'syncsh web'; use the header %s to act for a user", name, actingHeader)
+		}
+	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead { // caches add conditions to reads
 		for _, condition := range []string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
 			if r.Header[condition] != nil {
@@ -82,18 +86,36 @@ func (s *Server) checkUnusedBody(w http.ResponseWriter, r *http.Request, o *opti
 	return badArgument("%s %s takes no request body; nothing happened", r.Method, r.URL.Path)
 }
 
-// warnOfSurplus adds a warning to j if the call passes a value for which m has no parameter.
-func (c *call) warnOfSurplus(j *job, m command.Method) {
-	if len(c.args) <= len(m.Params) || slices.Contains(m.Params, "...") {
-		return
+// probe wraps the handler of a health probe. A probe must not fail because of its options, so
+// they are only a warning.
+func probe(serve http.HandlerFunc) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery != "" {
+			setWarningHeader(w, []string{r.URL.Path + " takes no options, so they were ignored"})
+		}
+		serve(w, r)
+	})
+}
+
+// warnOfHoles adds a warning to j if an array in args contains null, which the exact form rejects.
+func (j *job) warnOfHoles(args []any) {
+	if i := slices.IndexFunc(args, hasHole); i >= 0 {
+		j.warn(fmt.Sprintf("argument %d has null in an array; a Lua table can't hold nil, so the array gets a gap or becomes shorter", i+1))
 	}
-	for i := len(m.Params); i < len(c.args); i++ {
-		if c.args[i] != nil {
-			name := c.object + ":" + c.method
-			j.warn(fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", ")))
-			return
+}
+
+func hasHole(v any) bool {
+	switch v := v.(type) {
+	case []any:
+		return slices.ContainsFunc(v, func(element any) bool { return element == nil || hasHole(element) })
+	case map[string]any:
+		for _, value := range v {
+			if hasHole(value) {
+				return true
+			}
 		}
 	}
+	return false
 }
 
 // deployedScripts returns the description that the linter needs, from the local replica.

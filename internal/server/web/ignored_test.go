@@ -1,10 +1,59 @@
 package web
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/server/node"
 )
+
+func TestMisspeltHeadersAreReported(t *testing.T) {
+	s := newSite(t, node.Config{})
+	for header, meant := range map[string]string{
+		"X-Syncsh-As": "Syncsh-As", "Syncsh-User": "Syncsh-As", "Syncsh_As": "Syncsh-As", "Synsch-As": "Syncsh-As",
+		"Idempotency_Key": "Idempotency-Key", "X-Idempotency-Key": "Idempotency-Key", "Idempotence-Key": "Idempotency-Key",
+		"Idempotancy-Key": "Idempotency-Key", "Last_Event_ID": "Last-Event-ID", "X-Prefer": "Prefer",
+		"Syncsh-Timeout": "query parameters",
+	} {
+		s.expect(200, `/"warnings":\["the header (?i:`+header+`) is ignored[^"]*`+meant, "POST /v1/call/counter/inc", `[1]`, header+": 1")
+	}
+	// Other programs' headers are left alone, as is one that a proxy has translated.
+	s.expect(200, `/"index":\d+}`, "POST /v1/call/counter/inc", `[1]`, "X-Syncsh-As: ann", "Syncsh-As: ann",
+		"X-Request-Id: 1", "X: 1", "X-: 1", "Pragma: no-cache", "Priority: u=1", "Referer: a", "Last-Modified: 1", "Sec-Ch-Ua: a")
+}
+
+// A probe takes no options, and the proxy has no users to log in as.
+func TestIgnoredByProbesAndProxy(t *testing.T) {
+	s := newSite(t, node.Config{})
+	proxy := OfClient(s.member, nil)
+	defer proxy.Close()
+	proxy.Secret, proxy.User = "secret", "bob"
+	for _, c := range []struct{ path, user, want string }{
+		{"/readyz?leader=true", "", "/readyz takes no options"},
+		{"/livez?verbose", "", "/livez takes no options"},
+		{"/readyz", "", ""},
+		{"/v1/state/counter", "ann", `the user name "ann" is ignored`},
+		{"/v1/state/counter", "bob", ""},
+		{"/v1/state/counter", "", ""},
+	} {
+		r, w := httptest.NewRequest("GET", "http://localhost"+c.path, nil), httptest.NewRecorder()
+		r.SetBasicAuth(c.user, "secret")
+		proxy.http.Handler.ServeHTTP(w, r)
+		if got := w.Header().Get(warningHeader); w.Code != 200 || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s as %q: got %d and the warning %q, want %q", c.path, c.user, w.Code, got, c.want)
+		}
+	}
+}
+
+func BenchmarkCheckHeaders(b *testing.B) {
+	header := http.Header{"User-Agent": {"a"}, "Content-Length": {"3"}, "Prefer": {"values=exact"}, "Idempotency-Key": {"1.1"}}
+	var o options
+	for b.Loop() {
+		o.checkHeaders(header)
+	}
+}
 
 func TestIgnoredInputIsReported(t *testing.T) {
 	s := newSite(t, node.Config{})
@@ -27,6 +76,10 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{200, `/"warnings":\["counter:inc: argument #2 has no parameter`, "POST /v1/call/counter/inc", `[1,{"ttl":5}]`},
 		{200, `/"warnings":\["counter:inc: argument #2 has no parameter`, "POST /v1/calls", `["counter","inc",1,2]`},
 		{200, `/"index":\d+}`, "POST /v1/call/counter/inc", `[1,null]`},
+		{200, `/"warnings":\["argument 2 has null in an array`, "POST /v1/call/kv/set", `["a",{"rows":[1,null,3]}]`},
+		{200, `/"warnings":\["argument 2 has null in an array`, "POST /v1/calls", `["kv","set","a",[[null]]]`},
+		{200, `/"warnings":\["argument 1 has null in an array`, "POST /v1/exec", `{"source":"return ...","args":[[1,null]]}`},
+		{200, `/"index":\d+}`, "POST /v1/call/kv/set", `["a",[{"b":null}]]`},
 		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1]}`},
 		{200, `/"warnings":.*ignores args`, "POST /v1/exec", `{"source":"return 1","args":[1],"dry_run":true}`},
 		{200, `/"warnings":\["exec:1: counter:inc: argument #2 is ignored`, "POST /v1/exec", `{"source":"return counter:inc(1, 2)"}`},

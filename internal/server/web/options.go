@@ -45,6 +45,7 @@ const stalenessMax = 24 * time.Hour
 // parameters.
 func optionsOf(r *http.Request, others ...string) (*options, error) {
 	o := &options{timeout: client.DefaultTimeout, heartbeat: pulse}
+	o.checkHeaders(r.Header)
 	o.prefer(r.Header.Values("Prefer"))
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -101,9 +102,6 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 	keys := r.Header["Idempotency-Key"]
 	switch {
 	case len(keys) == 0:
-		if r.Header["X-Idempotency-Key"] != nil {
-			o.warn("the header X-Idempotency-Key is ignored, so a retry would run again; its name is Idempotency-Key")
-		}
 		return o, nil
 	case keys[0] == "":
 		o.warn("the Idempotency-Key header is empty, so a retry would run again")

@@ -1,12 +1,17 @@
 package web
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // The server caches a description of each object that it calls: the methods, whether each is a
@@ -46,6 +51,57 @@ func TestDeploysInvalidateTheDescription(t *testing.T) {
 	for _, kind := range []string{"number", "string"} {
 		s.redefine("---@param a " + kind + "\nfunction X.query:m(a) return type(a) end")
 		s.expect(200, `/"`+kind, "GET /v1/call/x/m/1", "")
+	}
+}
+
+// A stale read makes the node keep a version of its state, which slows writes. So the periodic
+// reread of the description must be stale only for a request that is a stale read itself.
+func TestRecheckAvoidsStaleReads(t *testing.T) {
+	s := newSite(t, node.Config{})
+	modes := make(chan client.Mode, 1000)
+	proxy := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		if r.Op != wire.OpQuery {
+			return b
+		}
+		modes <- r.Mode
+		res, err := s.member.Exec(context.Background(), r.Op, r.Mode, r.Payload)
+		if err != nil {
+			t.Error(err)
+		}
+		return wire.AppendReply(b, r.ID, command.AppendOK(nil, res.Index, res.Values))
+	}}
+	addr, err := proxy.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer proxy.Stop()
+	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{addr}, Timeout: patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, request := range []client.Mode{client.Linearizable, client.Lease, client.Bounded(time.Second), client.Stale} {
+		a, o := newAccount(nil, c), &options{mode: request}
+		describe := func() {
+			if _, err := a.describeBy(t.Context(), time.Now().Add(patience), o, "counter", false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		describe() // fills the cache
+		<-modes
+		for len(modes) == 0 { // on a busy host, a recheck can time out before it is sent
+			a.recheckDue.Store(true)
+			describe()
+		}
+		if got := <-modes; (got == client.Stale) != (request == client.Stale) {
+			t.Errorf("a request in mode %v rereads the description in mode %v", request, got)
+		}
+		if _, err := c.Exec(t.Context(), client.OpQuery, client.Linearizable, command.AppendDescribe(nil)); err != nil { // waits for any late recheck
+			t.Fatal(err)
+		}
+		for len(modes) > 0 {
+			<-modes
+		}
 	}
 }
 

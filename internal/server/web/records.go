@@ -12,7 +12,7 @@ import (
 )
 
 // A record builds the JSON records of a stream from msgpack values, and keeps the first
-// error. The JSON fields match api.WatchLine.
+// error. The JSON fields match those of 'syncsh watch --json'.
 type record struct {
 	b     []byte
 	exact bool

@@ -68,7 +68,10 @@ func (s *Server) putRights(w http.ResponseWriter, r *http.Request, a *account, o
 // happened, so a failed check is a warning too.
 func (a *account) permissionWarnings(ctx context.Context, name string, rights []string) []string {
 	parsed, _ := access.ParseRights(rights) // readRights has parsed them
-	warnings, err := api.PermissionWarnings(ctx, a.client, name, parsed)
+	query := func(q []byte) (client.Result, error) {
+		return a.client.Exec(ctx, client.OpQuery, client.Linearizable, q)
+	}
+	warnings, err := api.PermissionWarnings(query, name, parsed)
 	if err != nil {
 		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
 	}

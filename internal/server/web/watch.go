@@ -121,7 +121,7 @@ func (st *stream) setPath(r *http.Request) error {
 func (st *stream) setTopic(topic, from, last string) (err error) {
 	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
 	st.spec.Signals = st.o.signals
-	if topic != client.TopicAll && strings.ContainsAny(topic, "*,") {
+	if command.LooksLikePattern(topic) {
 		st.o.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", topic)
 	}
 	if from != "" {

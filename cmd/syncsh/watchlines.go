@@ -1,16 +1,17 @@
-package api
+package main
 
 import (
 	"encoding/json"
 	"slices"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// A WatchLine is the JSON form of a watch event, or of one of its changes.
-type WatchLine struct {
+// A watchLine is the JSON form of a watch event, or of one of its changes.
+type watchLine struct {
 	Kind   string            `json:"kind"` // picture, change, removed, event, lagged, result, failed
 	Index  uint64            `json:"index"`
 	Number uint64            `json:"number,omitzero"` // sequence number of an emitted event
@@ -27,23 +28,23 @@ type WatchLine struct {
 	Message string `json:"message,omitzero"`
 }
 
-// WatchLines converts a watch event to its JSON lines.
-func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, err error) {
-	line := WatchLine{Kind: e.Kind.String(), Index: e.Index}
+// watchLines converts a watch event to its JSON lines.
+func watchLines(o client.WatchOptions, e client.WatchEvent) (lines []watchLine, err error) {
+	line := watchLine{Kind: e.Kind.String(), Index: e.Index}
 	switch e.Kind {
 	case client.WatchLagged:
-		return []WatchLine{line}, nil
+		return []watchLine{line}, nil
 	case client.WatchEmitted:
 		line.Number, line.Object, line.Topic = e.Event.Seq, e.Event.Object, e.Event.Topic
 		line.Values, err = jsonList(e.Event.Values)
-		return []WatchLine{line}, err
+		return []watchLine{line}, err
 	case client.WatchResult:
 		line.Object, line.Method = o.Object, o.Method
 		err = line.setResult(e)
-		return []WatchLine{line}, err
+		return []watchLine{line}, err
 	}
 	line.Object = o.Object
-	for i, c := range EventChanges(e) {
+	for i, c := range shell.EventChanges(e) {
 		l := line
 		l.More = i < len(e.Changes)-1
 		if l.Path, err = jsonList(slices.Concat(o.Path, c.Path)); err != nil {
@@ -62,7 +63,7 @@ func WatchLines(o client.WatchOptions, e client.WatchEvent) (lines []WatchLine, 
 }
 
 // setResult fills in a live query's values or error.
-func (l *WatchLine) setResult(e client.WatchEvent) (err error) {
+func (l *watchLine) setResult(e client.WatchEvent) (err error) {
 	if e.Err == nil {
 		values, err := jsonList(e.Values)
 		l.Values = append([]json.RawMessage{}, values...) // an empty list, unlike nil, is not omitted
@@ -73,14 +74,6 @@ func (l *WatchLine) setResult(e client.WatchEvent) (err error) {
 		l.Value, err = jsonvalue.Append(nil, e.Err.Value)
 	}
 	return err
-}
-
-// EventChanges returns the changes in e. An initial value counts as one change at the root.
-func EventChanges(e client.WatchEvent) []client.Change {
-	if e.Kind == client.WatchValue {
-		return []client.Change{{Value: e.Value}}
-	}
-	return e.Changes
 }
 
 // jsonList encodes each of the Go client's values as JSON.

@@ -1,0 +1,243 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// This file has the warnings that depend on the deployed scripts. Each check starts after its
+// operation has succeeded, and can't change the outcome.
+
+const (
+	// A client checks this many forms of calls, each on this many objects, and this many chunks.
+	formsMax, objectsPerFormMax, chunksMax = 1000, 16, 100
+	// callAdviceWait limits how long a check may delay a call. It then continues in the background.
+	callAdviceWait = 100 * time.Millisecond
+)
+
+// A callForm is what a check of a call depends on, apart from the object.
+type callForm struct {
+	method      string
+	args        int
+	hasDuration bool
+}
+
+// An adviser records what a client has checked.
+type adviser struct {
+	skipsCalls bool // set before the first call
+	// checked lists the objects on which each form has been checked. Calls read it without a
+	// lock, so it is replaced rather than modified.
+	checked atomic.Pointer[map[callForm][]string]
+	catalog atomic.Pointer[api.Catalog] // saves downloading unchanged scripts again
+
+	mu     sync.Mutex // guards chunks, and the replacement of checked
+	chunks []uint64   // hashes of the chunks that have been checked
+}
+
+// needsCheck reports whether a call is unchecked and within the limits.
+func needsCheck(checked map[callForm][]string, form callForm, object string) bool {
+	objects := checked[form]
+	return len(checked) < formsMax && len(objects) < objectsPerFormMax && !slices.Contains(objects, object)
+}
+
+// isFirstCall reports whether a call should be checked, and records that it has been.
+func (a *adviser) isFirstCall(form callForm, object string) bool {
+	if checked := a.checked.Load(); a.skipsCalls || checked != nil && !needsCheck(*checked, form, object) {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	next := map[callForm][]string{}
+	if checked := a.checked.Load(); checked != nil {
+		maps.Copy(next, *checked)
+	}
+	if !needsCheck(next, form, object) {
+		return false
+	}
+	next[form] = append(slices.Clip(next[form]), object)
+	a.checked.Store(&next)
+	return true
+}
+
+var chunkSeed = maphash.MakeSeed()
+
+// isFirstRun is like isFirstCall, for a chunk of Lua.
+func (a *adviser) isFirstRun(source string) bool {
+	hash := maphash.String(chunkSeed, source)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.chunks) >= chunksMax || slices.Contains(a.chunks, hash) {
+		return false
+	}
+	a.chunks = append(a.chunks, hash)
+	return true
+}
+
+// advise runs a check in the background and reports its warnings. It returns when the check
+// ends, when ctx is done, or after wait.
+func (c *Client) advise(ctx context.Context, wait time.Duration, check func() []string) {
+	done := make(chan struct{})
+	c.mu.Lock()
+	if c.closed {
+		c.mu.Unlock()
+		return
+	}
+	c.running.Go(func() {
+		defer close(done)
+		for _, text := range check() {
+			c.warn("%s", text)
+		}
+	})
+	c.mu.Unlock()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+}
+
+// queryOnce returns a function that runs a check's queries. It doesn't retry, so that a check
+// never makes the client switch nodes.
+func (c *Client) queryOnce(mode Mode) api.QueryFunc {
+	return func(query []byte) (Result, error) {
+		return c.once(c.ctx, request{op: wire.OpQuery, mode: mode, payload: query}, c.cfg.Timeout)
+	}
+}
+
+// readCatalog returns a catalog in which the scripts and the named object are up to date.
+func (c *Client) readCatalog(mode Mode, object string) (*api.Catalog, error) {
+	known := c.advice.catalog.Load()
+	if known == nil {
+		known = new(api.Catalog)
+	}
+	catalog, err := known.Update(c.queryOnce(mode), object)
+	if err == nil {
+		c.advice.catalog.Store(catalog)
+	}
+	return catalog, err
+}
+
+// unchecked returns the warning for a check that has failed. Closing the client is no failure.
+func (c *Client) unchecked(what string, err error) []string {
+	if c.Closed() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s could not be checked: %v", what, err)}
+}
+
+// checkCall warns of surplus arguments, and of a time.Duration where seconds are expected. Only
+// the first call of each form is checked, so the others cost one lookup in a map.
+func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string, args []any) {
+	if runtime.GOOS == "js" { // the playground links Watch without using it, and its size is limited
+		return
+	}
+	n := len(args)
+	for n > 0 && args[n-1] == nil {
+		n--
+	}
+	if n == 0 || !c.advice.isFirstCall(callForm{method, n, slices.ContainsFunc(args, isDuration)}, object) {
+		return
+	}
+	given, durations := make([]any, n), make([]bool, n) // the check may outlast the call, so it must not keep args
+	for i, arg := range args[:n] {
+		if arg != nil {
+			given[i] = true
+		}
+		durations[i] = isDuration(arg)
+	}
+	c.advise(ctx, callAdviceWait, func() (warnings []string) {
+		catalog, err := c.readCatalog(mode, object)
+		if err != nil {
+			return nil // an outage or missing permission is no fault of the call
+		}
+		o, _ := catalog.Object(object)
+		m, ok := o.Method(method)
+		if !ok {
+			return nil
+		}
+		if text := api.SurplusWarning(object, m, given); text != "" {
+			warnings = append(warnings, text)
+		}
+		for i, name := range m.Params[:min(n, len(m.Params))] {
+			if durations[i] && command.NamesSeconds(name) {
+				warnings = append(warnings, fmt.Sprintf("%s:%s: %s is a time.Duration, which is sent as nanoseconds; pass d.Seconds()", object, method, name))
+			}
+		}
+		return warnings
+	})
+}
+
+// isDuration reports whether v is a time.Duration whose unit matters.
+func isDuration(v any) bool {
+	d, _ := v.(time.Duration)
+	return d != 0
+}
+
+// checkChunk warns of the arguments and options that a chunk passes to no effect. isWrite says
+// that the chunk ran as a replicated call.
+func (c *Client) checkChunk(ctx context.Context, mode Mode, source string, hasArgs, isWrite bool) {
+	if !c.advice.isFirstRun(source) {
+		return
+	}
+	c.advise(ctx, c.cfg.Timeout, func() []string {
+		catalog, err := c.readCatalog(mode, "")
+		if err = cmp.Or(err, luacode.Incompatible()); err != nil {
+			return c.unchecked("the Lua code", err)
+		}
+		called := slices.DeleteFunc(slices.Clone(catalog.Scripts), func(s Script) bool {
+			return !slices.ContainsFunc(catalog.Objects, func(o command.Object) bool { return o.Script == s.Name && strings.Contains(source, o.Name) })
+		})
+		warnings := lint.ChunkWarnings(source, hasArgs, called)
+		if flag := lint.CommentedFlag(source); flag != "" && isWrite {
+			warnings = append(warnings, flag+" inside the source is only a Lua comment; use ExecLuaDryRun or ExecLuaReadOnly")
+		}
+		return warnings
+	})
+}
+
+// checkDrop warns of each script that still uses a dropped object.
+func (c *Client) checkDrop(ctx context.Context, object string) {
+	c.advise(ctx, c.cfg.Timeout, func() []string {
+		catalog, err := c.readCatalog(Linearizable, object)
+		if err = cmp.Or(err, luacode.Incompatible()); err != nil {
+			return c.unchecked("the uses of "+object, err)
+		}
+		return lint.DropWarnings(catalog.Scripts, object)
+	})
+}
+
+// checkUser warns of permissions that allow nothing, names that two users could share, and a
+// cluster without a key.
+func (c *Client) checkUser(ctx context.Context, name string, rights []string) {
+	c.advise(ctx, c.cfg.Timeout, func() []string {
+		parsed, err := access.ParseRights(rights)
+		if err != nil || len(rights) == 0 { // a later release may know more permissions
+			return nil
+		}
+		warnings, err := api.PermissionWarnings(c.queryOnce(Linearizable), name, parsed)
+		if err != nil {
+			return c.unchecked("the permissions of "+name, err)
+		}
+		status, err := c.NodeStatus(c.ctx)
+		if err != nil {
+			return append(warnings, c.unchecked("whether the node requires a login", err)...)
+		}
+		return append(warnings, api.KeyWarnings(status, name)...)
+	})
+}

@@ -1,0 +1,37 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Scan and the encoding of structs have no client, but warn too.
+func TestStructWarnings(t *testing.T) {
+	var got []string
+	defer func(before *warner) { typeWarner = before }(typeWarner)
+	typeWarner = &warner{report: func(text string) { got = append(got, text) }}
+	layouts.Clear()
+	row := []any{map[string]any{"user_name": "ann", "balance": int64(5), "line1": "a", "id": int64(1)}}
+	scan := func(dst any) {
+		t.Helper()
+		if err := Scan(row, dst); err != nil {
+			t.Fatal(err)
+		}
+	}
+	scan(new(struct{ UserName, Line2, IP, Email string }))
+	scan(new(struct{ Balance, Balances int }))
+	scan(new(struct{ Ballance int }))
+	scan(&struct{ balance int }{balance: 1})
+	EncodeArgs(struct {
+		A time.Duration  `syncsh:"a,second"`
+		B int            `syncsh:"b,seconds"`
+		C *time.Duration `syncsh:"c,seconds,omitempty"`
+		D int            `json:"d,inline"`
+	}{})
+	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`}
+	if !slices.EqualFunc(got, want, strings.Contains) {
+		t.Errorf("got the warnings %q, want %q", got, want)
+	}
+}
