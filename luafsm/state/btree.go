@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -43,10 +44,13 @@ type node struct {
 // and its string costs two cache misses.
 type abbr struct {
 	prefix [16]byte        // the start of the common prefix
-	heads  [nodeMax]uint64 // in key order
+	heads  [nodeMax]uint64 // in key order, followed by noHead
 }
 
-// newNode allocates an empty node together with its heads.
+// noHead fills the unused heads. No head is greater, so rank need not stop at the last item.
+const noHead = math.MaxUint64
+
+// newNode allocates an empty node together with its heads, which node.index must fill.
 func (s *Store) newNode() *node {
 	both := &struct {
 		node
@@ -90,6 +94,9 @@ func (n *node) search(k key) (int, bool) {
 		return n.outside(k), false
 	}
 	lo := n.rank(h)
+	if n.spells(k, h, lo) {
+		return lo, true
+	}
 	end := lo
 	for end < len(n.items) && n.heads[end] == h {
 		end++
@@ -101,15 +108,29 @@ func (n *node) search(k key) (int, bool) {
 	return lo + i, ok
 }
 
-// rank returns the number of abbreviated keys less than h. It has no branch to mispredict,
-// so the CPU loads all their cache lines at once.
-func (n *node) rank(h uint64) int {
-	var below uint64
-	for _, head := range n.heads[:len(n.items)] {
-		_, less := bits.Sub64(head, h, 0)
-		below += less
-	}
-	return int(below)
+// spells reports whether the prefix and head i show that item i has the key k, whose head is
+// h. That saves a cache miss for the item's string, but works only if k ends within its head.
+func (n *node) spells(k key, h uint64, i int) bool {
+	return i < len(n.items) && n.heads[i] == h && n.holdsWhole(k) && len(n.items[i].key.s) == len(k.s) && n.hasPrefix(k)
+}
+
+// holdsWhole reports whether the prefix and a head have room for all of the string k.
+func (n *node) holdsWhole(k key) bool {
+	return n.skip >= 0 && n.skip <= len(n.prefix) && len(k.s) <= n.skip+8
+}
+
+// rank returns the number of abbreviated keys less than h. It first finds their group of
+// eight, and then counts within the group. It has no branch to mispredict.
+func (a *abbr) rank(h uint64) int {
+	first := 8 * (below(a.heads[7], h) + below(a.heads[15], h) + below(a.heads[23], h))
+	g := (*[7]uint64)(a.heads[first:])
+	return first + below(g[0], h) + below(g[1], h) + below(g[2], h) + below(g[3], h) + below(g[4], h) + below(g[5], h) + below(g[6], h)
+}
+
+// below returns 1 if a < b, and otherwise 0.
+func below(a, b uint64) int {
+	_, borrow := bits.Sub64(a, b, 0)
+	return int(borrow)
 }
 
 // head returns k's abbreviated key, or false if k cannot have the common prefix.
@@ -120,7 +141,7 @@ func (n *node) head(k key) (uint64, bool) {
 	if !k.isString() || len(k.s) < n.skip {
 		return 0, false
 	}
-	return eightBytes(k.s[n.skip:]), true
+	return eightBytes(k.s, n.skip), true
 }
 
 // hasPrefix is like shares, but reads an item only if the common prefix is long.
@@ -145,14 +166,16 @@ func (n *node) outside(k key) int {
 	return len(n.items)
 }
 
-// eightBytes returns the first eight bytes of s as an order-preserving number.
-func eightBytes(s string) uint64 {
-	if len(s) >= 8 {
-		return binary.BigEndian.Uint64([]byte(s[:8]))
+// eightBytes returns the first eight bytes of s[from:], zero-padded, as an order-preserving
+// number.
+func eightBytes(s string, from int) uint64 {
+	if len(s) >= 8 { // if fewer bytes follow, read the last eight and shift out the surplus
+		at := min(from, len(s)-8)
+		return binary.BigEndian.Uint64([]byte(s[at:at+8])) << (8 * uint(from-at))
 	}
 	var b uint64
-	for i := range len(s) {
-		b |= uint64(s[i]) << uint8(56-8*i)
+	for i := range len(s) - from {
+		b |= uint64(s[from+i]) << uint8(56-8*i)
 	}
 	return b
 }
@@ -160,11 +183,17 @@ func eightBytes(s string) uint64 {
 // index recomputes n.skip and n.heads.
 func (n *node) index() {
 	n.skip = -1
-	if len(n.items) == 0 || n.abbr == nil && len(n.items) <= headlessMax {
+	if n.abbr == nil && len(n.items) <= headlessMax {
 		return
 	}
 	if n.abbr == nil {
 		n.abbr = new(abbr)
+	}
+	for i := len(n.items); i < nodeMax; i++ {
+		n.heads[i] = noHead
+	}
+	if len(n.items) == 0 {
+		return
 	}
 	first, last := n.items[0].key, n.items[len(n.items)-1].key
 	if first.isString() && last.isString() { // the keys are sorted, so all of them are strings
@@ -214,6 +243,7 @@ func (n *node) take(i int) item {
 	it := n.items[i]
 	if n.abbr != nil {
 		copy(n.heads[i:], n.heads[i+1:len(n.items)])
+		n.heads[len(n.items)-1] = noHead
 	}
 	n.items = without(n.items, i)
 	return it

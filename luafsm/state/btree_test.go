@@ -45,6 +45,11 @@ func checkNodes(t *testing.T, n *node) {
 			t.Fatalf("item %d, %v, is found at %d, %v", i, it.key, at, ok)
 		}
 	}
+	for i := len(n.items); n.abbr != nil && i < nodeMax; i++ {
+		if n.heads[i] != noHead {
+			t.Fatalf("head %d follows the last item, but is %x", i, n.heads[i])
+		}
+	}
 	for _, k := range n.kids {
 		checkNodes(t, k)
 	}
@@ -114,6 +119,31 @@ func TestSearchChecksThePrefix(t *testing.T) {
 				k := prefix[:at] + other + prefix[at+1:] + "2"
 				if got, found := n.search(stringKey(k)); got != want || found {
 					t.Errorf("%q is at %d, %v; want %d", k, got, found, want)
+				}
+			}
+		}
+	}
+}
+
+// A search may accept a short key without reading the item's string. The keys here share a head
+// with a stored key and differ only in their prefix, their trailing zero bytes or their ninth
+// byte after the prefix. Others have the same head as the unused slots of a node.
+func TestSearchTellsKeysWithTheSameHeadApart(t *testing.T) {
+	const ones = "\xff\xff\xff\xff\xff\xff\xff\xff"
+	for _, prefix := range []string{"", "p", "account:", strings.Repeat("p", 16), strings.Repeat("p", 17)} {
+		n := NewStore().newNode()
+		for _, suffix := range []string{"a", "b\x00", "c1234567", "d1234567x", ones} {
+			n.items = append(n.items, item{key: stringKey(prefix + suffix)})
+		}
+		n.index()
+		checkNodes(t, n)
+		otherPrefix := prefix[:max(len(prefix)-1, 0)] + "q"
+		for _, start := range []string{prefix, otherPrefix} {
+			for _, suffix := range []string{"", "a", "a\x00", "b", "b\x00", "c1234567", "c1234567\x00", "d1234567", "d1234567y", ones, ones + "z"} {
+				k := stringKey(start + suffix)
+				wantAt, wantFound := search(n.items, k)
+				if at, found := n.search(k); at != wantAt || found != wantFound {
+					t.Errorf("%q among keys that start with %q: got %d, %v, want %d, %v", k.s, prefix, at, found, wantAt, wantFound)
 				}
 			}
 		}

@@ -46,6 +46,7 @@ func (s *Store) PrefetchAt(v *Version, list func(keys *[PrefetchMax][]byte) int)
 	var links [PrefetchMax]**node // followed in a loop of their own, since that is a cache miss too
 	var nodes [PrefetchMax]*node
 	var items [PrefetchMax]*item
+	var spelled [PrefetchMax]bool // a lookup will not read the item's string; see node.spells
 	var sought [PrefetchMax]key
 	keys, sum := &s.prefetch.keys, uint64(0)
 	count := list(keys)
@@ -62,7 +63,7 @@ func (s *Store) PrefetchAt(v *Version, list func(keys *[PrefetchMax][]byte) int)
 		}
 		for _, n := range nodes[:count] {
 			if n != nil && n.abbr != nil {
-				sum += n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[nodeMax-1]
+				sum += n.heads[0] + n.heads[7] + n.heads[15] + n.heads[23] + n.heads[nodeMax-1]
 			}
 		}
 		for i, n := range nodes[:count] {
@@ -71,7 +72,7 @@ func (s *Store) PrefetchAt(v *Version, list func(keys *[PrefetchMax][]byte) int)
 			}
 			h, _ := n.head(sought[i])
 			if j := n.rank(h); j < len(n.items) && n.heads[j] == h {
-				items[i] = &n.items[j]
+				items[i], spelled[i] = &n.items[j], n.holdsWhole(sought[i])
 			} else if n.kids != nil {
 				links[i], more = &n.kids[j], true
 			}
@@ -84,11 +85,14 @@ func (s *Store) PrefetchAt(v *Version, list func(keys *[PrefetchMax][]byte) int)
 	}
 	var records [PrefetchMax]*Table
 	found := 0
-	for _, it := range items[:count] {
+	for i, it := range items[:count] {
 		if it == nil || it.key.s == "" {
 			continue
 		}
-		sum += uint64(it.key.s[0]) + loadScalar(it.val)
+		if !spelled[i] {
+			sum += uint64(it.key.s[0])
+		}
+		sum += loadScalar(it.val)
 		if t, ok := TableOf(it.val); ok {
 			records[found] = t
 			found++
