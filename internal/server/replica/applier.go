@@ -15,7 +15,8 @@ import (
 
 // Effects performs I/O and other side effects for an Applier.
 type Effects interface {
-	// Read runs queries on a state version, responds to them and releases the version.
+	// Read runs queries on a state version, responds to them and releases the version. It
+	// must copy the queries that it runs later, because the slice is reused.
 	Read(v *luafsm.Version, queries []Query)
 	// Dump writes a version as a snapshot, releases it and calls Replica.Dumped.
 	Dump(v *luafsm.Version, meta raft.SnapshotMeta)
@@ -124,6 +125,7 @@ func (a *Applier) Do(w *Work, done *Done) {
 			}
 		}
 		a.effects.Read(a.machine.Publish(), w.Queries)
+		done.Read = append(done.Read, w.Queries)
 	case WorkDryRun:
 		dry := w.DryRun
 		dry.Result = a.dryRun(dry.Payload, w.Clock, !dry.Propose)

@@ -74,6 +74,7 @@ type Done struct {
 	ApplyNs   int64  // time spent applying them, if the host measures it
 	DryRuns   []DryRun
 	Digests   []Digest
+	Read      [][]Query // the Work.Queries that Effects.Read has finished with
 	Installed *Installed
 }
 
@@ -86,6 +87,7 @@ type Installed struct {
 func (r *Replica) Done(d Done) {
 	r.unapplied -= min(d.Bytes, r.unapplied)
 	r.measured(d.Runs)
+	r.reuseQueues(d.Read)
 	r.cadence.replayNs += d.ApplyNs
 	if clock := 1000 * d.Applied.Clock; d.Applied.Clock != r.applied.Clock && (clock > r.now || !r.IsLeader()) {
 		r.now = clock // a leader never moves its clock back: the entries that it stamped are older than r.now

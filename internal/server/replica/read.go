@@ -105,21 +105,37 @@ func (r *Replica) beginReads() {
 	}
 }
 
-// readQueueKeptMax is the capacity of the largest read queue that is reused.
-const readQueueKeptMax = 4096
+// These bound the read queues that are kept for reuse, to less than 3 MiB in all.
+const (
+	spareQueuesMax    = 32
+	spareQueueQueries = 1280
+)
 
-// takeReads empties a read queue and returns its queries. Copying them allocates less than
-// growing a new queue for each round.
+// takeReads empties a read queue and returns its queries. A queue that the applier has
+// finished with takes its place, or else a new one of the same size.
 func (r *Replica) takeReads(kind readKind) []Query {
-	queue := r.readQueues[kind]
-	if cap(queue) > readQueueKeptMax {
-		r.readQueues[kind] = nil
-		return queue
+	queries := r.readQueues[kind]
+	if len(queries) == 0 {
+		return nil
 	}
-	queries := slices.Clone(queue)
-	clear(queue)
-	r.readQueues[kind] = queue[:0]
+	if last := len(r.spareQueues) - 1; last >= 0 {
+		r.readQueues[kind] = r.spareQueues[last]
+		r.spareQueues = slices.Delete(r.spareQueues, last, last+1)
+	} else {
+		r.readQueues[kind] = make([]Query, 0, min(len(queries), spareQueueQueries))
+	}
 	return queries
+}
+
+// reuseQueues keeps the queues of finished reads for takeReads. Allocating a queue for each
+// round would cause a quarter of the garbage of a workload that mostly reads.
+func (r *Replica) reuseQueues(finished [][]Query) {
+	for _, queue := range finished {
+		if len(r.spareQueues) < spareQueuesMax && cap(queue) <= spareQueueQueries {
+			clear(queue)
+			r.spareQueues = append(r.spareQueues, queue[:0])
+		}
+	}
 }
 
 // readsAnswered handles the read indexes from raft. A lost request is retried at the next

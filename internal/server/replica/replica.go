@@ -179,6 +179,8 @@ type Replica struct {
 	readable   []readyRead               // read index known, but the applier has not been given that entry yet
 	known      knownIndex                // the latest confirmed read index, for bounded reads
 
+	spareQueues [][]Query // empty read queues; see takeReads
+
 	dryRuns Backlog // passed to the applier and not yet reported done
 
 	emitted     raft.Index // last index given to the applier

@@ -3,6 +3,7 @@ package virtual
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
@@ -313,6 +314,7 @@ func (p *Process) Work(works []replica.Work, done *replica.Done) int {
 type Sender interface{ User() access.User }
 
 func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
+	queries = slices.Clone(queries)
 	p.After(p.host.Takes(Read), func() {
 		for _, q := range queries {
 			p.querier.User = access.User{}
