@@ -2,7 +2,10 @@ package syncsh_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,9 +17,13 @@ import (
 
 // BenchmarkProfile is the workload that "make pgo" profiles for profile-guided optimization. It
 // runs three durable nodes and sends them pipelined calls, reads, HTTP requests, and calls of the
-// Lua methods that "make compare" measures.
+// Lua methods that "make compare" measures. Last come reads and transfers in a large table.
 func BenchmarkProfile(b *testing.B) {
 	methods, err := os.ReadFile("internal/test/compare/workloads/methods.lua")
+	if err != nil {
+		b.Fatal(err)
+	}
+	bank, err := os.ReadFile("internal/test/compare/workloads/bank.lua")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -24,10 +31,10 @@ func BenchmarkProfile(b *testing.B) {
 	var lastNode *syncsh.Node
 	for i, addr := range addrs {
 		lastNode = startNode(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
-			Library: []string{"counter"}, Scripts: luaFiles("methods.lua", string(methods))})
+			Library: []string{"counter"}, Scripts: luaFiles("methods.lua", string(methods), "bank.lua", string(bank))})
 	}
 	// clientOf blocks until the node has deployed its scripts, so the cluster is ready afterwards.
-	clientOf(b, lastNode)
+	c := clientOf(b, lastNode)
 	loads := []bench.Options{
 		{Object: "counter", Method: "inc", Clients: 64, Pipeline: 16, Duration: 15 * time.Second},
 		{Object: "counter", Method: "get", Clients: 16, Pipeline: 16, Duration: 2 * time.Second},
@@ -43,5 +50,38 @@ func BenchmarkProfile(b *testing.B) {
 				b.Fatalf("%s:%s: %v", load.Object, load.Method, err)
 			}
 		}
+		readAndTransfer(b, c)
 	}
+}
+
+// readAndTransfer opens enough accounts for the node to prefetch them. It then sends pipelined
+// requests for random accounts, of which three in four are reads.
+func readAndTransfer(b *testing.B, c *client.Client) {
+	const accounts, openedPerCall, inFlight, duration = 200_000, 2000, 1024, 10 * time.Second
+	ctx := b.Context()
+	for i := 0; i < accounts; i += openedPerCall {
+		if _, err := c.Call(ctx, "bank", "open", i, i+openedPerCall, 1_000_000); err != nil {
+			b.Fatal(err)
+		}
+	}
+	account := func() string { return "account:" + strconv.Itoa(rand.N(accounts)) }
+	end := time.Now().Add(duration)
+	var callers sync.WaitGroup
+	for range inFlight {
+		callers.Go(func() {
+			for time.Now().Before(end) {
+				var err error
+				if rand.N(4) == 0 {
+					_, err = c.Call(ctx, "bank", "transfer", account(), account(), 1)
+				} else {
+					_, err = c.Query(ctx, "bank", "balance", account())
+				}
+				if err != nil {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
 }
