@@ -238,7 +238,8 @@ bench-records: compare-tool ## time and memory at 100,000, 1 M and 10 M records,
 pgo: ## regenerate the CPU profile that guides the compiler; run it on an idle machine
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench '^BenchmarkProfile$$' -benchtime 2x -o bin/profile.test -cpuprofile bin/cpu.pgo .
-	mv bin/cpu.pgo cmd/syncsh/cpu.pgo
+	CGO_ENABLED=0 $(GO) test -run '^$$' -bench '^BenchmarkRestoreRecords$$' -benchtime 12s -o bin/profile.test -cpuprofile bin/restore.pgo ./luafsm/state
+	$(GO) tool pprof -proto -output cmd/syncsh/cpu.pgo bin/cpu.pgo bin/restore.pgo
 
 # -mod=mod: the module of the comparison follows the dependencies of this one.
 COMPARE := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -mod=mod" $(GO) -C internal/test/compare
