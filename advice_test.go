@@ -122,3 +122,24 @@ func TestAlarmsReachTheDefaultLog(t *testing.T) {
 	startNode(t, syncsh.Config{Scripts: luaFiles("a.lua", `local A = object "a" function A:init() error("no") end`)})
 	log.expect(t, "alarm")
 }
+
+// Without SkipChecks, both operations get a warning before they return; see TestClientAdvice.
+func TestSkipChecks(t *testing.T) {
+	const user = "local U = object 'user'\nfunction U.query:get() return counter:get() end"
+	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}, Scripts: luaFiles("user.lua", user)})
+	clientOf(t, n)
+	c, err := client.Dial(t.Context(), client.Config{
+		Addrs: []string{n.Addr()}, Timeout: time.Minute, SkipChecks: true,
+		OnWarning: func(text string) { t.Errorf("got the warning %q", text) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Call(t.Context(), "counter", "inc", 1, "surplus"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Drop(t.Context(), "counter"); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -92,6 +92,9 @@ func (a *adviser) isFirstRun(source string) bool {
 // advise runs a check in the background and reports its warnings. It returns when the check
 // ends, when ctx is done, or after wait.
 func (c *Client) advise(ctx context.Context, wait time.Duration, check func() []string) {
+	if c.cfg.SkipChecks {
+		return
+	}
 	done := make(chan struct{})
 	c.mu.Lock()
 	if c.closed {

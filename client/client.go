@@ -79,6 +79,10 @@ type Config struct {
 	// concurrently, and must not call Close. By default, warnings go to slog.Default.
 	OnWarning func(text string)
 
+	// SkipChecks turns off the warnings that need extra requests, such as those about surplus
+	// arguments, or about scripts that use a dropped object.
+	SkipChecks bool
+
 	// Dial opens a connection. If it is nil, the client uses TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -166,7 +170,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	cfg.Addrs = slices.Clone(cfg.Addrs)
 	c := &Client{core: &core{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}}
-	c.warned.report, c.advice.skipsCalls = cfg.OnWarning, cfg.OneShot
+	c.warned.report, c.advice.skipsCalls = cfg.OnWarning, cfg.OneShot || cfg.SkipChecks
 	c.warnOfConfig()
 	var ahead []byte
 	if cfg.OneShot {
