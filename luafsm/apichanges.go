@@ -14,7 +14,7 @@ import (
 
 // removedBy lists, for each object, the methods that exist in p but not in next. It also lists
 // those that clients can no longer call, or not as before, and the private ones that they now can.
-// It warns of an object that stops being strict.
+// It names an object that becomes strict, and warns of one that stops being strict.
 func (p *program) removedBy(next *program) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
@@ -24,6 +24,8 @@ func (p *program) removedBy(next *program) (lines []string) {
 		}
 		if old.strict && !d.strict {
 			lines = append(lines, command.Warning+name+" loses strict = true: its arguments are no longer checked")
+		} else if !old.strict && d.strict {
+			lines = append(lines, name+": becomes strict: clients' arguments must now match its annotations")
 		}
 		var removed, hidden, exposed, changed, unchecked []string
 		for _, was := range old.order {
@@ -57,7 +59,8 @@ func (p *program) removedBy(next *program) (lines []string) {
 }
 
 // breaksCallers describes the differences in a method's next definition that existing callers would
-// notice: another kind, or a parameter that is dropped, moves, or is new and required.
+// notice: another kind, or a parameter that is dropped, moves, or is new and required. A new name
+// counts too, because HTTP clients may pass arguments by name.
 func (m *method) breaksCallers(next *method) (changes []string) {
 	if m.kind != next.kind {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
@@ -65,7 +68,7 @@ func (m *method) breaksCallers(next *method) (changes []string) {
 	was, is := m.arguments(), next.arguments()
 	moved := len(is) < len(was) && !slices.Contains(is, "...")
 	for i, name := range was {
-		moved = moved || name != "..." && name != "_" && slices.Contains(is, name) && slices.Index(is, name) != i
+		moved = moved || name != "..." && name != "_" && slices.Index(is, name) != i
 	}
 	if moved || next.required() > len(was) {
 		changes = append(changes, fmt.Sprintf("%s(%s) becomes %[1]s(%[3]s)", m.name, strings.Join(was, ", "), strings.Join(is, ", ")))

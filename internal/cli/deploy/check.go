@@ -90,7 +90,7 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 		return findingsIn(result.Message, scripts), nil
 	}
 	for _, line := range lint.BrokenCalls(&trial) {
-		broken = append(broken, findingsIn(strings.TrimPrefix(line, command.BrokenCall), scripts)...)
+		broken = append(broken, findingsIn(lint.CallOf(line), scripts)...)
 	}
 	return nil, broken
 }

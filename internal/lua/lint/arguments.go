@@ -145,14 +145,17 @@ func (c *checker) protectedMethod(e *ast.FuncCallExpr) {
 func (c *checker) timerArguments(e *ast.FuncCallExpr) {
 	const before = 2 // the delay and the method's name
 	_, own := c.fn.context()
-	if own == nil || c.fn.method == 0 || len(e.Args) <= before { // another object's method may run a nested function
+	if own == nil || c.fn.method == 0 || len(e.Args) < before { // another object's method may run a nested function
 		return
 	}
 	method, named := e.Args[1].(*ast.StringExpr)
 	if !named {
 		return
 	}
-	if d := c.callees[callee{object: own.name, name: method.Value}]; d.fn != nil && !d.fn.ParList.HasVargs && len(e.Args)-before > len(d.params()) {
+	switch d := c.callees[callee{object: own.name, name: method.Value}]; {
+	case c.countable(e.Args) && d.requiresMore(len(e.Args)-before):
+		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d%s%s:%s(%s)", len(e.Args)+1, isMissing, own.name, method.Value, strings.Join(d.params(), ", ")))
+	case d.fn != nil && !d.fn.ParList.HasVargs && len(e.Args)-before > len(d.params()):
 		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d is ignored; the usage is %s:%s(%s)", before+len(d.params())+1, own.name, method.Value, strings.Join(d.params(), ", ")))
 	}
 }

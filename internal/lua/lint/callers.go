@@ -12,6 +12,15 @@ import (
 // brokenCallsMax limits the warnings about broken calls in one report.
 const brokenCallsMax = 20
 
+// failingCall replaces command.BrokenCall in the warnings that must not stop a rollback. Clients
+// refuse a rollback for each BrokenCall, and these calls have never prevented one.
+const failingCall = command.Warning + "this deploy leaves a call that would fail: "
+
+// CallOf returns a warning of BrokenCalls without its prefix, so that it starts with the position.
+func CallOf(warning string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(warning, command.BrokenCall), failingCall)
+}
+
 // BrokenCalls returns a warning for each call from one script to another that a deploy would
 // break: its method or module function is missing, or can't be called from there, or it
 // lacks an argument, or it uses a field that is removed. Check
@@ -29,17 +38,21 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string) {
 	}
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
-		found := brokenMethodCalls(t, s, changed)
+		found, failing := brokenMethodCalls(t, s, changed)
 		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
 			found = append(found, brokenModuleCalls(t, s, changed)...)
 		}
 		found = append(found, removedFields(t, s)...)
-		for _, f := range found {
-			if len(warnings) == brokenCallsMax {
-				return append(warnings, command.BrokenCall+"and more")
+		for i, f := range slices.Concat(found, failing) {
+			prefix := command.BrokenCall
+			if i >= len(found) {
+				prefix = failingCall
 			}
-			warnings = append(warnings, command.BrokenCall+f.String())
+			if len(warnings) == brokenCallsMax {
+				return append(warnings, prefix+"and more")
+			}
+			warnings = append(warnings, prefix+f.String())
 		}
 	}
 	return warnings
@@ -68,21 +81,23 @@ func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 	return objects
 }
 
-func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm.Finding {
+// brokenMethodCalls returns the calls in s that the deploy breaks. Those in failing are reported
+// as failingCall.
+func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, failing []luafsm.Finding) {
 	var before methodsByObject
 	if !changed {
 		before = foreignObjects(t.Before, s)
 	}
 	after := foreignObjects(t.After, s)
 	if len(after) == 0 || !changed && !mentionsLost(t, s, before, after) {
-		return nil
+		return nil, nil
 	}
 	src, f := luafsm.Parse(s)
 	if f != nil {
-		return nil
+		return nil, nil
 	}
 	c := checkAmong(src, after)
-	found := c.findings
+	found = c.findings
 	if len(found) > 0 {
 		old := checkAmong(src, before).findings
 		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
@@ -90,15 +105,21 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 	client := c.clientOnly()
 	for _, r := range c.reaching {
 		var text string
+		onlyWarn := r.async
 		switch {
 		case r.member == "" || after[r.object] == nil:
 			continue
-		case before[r.object][r.member] != 0 && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
+		case (before[r.object][r.member] != 0 || r.async && changed) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
 			text = r.object + " has no method '" + r.member + "'"
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
-		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member) && r.args >= t.Before.Required(r.object, r.member):
+		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member):
 			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
+			omittedBefore := r.args < t.Before.Required(r.object, r.member)
+			onlyWarn = onlyWarn || r.indirect || omittedBefore
+			if omittedBefore && (!checked || t.Before.Strict(r.object, r.member)) { // no worse than before
+				continue
+			}
 			if !checked && t.KeepsCode(r.object, r.member) { // an annotation alone doesn't affect this call
 				continue
 			}
@@ -106,15 +127,18 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) []luafsm
 		default:
 			continue
 		}
-		if f := r.finding(src, text); !slices.Contains(found, f) {
+		if f := r.finding(src, text); onlyWarn {
+			failing = append(failing, f)
+		} else if !slices.Contains(found, f) {
 			found = append(found, f)
 		}
 	}
-	return found
+	return found, failing
 }
 
 // mentionsLost reports whether s contains the name of a method that is removed, changes its kind,
-// becomes private or requires more arguments. This saves parsing the scripts that a deploy can't have broken.
+// becomes private or strict, or requires more arguments. This saves parsing the scripts that a deploy
+// can't have broken.
 func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObject) bool {
 	for object, methods := range before {
 		for name, kind := range methods {
@@ -122,7 +146,8 @@ func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObje
 				continue
 			}
 			hidden := t.After.Private(object, name) && !t.Before.Private(object, name)
-			if after[object][name] != kind || hidden || t.After.Required(object, name) > t.Before.Required(object, name) {
+			strict := t.After.Strict(object, name) && !t.Before.Strict(object, name)
+			if after[object][name] != kind || hidden || strict || t.After.Required(object, name) > t.Before.Required(object, name) {
 				return true
 			}
 		}

@@ -33,6 +33,13 @@ func (c *checker) methodCall(e *ast.FuncCallExpr) {
 	if p := c.placeOf(e.Receiver); p.root && !c.reaches(p.object, e.Method, e.Line()) {
 		c.missing(p.object, e.Method, e.Line())
 	}
+	// This is only a warning, because scripts with such a call have always been accepted.
+	if receiver, async := c.withoutAsync(e.Receiver); async {
+		o := c.placeOf(receiver).object
+		if d := c.class(o); d != nil && d.complete() && d.methods[e.Method] == 0 {
+			c.ignore(e.Method, e.Line(), o.name+" has no method '"+e.Method+"'")
+		}
+	}
 }
 
 // inMachine reports whether the current code is inside a method that the state machine

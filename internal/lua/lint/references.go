@@ -21,6 +21,9 @@ type reference struct {
 	// counted is true for a method call that is known to pass args arguments.
 	counted bool
 	args    int
+	async   bool // the member is reached through object.async
+	// indirect is true if the call passes the object explicitly, or its last argument is a call.
+	indirect bool
 }
 
 func (c *checker) refer(object, member string, line int) {
@@ -30,9 +33,22 @@ func (c *checker) refer(object, member string, line int) {
 }
 
 func (c *checker) referToMember(receiver ast.Expr, member string, line int) {
-	if p := c.placeOf(receiver); p.root && p.object != nil {
+	receiver, async := c.withoutAsync(receiver)
+	if p := c.placeOf(receiver); p.root && p.object != nil && !c.dry {
 		c.refer(p.object.name, member, line)
+		c.reaching[len(c.reaching)-1].async = async
 	}
+}
+
+// withoutAsync returns the object and true if e is object.async, and otherwise e and false.
+// In replicated code, async is an ordinary field.
+func (c *checker) withoutAsync(e ast.Expr) (ast.Expr, bool) {
+	if field, ok := e.(*ast.AttrGetExpr); ok && !c.inMachine() && !c.fields["async"] && c.placeOf(field.Object).root {
+		if k, named := field.Key.(*ast.StringExpr); named && k.Value == "async" {
+			return field.Object, true
+		}
+	}
+	return e, false
 }
 
 func (r reference) finding(src *luafsm.Source, text string) luafsm.Finding {
