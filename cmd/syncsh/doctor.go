@@ -31,9 +31,10 @@ whether there is a leader, clock skew, and mixed versions, architectures or
 durability modes. It does not read the data or the backups ('syncsh verify'
 does), and does not test HTTPS.
 
-Prints one line per check, with the result (ok, warn or fail), the finding and the
-fix. Exits with 1 if a check failed. Without --connect, an unreachable cluster is
-only a warning, and --addr is checked too.`,
+Prints one line per check, with the result (ok, warn, fail or skip), the finding
+and the fix. Exits with 1 if a check failed. Without --connect, an unreachable
+cluster is only a warning, and --addr is checked too. A login can't probe UDP, so
+a cluster with a key needs --key-file, or that check is skipped.`,
 		Example: `  syncsh doctor --addr 127.0.0.1:7400 --data ./n1
   syncsh doctor -c 127.0.0.1:7400,127.0.0.1:7401 --key-file key
   syncsh doctor --json`,

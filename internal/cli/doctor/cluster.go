@@ -237,17 +237,21 @@ func reach(ctx context.Context, conf client.Config, s *client.Status, own *clien
 				tcp.Advice = "open the port for TCP and UDP between the nodes; after a restart, wait a few seconds"
 			}
 		}
-		checks = append(checks, tcp, ping(ctx, n.Name, n.Addr, keys))
+		checks = append(checks, tcp, ping(ctx, n, keys))
 	}
 	return checks
 }
 
-func ping(ctx context.Context, name, addr string, keys secure.Keys) Check {
-	c := Check{Name: "reach", Of: name + " " + addr + "/udp", Status: OK}
+func ping(ctx context.Context, n client.StatusNode, keys secure.Keys) Check {
+	c := Check{Name: "reach", Of: n.Name + " " + n.Addr + "/udp", Status: OK}
+	if len(keys) == 0 && len(n.Keys) > 0 && !n.Insecure { // the node ignores packets that aren't sealed with its key
+		c.Status, c.Seen, c.Advice = Skip, "not checked, because a login can't probe UDP", "to check it, pass --key-file"
+		return c
+	}
 	var trip time.Duration
 	var err error
 	for range pingTries {
-		if trip, err = gossip.Ping(ctx, name, addr, keys, pingTimeout); err == nil {
+		if trip, err = gossip.Ping(ctx, n.Name, n.Addr, keys, pingTimeout); err == nil {
 			c.Seen = fmt.Sprintf("responded in %.1f ms", float64(trip.Microseconds())/1000)
 			return c
 		}

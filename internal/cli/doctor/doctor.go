@@ -22,6 +22,7 @@ const (
 	OK   Status = "ok"
 	Warn Status = "warn" // works, but poorly or not for long
 	Fail Status = "fail" // will not work
+	Skip Status = "skip" // could not be checked
 )
 
 // Check is the result of one check.
