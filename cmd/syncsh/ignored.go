@@ -170,6 +170,12 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	switch {
 	case slices.Contains(withoutReads, name):
 		ignored("on 'syncsh "+name+"'", "read", "stale")
+	case name == "import":
+		ignored("on the calls of an import, which go through the leader", "read", "stale")
+	case name == "exec" && flagValue(cmd, "read-only") == "false" && flagValue(cmd, "dry-run") == "false":
+		ignored("without --read-only or --dry-run", "read", "stale")
+	case name == "deploy" && flagValue(cmd, "dry-run") == "false" && flagValue(cmd, "diff") == "false":
+		ignored("on the deploy itself, which goes through the leader", "read", "stale")
 	case !cmd.HasParent() && !cmd.Flags().Changed("data") && os.Getenv("SYNCSH_DATA") != "":
 		warnings = append(warnings, "SYNCSH_DATA has no effect on the REPL's own node, which keeps its state in memory; pass --data")
 	case name == "scripts" && flagValue(cmd, "library") == "true":

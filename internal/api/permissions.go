@@ -10,12 +10,17 @@ import (
 )
 
 // IdlePermissions returns a warning for each name in rights that allows nothing among the
-// described objects.
+// described objects, and for each name to act for that starts or ends with a space.
 func IdlePermissions(d *command.Description, rights access.Rights) (warnings []string) {
 	for _, g := range rights {
 		for _, pattern := range g.Objects {
 			if why := whyIdle(d, g.Right, pattern); why != "" {
 				warnings = append(warnings, fmt.Sprintf("%s:%s allows nothing at present: %s", g.Right, pattern, why))
+			}
+		}
+		for _, name := range g.Names { // a name may contain spaces, but these probably belong to the list
+			if trimmed := strings.TrimSpace(name); trimmed != name {
+				warnings = append(warnings, fmt.Sprintf("the permission as does not match '%s', because the spaces around '%s' are part of the name", trimmed, name))
 			}
 		}
 	}

@@ -21,14 +21,15 @@ func idlePermissions(query QueryFunc, rights access.Rights) (warnings []string, 
 				names = append(names, object)
 			}
 		}
-		if len(names) == 0 {
-			continue
+		var objects command.Description
+		if len(names) > 0 {
+			catalog, err := ReadCatalog(query, names...)
+			if err != nil {
+				return nil, err
+			}
+			objects = catalog.Description
 		}
-		catalog, err := ReadCatalog(query, names...)
-		if err != nil {
-			return nil, err
-		}
-		warnings = append(warnings, IdlePermissions(&catalog.Description, access.Rights{g})...)
+		warnings = append(warnings, IdlePermissions(&objects, access.Rights{g})...)
 	}
 	return warnings, nil
 }

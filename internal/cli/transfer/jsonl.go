@@ -88,6 +88,9 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case column == nil:
 		return nil, fmt.Errorf("the row has no field %q (required by --key)", o.Key)
 	default:
+		if exported && !isRedundant(key, line, fields) {
+			o.noteOncef("--key %s replaces the exported keys, which are not imported; omit --key to keep them", o.Key)
+		}
 		key = column
 	}
 	return typedArgs(o, key, row)

@@ -28,6 +28,7 @@ type options struct {
 	warnings []string // about the whole request; see warnings.go
 
 	exact     bool          // values are exchanged in the exact form
+	preferred bool          // the Prefer header chose a form of values
 	rounds    bool          // the client's integers are 64-bit floats
 	heartbeat time.Duration // keepalive interval of a watch
 	signals   bool          // see wire.WatchOptions.Signals
@@ -67,6 +68,9 @@ func optionsOf(r *http.Request, others ...string) (*options, error) {
 		switch name {
 		case "read", "acting":
 		case "values":
+			if o.preferred && o.exact != (q.Get(name) == "exact") {
+				o.warn("the preference for values has no effect, because the option values=%.64s overrides it", q.Get(name))
+			}
 			if o.exact = q.Get(name) == "exact"; !o.exact && q.Get(name) != "plain" {
 				err = badArgument("invalid values=%s: expected plain or exact", q.Get(name))
 			}
@@ -127,7 +131,7 @@ func (o *options) prefer(headers []string) {
 func (o *options) apply(preference string) bool {
 	switch name, value, _ := strings.Cut(preference, "="); {
 	case name == "values" && (value == "exact" || value == "plain"):
-		o.exact = value == "exact"
+		o.exact, o.preferred = value == "exact", true
 	case name == "order" && value == "any":
 		o.anyOrder = true
 	case name == "signals" && (value == "" || value == "true"):
