@@ -275,7 +275,7 @@ func deployWhenReady(ctx context.Context, n *node.Node, scripts []client.Script)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Name()}, Dial: n.DialMember})
+	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Name()}, Dial: n.DialMember, Timeout: patience})
 	if err != nil {
 		return err
 	}
