@@ -54,7 +54,7 @@ func appendCallArgs(b []byte, args []any) ([]byte, error) {
 	}
 	r := codec.NewReader(b[start:])
 	for i := range r.Len() {
-		if hasHole(&r) {
+		if r.HasNilElement() {
 			return nil, badArgument("argument %d: a Lua table can't hold nil: use false in the slice, or send a map", i+1)
 		}
 	}
@@ -62,27 +62,6 @@ func appendCallArgs(b []byte, args []any) ([]byte, error) {
 }
 
 var encodedNil = codec.AppendNil(nil)
-
-// hasHole reads a value and reports whether an array in it contains nil.
-func hasHole(r *codec.Reader) bool {
-	switch r.Peek() {
-	case codec.KindArray:
-		for range r.Len() {
-			if r.Peek() == codec.KindNil || hasHole(r) {
-				return true
-			}
-		}
-	case codec.KindMap:
-		for range 2 * r.MapLen() {
-			if hasHole(r) {
-				return true
-			}
-		}
-	default:
-		r.Raw()
-	}
-	return false
-}
 
 // appendValue appends the canonical encoding of v; see the package doc for the types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {

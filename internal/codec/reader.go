@@ -163,3 +163,25 @@ func List[T any](r *Reader, one func(*Reader) T) (list []T) {
 	}
 	return list
 }
+
+// HasNilElement reads a value, and reports whether an array in it contains nil, at any depth.
+// It stops at the first one.
+func (r *Reader) HasNilElement() bool {
+	switch r.Peek() {
+	case KindArray:
+		for range r.Len() {
+			if r.Peek() == KindNil || r.HasNilElement() {
+				return true
+			}
+		}
+	case KindMap:
+		for range 2 * r.MapLen() {
+			if r.HasNilElement() {
+				return true
+			}
+		}
+	default:
+		r.Raw()
+	}
+	return false
+}

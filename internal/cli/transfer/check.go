@@ -144,32 +144,11 @@ func (o *Options) checkFields(row Row) {
 func (o *Options) checkNulls(row Row) {
 	r := codec.NewReader(row.Args)
 	for range r.Len() {
-		if hasNullElement(&r) {
+		if r.HasNilElement() {
 			o.noteOncef("line %d has null in an array; a table can't hold nil, so the list gets a gap or becomes shorter; later cases are not listed", row.Line)
 			return
 		}
 	}
-}
-
-// hasNullElement reads a value, and stops early if it finds nil in an array at any depth.
-func hasNullElement(r *codec.Reader) bool {
-	switch r.Peek() {
-	case codec.KindArray:
-		for range r.Len() {
-			if r.Peek() == codec.KindNil || hasNullElement(r) {
-				return true
-			}
-		}
-	case codec.KindMap:
-		for range 2 * r.MapLen() {
-			if hasNullElement(r) {
-				return true
-			}
-		}
-	default:
-		r.Raw()
-	}
-	return false
 }
 
 // resembles reports whether name is probably a misspelling of field.
