@@ -176,8 +176,12 @@ func (c *Contents) read(deep bool) error {
 		return err
 	}
 	c.Identity = d.identity
+	check := checkHeader
+	if deep {
+		check = checkContent
+	}
 	for _, name := range names {
-		info, ok := d.lookAt(name, deep)
+		info, ok := d.lookAt(name, check)
 		if !ok {
 			continue
 		}
@@ -428,7 +432,7 @@ func outside(file string, f FS) *Dir {
 // CheckSnapshotFile verifies a standalone snapshot file in full and returns its metadata.
 // It returns a DamageError if the file is corrupt.
 func CheckSnapshotFile(path string, f FS) (raft.SnapshotMeta, error) {
-	return outside(path, f).readMeta(filepath.Base(path), true)
+	return outside(path, f).readMeta(filepath.Base(path), checkContent)
 }
 
 // Meta returns the metadata in the file's header, and the file's size.

@@ -67,7 +67,7 @@ func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 	both := &Dir{path: c.Path, fs: pastFS{c.dir.fs}, identity: c.Identity}
 	for _, name := range names {
 		var problem error
-		if info, ok := history.lookAt(name, true); ok {
+		if info, ok := history.lookAt(name, checkContent); ok {
 			h.Snapshots++
 			problem = info.Err
 		} else if number, ok := parseNumber(name, segmentSuffix); ok && c.Identity.NodeID != 0 { // a segment's checksums include the node ID

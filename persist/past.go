@@ -122,7 +122,7 @@ func (d *Dir) headOf(name string) (h head, ok bool) {
 		s, err := d.begunAt(n)
 		return head{segment: s}, err == nil
 	}
-	info, is := d.lookAt(name, false)
+	info, is := d.lookAt(name, checkHeader)
 	return head{snapshot: info.Meta}, is && info.Err == nil
 }
 

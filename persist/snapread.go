@@ -33,6 +33,8 @@ type SnapshotReader struct {
 	blocks uint64
 	total  uint64
 	err    error
+
+	packed bool // blocks are checked, but not decompressed or returned
 }
 
 // A snapshotSource is a File or a stream. A SnapshotReader reads it in order, each byte once.
@@ -141,9 +143,23 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	if kind == blockEnd {
 		return nil, r.end(data)
 	}
-	out := data
-	if kind == blockZstd {
+	var out []byte
+	if !r.packed {
 		var err error
+		if out, err = r.unpack(kind, data, content); err != nil {
+			return nil, err
+		}
+	}
+	r.offset += blockHeadBytes + int64(stored)
+	r.blocks++
+	r.total += uint64(content)
+	return out, nil
+}
+
+// unpack returns the content of a block, which must have the given length.
+func (r *SnapshotReader) unpack(kind uint32, data []byte, content uint32) (out []byte, err error) {
+	out = data
+	if kind == blockZstd {
 		// The buffer's capacity limits the decompressed size. A larger block causes an
 		// error rather than an allocation.
 		if uint32(cap(r.raw)) < content {
@@ -156,9 +172,6 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	if kind != blockZstd && kind != blockStored || len(out) != int(content) {
 		return nil, damage(r.name, r.offset, "block of kind %d has %d bytes of content, expected %d", kind, len(out), content)
 	}
-	r.offset += blockHeadBytes + int64(stored)
-	r.blocks++
-	r.total += uint64(content)
 	return out, nil
 }
 
@@ -179,17 +192,30 @@ func (r *SnapshotReader) end(data []byte) error {
 	return io.EOF
 }
 
-// readMeta returns the metadata in a snapshot's header, along with the file size. If whole
-// is true, it also decompresses and verifies all content and computes Sum.
-func (d *Dir) readMeta(name string, whole bool) (raft.SnapshotMeta, error) {
+// A snapshotCheck says how much of a snapshot file to verify.
+type snapshotCheck int
+
+const (
+	checkHeader snapshotCheck = iota
+	// checkSums verifies every checksum. That is enough for a file that has been published,
+	// because it was decompressed then, and the checksums show that it is unchanged.
+	checkSums
+	// checkContent also decompresses every block.
+	checkContent
+)
+
+// readMeta returns the metadata in a snapshot's header, along with the file size. It
+// computes Sum unless check is checkHeader.
+func (d *Dir) readMeta(name string, check snapshotCheck) (raft.SnapshotMeta, error) {
 	r, err := d.openSnapshot(name)
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
 	defer r.Close()
-	if !whole {
+	if check == checkHeader {
 		return r.meta, nil
 	}
+	r.packed = check == checkSums
 	for err == nil {
 		_, err = r.next()
 	}

@@ -355,7 +355,7 @@ func (d *Dir) publish(tmp string, meta raft.SnapshotMeta) error {
 
 // verify rereads a snapshot file and compares it with want.
 func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
-	got, err := d.readMeta(name, true)
+	got, err := d.readMeta(name, checkContent)
 	if err != nil {
 		return err
 	}
@@ -462,7 +462,7 @@ func (d *Dir) newestSnapshot() (m raft.SnapshotMeta) {
 func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []SnapshotInfo, err error) {
 	d.broken = map[string]bool{}
 	for _, name := range slices.Backward(names) {
-		info, ok := d.lookAt(name, true)
+		info, ok := d.lookAt(name, checkSums)
 		switch {
 		case !ok:
 		case info.Err == nil:
@@ -479,14 +479,13 @@ func (d *Dir) findSnapshots(names []string) (newest *raft.SnapshotMeta, bad []Sn
 	return nil, bad, nil
 }
 
-// lookAt reads a snapshot's header or, if whole is true, verifies the entire file. ok is
-// false if name is not a snapshot file name.
-func (d *Dir) lookAt(name string, whole bool) (info SnapshotInfo, ok bool) {
+// lookAt reads and checks a snapshot file. ok is false if name is not a snapshot file name.
+func (d *Dir) lookAt(name string, check snapshotCheck) (info SnapshotInfo, ok bool) {
 	want, ok := parseSnapshotName(name)
 	if !ok {
 		return info, false
 	}
-	m, err := d.readMeta(name, whole)
+	m, err := d.readMeta(name, check)
 	if err == nil && (m.Index != want.Index || m.Term != want.Term) {
 		err = damage(name, 0, "file name does not match the snapshot's index %d and term %d", m.Index, m.Term)
 	}

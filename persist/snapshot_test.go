@@ -160,9 +160,10 @@ func TestSnapshotEveryDamage(t *testing.T) {
 	must(t, err)
 	try := func(what string) {
 		t.Helper()
-		got, err := d.readMeta(snapshotName(meta), true)
-		if err == nil {
-			t.Fatalf("%s: read as %+v", what, got)
+		for _, check := range []snapshotCheck{checkSums, checkContent} {
+			if got, err := d.readMeta(snapshotName(meta), check); err == nil {
+				t.Fatalf("%s: check %d read it as %+v", what, check, got)
+			}
 		}
 	}
 	for bit := range len(b) * 8 {
@@ -198,7 +199,7 @@ func TestSnapshotBomb(t *testing.T) {
 			binary.LittleEndian.PutUint32(head[12:], blockSum(0, head, data))
 			name := snapshotName(raft.SnapshotMeta{Index: 5, Term: 1})
 			m.WriteFile(filepath.Join(testPath, name), append(append(b, head...), data...))
-			_, err = d.readMeta(name, true)
+			_, err = d.readMeta(name, checkContent)
 			wantErr(t, err, ErrDamage, name)
 		})
 	}
