@@ -204,14 +204,8 @@ func (d *Decoder) Left() int { return len(d.buf) - d.off }
 
 func (d *Decoder) Rest() []byte { return d.buf[d.off:] }
 
-// SkipPrefix skips p if the unread input starts with it, and reports whether it does.
-func (d *Decoder) SkipPrefix(p []byte) bool {
-	if len(p) > d.Left() || string(d.buf[d.off:d.off+len(p)]) != string(p) {
-		return false
-	}
-	d.off += len(p)
-	return true
-}
+// Advance skips n bytes that the caller has examined through Rest.
+func (d *Decoder) Advance(n int) { d.off += n }
 
 // End returns ErrTrailing if unread bytes remain.
 func (d *Decoder) End() error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	lua "github.com/yuin/gopher-lua"
@@ -17,13 +18,21 @@ type restorer struct {
 	r     io.Reader
 	s     *Store
 	chunk bytes.Buffer
+	base  int64 // total length of the earlier chunks
 	d     codec.Decoder
 	ended bool
 	// fields holds the last small table at each depth.
 	fields [DepthMax + 1]*fields
+	// kids counts the children of the unfinished table at each depth.
+	kids [DepthMax + 1]heights
 	// recent interns short strings by hash: field names and many values repeat in every
 	// record and need only one copy.
-	recent [512]lua.LValue
+	recent [512]interned
+}
+
+type interned struct {
+	hash  uint64 // compared first, because the string is seldom in the processor's cache
+	value lua.LValue
 }
 
 // fields are the entries of a small table, except its sequence. The next table usually has
@@ -41,26 +50,35 @@ type field struct {
 	value lua.LValue
 	sum   total // the entry's contribution
 
-	encodedKey, encodedValue encoded
+	// The field's encoding is at the offset start, which counts like restorer.base. Its
+	// first keyBytes are the key, and its first entryBytes are the key and the value. Each
+	// length is unrepeatable if the next table cannot simply reuse that part.
+	start                int64
+	keyBytes, entryBytes int
 }
 
-// encoded is a copy of a short scalar's bytes in a dump. It is empty if they don't fit.
-type encoded struct {
-	len   uint8
-	bytes [31]byte
-}
+const (
+	// repeatMax is the length of the longest encoding that is reused.
+	repeatMax    = 2 * shapeKeyBytes
+	unrepeatable = repeatMax + 1
+)
 
-// keep copies the bytes that were read since start was the rest of the chunk.
-func (rs *restorer) keep(e *encoded, start []byte) {
-	e.len = 0
-	if n := len(start) - rs.d.Left(); n <= len(e.bytes) {
-		e.len = uint8(copy(e.bytes[:], start[:n]))
+// offset returns the position of the next byte to decode, counting like rs.base.
+func (rs *restorer) offset() int64 { return rs.base + int64(rs.d.Offset()) }
+
+// matching returns how many of the next bytes are known to repeat those from the start of f.
+// It may return too few, but never more than repeatMax.
+func (rs *restorer) matching(f *field) (n int) {
+	if f.start < rs.base {
+		return 0
 	}
-}
-
-// skip skips e if it comes next, and reports whether it did.
-func (rs *restorer) skip(e *encoded) bool {
-	return e.len > 0 && rs.d.SkipPrefix(e.bytes[:e.len])
+	old, next := rs.chunk.Bytes()[f.start-rs.base:], rs.d.Rest()
+	for end := min(len(next)-7, repeatMax); n < end; n += 8 {
+		if diff := binary.LittleEndian.Uint64(old[n:]) ^ binary.LittleEndian.Uint64(next[n:]); diff != 0 {
+			return n + bits.TrailingZeros64(diff)/8
+		}
+	}
+	return n
 }
 
 // Restore reads a dump from r, without reading past its end. For any input, it returns
@@ -132,6 +150,7 @@ func (rs *restorer) fill() error {
 	if n > dumpChunkMax {
 		return fmt.Errorf("%w: chunk of %d bytes is too large", ErrDump, n)
 	}
+	rs.base = rs.offset()
 	rs.chunk.Reset()
 	if rs.chunk.Cap() > 2*dumpChunk {
 		rs.chunk = bytes.Buffer{}
@@ -177,13 +196,19 @@ func (rs *restorer) table(t *Table, depth int) error {
 		return fmt.Errorf("%w: %w", ErrDump, ErrDepth)
 	}
 	n, m, err := rs.tableHead(t)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case n <= intsMax && m <= shapeKeysMax:
-		return rs.smallTable(t, int(n), int(m), depth)
 	}
-	return rs.largeTable(t, int(n), m, depth)
+	if n <= intsMax && m <= shapeKeysMax {
+		err = rs.smallTable(t, int(n), int(m), depth)
+	} else {
+		err = rs.largeTable(t, int(n), m, depth)
+	}
+	if kids := &rs.kids[depth]; *kids != (heights{}) {
+		t.setKids(*kids)
+		*kids = heights{}
+	}
+	return err
 }
 
 // smallTable reads a sequence of n values and m other entries. It looks for a shape only
@@ -202,21 +227,9 @@ func (rs *restorer) smallTable(t *Table, n, m, depth int) (err error) {
 	if rs.fields[depth] == nil {
 		rs.fields[depth] = new(fields)
 	}
-	f, repeated := rs.fields[depth], true
-	var last key
-	for j := range m {
-		if repeated = repeated && j < f.count && rs.skip(&f.each[j].encodedKey); !repeated {
-			if f.keys[j], err = rs.fieldKey(t, &f.each[j], last, n); err != nil {
-				return err
-			}
-		}
-		if vals[j], err = rs.fieldValue(t, &f.each[j], depth); err != nil {
-			return err
-		}
-		last = f.keys[j]
-	}
-	if !repeated || m != f.count {
-		f.count, f.layout = m, layoutOf(f.keys[:m])
+	f := rs.fields[depth]
+	if err := rs.readFields(t, f, vals[:m], n, depth); err != nil {
+		return err
 	}
 	c := t.cur.Load()
 	if f.layout != nil {
@@ -228,35 +241,76 @@ func (rs *restorer) smallTable(t *Table, n, m, depth int) (err error) {
 	for j, k := range f.keys[:m] {
 		b.add(k, vals[j], uint64(m-j))
 	}
+	b.finish()
 	return nil
 }
 
-// fieldKey is like key, and makes f a field with that key.
-func (rs *restorer) fieldKey(t *Table, f *field, last key, n int) (k key, err error) {
-	if err := rs.fill(); err != nil {
-		return k, err
+// readFields reads the entries that follow t's sequence of n values. It stores their values
+// in vals, and replaces the last table's fields in f.
+func (rs *restorer) readFields(t *Table, f *fields, vals []lua.LValue, n, depth int) (err error) {
+	known := f.count // the number of fields whose keys may repeat
+	same := 0        // the number of bytes ahead that are known to repeat the last table's
+	for j := range vals {
+		e := &f.each[j]
+		if j < known && same < e.keyBytes {
+			same = rs.matching(e)
+		}
+		switch {
+		case j >= known || same < e.keyBytes:
+			known = 0 // the order of the later keys must be checked again
+			if err := rs.fieldKey(t, f, j, n); err != nil {
+				return err
+			}
+		case same < e.entryBytes:
+			e.start = rs.offset()
+			rs.d.Advance(e.keyBytes)
+		default:
+			e.start = rs.offset()
+			rs.d.Advance(e.entryBytes)
+			same -= e.entryBytes
+			t.h.sum, vals[j] = t.h.sum.add(e.sum), e.value
+			continue
+		}
+		same = 0
+		if vals[j], err = rs.fieldValue(t, e, depth); err != nil {
+			return err
+		}
 	}
-	start := rs.d.Rest()
-	k, at, err := rs.key(t, last, n, true)
-	if *f = (field{place: at}); k.isString() { // whether a number is in order also depends on n
-		rs.keep(&f.encodedKey, start)
+	if known != len(vals) {
+		f.count, f.layout = len(vals), layoutOf(f.keys[:len(vals)])
 	}
-	return k, err
+	return nil
 }
 
-// fieldValue is like value, but reuses f's value if it is repeated.
-func (rs *restorer) fieldValue(t *Table, f *field, depth int) (v lua.LValue, err error) {
-	if !rs.skip(&f.encodedValue) {
-		if rs.d.Left() == 0 || rs.d.Peek() == codec.KindArray {
-			return rs.value(t, f.place, depth)
-		}
-		start := rs.d.Rest()
-		if f.value, err = rs.scalar(); err != nil {
-			return nil, valueError(err)
-		}
-		f.sum = scalar(f.place, f.value)
-		rs.keep(&f.encodedValue, start)
+// fieldKey is like key, and makes the key field j of f.
+func (rs *restorer) fieldKey(t *Table, f *fields, j, n int) error {
+	if err := rs.fill(); err != nil {
+		return err
 	}
+	var last key
+	if j > 0 {
+		last = f.keys[j-1]
+	}
+	start := rs.offset()
+	k, at, err := rs.key(t, last, n, true)
+	f.keys[j], f.each[j] = k, field{place: at, start: start, keyBytes: unrepeatable}
+	if k.isString() { // whether a number is in order also depends on n
+		f.each[j].keyBytes = int(rs.offset() - start)
+	}
+	return err
+}
+
+// fieldValue is like value, and makes a scalar the value of f.
+func (rs *restorer) fieldValue(t *Table, f *field, depth int) (v lua.LValue, err error) {
+	f.entryBytes = unrepeatable
+	if rs.d.Left() == 0 || rs.d.Peek() == codec.KindArray {
+		return rs.value(t, f.place, depth)
+	}
+	start := rs.d.Offset()
+	if f.value, err = rs.scalar(); err != nil {
+		return nil, valueError(err)
+	}
+	f.sum, f.entryBytes = scalar(f.place, f.value), f.keyBytes+rs.d.Offset()-start
 	t.h.sum = t.h.sum.add(f.sum)
 	return f.value, nil
 }
@@ -284,6 +338,7 @@ func (rs *restorer) largeTable(t *Table, n int, m uint64, depth int) error {
 		b.add(k, v, m)
 		last = k
 	}
+	b.finish()
 	return nil
 }
 
@@ -355,7 +410,7 @@ func (rs *restorer) value(t *Table, at place, depth int) (v lua.LValue, err erro
 			return nil, err
 		}
 		sub.inState, sub.h.parent, sub.h.place = true, t, at
-		t.countKids(sub.height(), 1)
+		rs.kids[depth].count(sub.height(), 1)
 		t.h.sum = t.h.sum.add(sub.contribution())
 		return &sub.ud, nil
 	}
@@ -376,46 +431,13 @@ func (rs *restorer) scalar() (lua.LValue, error) {
 	if err != nil || len(b) > shapeKeyBytes {
 		return lua.LString(b), err
 	}
-	slot := &rs.recent[xxh3.Hash(b)%uint64(len(rs.recent))]
-	if s, ok := (*slot).(lua.LString); !ok || string(s) != string(b) {
-		*slot = lua.LString(b)
-	}
-	return *slot, nil
-}
-
-// A treeBuilder fills the trees of a new table with entries in the order of a dump.
-type treeBuilder struct {
-	s    *Store
-	c    *content
-	leaf *node // the last leaf of c.tree
-}
-
-func (s *Store) newTreeBuilder(c *content) treeBuilder {
-	s.widen(c)
-	return treeBuilder{s: s, c: c}
-}
-
-// add adds an entry. left is the number of entries to expect, including this one: a tree's
-// first leaf gets room for them at once, because growing it in steps leaves much garbage.
-func (b *treeBuilder) add(k key, v lua.LValue, left uint64) {
-	c := b.c
-	if i := k.index(); i > 0 {
-		if b.s.setIndex(c, i, v); c.ints.count == 1 {
-			c.ints.vals = withRoom(c.ints.vals, int(min(left, intsMax))-1)
+	hash := xxh3.Hash(b)
+	slot := &rs.recent[hash%uint64(len(rs.recent))]
+	if slot.hash == hash {
+		if s, ok := slot.value.(lua.LString); ok && string(s) == string(b) {
+			return slot.value, nil
 		}
-		return
 	}
-	if c.tree == nil {
-		c.tree = &node{epoch: b.s.epoch, skip: -1, items: make([]item, 0, min(left, nodeMax))}
-		b.leaf = c.tree
-	}
-	if len(b.leaf.items) < nodeMax { // k is the greatest key so far, so there is no need to search
-		b.leaf.put(len(b.leaf.items), item{k, v})
-		c.named++
-		return
-	}
-	b.s.treeSet(c.layout, k, v)
-	for b.leaf = c.tree; b.leaf.kids != nil; {
-		b.leaf = b.leaf.kids[len(b.leaf.kids)-1]
-	}
+	*slot = interned{hash, lua.LString(b)}
+	return slot.value, nil
 }

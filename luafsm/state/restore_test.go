@@ -36,6 +36,12 @@ var tableKinds = map[string]func(t *Table, i int){
 			}
 		}
 	},
+	"long record": func(t *Table, i int) { // its equal fields span more than repeatMax bytes
+		for j := range 20 {
+			set(t, fmt.Sprint("field:", j), lua.LString(strings.Repeat("v", j*j%150)))
+		}
+		set(t, fmt.Sprint("field:", i%20), lua.LNumber(i/40))
+	},
 	"8 unique keys":   func(t *Table, i int) { fillKeys(t, 8, fmt.Sprint(i)) },
 	"31 unique keys":  func(t *Table, i int) { fillKeys(t, 31, fmt.Sprint(i)) },
 	"100 unique keys": func(t *Table, i int) { fillKeys(t, 100, fmt.Sprint(i)) },

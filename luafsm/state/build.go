@@ -1,0 +1,95 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// A treeBuilder fills the trees of a new table with entries in the order of a dump. Each key
+// is the greatest so far, so the builder only appends to the B-tree's right edge. It never
+// searches, and it computes a node's abbreviated keys once, when the node is complete.
+type treeBuilder struct {
+	s    *Store
+	c    *content
+	leaf *node // the last leaf of c.tree
+}
+
+// newTreeBuilder returns a builder for c, which may already have a sequence but no other
+// entries. c cannot be searched until finish is called.
+func (s *Store) newTreeBuilder(c *content) treeBuilder {
+	s.widen(c)
+	return treeBuilder{s: s, c: c}
+}
+
+// add adds an entry. left is the number of entries to expect, including this one: a leaf
+// gets room for them at once, because growing it in steps leaves much garbage.
+func (b *treeBuilder) add(k key, v lua.LValue, left uint64) {
+	c := b.c
+	if i := k.index(); i > 0 {
+		if b.s.setIndex(c, i, v); c.ints.count == 1 {
+			c.ints.vals = withRoom(c.ints.vals, int(min(left, intsMax))-1)
+		}
+		return
+	}
+	if b.leaf == nil || len(b.leaf.items) == nodeMax {
+		b.addLeaf(int(min(left, nodeMax)))
+	}
+	b.leaf.items = append(b.leaf.items, item{k, v})
+	c.named++
+}
+
+// addLeaf appends an empty leaf with room for n items.
+func (b *treeBuilder) addLeaf(n int) {
+	if n > headlessMax {
+		b.leaf = b.s.newNode()
+	} else {
+		b.leaf = &node{epoch: b.s.epoch}
+	}
+	b.leaf.items = make([]item, 0, n)
+	if b.c.tree == nil {
+		b.c.tree = b.leaf
+		return
+	}
+	if mid, right := b.attach(b.c.tree); right != nil {
+		root := b.s.newNode()
+		root.items, root.kids = []item{mid}, []*node{b.c.tree, right}
+		b.c.tree = root
+	}
+}
+
+// attach adds b.leaf after the last leaf of the subtree n. If n has no room for it, attach
+// completes n, and returns a new sibling for n and the item that separates the two.
+func (b *treeBuilder) attach(n *node) (mid item, right *node) {
+	if n.kids == nil {
+		return n.complete(), b.leaf
+	}
+	last := len(n.kids) - 1
+	if mid, right = b.attach(n.kids[last]); right == nil {
+		return item{}, nil
+	}
+	if len(n.items) < nodeMax {
+		n.items, n.kids = with(n.items, last, mid), with(n.kids, last+1, right)
+		return item{}, nil
+	}
+	sibling := b.s.newNode() // takes n's last child too, since a node needs at least one item
+	sibling.items = append(make([]item, 0, nodeMax), mid)
+	sibling.kids = append(make([]*node, 0, nodeMax+1), n.kids[last], right)
+	n.kids[last] = nil
+	n.kids = n.kids[:last]
+	return n.complete(), sibling
+}
+
+// complete indexes a full node after removing its last item, which it returns.
+func (n *node) complete() item {
+	last := n.items[nodeMax-1]
+	n.items[nodeMax-1] = item{}
+	n.items = n.items[:nodeMax-1]
+	n.index()
+	return last
+}
+
+// finish indexes the nodes of the right edge.
+func (b *treeBuilder) finish() {
+	for n := b.c.tree; n != nil; n = n.kids[len(n.kids)-1] {
+		if n.index(); n.kids == nil {
+			return
+		}
+	}
+}
