@@ -42,8 +42,9 @@ func NewBudget(memory int64, d Durability) Budget {
 }
 
 // queues is the number of request queues that share Budget.Queues: the host's inbox, two
-// for admission or forwarding, two for reads and one for dry runs.
-const queues = 6
+// for admission or forwarding, two for reads, one for dry runs and one for the empty read
+// queues that are kept for reuse.
+const queues = 7
 
 // Queue returns the byte limit of each request queue.
 func (b *Budget) Queue() int { return int(min(max(b.Queues/queues, BatchBytesMax), OpenBytesMax)) }

@@ -105,10 +105,13 @@ func (r *Replica) beginReads() {
 	}
 }
 
-// These bound the read queues that are kept for reuse, to less than 3 MiB in all.
+// These bound the read queues that are kept for reuse. On a small node, Budget.Queue bounds
+// their number further.
 const (
 	spareQueuesMax    = 32
 	spareQueueQueries = 1280
+	spareQueueBytes   = spareQueueQueries * queryBytes
+	queryBytes        = 72 // the size of a Query, without its payload
 )
 
 // takeReads empties a read queue and returns its queries. A queue that the applier has
@@ -130,8 +133,9 @@ func (r *Replica) takeReads(kind readKind) []Query {
 // reuseQueues keeps the queues of finished reads for takeReads. Allocating a queue for each
 // round would cause a quarter of the garbage of a workload that mostly reads.
 func (r *Replica) reuseQueues(finished [][]Query) {
+	most := min(spareQueuesMax, r.budget.Queue()/spareQueueBytes)
 	for _, queue := range finished {
-		if len(r.spareQueues) < spareQueuesMax && cap(queue) <= spareQueueQueries {
+		if len(r.spareQueues) < most && cap(queue) <= spareQueueQueries {
 			clear(queue)
 			r.spareQueues = append(r.spareQueues, queue[:0])
 		}

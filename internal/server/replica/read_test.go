@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -351,5 +352,24 @@ func TestReadBytesAreBounded(t *testing.T) {
 	o.tickN(1)
 	if o.r.reads.bytes != 0 || o.r.reads.count != 0 {
 		t.Fatalf("expired: %d bytes of %d queries wait", o.r.reads.bytes, o.r.reads.count)
+	}
+}
+
+// The empty read queues that are kept for reuse must fit their share of a small node's budget, and
+// must not keep their queries' payloads alive.
+func TestSpareReadQueuesFitTheBudget(t *testing.T) {
+	r := &Replica{budget: NewBudget(64<<20, Memory)}
+	var finished [][]Query
+	for range 2 * spareQueuesMax {
+		finished = append(finished, append(make([]Query, 0, spareQueueQueries), Query{Payload: []byte("x")}))
+	}
+	r.reuseQueues(finished)
+	if kept := len(r.spareQueues) * spareQueueQueries * int(reflect.TypeFor[Query]().Size()); kept == 0 || kept > r.budget.Queue() {
+		t.Errorf("kept %d bytes of queues; the limit is %d", kept, r.budget.Queue())
+	}
+	for _, queue := range r.spareQueues {
+		if len(queue) > 0 || queue[:1][0].Payload != nil {
+			t.Fatal("a spare queue still holds a query")
+		}
 	}
 }
