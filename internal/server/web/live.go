@@ -179,7 +179,7 @@ func (st *stream) describeAt(index uint64) *description {
 	}
 	ctx, cancel := st.o.within(st.a.server.ctx)
 	defer cancel()
-	return st.a.describeAt(ctx, st.live.d, index)
+	return st.a.describeAt(ctx, st.o.mode, st.live.d, index)
 }
 
 // startLive is called when the query's watch has started at index. A client that is

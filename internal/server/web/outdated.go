@@ -29,22 +29,26 @@ const (
 	recheckTimeout = 100 * time.Millisecond
 )
 
-// recheck refreshes the cache from the local replica. The caller has seen that this is due.
+// localMode returns the mode in which to read the local replica for a request in the given mode.
 //
-// It makes a stale read only for a request that is one. After a stale read, the node expects
-// more and keeps a version of the state for them, which makes every write copy tree nodes.
+// It is stale only if the request is. After a stale read, the node expects more and keeps a
+// version of the state for them, which makes every write copy tree nodes.
+func localMode(request client.Mode) client.Mode {
+	if request == client.Stale {
+		return client.Stale
+	}
+	return client.Bounded(stalenessMax)
+}
+
+// recheck refreshes the cache from the local replica. The caller has seen that this is due.
 func (a *account) recheck(ctx context.Context, o *options, object string) {
 	if !a.recheckDue.Swap(false) {
 		return
 	}
 	defer a.scheduleRecheck()
-	mode := client.Bounded(stalenessMax)
-	if o.mode == client.Stale {
-		mode = client.Stale
-	}
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	_, _ = a.describe(ctx, &options{mode: mode}, object, true) // on failure, the cache serves as before
+	_, _ = a.describe(ctx, &options{mode: localMode(o.mode)}, object, true) // on failure, the cache serves as before
 }
 
 func (l *loginState) scheduleRecheck() {
@@ -59,8 +63,8 @@ func maybeOutdated(err error) bool {
 
 // describeAt returns a description that is at least as recent as index, or d if the lookup
 // fails. The local replica is usually recent enough, so a quorum read is rarely needed.
-func (a *account) describeAt(ctx context.Context, d *description, index uint64) *description {
-	for _, mode := range []client.Mode{client.Stale, client.Linearizable} {
+func (a *account) describeAt(ctx context.Context, request client.Mode, d *description, index uint64) *description {
+	for _, mode := range []client.Mode{localMode(request), client.Linearizable} {
 		if d.confirmed.Load() >= index {
 			break
 		}
@@ -75,7 +79,7 @@ func (a *account) describeAt(ctx context.Context, d *description, index uint64) 
 func (a *account) describeJobAt(ctx context.Context, j *job, index uint64) *description {
 	ctx, cancel := context.WithDeadline(ctx, j.by)
 	defer cancel()
-	return a.describeAt(ctx, j.d, index)
+	return a.describeAt(ctx, j.mode, j.d, index)
 }
 
 // confirm records that the description was still current at index.

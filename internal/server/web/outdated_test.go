@@ -54,9 +54,8 @@ func TestDeploysInvalidateTheDescription(t *testing.T) {
 	}
 }
 
-// A stale read makes the node keep a version of its state, which slows writes. So the periodic
-// reread of the description must be stale only for a request that is a stale read itself.
-func TestRecheckAvoidsStaleReads(t *testing.T) {
+// dialModeRecorder returns a client of a new node, and the mode of each query that it sends.
+func dialModeRecorder(t *testing.T) (*client.Client, chan client.Mode) {
 	s := newSite(t, node.Config{})
 	modes := make(chan client.Mode, 1000)
 	proxy := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
@@ -74,12 +73,19 @@ func TestRecheckAvoidsStaleReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer proxy.Stop()
+	t.Cleanup(proxy.Stop)
 	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{addr}, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
+	return c, modes
+}
+
+// A stale read makes the node keep a version of its state, which slows writes. So the periodic
+// reread of the description must be stale only for a request that is a stale read itself.
+func TestRecheckAvoidsStaleReads(t *testing.T) {
+	c, modes := dialModeRecorder(t)
 	for _, request := range []client.Mode{client.Linearizable, client.Lease, client.Bounded(time.Second), client.Stale} {
 		a, o := newAccount(nil, c), &options{mode: request}
 		describe := func() {
@@ -101,6 +107,30 @@ func TestRecheckAvoidsStaleReads(t *testing.T) {
 		}
 		for len(modes) > 0 {
 			<-modes
+		}
+	}
+}
+
+// The JSON form of an empty table depends on the annotations at the call's index. Looking them up
+// must not be a stale read either, unless the call is one.
+func TestReshapeAvoidsStaleReads(t *testing.T) {
+	c, modes := dialModeRecorder(t)
+	empty, err := client.EncodeArgs([]any{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, request := range []client.Mode{client.Linearizable, client.Stale} {
+		a := newAccount(nil, c)
+		d, err := a.describe(t.Context(), &options{}, "counter", true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-modes
+		index := d.confirmed.Swap(0) // as if the call had come after the description
+		j := &job{mode: request, d: d, method: "inc", by: time.Now().Add(patience)}
+		a.reshape(t.Context(), j, client.Result{Index: index, Values: empty})
+		if got := <-modes; (got == client.Stale) != (request == client.Stale) || got == client.Linearizable || len(modes)+len(j.warnings) > 0 {
+			t.Errorf("a call in mode %v rereads the description in mode %v, with %d more reads and the warnings %q", request, got, len(modes), j.warnings)
 		}
 	}
 }
