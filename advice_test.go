@@ -114,6 +114,30 @@ func TestClientAdvice(t *testing.T) {
 	}
 }
 
+// Calls are checked while an object is migrating, against the parameters of its new version.
+func TestClientAdviceDuringMigration(t *testing.T) {
+	const rows = `local R = object "rows" function R.query:count(a, b) return 0 end`
+	const halting = `local R = object("rows", {version = 2, stepwise = true})
+		function R:migrate(from, cursor) assert(not cursor) return 1 end
+		function R.query:count(a) return 0 end`
+	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}, Scripts: luaFiles("rows.lua", rows)})
+	ctx, log := t.Context(), make(warningLog, 100)
+	if _, _, err := clientOf(t, n).Deploy(ctx, []client.Script{{Name: "rows.lua", Source: halting}}); err != nil {
+		t.Fatal(err)
+	}
+	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Addr()}, Timeout: time.Minute, OnWarning: func(text string) { log <- text }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Call(ctx, "counter", "inc", 1, 2); err != nil {
+		t.Fatal(err)
+	}
+	log.expect(t, "counter:inc: argument #2")
+	c.Watch(ctx, client.WatchOptions{Object: "rows", Method: "count", Args: []any{1, 2}})
+	log.expect(t, "rows:count: argument #2")
+}
+
 // Without a Logger, a node's errors and alarms still reach the program's log.
 func TestAlarmsReachTheDefaultLog(t *testing.T) {
 	log := make(warningLog, 100)

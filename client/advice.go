@@ -27,6 +27,8 @@ import (
 const (
 	// A client checks this many forms of calls, each on this many objects, and this many chunks.
 	formsMax, objectsPerFormMax, chunksMax = 1000, 16, 100
+	// checkRetriesMax limits how many checks of calls a client repeats after a failure.
+	checkRetriesMax = 10
 	// callAdviceWait limits how long a check may delay a call. It then continues in the background.
 	callAdviceWait = 100 * time.Millisecond
 )
@@ -40,25 +42,29 @@ type callForm struct {
 
 // An adviser records what a client has checked.
 type adviser struct {
-	skipsCalls bool // set before the first call
 	// checked lists the objects on which each form has been checked. Calls read it without a
 	// lock, so it is replaced rather than modified.
 	checked atomic.Pointer[map[callForm][]string]
 	catalog atomic.Pointer[api.Catalog] // saves downloading unchanged scripts again
+	failed  atomic.Int64                // checks of calls that could not read the catalog
 
 	mu     sync.Mutex // guards chunks, and the replacement of checked
 	chunks []uint64   // hashes of the chunks that have been checked
 }
 
-// needsCheck reports whether a call is unchecked and within the limits.
+// needsCheck reports whether a call is unchecked and within the limits. Those bound the record
+// to about 5 MB; the cluster rejects longer names anyway.
 func needsCheck(checked map[callForm][]string, form callForm, object string) bool {
+	if max(len(form.method), len(object)) > wire.NameBytesMax {
+		return false
+	}
 	objects := checked[form]
 	return len(checked) < formsMax && len(objects) < objectsPerFormMax && !slices.Contains(objects, object)
 }
 
 // isFirstCall reports whether a call should be checked, and records that it has been.
 func (a *adviser) isFirstCall(form callForm, object string) bool {
-	if checked := a.checked.Load(); a.skipsCalls || checked != nil && !needsCheck(*checked, form, object) {
+	if checked := a.checked.Load(); checked != nil && !needsCheck(*checked, form, object) {
 		return false
 	}
 	a.mu.Lock()
@@ -70,7 +76,23 @@ func (a *adviser) isFirstCall(form callForm, object string) bool {
 	if !needsCheck(next, form, object) {
 		return false
 	}
-	next[form] = append(slices.Clip(next[form]), object)
+	form.method = strings.Clone(form.method) // either name may be part of a large string
+	next[form] = append(slices.Clip(next[form]), strings.Clone(object))
+	a.checked.Store(&next)
+	return true
+}
+
+// retryLater makes the next such call repeat a check that has failed. It returns false once too
+// many have failed, so that a lasting failure doesn't add a request to every call.
+func (a *adviser) retryLater(form callForm, object string) bool {
+	if a.failed.Add(1) > checkRetriesMax {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	next := maps.Clone(*a.checked.Load())
+	form.method = strings.Clone(form.method) // an assignment replaces the key too
+	next[form] = slices.DeleteFunc(slices.Clone(next[form]), func(name string) bool { return name == object })
 	a.checked.Store(&next)
 	return true
 }
@@ -150,11 +172,15 @@ func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string
 	if runtime.GOOS == "js" { // the playground links Watch without using it, and its size is limited
 		return
 	}
+	if c.cfg.OneShot || c.cfg.SkipChecks {
+		return
+	}
 	n := len(args)
 	for n > 0 && args[n-1] == nil {
 		n--
 	}
-	if n == 0 || !c.advice.isFirstCall(callForm{method, n, slices.ContainsFunc(args, isDuration)}, object) {
+	form := callForm{method, n, slices.ContainsFunc(args, isDuration)}
+	if n == 0 || !c.advice.isFirstCall(form, object) {
 		return
 	}
 	given, durations := make([]any, n), make([]bool, n) // the check may outlast the call, so it must not keep args
@@ -167,7 +193,10 @@ func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string
 	c.advise(ctx, callAdviceWait, func() (warnings []string) {
 		catalog, err := c.readCatalog(mode, object)
 		if err != nil {
-			return nil // an outage or missing permission is no fault of the call
+			if c.advice.retryLater(form, object) {
+				return nil
+			}
+			return c.unchecked("the arguments of "+object+":"+method, err)
 		}
 		o, _ := catalog.Object(object)
 		m, ok := o.Method(method)

@@ -170,7 +170,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	cfg.Addrs = slices.Clone(cfg.Addrs)
 	c := &Client{core: &core{cfg: cfg, started: time.Now(), kicked: make(chan struct{}, 1), addrs: cfg.Addrs, backoff: reconnectMin, nextDeadline: math.MaxInt64}}
-	c.warned.report, c.advice.skipsCalls = cfg.OnWarning, cfg.OneShot || cfg.SkipChecks
+	c.warned.report = cfg.OnWarning
 	c.warnOfConfig()
 	var ahead []byte
 	if cfg.OneShot {
@@ -258,6 +258,7 @@ func (c *Client) connected() (name, addr string) {
 
 // Exec sends a request and waits for its result. If the request fails with no effect, Exec
 // retries until ctx is done or Config.Timeout expires, switching nodes if that may help.
+// Unlike Call, it does not warn of surplus arguments.
 func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Result, error) {
 	if op == wire.OpQuery && mode == Stale && !c.isView && ctx.Err() == nil {
 		if res, ok := c.readLocal(payload); ok {
