@@ -62,6 +62,11 @@ export class Cluster {
    * @param _view only for actingAs()
    */
   constructor(target?: string, timeout = 10_000, _view?: { shared: _Shared; acting: string }) {
+    if (typeof timeout === "string" && timeout !== "") timeout = +timeout; // as from an environment variable
+    if (typeof timeout !== "number" || globalThis.Number.isNaN(timeout)) {
+      _warnOnce("timeout is ignored: expected a number of milliseconds");
+      timeout = 10_000;
+    }
     this.#shared = _view?.shared ?? new _Shared(target, timeout);
     this.#timeout = timeout;
     this.#acting = _view?.acting;

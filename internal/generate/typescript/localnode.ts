@@ -1,6 +1,7 @@
 // A node that belongs to this process: a member of a cluster, or a throwaway one for tests.
 import { _Child } from "./child.js";
 import { Cluster } from "./cluster.js";
+import { _warnOnce } from "./warnings.js";
 
 declare global {
   interface SymbolConstructor { readonly asyncDispose: unique symbol }
@@ -39,6 +40,10 @@ export class _LocalNode extends Cluster {
 
   private constructor(target: string, address: string, children: _Child[], { timeout, onExit = console.error }: _NodeOptions) {
     super(target, timeout);
+    if (typeof onExit !== "function") {
+      _warnOnce("onExit is ignored: expected a function");
+      onExit = console.error;
+    }
     this.address = address;
     this.pid = children[0]!.pid;
     this.#children = children;

@@ -6,7 +6,7 @@ import logging
 import queue
 import threading
 
-from syncsh import LocalNode, Lock, Queue
+from syncsh import Cluster, LocalNode, Lock, Queue
 
 logged = queue.SimpleQueue()
 logging.getLogger("syncsh").addFilter(lambda record: logged.put(record.getMessage()))
@@ -42,4 +42,9 @@ with cluster:
     expect("hold() took no lock")
     Queue(cluster, "jobs").consume(print)
     expect("consume() took no jobs")
+with LocalNode("counter", on_exit="restart") as cluster:
+    expect("on_exit is ignored")
+    with Cluster(cluster.address, timeout="5") as other:
+        expect("timeout is ignored")
+        assert other.call("counter", "inc") == 1
 print("ok")

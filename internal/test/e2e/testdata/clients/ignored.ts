@@ -42,4 +42,9 @@ await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never
 expect('consume has no option "ttl"', "jobs:ack failed");
 
 await cluster.close();
+
+const mistyped = await LocalNode.start("counter", { timeout: "5s", onExit: "restart" } as never);
+expect("timeout is ignored", "onExit is ignored");
+assert.equal(await mistyped.call("counter", "inc", []), 1);
+await mistyped.close();
 console.log("ok");
