@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -63,4 +64,19 @@ func TestNodeWarnsAboutSettings(t *testing.T) {
 	p := startProcess(t, "--key-file", key)
 	p.AwaitLine(t, "the key file is accessible to all users on this host; run chmod o= "+key)
 	p.AwaitLine(t, "commands without -c connect to the saved login's cluster, not to this node")
+}
+
+// A node that was bootstrapped alone doesn't wait for others when it restarts with a larger
+// --expect, and says so.
+func TestExpectOnASoleVoter(t *testing.T) {
+	t.Parallel()
+	data := filepath.Join(t.TempDir(), "n1")
+	for _, expect := range []string{"1", "1", "3"} {
+		p := startNodeWith(t, nil, "--name", "n1", "--addr", "127.0.0.1:0", "--data", data, "--expect", expect)
+		p.AwaitLine(t, "msg=ready")
+		p.Stop(t)
+		if warned := strings.Contains(p.Log(), `WARN msg="--expect is ignored: this node is the only voter`); warned != (expect == "3") {
+			t.Errorf("with --expect %s, the node logged\n%s", expect, p.Log())
+		}
+	}
 }

@@ -128,7 +128,11 @@ func (n *Node) startGossip() error {
 		ID: n.id, Cluster: n.Cluster(), Addr: n.advertise, Expect: n.cfg.Expect, Observer: n.cfg.Observer,
 		HasData: n.recovered.HasData(), Build: n.cfg.Build, Generation: state.Generation, Promise: state.Promise, View: state.Promise,
 	}
-	if n.cfg.Expect > 0 && n.recovered.HasData() {
+	switch {
+	case n.cfg.Expect > 1 && n.recovered.Configuration().OnlyVoter(n.id):
+		n.log.Warn(n.cfg.Names.Expect+" is ignored: this node is the only voter of an existing cluster, and accepts writes without waiting for others",
+			"cluster", n.Cluster(), "advice", "to grow this cluster, join new nodes to it; to bootstrap another, use an empty directory")
+	case n.cfg.Expect > 0 && n.recovered.HasData():
 		n.log.Info(n.cfg.Names.Expect+" is ignored: the node already belongs to a cluster", "cluster", n.Cluster())
 	}
 	n.gossip, err = gossip.Start(gossip.Config{
