@@ -117,6 +117,8 @@ type StatusNode struct {
 
 	Keys []string `json:"keys,omitempty"` // fingerprints of the cluster keys that the node has
 
+	Certificate *CertificateStatus `json:"certificate,omitempty"` // nil without --cert
+
 	Backup *BackupStatus `json:"backup,omitempty"` // nil without a backup schedule
 
 	Memory []HolderUsage `json:"memory,omitempty"` // the parts of the node's memory budget
@@ -413,7 +415,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
 		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
 		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
-		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure,
+		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate,
 	}
 	for _, peer := range a.Members {
 		if peer.RoundTripMs == 0 {

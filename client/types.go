@@ -235,6 +235,8 @@ type Migration = command.Migration
 //		Keys     []string // fingerprints of the cluster keys that the node has
 //		Insecure bool     // the node runs with --insecure
 //
+//		Certificate *CertificateStatus // nil without --cert
+//
 //		ElectionTimeoutMs int64 // election timeout in effect
 //		LeaseReads        bool  // the node runs with --lease-reads
 //
@@ -311,6 +313,15 @@ type NodeStatus = wire.NodeStatus
 //		RoundTripMs float64 // measured from the reporting node
 //	}
 type Member = wire.MemberStatus
+
+// CertificateStatus describes the certificate that a node serves to HTTPS clients.
+//
+//	type CertificateStatus struct {
+//		Names       []string // host names and IP addresses
+//		ExpiresMs   int64    // in Unix time
+//		ExpiresSoon bool     // it is still valid, but overdue for renewal
+//	}
+type CertificateStatus = wire.CertificateStatus
 
 // An Alarm is a current or recent condition that needs an operator's attention.
 //

@@ -232,6 +232,8 @@ type NodeStatus struct {
 	Keys     []string `msgpack:"keys,omitempty" json:"keys,omitempty"`         // fingerprints of the cluster keys that the node has
 	Insecure bool     `msgpack:"insecure,omitempty" json:"insecure,omitempty"` // the node runs with --insecure
 
+	Certificate *CertificateStatus `msgpack:"certificate,omitempty" json:"certificate,omitempty"` // nil without --cert
+
 	ElectionTimeoutMs int64 `msgpack:"election_timeout_ms,omitempty" json:"election_timeout_ms,omitempty"` // election timeout in effect
 	LeaseReads        bool  `msgpack:"lease_reads,omitempty" json:"lease_reads,omitempty"`                 // the node runs with --lease-reads
 
@@ -256,6 +258,13 @@ type NodeStatus struct {
 
 // Ready reports whether the node is ready for clients. Older nodes don't set NotReady.
 func (s *NodeStatus) Ready() bool { return s.NotReady == "" && s.Leader != "" && !s.Diverged }
+
+// CertificateStatus describes the certificate that a node serves to HTTPS clients.
+type CertificateStatus struct {
+	Names       []string `msgpack:"names,omitempty" json:"names,omitempty"`               // host names and IP addresses
+	ExpiresMs   int64    `msgpack:"expires_ms" json:"expires_ms"`                         // in Unix time
+	ExpiresSoon bool     `msgpack:"expires_soon,omitempty" json:"expires_soon,omitempty"` // it is still valid, but overdue for renewal
+}
 
 // An Alarm is a current or recent condition that needs an operator's attention.
 type Alarm struct {

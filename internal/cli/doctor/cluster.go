@@ -77,6 +77,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
+	checks = append(checks, certificates(s.Nodes, o.Client.Addrs)...)
 	checks = append(checks, backups(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
@@ -93,8 +94,9 @@ func cluster(ctx context.Context, o Options) []Check {
 }
 
 // Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
-// not reflect: addresses in conf that don't lead to the cluster s, too few voters, and members
-// whose settings should agree but differ. conf.Timeout must be set.
+// not reflect: addresses in conf that don't lead to the cluster s, too few voters, members
+// whose settings should agree but differ, and certificates that expire soon. conf.Timeout must
+// be set.
 func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
 	if s.Cluster == "" {
 		return nil
@@ -105,7 +107,7 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), backups(s.Nodes))
+	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes), backups(s.Nodes))
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter

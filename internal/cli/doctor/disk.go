@@ -40,7 +40,12 @@ func disk(data string) []Check {
 	if err != nil {
 		return []Check{{"data", data, Fail, err.Error(), "set --data to a directory that exists or can be created"}}
 	}
-	return []Check{fsync(persist.OSFS(), dir, data), space(dir, data)}
+	synced := fsync(persist.OSFS(), dir, data)
+	if synced.Status != Fail && inMemory(dir) {
+		synced.Status, synced.Seen = Warn, "the file system is in memory, so fsync stores nothing"
+		synced.Advice = "a reboot erases the data, whatever --durability says; put --data on a disk"
+	}
+	return []Check{synced, space(dir, data)}
 }
 
 // existing returns the nearest existing directory at or above path. It fails if it finds a

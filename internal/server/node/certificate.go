@@ -11,11 +11,19 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
+// A certificate expires soon in the last sixth of its lifetime, but for at most expiryNoticeMax.
+// Automatic renewal usually happens when a third is left, so it causes no warning.
+const (
+	expiryNoticeShare = 6
+	expiryNoticeMax   = 14 * 24 * time.Hour
+)
+
 // certificate holds the server certificate for HTTPS.
 type certificate struct {
 	config *tls.Config // nil if there is no certificate
 	now    atomic.Pointer[tls.Certificate]
 	unread string // last error reading the files; owned by watchKeys
+	warned bool   // the log says that the current certificate expires soon; owned by watchKeys
 }
 
 // loadCertificate reads the certificate files at startup.
@@ -77,17 +85,37 @@ func (n *Node) rereadCertificate() {
 // node can't check them, because it doesn't know by which names its clients reach it.
 func (n *Node) adoptCertificate(c *tls.Certificate) {
 	old := n.certificate.now.Swap(c)
-	if c.Leaf == nil || old != nil && c.Leaf.Equal(old.Leaf) {
+	status := n.certificateStatus()
+	if status == nil {
 		return
+	}
+	expires := c.Leaf.NotAfter.Format(time.RFC3339)
+	if old == nil || !c.Leaf.Equal(old.Leaf) {
+		n.certificate.warned = false
+		n.log.Info("HTTPS certificate loaded", "names", status.Names, "expires", expires)
+		if len(status.Names) == 0 {
+			n.log.Warn("the HTTPS certificate has no subjectAltName with a host name or address, so browsers and Go clients reject it", "file", n.cfg.Cert)
+		}
+	}
+	if status.ExpiresSoon && !n.certificate.warned {
+		n.certificate.warned = true
+		n.log.Warn("the HTTPS certificate expires soon", "file", n.cfg.Cert, "expires", expires)
+	}
+}
+
+// certificateStatus describes the certificate that the node serves, or returns nil.
+func (n *Node) certificateStatus() *wire.CertificateStatus {
+	c := n.certificate.now.Load()
+	if c == nil || c.Leaf == nil {
+		return nil
 	}
 	names := slices.Clone(c.Leaf.DNSNames)
 	for _, ip := range c.Leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	n.log.Info("HTTPS certificate loaded", "names", names, "expires", c.Leaf.NotAfter.Format(time.RFC3339))
-	if len(names) == 0 {
-		n.log.Warn("the HTTPS certificate has no subjectAltName with a host name or address, so browsers and Go clients reject it", "file", n.cfg.Cert)
-	}
+	left := c.Leaf.NotAfter.Sub(n.cfg.Now())
+	notice := min(c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)/expiryNoticeShare, expiryNoticeMax)
+	return &wire.CertificateStatus{Names: names, ExpiresMs: c.Leaf.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice}
 }
 
 // certificateFault returns why clients reject a certificate even if they trust it, or "".

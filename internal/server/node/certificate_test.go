@@ -18,13 +18,14 @@ import (
 // warning. Each is logged once, however often the files are read.
 func TestUnusableCertificates(t *testing.T) {
 	now, names := time.Now(), []string{"n1.example"}
-	later, earlier := now.Add(time.Hour), now.Add(-time.Hour)
+	later, earlier := now.AddDate(1, 0, 0), now.Add(-time.Hour)
 	for _, c := range []struct {
 		template x509.Certificate
 		want     string
 	}{
 		{x509.Certificate{NotAfter: later, DNSNames: names}, ""},
 		{x509.Certificate{NotAfter: later, DNSNames: names, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}, ""},
+		{x509.Certificate{NotAfter: now.Add(time.Hour), DNSNames: names}, "expires soon"},
 		{x509.Certificate{NotAfter: earlier, DNSNames: names}, "expired at"},
 		{x509.Certificate{NotBefore: later, NotAfter: later.Add(time.Hour), DNSNames: names}, "is not valid before"},
 		{x509.Certificate{NotAfter: later, DNSNames: names, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, "is not for servers"},
