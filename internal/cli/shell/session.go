@@ -43,6 +43,8 @@ type Config struct {
 	Instructions int
 	// Open, if set, is called before any code runs, to define additional globals.
 	Open func(s *Session, l *lua.LState)
+	// NilField, if set, is called when code reads object.name and gets nil.
+	NilField func(l *lua.LState, object, name string)
 }
 
 // A Session runs client-side Lua with a cluster's objects as globals.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +21,6 @@ const (
 	// The default timeout and the polling interval of t:eventually.
 	eventuallyDefault = 60 * time.Second
 	eventuallyEvery   = 100 * time.Millisecond
-	// depthMax is the maximum depth to which tables are compared.
-	depthMax = 100
 	// shownMax is the maximum length of a value in a failure message.
 	shownMax = 500
 )
@@ -71,6 +70,10 @@ func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		p.active = true
 		p.assertions++
+		p.reach(l, "assert")
+		if shell.IsAsyncCall(l.Get(1)) { // a function is no mistake here, as in assert(loadstring(s))
+			p.checkResult(l, "assert", l.Get(1))
+		}
 		if !lua.LVAsBool(l.Get(1)) && p.caughtAssert == "" && p.inLocalMethod(l) && p.isOwn(luacode.Caller(l).Function()) {
 			p.caughtAssert = p.where(l)
 		}
@@ -102,6 +105,22 @@ func (p *testRun) checkActivity() {
 	}
 }
 
+// checkField is told that object.name was nil. It warns if nothing could have set that field, since
+// a misspelt name satisfies t:falsy and equals nil. A script that computes its keys gets them from
+// the spec, so any mention there other than as a field counts too.
+func (p *testRun) checkField(l *lua.LState, object, name string) {
+	if p.checkedFields[name] || !isWord.MatchString(name) {
+		return
+	}
+	p.checkedFields[name] = true
+	word := regexp.MustCompile(`\.?\b` + name + `\b`)
+	mentions := word.FindAllString(p.file.Source, -1)
+	inScript := func(s command.Script) bool { return word.MatchString(s.Source) }
+	if len(mentions) > 0 && !slices.Contains(mentions, name) && !slices.ContainsFunc(p.file.Scripts, inScript) {
+		p.warn(fmt.Sprintf("%s %s.%s is nil, and no script mentions '%s'; check its spelling", p.where(l), object, name, name))
+	}
+}
+
 // where returns "file:line:" for the innermost Lua function.
 func (p *testRun) where(l *lua.LState) string {
 	const levelsMax = 8 // Go functions to skip, such as pcall and t:fails
@@ -121,20 +140,28 @@ func show(v lua.LValue) string {
 	return text
 }
 
-// same reports whether two values are deeply equal.
-func same(a, b lua.LValue, depth int) bool {
-	ta, ok := a.(*lua.LTable)
-	tb, both := b.(*lua.LTable)
-	if !ok || !both || ta == tb || depth > depthMax {
-		return a == b
-	}
+// same reports whether two values are deeply equal. They may be nested to any depth, or cyclic.
+func same(a, b lua.LValue) bool {
+	type pair struct{ a, b lua.LValue }
 	size := func(t *lua.LTable) (n int) {
 		t.ForEach(func(lua.LValue, lua.LValue) { n++ })
 		return n
 	}
-	equal := size(ta) == size(tb)
-	ta.ForEach(func(k, v lua.LValue) { equal = equal && same(v, tb.RawGet(k), depth+1) })
-	return equal
+	seen := map[pair]bool{}
+	for left := []pair{{a, b}}; len(left) > 0; left = left[1:] {
+		next := left[0]
+		if next.a == next.b || seen[next] {
+			continue
+		}
+		ta, ok := next.a.(*lua.LTable)
+		tb, both := next.b.(*lua.LTable)
+		if !ok || !both || size(ta) != size(tb) {
+			return false
+		}
+		seen[next] = true
+		ta.ForEach(func(k, v lua.LValue) { left = append(left, pair{v, tb.RawGet(k)}) })
+	}
+	return true
 }
 
 // checkOperands warns if a comparison was written with only one value, or with a third. A second
@@ -180,7 +207,7 @@ func (p *testRun) checkIdentity(l *lua.LState, assertion string) {
 func (p *testRun) equal(l *lua.LState) int {
 	p.checkOperands(l, "t:equal")
 	p.checkIdentity(l, "t:equal")
-	if got, want := l.Get(2), l.Get(3); !same(got, want, 0) {
+	if got, want := l.Get(2), l.Get(3); !same(got, want) {
 		p.raise(l, 4, "got %s, want %s", show(got), show(want))
 	}
 	return 0
@@ -194,7 +221,7 @@ func (p *testRun) differ(l *lua.LState) int {
 		p.checkResult(l, "t:differ", l.Get(2))
 		p.checkResult(l, "t:differ", l.Get(3))
 	}
-	if got := l.Get(2); same(got, l.Get(3), 0) {
+	if got := l.Get(2); same(got, l.Get(3)) {
 		p.raise(l, 4, "got %s, want a different value", show(got))
 	}
 	return 0
@@ -227,6 +254,11 @@ func (p *testRun) falsy(l *lua.LState) int {
 		p.session.Warn(l, "t:falsy: there is no value to check")
 	}
 	p.checkMessage(l, "t:falsy")
+	if l.Get(2) == lua.LFalse && l.Get(3) != lua.LNil { // the results of pcall
+		if text := p.session.Text(l.Get(3)); mistake.MatchString(text) && (misnamed.MatchString(text) || strings.Contains(text, "no method '")) {
+			p.session.Warn(l, "t:falsy accepted an error that looks like a mistake in the spec; if it is the expected one, use t:fails: "+text)
+		}
+	}
 	if v := l.Get(2); lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want nil or false", show(v))
 	}

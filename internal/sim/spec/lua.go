@@ -41,6 +41,7 @@ func (p *testRun) define(l *lua.LState) int {
 		l.RaiseError("two tests are named '%s'", name)
 	}
 	p.names = append(p.names, name)
+	p.lines = append(p.lines, p.reach(l, "test"))
 	if name == p.name {
 		p.run = fn
 	}
@@ -98,6 +99,7 @@ func (p *testRun) guard(l *lua.LState, t *lua.LTable, name string, methods map[s
 			p.active = p.active || m != "log"
 			if slices.Contains(assertionNames, m) {
 				p.assertions++
+				p.reach(l, m)
 			}
 			return checked(l)
 		}))

@@ -91,6 +91,7 @@ type testRun struct {
 	cut      bool // the output was truncated
 
 	names   []string       // all test names, in order
+	lines   []int          // the line of the spec that defines each test, or 0
 	run     *lua.LFunction // the test function
 	place   string         // where the test's error was raised
 	loaded  bool           // the spec's top level has run
@@ -98,10 +99,12 @@ type testRun struct {
 	// asserted is the message of the last failed assertion. hidden is the message of the first one
 	// that a local method could have caught.
 	asserted, hidden string
-	caughtAssert     string // "file:line:" of the first assert that failed in a local method's callback
-	failedAssert     string // the message of the spec's last failed assert since t:fails was called
-	active           bool   // the test has called assert, or a method of t other than t:log
-	assertions       int    // calls of the functions in assertionNames
+	caughtAssert     string          // "file:line:" of the first assert that failed in a local method's callback
+	failedAssert     string          // the message of the spec's last failed assert since t:fails was called
+	active           bool            // the test has called assert, or a method of t other than t:log
+	assertions       int             // calls of the functions in assertionNames
+	reached          map[call]bool   // the assertions and definitions of tests that have run
+	checkedFields    map[string]bool // the names that checkField has seen
 	out              outcome
 }
 
@@ -133,7 +136,7 @@ func worldSeed(name string, seed uint64) uint64 {
 // runTest runs one test with one seed. A test failure is recorded in the testRun; an error
 // means that the test could not be run.
 func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64, story func(string)) (*testRun, error) {
-	p := &testRun{conf: c, file: f, name: name, seed: seed, clients: map[string]*lua.LTable{}}
+	p := &testRun{conf: c, file: f, name: name, seed: seed, clients: map[string]*lua.LTable{}, reached: map[call]bool{}, checkedFields: map[string]bool{}}
 	w := lab.New(lab.Config{Seed: worldSeed(name, seed), Nodes: c.Nodes, Memo: &c.memo, Story: story, Print: p.print})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -153,6 +156,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	}
 	p.session = shell.New(shell.Config{
 		Cluster: p.connect(w.NewClient("spec")), World: p.world, Out: p, Err: p, Warn: p.warn, Instructions: instructionsMax, Open: p.open,
+		NilField: p.checkField,
 	})
 	began := w.Elapsed()
 	err := p.session.Task(ctx, func(l *lua.LState) error {
@@ -194,6 +198,9 @@ func (p *testRun) test(l *lua.LState) error {
 	}
 	if len(results) > 0 && results[0] == lua.LFalse {
 		p.warn(fmt.Sprintf("%s: the test returned false, which does not fail it; use t:truthy", p.file.Path))
+	}
+	if len(results) == 2 && results[0] == lua.LNil && results[1].Type() == lua.LTString {
+		p.warn(fmt.Sprintf("%s: the test returned nil and a message, which does not fail it; use t:truthy", p.file.Path))
 	}
 	p.checkUsers()
 	if err := p.finish(); err != nil {

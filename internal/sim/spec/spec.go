@@ -17,7 +17,7 @@
 // spec.go finds specs, scripts.go their scripts, and leftout.go the files that were passed
 // over. run.go runs one test on one cluster, and ending.go deals with what it leaves running.
 // lua.go defines the Lua test API, except for the assertions in assert.go. report.go runs all
-// tests, and print.go prints the results.
+// tests, coverage.go finds what none of them reached, and print.go prints the results.
 package spec
 
 import (

@@ -28,3 +28,56 @@ test("killed", function(t) local n = t:leader() t:kill(n) t:restart(n) end)`,
 		t.Error(text)
 	}
 }
+
+// A spec gets a warning for what it contains but never checked. A correct spec may skip code, and
+// gets none.
+func TestUncheckedLines(t *testing.T) {
+	const script = `local S = object "stock"
+function S:init() self.n = 0 end
+function S.replicated:hold(who) self.holder = who end
+function S.replicated:put(k, v) self[k] = v end`
+	const assertion, undefined = "this assertion never ran", "this test was never defined"
+	for _, c := range []struct{ name, spec, want string }{
+		{"empty loop", "test('a', function(t) t:equal(stock.n, 0)\nfor _, v in ipairs({a = 1}) do t:equal(v, 2)\nt:truthy(v) end end)", ":2: " + assertion},
+		{"callback", "test('a', function(x) x:equal(stock.n, 0)\nstring.gsub('', 'a', function(v) assert(v) end) end)", ":2: " + assertion},
+		{"helper", "local function check(t, list)\nfor i = 1, #list do t:truthy(list[i]) end end\ntest('a', function(t) t:equal(stock.n, 0) check(t, {}) end)", ":2: " + assertion},
+		{"after the error", "test('a', function(t) t:fails('x', function() t:equal(stock.n, 0) error('x')\nt:truthy(false) end) end)", ":2: " + assertion},
+		{"ipairs over a map", "test('a', function(t) t:equal(stock.n, 0) end)\nfor k in ipairs({a = 1}) do test(k, function(t)\nt:equal(1, 2) end) end", ":2: " + undefined},
+		{"uncalled suite", "test('a', function(t) t:equal(stock.n, 0) end)\nlocal function suite() test('b', function(t) end)\ntest('c', function(t) end) end", ":2: " + undefined},
+		{"misspelt field", "test('a', function(t)\nt:falsy(stock.holdr) end)", ":2: stock.holdr is nil"},
+		{"misspelt method", "test('a', function(t)\nt:falsy(pcall(function() stock:hodl() end)) end)", ":2: t:falsy accepted an error"},
+		{"call not awaited", "test('a', function(t)\nassert(stock.async:hold('a')) end)", ":2: assert: got an asynchronous call"},
+		{"returned error", "test('a', function(t) stock:hold('a') return nil, 'failed' end)", "the test returned nil and a message"},
+
+		{"expected error", "test('a', function(t) t:falsy(pcall(stock.put, stock)) end)", ""},
+		{"deep and cyclic tables", "local function ring(n) local first = {n = 1} local last = first for _ = 1, 200 do last = {last} end first.last, last.n = last, n return first end\ntest('a', function(t) t:equal(ring(1), ring(1)) t:differ(ring(1), ring(2)) end)", ""},
+		{"nil field", "test('a', function(t) t:falsy(stock.holder) end)", ""},
+		{"computed field", "test('a', function(t) t:falsy(stock.x) stock:put('x', 1) t:falsy(stock['y' .. 1]) end)", ""},
+		{"branches", "test('a', function(t) if stock.n == 0 then t:truthy(true) else\nt:equal(1, 2) end\nlocal _ = true or t:falsy(1)\nwhile false do t:near(1, 2, 0) end end)", ""},
+		{"early return", "test('a', function(t) t:equal(stock.n, 0) if true then return end\nt:equal(1, 2) end)", ""},
+		{"guarded helper", "local function inner(t) t:equal(1, 2) end\nlocal function outer(t) inner(t) end\ntest('a', function(t) t:equal(stock.n, 0) if false then outer(t) end end)", ""},
+		{"must not run", "test('a', function(t) t:equal(stock.n, 0) for _ in pairs({}) do\nt:fail() assert(false) end end)", ""},
+		{"one empty case", "for i = 0, 1 do test('a' .. i, function(t) t:equal(stock.n, 0)\nfor _ = 1, i do t:truthy(i) end end) end", ""},
+		{"one seed", "test('a', function(t) t:equal(stock.n, 0)\nfor _ = 1, t.seed do t:truthy(true) end end)", ""},
+		{"skipped", "local function check(t) t:equal(1, 2) end\ntest('a', function(t) t:skip() check(t)\nt:equal(1, 2) end)", ""},
+		{"guarded test", "test('a', function(t) t:equal(stock.n, 0) end)\nif false then test('b', function(t) t:equal(1, 2) end) end", ""},
+		{"tail call and line breaks", "local function last(t) return t:truthy(1) end\nlocal function first(t) return last(t) end\ntest(\n'a', function(t) first(t) t\n:equal(\nstock.n,\n0) end)", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			for name, source := range map[string]string{"stock.lua": script, "stock_spec.lua": c.spec} {
+				if err := os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			r, text := defaultConfig(1).run(t, load(t, dir))
+			warnings := 0
+			for _, result := range r.Tests {
+				warnings += len(result.Warnings)
+			}
+			if !r.Passed || warnings != min(len(c.want), 1) || !strings.Contains(text, c.want) {
+				t.Errorf("want the warning %q and no other in\n%s", c.want, text)
+			}
+		})
+	}
+}
