@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -47,6 +48,9 @@ script's return value is printed only with --json, as one JSON value.`,
 		}
 		if len(args) > 1 && !mayReadArguments.Match(source) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s never reads its arguments, so %q has no effect\n", command.Warning, args[0], strings.Join(args[1:], " "))
+		}
+		if name, line := shell.UncalledEntry(string(source)); name != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s:%d: the function %s is never called; call it at the end of the script\n", command.Warning, args[0], line, name)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			s := f.session(c)

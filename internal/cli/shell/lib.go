@@ -525,8 +525,23 @@ func (s *Session) callbackArgs(h *handle) []lua.LValue {
 	return args
 }
 
+// exitCode returns the argument of exit. Unix keeps only its low 8 bits, which must not turn a
+// failure into a success.
+func (s *Session) exitCode(l *lua.LState) int {
+	given := float64(l.OptNumber(1, 0))
+	if given >= 0 && given <= math.MaxUint8 && given == math.Trunc(given) {
+		return int(given)
+	}
+	code := 1
+	if math.Abs(given) <= math.MaxUint32 && int64(given)%256 != 0 {
+		code = int(int64(given))
+	}
+	s.Warn(l, fmt.Sprintf("exit: the code must be an integer from 0 to 255; %s becomes %d", s.Text(l.Get(1)), uint8(code)))
+	return code
+}
+
 func (s *Session) luaExit(l *lua.LState) int {
-	code := l.OptInt(1, 0)
+	code := s.exitCode(l)
 	if err := s.unawaited.err(); code == 0 && err != nil {
 		s.failed.CompareAndSwap(nil, &err)
 	} else {

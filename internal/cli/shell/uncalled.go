@@ -1,0 +1,91 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+)
+
+// UncalledEntry returns the name and line of a top-level function that looks like the entry point
+// of a script, but that the script never calls. That is a function named main or, if the script
+// consists of definitions, its last unused one. The name is "" if there is none.
+func UncalledEntry(source string) (name string, line int) {
+	stmts, err := parseChunk(source, "")
+	tokens := luacode.Tokens(deploy.PlainSource(source))
+	reachesGlobals := func(t ast.Token) bool { return t.Str == "_G" || t.Str == "getfenv" }
+	if err != nil || slices.ContainsFunc(tokens, reachesGlobals) {
+		return "", 0
+	}
+	acts := slices.ContainsFunc(stmts, func(s ast.Stmt) bool { return !isDefinition(s) })
+	for _, s := range stmts {
+		defined, fn := definedFunction(s)
+		if fn == nil || acts && defined != "main" {
+			continue
+		}
+		mentions, recursive := 0, 0
+		for _, t := range tokens {
+			if t.Str != defined {
+				continue
+			}
+			mentions++
+			if t.Pos.Line > fn.Line() && t.Pos.Line < fn.LastLine() {
+				recursive++
+			}
+		}
+		if mentions-recursive > 1 {
+			continue
+		}
+		if name, line = defined, s.Line(); name == "main" {
+			break
+		}
+	}
+	return name, line
+}
+
+// isDefinition reports whether a top-level statement only gives something a name, or returns a
+// variable as a module does.
+func isDefinition(s ast.Stmt) bool {
+	switch s := s.(type) {
+	case *ast.FuncDefStmt, *ast.LocalAssignStmt, *ast.AssignStmt:
+		return true
+	case *ast.ReturnStmt:
+		return !slices.ContainsFunc(s.Exprs, func(e ast.Expr) bool {
+			_, isVariable := e.(*ast.IdentExpr)
+			return !isVariable
+		})
+	}
+	return false
+}
+
+// definedFunction returns the function that a statement defines, if any, and the last part of
+// its name.
+func definedFunction(s ast.Stmt) (name string, fn *ast.FunctionExpr) {
+	var target ast.Expr
+	switch s := s.(type) {
+	case *ast.FuncDefStmt:
+		name, target, fn = s.Name.Method, s.Name.Func, s.Func
+	case *ast.AssignStmt:
+		target = s.Lhs[0]
+		fn, _ = s.Rhs[0].(*ast.FunctionExpr)
+	case *ast.LocalAssignStmt:
+		if name = s.Names[0]; len(s.Exprs) > 0 {
+			fn, _ = s.Exprs[0].(*ast.FunctionExpr)
+		}
+	}
+	switch target := target.(type) {
+	case *ast.IdentExpr:
+		name = target.Value
+	case *ast.AttrGetExpr:
+		if key, ok := target.Key.(*ast.StringExpr); ok {
+			name = key.Value
+		}
+	}
+	if name == "" || strings.HasPrefix(name, "__") { // Lua calls metamethods itself
+		return "", nil
+	}
+	return name, fn
+}
