@@ -13,7 +13,6 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -40,7 +39,11 @@ func reviewDeploy(ctx context.Context, c *client.Client, s client.Script) (revie
 			report = append(report, "also deploys the built-in module "+module.Name)
 		}
 	}
-	for _, f := range lint.Warnings(all) { // a leader of release 0.3 or earlier reports none
+	warnings, err := deploy.Warnings(ctx, c, all) // a leader of release 0.3 or earlier reports none
+	if err != nil {
+		return review{}, err
+	}
+	for _, f := range warnings {
 		fromLeader := command.LintWarning(f.File, f.Line, f.Col, f.Text)
 		report = slices.DeleteFunc(report, func(line string) bool { return line == fromLeader })
 		report = append(report, fmt.Sprintf("warning: %s:%d:%d: %s", f.File, f.Line, f.Col, f.Text))
