@@ -28,7 +28,7 @@ func TestTutorial(t *testing.T) {
 // TestREPLPage runs the examples in docs/REPL.md.
 func TestREPLPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
+	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 2) {
 		t.Errorf("%d steps and %d nodes were found", steps, nodes)
 	}
 }
