@@ -49,6 +49,9 @@ script's return value is printed only with --json, as one JSON value.`,
 		if len(args) > 1 && !mayReadArguments.Match(source) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s never reads its arguments, so %q has no effect\n", command.Warning, args[0], strings.Join(args[1:], " "))
 		}
+		if !shell.HasCode(deploy.PlainSource(string(source))) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s has no statements, so it does nothing\n", command.Warning, args[0])
+		}
 		if name, line := shell.UncalledEntry(string(source)); name != "" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s:%d: the function %s is never called; call it at the end of the script\n", command.Warning, args[0], line, name)
 		}
