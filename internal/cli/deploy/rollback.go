@@ -18,7 +18,7 @@ import (
 type Rollback struct {
 	Scripts []command.Script // the named scripts first, each followed by its modules
 	// Notes are lines for the deploy's report. They name the other scripts that are affected,
-	// and warn of inconsistencies between scripts that were all named.
+	// and warn of inconsistencies between scripts that were all named, or of different deploys.
 	Notes     []string
 	conflicts []string
 }
@@ -74,7 +74,22 @@ func planRollback(d *command.Description, deployments []client.Deployment, names
 		}
 	}
 	r.verify(h, named)
+	r.noteEarlier(h, named)
 	return r, nil
+}
+
+// noteEarlier warns of the named scripts that the latest of the undone deploys did not change.
+// Whoever deploys all files each time may expect them to stay as they are.
+func (r *Rollback) noteEarlier(h history, named map[string]bool) {
+	var latest uint64
+	for name := range named {
+		latest = max(latest, h.last[name].Index)
+	}
+	for _, s := range r.Scripts {
+		if index := h.last[s.Name].Index; named[s.Name] && index < latest {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s%s was not changed by the deploy at index %d, and goes further back, to before index %d", command.Warning, s.Name, latest, index))
+		}
+	}
 }
 
 // history holds the deployed scripts and the last deploy of each.
@@ -105,7 +120,7 @@ func (r *Rollback) verify(h history, named map[string]bool) {
 	}
 	// mismatch explains why s, if it is restored, may not have run with the other script.
 	mismatch := func(s, other command.Script) string {
-		if slices.Contains(h.deployed.Scripts, s) {
+		if slices.Contains(h.deployed.Scripts, s) && !named[s.Name] { // a named script's deploy may have changed only its modules
 			return ""
 		}
 		index := h.last[s.Name].Index

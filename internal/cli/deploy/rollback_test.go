@@ -23,8 +23,12 @@ func TestRollbackIsConsistent(t *testing.T) {
 		{first + "money2", "money", "money1; shop.lua also requires money.lua"},
 		{first + "bank1, shop2 money2", "shop", "shop1 money1; bank.lua also requires money.lua"},
 		{first + "bank1, shop2 bank2 money2", "shop bank", "shop1 money1 bank1"},
+		{first + "shop1 money2", "shop", "shop1 money1"},
+		{first + "bank1, bank2, shop2", "shop bank", "shop1 bank1; warning: bank.lua was not changed by the deploy at index 4"},
 
 		{first + "shop2 money2, money3", "shop", "refused: money.lua was deployed again at index 3"},
+		{first + "shop1 money2, money3", "shop", "refused: money.lua was deployed again at index 3"},
+		{first + "shop1 money2 round2, round3", "shop", "refused: round.lua was deployed again at index 3"},
 		{first + "shop2, round2", "shop", "refused: round.lua was deployed again at index 3"},
 		{first + "shop2 money2", "money", "refused: shop.lua changed in the same deploy"},
 		{first + "bank1, shop2 bank2 money2", "shop", "refused: bank.lua changed in the same deploy"},
