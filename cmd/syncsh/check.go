@@ -179,7 +179,7 @@ func readForPrompt(cmd *cobra.Command, paths []string) (given []command.Script, 
 		return nil, nil, err
 	}
 	if omitted := deploy.Omitted(paths, given); len(omitted) > 0 {
-		warn(cmd, "not deployed: "+strings.Join(omitted, ", ")+"; to deploy them, pass them as arguments")
+		warn(cmd, deploy.OmittedText(omitted))
 	}
 	return given, files, nil
 }

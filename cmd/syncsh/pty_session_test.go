@@ -92,7 +92,8 @@ func TestSavingRestoresDroppedObject(t *testing.T) {
 }
 
 // While it watches a directory, dev saves an edit to a file that is new since its start. It
-// reports a migration that halts, an edit that has no file, and a file that disappears.
+// reports a migration that halts, an edit that has no file, a file that disappears, and a new script
+// that it leaves out.
 func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
 	dir, editor := t.TempDir(), t.TempDir()+"/editor"
 	writeFile(t, editor, "echo '-- mine' >>\"$1\"\n")
@@ -110,5 +111,7 @@ func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.awaitText("b.lua is gone or defines no object")
+	writeFile(t, dir+"/ab_test.lua", "object 'ab'\n")
+	p.awaitText("ab_test.lua; to deploy")
 	p.exitREPL(cmd)
 }

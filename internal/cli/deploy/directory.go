@@ -107,6 +107,11 @@ func Omitted(paths []string, read []command.Script) (omitted []string) {
 	return omitted
 }
 
+// OmittedText returns the warning about the files that Omitted found.
+func OmittedText(files []string) string {
+	return "not deployed: " + strings.Join(files, ", ") + "; to deploy them, pass them as arguments"
+}
+
 // holdsObjects reports whether a file is an object script, even if it is named like a spec.
 func holdsObjects(file string) bool {
 	source, _ := os.ReadFile(file)
