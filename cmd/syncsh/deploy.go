@@ -39,11 +39,12 @@ The last line of a dry run counts both kinds, and --json lists them as "warnings
 A name such as queue refers to the built-in object, unless a file of that name
 exists. 'syncsh scripts --library' lists the built-in objects.
 
---previous takes names of deployed scripts and undoes their last deploy, including
-the modules that it replaced. It restores code, not data. It refuses if that deploy
-increased an object's version, if a script would end up with a module that it may
-never have run with, or if a call between scripts would break. Repeating it undoes
-the rollback.`,
+--previous takes names of deployed scripts and undoes the last deploy that changed
+each, including the modules that it replaced. It warns if those are different deploys.
+It restores code, not data. It refuses if a deploy increased an object's version, if
+a call between scripts would break, or if a script would end up with a module that it
+may never have run with. Naming both the script and the module turns that last refusal
+into a warning. Repeating a rollback undoes it.`,
 		Example: `  syncsh deploy scripts/counter.lua
   syncsh deploy -c 127.0.0.1:7401 *.lua
   syncsh deploy queue lock
@@ -132,7 +133,7 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 			fmt.Fprintln(tty.Stdout, line)
 		}
 	}
-	if err := repl.AwaitMigrations(ctx, c, report, tty.Stderr); err != nil {
+	if err := repl.AwaitMigrations(ctx, c, given, report, tty.Stderr); err != nil {
 		return err
 	}
 	if out["deployed"], out["report"] = deploy.ScriptNames(given), report; o.json {
@@ -234,7 +235,7 @@ func deployFirst(ctx context.Context, c *client.Client, given []command.Script) 
 		}
 	})
 	if err == nil {
-		err = repl.FollowMigrations(ctx, c, report, tty.Stderr)
+		err = repl.FollowMigrations(ctx, c, given, report, tty.Stderr)
 	}
 	return report, err
 }

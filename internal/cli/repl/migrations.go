@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -21,8 +22,8 @@ const (
 )
 
 // AwaitMigrations waits for the stepwise migrations in a deploy report to finish or halt,
-// and writes their progress to w.
-func AwaitMigrations(ctx context.Context, c *client.Client, report []string, w io.Writer) error {
+// and writes their progress to w. It fails if one of the deploy's scripts is dropped meanwhile.
+func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer) error {
 	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
 		return nil
 	}
@@ -36,7 +37,7 @@ func AwaitMigrations(ctx context.Context, c *client.Client, report []string, w i
 			return &client.Error{Code: client.CodeScript, Message: Progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
 				"; the object stays unavailable until you deploy a corrected script, which resumes the migration"}
 		case list.Pending == 0:
-			return nil
+			return checkNotDropped(ctx, c, scripts)
 		case time.Since(printed) >= migrationProgress:
 			if i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" }); i >= 0 {
 				fmt.Fprintf(w, "%s, %s left\n", Progress(list.Migrations[i]), tty.Count(int(list.Pending), "object"))
@@ -52,10 +53,25 @@ func AwaitMigrations(ctx context.Context, c *client.Client, report []string, w i
 	}
 }
 
+// checkNotDropped returns an error if a script is no longer deployed. Dropping an object removes
+// its script and ends its migration, which then looks as if it had finished.
+func checkNotDropped(ctx context.Context, c *client.Client, scripts []command.Script) error {
+	d, err := c.Describe(ctx)
+	if err != nil {
+		return fmt.Errorf("the scripts were deployed and the migration has ended, but its outcome is unknown: %w", err)
+	}
+	for _, s := range scripts {
+		if _, ok := deploy.Deployed(&d, s.Name); !ok {
+			return &client.Error{Code: client.CodeNotFound, Message: s.Name + " was removed by a drop while the migration was running"}
+		}
+	}
+	return nil
+}
+
 // FollowMigrations is like AwaitMigrations, but writes a failure to w as a warning, because
 // the input that follows may correct it. It fails only if it is interrupted.
-func FollowMigrations(ctx context.Context, c *client.Client, report []string, w io.Writer) error {
-	err := AwaitMigrations(ctx, c, report, w)
+func FollowMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer) error {
+	err := AwaitMigrations(ctx, c, scripts, report, w)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -65,16 +81,16 @@ func FollowMigrations(ctx context.Context, c *client.Client, report []string, w 
 
 // followMigrations reports how the stepwise migrations of a deploy end. On a terminal it does so
 // in the background, so that the user can watch a migration, or replace one that never ends.
-func (c *Console) followMigrations(ctx context.Context, report []string) error {
+func (c *Console) followMigrations(ctx context.Context, scripts []command.Script, report []string) error {
 	cl, ok := c.node.(*client.Client)
 	switch {
 	case !ok:
 		return nil
 	case c.background == nil:
-		return FollowMigrations(ctx, cl, report, c.err)
+		return FollowMigrations(ctx, cl, scripts, report, c.err)
 	}
 	go func() {
-		if err := AwaitMigrations(c.background, cl, report, io.Discard); err != nil && c.background.Err() == nil {
+		if err := AwaitMigrations(c.background, cl, scripts, report, io.Discard); err != nil && c.background.Err() == nil {
 			fmt.Fprintln(c.err, command.Warning+err.Error())
 		}
 	}()

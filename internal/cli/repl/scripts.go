@@ -144,7 +144,7 @@ func (c *Console) deploy(ctx context.Context, to deploy.Deployer, scripts []comm
 	lines = slices.DeleteFunc(lines, deploy.IsWarning)
 	lines = append(lines, "deployed "+strings.Join(deploy.ScriptNames(scripts), ", "))
 	fmt.Fprintln(c.out, strings.Join(lines, "\n"))
-	if err := c.followMigrations(ctx, lines); err != nil {
+	if err := c.followMigrations(ctx, scripts, lines); err != nil {
 		return err
 	}
 	return c.Session.Refresh(ctx)

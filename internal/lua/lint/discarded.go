@@ -39,6 +39,8 @@ func (c *checker) discardedResult(s *ast.ReturnStmt) {
 	switch {
 	case len(s.Exprs) > 1 && (isFalse || isNil(s.Exprs[0])), isFalse && !(f.method == kindMigrate && f.object.has("stepwise")):
 		c.ignore("return", s.Line(), fmt.Sprintf("this result does not make %s fail; call error instead", f.name))
+	case isFalse:
+		c.ignore("return", s.Line(), "this result ends the migration as a success; call error to fail, or return nil to finish")
 	case f.method == kindMigrate && f.object.has("stepwise"): // it returns its cursor
 	case literalType(s.Exprs[0]) == "table", f.method == kindInit && variable != nil && variable.Value != "self":
 		c.ignore("return", s.Line(), fmt.Sprintf("the result of %s is ignored; assign to the fields of self", f.name))
