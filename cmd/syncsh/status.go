@@ -65,7 +65,9 @@ rejected, the wait also ends, with an ALARM and exit code 0; a plain 'syncsh
 status' then exits with 1.
 
 --ready checks only the connected node, as GET /readyz does. It exits with 0 if
-that node is ready for clients and with 1 if not. Use it for readiness probes.`,
+that node is ready for clients and with 1 if not. Use it for readiness probes.
+Given several addresses, it checks the first node that responds, and warns as
+above about the others.`,
 		Example: `  syncsh status
   syncsh status --json
   syncsh status --watch -c 127.0.0.1:7401
@@ -92,7 +94,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 		case ready && (waits || watch):
 			return usage("--ready can't be combined with --wait or --watch")
 		case ready:
-			return f.with(cmd, f.showReady)
+			return f.with(cmd, func(ctx context.Context, c *client.Client) error { return f.showReady(ctx, cmd, c) })
 		case waits:
 			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 				s, err := f.awaitHealthy(ctx, wait, tolerates)
@@ -120,12 +122,7 @@ that node is ready for clients and with 1 if not. Use it for readiness probes.`,
 
 // showStatus writes a status, followed by warnings about the setup.
 func (f *clientFlags) showStatus(ctx context.Context, w io.Writer, s *client.Status) error {
-	conf := f.conf
-	conf.Timeout = min(f.timeout, probeTimeout)
-	var warnings []string
-	for _, c := range doctor.Mismatches(ctx, conf, s) {
-		warnings = append(warnings, c.Text())
-	}
+	warnings := checkTexts(doctor.Mismatches(ctx, f.probeConfig(), s))
 	if f.json {
 		return api.WriteJSON(w, struct {
 			*client.Status
@@ -139,13 +136,27 @@ func (f *clientFlags) showStatus(ctx context.Context, w io.Writer, s *client.Sta
 	return nil
 }
 
+// probeConfig returns the configuration for probing the addresses in --connect.
+func (f *clientFlags) probeConfig() client.Config {
+	conf := f.conf
+	conf.Timeout = min(f.timeout, probeTimeout)
+	return conf
+}
+
+func checkTexts(checks []doctor.Check) (texts []string) {
+	for _, c := range checks {
+		texts = append(texts, c.Text())
+	}
+	return texts
+}
+
 // beforeUpgrade reports whether the connected node is known to be at machine version 1.
 func beforeUpgrade(ctx context.Context, c *client.Client) bool {
 	s, err := c.NodeStatus(ctx)
 	return err == nil && s.Machine == 1
 }
 
-func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
+func (f *clientFlags) showReady(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	s, err := c.NodeStatus(ctx)
 	if err != nil {
 		return err
@@ -154,7 +165,9 @@ func (f *clientFlags) showReady(ctx context.Context, c *client.Client) error {
 	if !s.Ready() {
 		text = "not ready: " + cmp.Or(s.NotReady, "the node has no leader or has diverged")
 	}
-	return failUnless(s.Ready(), f.print(map[string]any{"node": s.Name, "ready": s.Ready(), "why": s.NotReady}, "%s is %s", s.Name, text))
+	warnings := checkTexts(doctor.WrongAddresses(ctx, f.probeConfig(), &client.Status{Cluster: s.Cluster}))
+	result := withWarnings(cmd, map[string]any{"node": s.Name, "ready": s.Ready(), "why": s.NotReady}, warnings)
+	return failUnless(s.Ready(), f.print(result, "%s is %s", s.Name, text))
 }
 
 // awaitHealthy polls until the cluster accepts calls and can survive the given number of

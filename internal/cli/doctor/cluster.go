@@ -79,6 +79,8 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, authentication(s.Nodes)...)
 	checks = append(checks, certificates(s.Nodes, o.Client.Addrs)...)
 	checks = append(checks, backups(s.Nodes)...)
+	checks = append(checks, clusterKeys(s.Nodes)...)
+	checks = append(checks, unreachable(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
@@ -101,13 +103,20 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if s.Cluster == "" {
 		return nil
 	}
-	if len(conf.Addrs) > 1 { // a single address is the one that s came from
-		checks = slices.DeleteFunc(addresses(ctx, conf, s), func(c Check) bool { return c.Status == OK })
-	}
+	checks = WrongAddresses(ctx, conf, s)
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
 	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes), backups(s.Nodes))
+}
+
+// WrongAddresses returns a check for each address in conf that doesn't lead to the cluster s,
+// unless s already shows it as a member that is down. conf.Timeout must be set.
+func WrongAddresses(ctx context.Context, conf client.Config, s *client.Status) []Check {
+	if s.Cluster == "" || len(conf.Addrs) < 2 { // a single address is the one that s came from
+		return nil
+	}
+	return slices.DeleteFunc(addresses(ctx, conf, s), func(c Check) bool { return c.Status == OK })
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
@@ -303,7 +312,7 @@ func clocks(nodes []client.StatusNode) Check {
 	case here > ms(clockApart):
 		c.Status, c.Advice = Warn, "this host's clock differs from the nodes' clocks; "+sync
 	}
-	return c
+	return c.without(nodes, func(n client.StatusNode) bool { return n.ClockOffsetMs == nil })
 }
 
 func versions(nodes []client.StatusNode) Check {
@@ -322,7 +331,7 @@ func versions(nodes []client.StatusNode) Check {
 	case len(builds) > 1:
 		c.Status, c.Advice = Warn, "expected during an upgrade; afterwards, run the same version on every node"
 	}
-	return c
+	return c.without(nodes, func(n client.StatusNode) bool { return n.Version == "" })
 }
 
 func architectures(nodes []client.StatusNode) Check {
@@ -335,7 +344,7 @@ func architectures(nodes []client.StatusNode) Check {
 	case len(archs) > 1:
 		c.Status, c.Advice = Warn, "the state is the same on all 64-bit architectures (docs/SAFETY.md): watch for 'diverged' in 'syncsh status'"
 	}
-	return c
+	return c.without(nodes, func(n client.StatusNode) bool { return n.Arch == "" })
 }
 
 // durability warns if the members that can be part of a quorum differ in --durability, or
@@ -351,7 +360,7 @@ func durability(nodes []client.StatusNode) Check {
 	case modes[0] == "memory":
 		c.Status, c.Advice = Warn, "the state is lost if a majority of the voters stop: to keep it, run them with --data and --durability fsync"
 	}
-	return c
+	return c.without(nodes, func(n client.StatusNode) bool { return n.Durability == "" && n.Role != "observer" })
 }
 
 func durabilityModes(nodes []client.StatusNode) []string {
@@ -417,6 +426,46 @@ func backups(nodes []client.StatusNode) (checks []Check) {
 			"a restore from there would miss it: give all nodes the same --backup-to, on shared storage"})
 	}
 	return checks
+}
+
+// clusterKeys warns if the members have different sets of cluster keys.
+func clusterKeys(nodes []client.StatusNode) []Check {
+	sets := groups(nodes, func(n client.StatusNode) string { return strings.Join(slices.Sorted(slices.Values(n.Keys)), "+") })
+	if len(sets) < 2 {
+		return nil
+	}
+	return []Check{{"keys", "", Warn, strings.Join(sets, ", "), "expected during a key rotation; copy the same key file to all nodes before you remove a key"}}
+}
+
+// unreachable names the members that are down. The checks that print only problems would
+// otherwise appear to have passed for them.
+func unreachable(nodes []client.StatusNode) (checks []Check) {
+	for _, n := range nodes {
+		if !n.Alive {
+			checks = append(checks, Check{"member", n.Name, Skip, "its alarms, lease reads, authentication, certificate, backups, keys and open files were not checked",
+				"run 'syncsh doctor' again once it responds"})
+		}
+	}
+	return checks
+}
+
+// without names the members that a comparison left out, because they are down or too old to
+// report the value. Such a comparison is not OK, since one of them may differ.
+func (c Check) without(nodes []client.StatusNode, leftOut func(client.StatusNode) bool) Check {
+	var names []string
+	for _, n := range nodes {
+		if leftOut(n) {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return c
+	}
+	c.Seen += "; not checked: " + strings.Join(names, " ")
+	if c.Status == OK {
+		c.Status = Skip
+	}
+	return c
 }
 
 // groups partitions the live nodes by the value of(node), and formats each group as "value

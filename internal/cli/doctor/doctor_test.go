@@ -243,3 +243,42 @@ func TestAdviceNamesItsConditions(t *testing.T) {
 		}
 	}
 }
+
+// A comparison that lacks a member is never ok, and names that member.
+func TestComparisonsNameWhatTheyLeftOut(t *testing.T) {
+	nodes := []client.StatusNode{nodeWithOffset("n1", 0, 1), nodeWithOffset("n2", 0, 1), {Name: "n3"}}
+	nodes[0].Durability, nodes[1].Durability = "fsync", "fsync"
+	for _, c := range []Check{clocks(nodes), versions(nodes), architectures(nodes), durability(nodes)} {
+		if c.Status != Skip || !strings.HasSuffix(c.Seen, "; not checked: n3") {
+			t.Errorf("n3 is down: %+v", c)
+		}
+	}
+	nodes[1].Durability = "async"
+	if c := durability(nodes); c.Status != Warn || !strings.HasSuffix(c.Seen, "; not checked: n3") {
+		t.Errorf("the others differ: %+v", c)
+	}
+	nodes[1].Durability, nodes[2].Role = "fsync", "observer"
+	if c := durability(nodes); c.Status != OK {
+		t.Errorf("an observer is down: %+v", c)
+	}
+	nodes[2].Alive = true
+	for _, c := range []Check{clocks(nodes), architectures(nodes)} {
+		if c.Status != Skip || !strings.HasSuffix(c.Seen, "; not checked: n3") {
+			t.Errorf("n3 is too old to report it: %+v", c)
+		}
+	}
+}
+
+func TestKeysAndUnreachableMembers(t *testing.T) {
+	nodes := []client.StatusNode{{Name: "n1", Alive: true, Keys: []string{"aa", "bb"}}, {Name: "n2", Alive: true, Keys: []string{"bb", "aa"}}, {Name: "n3"}}
+	if got := clusterKeys(nodes); got != nil {
+		t.Errorf("the same keys in another order: %+v", got)
+	}
+	nodes[1].Keys = []string{"aa"}
+	if got := clusterKeys(nodes); len(got) != 1 || got[0].Status != Warn || got[0].Seen != "aa on n2, aa+bb on n1" {
+		t.Errorf("n2 lacks the new key: %+v", got)
+	}
+	if got := unreachable(nodes); len(got) != 1 || got[0].Status != Skip || got[0].Of != "n3" {
+		t.Errorf("n3 is down: %+v", got)
+	}
+}

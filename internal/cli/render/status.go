@@ -127,9 +127,12 @@ func backupText(b *client.BackupStatus) string {
 func keysText(nodes []client.StatusNode) (lines []string) {
 	knowing := map[string][]string{}
 	answered := 0
+	var down []string
 	for _, n := range nodes {
 		if n.Alive {
 			answered++
+		} else {
+			down = append(down, n.Name)
 		}
 		for _, mark := range n.Keys {
 			knowing[mark] = append(knowing[mark], n.Name)
@@ -139,6 +142,9 @@ func keysText(nodes []client.StatusNode) (lines []string) {
 		who := strings.Join(knowing[mark], ", ")
 		if len(knowing[mark]) == answered {
 			who = "all reachable nodes"
+		}
+		if len(down) > 0 {
+			who += "; not checked: " + strings.Join(down, ", ")
 		}
 		if len(knowing) > 1 || len(knowing[mark]) < answered {
 			lines = append(lines, fmt.Sprintf("key %s: known by %s", mark, who))

@@ -19,3 +19,11 @@ func TestStatusOfEqualNames(t *testing.T) {
 		}
 	}
 }
+
+// Removing the old key would lock out a member that is down and lacks the new one.
+func TestKeysNameUnreachableNodes(t *testing.T) {
+	lines := keysText([]client.StatusNode{{Name: "n1", Alive: true, Keys: []string{"aa", "bb"}}, {Name: "n2"}})
+	if want := "key bb: known by all reachable nodes; not checked: n2"; len(lines) != 2 || lines[1] != want {
+		t.Errorf("got %q, want %q", lines, want)
+	}
+}
