@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,9 +80,8 @@ stored are not changed.`,
 			for _, text := range found.misnamed(v) {
 				found.warn(text)
 			}
-			if last, index := logEndBeside(found.path), v.Snapshots[0].Index; last > index {
-				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: it continues from index %d to %d; 'syncsh recover' keeps those entries",
-					found.location, index, last))
+			if why := found.laterEntries(cmd.Context(), v.Snapshots[0].Index); why != "" {
+				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: %s; 'syncsh recover' keeps those entries", found.location, why))
 			}
 			if text := backup.DataWarning(data); text != "" {
 				found.warn(text)
@@ -132,16 +133,43 @@ stored are not changed.`,
 	return cmd
 }
 
-// logEndBeside returns the last index of the data directory that file is a snapshot of, or 0.
-func logEndBeside(file string) uint64 {
-	if !strings.HasPrefix(filepath.Base(file), "snapshot-") {
-		return 0
+// laterEntries describes the log entries after index that a data directory around the backup has,
+// or may have. It returns "" if there are none.
+func (b foundBackup) laterEntries(ctx context.Context, index uint64) string {
+	isSnapshot := func(file string) bool { return strings.HasPrefix(filepath.Base(file), "snapshot-") }
+	if isURL(b.location) {
+		if isSnapshot(b.location) {
+			return "it was not read, and may have later entries"
+		}
+		return ""
 	}
-	c, err := persist.Inspect(filepath.Dir(file), persist.InspectOptions{Beside: true})
-	if err != nil || c.Identity.NodeID == 0 { // the snapshot is usable without the rest
-		return 0
+	file, err := filepath.EvalSymlinks(b.path)
+	if err != nil {
+		return "" // the restore fails too
 	}
-	return uint64(c.LastIndex())
+	const unreadable = "it could not be read in full, and may have later entries"
+	why := ""
+	// The parent is the data directory if the file is in a subdirectory, such as the history.
+	for _, dir := range []string{filepath.Dir(file), filepath.Join(filepath.Dir(file), "..")} {
+		files, _ := backup.Dir(dir).List(ctx)
+		if !slices.ContainsFunc(files, ofDataDirectory) {
+			continue
+		}
+		c, err := persist.Inspect(dir, persist.InspectOptions{Beside: true})
+		switch {
+		case err != nil || c.Identity.NodeID == 0:
+			if isSnapshot(file) { // otherwise the directory may belong to another program
+				why = unreadable
+			}
+		case uint64(c.LastIndex()) > index:
+			return fmt.Sprintf("it continues from index %d to %d", index, c.LastIndex())
+		case c.Read != persist.ReadAll:
+			return unreadable
+		default:
+			return ""
+		}
+	}
+	return why
 }
 
 func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {

@@ -34,6 +34,7 @@ func (b Backup) ClusterID() string {
 type Choice struct {
 	File      string   // the newest backup; empty if there is none
 	Ambiguous bool     // another cluster's backup may be the right one
+	Undated   bool     // File's cluster was preferred to others, but only modification times show that it is newer
 	Latest    []Backup // each cluster's backup with the highest index, newest first
 	Others    int      // number of backups besides File
 	Ignored   []error  // why older files could not be ranked
@@ -67,6 +68,7 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 	if c.Latest = latestOfEachCluster(backups); len(c.Latest) > 0 {
 		newest = c.Latest[0]
 		c.File, c.Ambiguous = newest.File, !succeedsAll(backups, c.Latest)
+		c.Undated = len(c.Latest) > 1 && strings.HasPrefix(newest.Cluster, unknownCluster)
 	}
 	for _, f := range custom {
 		switch err := unreadable[f.Name]; {
@@ -152,17 +154,25 @@ func latestOfEachCluster(backups []Backup) []Backup {
 	return slices.SortedFunc(maps.Values(latest), func(a, b Backup) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.File, a.File)) })
 }
 
+// restoreGapMin is the least distance between a cluster's log indexes and those of a cluster
+// restored from it. A restore skips at least 300 million indexes, or somewhat fewer if the old
+// log clock was ahead; see package restore.
+const restoreGapMin = 100_000_000
+
 // succeedsAll reports whether the cluster of latest[0] could have been restored from each of
-// the other clusters: its backups begin after theirs end, and end at a higher index. This rules
-// out a cluster that was bootstrapped empty by mistake, or that ran alongside production as a
-// drill.
+// the other clusters: all its backups are later than theirs, and their indexes show the gap
+// that a restore leaves. This rules out a cluster that is unrelated, was bootstrapped empty by
+// mistake, or ran alongside production as a drill.
 func succeedsAll(backups, latest []Backup) bool {
-	newest := latest[0]
-	began := newest.Time
-	for _, b := range backups {
-		if b.Cluster == newest.Cluster && b.Time.Before(began) {
-			began = b.Time
+	for _, own := range backups {
+		if own.Cluster != latest[0].Cluster {
+			continue
+		}
+		for _, other := range latest[1:] {
+			if own.Index < other.Index+restoreGapMin || own.Time.Before(other.Time) {
+				return false
+			}
 		}
 	}
-	return !slices.ContainsFunc(latest[1:], func(b Backup) bool { return b.Index > newest.Index || b.Time.After(began) })
+	return true
 }
