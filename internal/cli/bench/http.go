@@ -12,7 +12,11 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
+
+// resultBytesMax limits one call's result in a response.
+const resultBytesMax = wire.FrameBytesMax
 
 // post sends batches of Pipeline calls over HTTP until the run ends. Each call is recorded
 // with the latency of its batch.
@@ -69,6 +73,7 @@ func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (a
 	}
 	defer answer.Body.Close()
 	lines := bufio.NewScanner(answer.Body)
+	lines.Buffer(nil, resultBytesMax)
 	for lines.Scan() {
 		if bytes.HasPrefix(lines.Bytes(), []byte(`{"values"`)) {
 			acked++
@@ -86,6 +91,9 @@ func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (a
 	}
 	if lines.Err() != nil {
 		return acked, &client.Error{Code: client.CodeTimeout, Message: lines.Err().Error()}
+	}
+	if sent := bytes.Count(body, []byte("\n")); err == nil && acked < sent {
+		err = &client.Error{Code: client.CodeTimeout, Message: fmt.Sprintf("%s: the response has results for %d of %d calls", answer.Status, acked, sent)}
 	}
 	io.Copy(io.Discard, answer.Body)
 	return acked, err
