@@ -596,7 +596,9 @@ func (c *Client) SetSetting(ctx context.Context, setting string, value float64) 
 	return err
 }
 
-// Snapshot makes the connected node write a snapshot now, and returns its log index.
+// Snapshot makes the connected node write a snapshot now, and returns its log index. The
+// snapshot includes every call acknowledged before, unless Config.Mode is Stale or the node
+// can't catch up with a leader within half of Config.Timeout.
 func (c *Client) Snapshot(ctx context.Context) (index uint64, err error) {
 	return execOne(ctx, c, wire.OpSnapshot, c.cfg.Mode, nil, (*codec.Decoder).Uint)
 }

@@ -140,7 +140,7 @@ func emptyFlags(cmd *cobra.Command) (warnings []string) {
 // withoutReads lists the commands that have the client flags, but make no read that --read
 // would apply to.
 var withoutReads = []string{
-	"create", "drop", "member promote", "member remove", "member replace", "members", "snapshot", "status",
+	"create", "drop", "member promote", "member remove", "member replace", "members", "status",
 	"timers discard", "timers retry", "top", "transfer", "user add", "user permit", "user remove",
 }
 
@@ -189,8 +189,8 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 				warnings = append(warnings, fmt.Sprintf("--topic %s is one literal name, not a pattern or a list; repeat --topic, or pass '*' for all topics", topic))
 			}
 		}
-	case name == "backup" && flagValue(cmd, "read") != "stale" && flagValue(cmd, "read") != "linearizable":
-		ignored("on 'syncsh backup', unless it is stale", "read")
+	case (name == "backup" || name == "snapshot") && flagValue(cmd, "read") != "stale" && flagValue(cmd, "read") != "linearizable":
+		ignored("on 'syncsh "+name+"', unless it is stale", "read")
 	case name == "login" && len(args) == 0 && flagValue(cmd, "forget") == "false":
 		for _, variable := range []string{"SYNCSH_CONNECT", "SYNCSH_KEY_FILE"} {
 			if os.Getenv(variable) != "" {

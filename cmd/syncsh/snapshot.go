@@ -10,8 +10,11 @@ import (
 
 func newSnapshot() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "snapshot",
-		Short:   "Take a snapshot on the connected node now",
+		Use:   "snapshot",
+		Short: "Take a snapshot on the connected node now",
+		Long: `Takes a snapshot on the connected node. The node first catches up with the leader,
+so that the snapshot includes every call acknowledged before. If that fails within
+half of --timeout, or with --stale, the snapshot has what the node has applied.`,
 		Example: "  syncsh snapshot -c 127.0.0.1:7401",
 		Args:    cobra.NoArgs,
 	}
@@ -22,8 +25,12 @@ func newSnapshot() *cobra.Command {
 		}
 		var warnings []string
 		// The snapshot exists, so a failure of this lookup must not fail the command.
-		if status, err := c.NodeStatus(ctx); err == nil && status.Durability == "memory" {
+		status, err := c.NodeStatus(ctx)
+		if err == nil && status.Durability == "memory" {
 			warnings = append(warnings, status.Name+" keeps its snapshots in memory; to save the state, use 'syncsh backup'")
+		}
+		if err == nil && f.conf.Mode != client.Stale && (status.Leader == "" || status.CatchingUp) {
+			warnings = append(warnings, status.Name+" has no leader or is catching up, so the snapshot may lack acknowledged calls")
 		}
 		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
 	})

@@ -144,6 +144,9 @@ func (l *loop) submit(q *request) {
 	case wire.OpBackup:
 		l.backup(q.from, q.req)
 		return
+	case wire.OpSnapshot:
+		l.snapshot(q.from, q.req)
+		return
 	case wire.OpWatch:
 		l.subscribe(q.from, q.req)
 		return
