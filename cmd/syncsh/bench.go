@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/bench"
+	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -28,7 +29,8 @@ func newBench() *cobra.Command {
 		Long: `Calls one method as fast as the cluster responds, and reports calls per second
 and latencies. Then verifies that the object's value increased by exactly the
 amount that the acknowledged calls added. Fails if it did not, or if the cluster
-no longer responds at the end.`,
+no longer responds at the end. Warns of an address in --connect that does not lead
+to the cluster.`,
 		Example: `  syncsh bench --object counter --method inc --clients 64 --pipeline 16 --duration 10s
   syncsh bench -c 127.0.0.1:7400,127.0.0.1:7401 --json`,
 		Args:    cobra.NoArgs,
@@ -58,6 +60,9 @@ no longer responds at the end.`,
 				o.Progress = func(p bench.Progress) { showBench(bar, o.Duration, p) }
 			}
 			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
+				for _, text := range addressWarnings(ctx, conf) {
+					warn(cmd, text)
+				}
 				report, err := bench.Run(ctx, o)
 				bar.Clear()
 				if errors.Is(err, bench.ErrOptions) {
@@ -85,6 +90,27 @@ no longer responds at the end.`,
 	fs.DurationVar(&o.Timeout, "timeout", client.DefaultTimeout, "timeout for each call (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&json, "json", false, "print JSON")
 	return cmd
+}
+
+// addressWarnings names the addresses that don't lead to the cluster. The clients that are meant
+// for them would load other nodes instead. If no node responds, the benchmark reports that.
+func addressWarnings(ctx context.Context, conf client.Config) []string {
+	if len(conf.Addrs) < 2 {
+		return nil
+	}
+	conf.Timeout = min(conf.Timeout, probeTimeout)
+	limited, cancel := context.WithTimeout(ctx, conf.Timeout)
+	defer cancel()
+	c, err := client.Dial(limited, conf)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	s, err := c.NodeStatus(limited)
+	if err != nil {
+		return nil
+	}
+	return checkTexts(doctor.WrongAddresses(ctx, conf, &client.Status{Cluster: s.Cluster}))
 }
 
 func showBench(bar *tty.Bar, duration time.Duration, p bench.Progress) {

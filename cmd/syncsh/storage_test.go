@@ -29,6 +29,7 @@ import (
 // "off3" stops those nodes as a crash would.
 //
 // "alone NAME" restarts only the named node, and sets SYNCSH_CONNECT to its address.
+// "minority NAME" does the same for a node that lacks a quorum, so it does not wait for readiness.
 //
 // "join NAME" starts another node, which joins the cluster as a learner.
 //
@@ -55,6 +56,9 @@ func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []s
 				conf = node.Config{Name: "u0"}
 			}
 			ts.Setenv("SYNCSH_CONNECT", c.add(ts, conf).Addr())
+		}),
+		"minority": three(func(c *threeNodes, ts *testscript.TestScript, args []string) {
+			ts.Setenv("SYNCSH_CONNECT", c.add(ts, node.Config{Name: args[0]}).Addr())
 		}),
 		"alone": three(func(c *threeNodes, ts *testscript.TestScript, args []string) { c.startStandalone(ts, args[0]) }),
 	}
