@@ -235,6 +235,7 @@ end
 --- Returns up to `limit` (default 10) players as a list of {player, score}. For the next
 --- page, pass both values of the last entry. Without `after_score` the page starts at the
 --- player's current position, and the call fails for 10 seconds after that score fell.
+--- Without `after_player`, an `after_score` fails unless it is above all scores.
 ---@param limit? integer
 ---@param after_player? string
 ---@param after_score? number
@@ -248,6 +249,9 @@ function Leaderboard.query:top(limit, after_player, after_score)
     key = sortable(score) .. after_player
     block, last = block_of(self, key)
   else
+    if after_score and self.count > 0 and not (type(after_score) == "number" and after_score > self.scores[first(self)]) then
+      error("leaderboard:top(limit, after_player, after_score): after_score requires after_player", 0)
+    end
     last, block = next(self.blocks)
   end
   while block and #out < limit do

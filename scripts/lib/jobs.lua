@@ -187,7 +187,7 @@ return function(kind, key_of)
 
   function jobs.fail(self, receipt, delay)
     delay = delay or 0
-    check_seconds("fail(receipt, delay)", delay, 0)
+    check_seconds("fail(receipt, delay)", delay, 0, "delay")
     if not self.taken[receipt] then
       check_type("fail(receipt, delay)", "receipt", receipt, "number")
       return false

@@ -136,6 +136,9 @@ function workers.run(queue, watch, work, seconds, delay)
       worker.done = worker.done + 1
     else
       worker.failed = worker.failed + 1
+      if not settled and type(trouble) == "table" and trouble.code == "script" then
+        problem = trouble                    -- such as an invalid delay, which the job's error would hide
+      end
       worker.problem = not ok and problem or not settled and trouble or not valid and "the reservation expired" or worker.problem
     end
   end

@@ -58,3 +58,12 @@ test("a name alone is refused as a cursor while it could skip players", function
   sleep(11)
   t:equal(leaderboard:top(1, "p1"), {{"p3", 97}})
 end)
+
+test("a score alone is refused as a cursor unless it is above all players", function(t)
+  t:equal(leaderboard:top(5, nil, 10), {})
+  leaderboard:set("ann", 30)
+  t:equal(leaderboard:top(5, nil, 31), {{"ann", 30}})
+  for _, score in ipairs({10, 30, "31"}) do
+    t:fails("after_score requires after_player", function() leaderboard:top(5, nil, score) end)
+  end
+end)
