@@ -88,6 +88,8 @@ var specCases = []struct {
 	{name: "no expected value", body: `t:equal(kv:get("a"))`, wantText: "t:equal: there is no value to compare with"},
 	{name: "a misspelt permission", body: `local a = t:user("a", "call:countr") t:fails("denied", a.run, a, function() counter:inc() end)`,
 		wantText: "a_spec.lua:2: t:user: call:countr allows nothing"},
+	{name: "only the permission to act", body: `local a = t:user("a", "as:*") t:fails("denied", a.run, a, function() counter:inc() end)`,
+		wantText: "t:user: as: allows nothing by itself"},
 	{name: "a long sleep with a killed node", body: `t:kill("n1") t:sleep(86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while n1 is killed"},
 	{name: "a long poll", body: `t:eventually(function() end, 86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while a client polls"},
 	{name: "a long sleep with a frequent timer", body: `a:ring() t:sleep(86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while an object's timer",

@@ -199,7 +199,10 @@ func isObjectPattern(text string) bool {
 func (r Rights) Check() error {
 	for _, g := range r {
 		for _, pattern := range g.Objects {
+			level, _, hasColon := strings.Cut(pattern, ":")
 			switch object, method, ofMethod := strings.Cut(pattern, "."); {
+			case hasColon && (level == actingPermission || level == Read.String() || level == Call.String()):
+				return fmt.Errorf("invalid permission %q: separate permissions with a space, and write a method as OBJECT.METHOD", g)
 			case strings.Contains(object, ":"):
 				return fmt.Errorf("invalid permission %q: write a method as OBJECT.METHOD, as in %s:%s", g, g.Right, strings.Replace(pattern, ":", ".", 1))
 			case !isObjectPattern(object):

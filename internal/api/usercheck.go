@@ -29,7 +29,7 @@ func idlePermissions(query QueryFunc, rights access.Rights) (warnings []string, 
 			}
 			objects = catalog.Description
 		}
-		warnings = append(warnings, IdlePermissions(&objects, access.Rights{g})...)
+		warnings = append(warnings, idleObjects(&objects, g)...)
 	}
 	return warnings, nil
 }
@@ -75,7 +75,7 @@ func PermissionWarnings(query QueryFunc, name string, rights access.Rights) ([]s
 		return nil, err
 	}
 	users, err := readUsers(query)
-	return slices.Concat(idle, idleWildcards(query, rights), sharedNames(users, name, rights)), err
+	return slices.Concat(idle, idleWildcards(query, rights), idleActing(rights), sharedNames(users, name, rights)), err
 }
 
 func readUsers(query QueryFunc) ([]command.UserInfo, error) {
