@@ -83,6 +83,9 @@ func watchAll(ctx context.Context, c *client.Client, all []client.WatchOptions, 
 	ended := make(chan error)
 	for _, o := range all {
 		o.OnStart = func(index, _ uint64) {
+			if o.Topic != "" && o.Resume { // the events up to index have been replayed
+				index = o.From
+			}
 			fmt.Fprintf(tty.Stderr, "watching %s from index %d\n", shell.WatchName(o), index)
 		}
 		o.OnOutage = func(why error) { fmt.Fprintf(tty.Stderr, "%v; waiting for a node to respond\n", why) }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,6 +131,9 @@ func TestWatch(t *testing.T) {
 			for range k.watches {
 				if !stderrLines.Scan() || !strings.HasPrefix(stderrLines.Text(), "watching ") {
 					t.Fatalf("standard error: %q", stderrLines.Text())
+				}
+				if slices.Contains(k.args, "--from") && !strings.HasSuffix(stderrLines.Text(), " from index 0") {
+					t.Errorf("standard error: %q", stderrLines.Text())
 				}
 			}
 			if _, err := cl.Call(ctx, "tally", "inc"); err != nil {
