@@ -2,7 +2,7 @@
 import { _Result, _State } from "./content.js";
 import { _Dispatcher } from "./dispatcher.js";
 import { type _Answer, type _Call, type _Kind, _Lane } from "./lane.js";
-import { type _MirrorOptions, type _Source, _Mirror, _liveOptions } from "./mirror.js";
+import { type _MirrorOptions, type _Source, _Mirror, _liveOptions, _looksLikeOptions } from "./mirror.js";
 import { type _Request, _Nodes } from "./nodes.js";
 import { type _Entries, allPages } from "./pages.js";
 import { _Store } from "./store.js";
@@ -126,6 +126,11 @@ export class Cluster {
   async live<T = _Value>(object: string, method: string, args: _Value[] = [], options: _MirrorOptions & { returns?: number } = {}): Promise<_Mirror<T>> {
     if (!Array.isArray(args)) throw new globalThis.TypeError("the arguments of a live query must be an array");
     _liveOptions(options);
+    const misplaced = options.maxStaleness === undefined ? args.findIndex(_looksLikeOptions) : -1;
+    if (misplaced >= 0) {
+      throw new globalThis.TypeError(`argument #${misplaced + 1} of ${object}:${method} looks like options, which follow all of the query's ` +
+        "arguments: pass undefined for those that you omit, or use cluster.live(object, method, args, options)");
+    }
     const path = `live/${encodeURIComponent(object)}/${encodeURIComponent(method)}?`;
     const request: _Request = { method: "POST", path, body: encode(args), acting: this.#acting };
     return this.#open({ object, request, content: new _Result(object, method, options.returns ?? 1) }, options);
@@ -139,6 +144,9 @@ export class Cluster {
   store<T>(initial: T, open: () => Promise<_Mirror<T>>): _Store<T>;
   store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T>;
   store<T>(initial: T, source: string | (() => Promise<_Mirror<T>>), ...path: _MirrorPath): _Store<T> {
+    if (typeof source === "function" && path.some((extra) => extra !== undefined)) {
+      throw new globalThis.TypeError("store takes nothing after a function: pass options to the live query");
+    }
     return new _Store(initial, typeof source === "function" ? source : () => this.mirror<T>(source, ...path));
   }
 

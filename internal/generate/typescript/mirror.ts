@@ -28,6 +28,11 @@ export function _liveOptions<T extends _MirrorOptions>(options: T | undefined): 
   return options;
 }
 
+/** Reports whether a value has a mirror's options and nothing else, as when they are passed in place of an optional argument. */
+export function _looksLikeOptions(value: unknown): boolean {
+  return typeof value === "object" && value !== null && "maxStaleness" in value && Object.keys(value).length === 1;
+}
+
 /** What a mirror follows. */
 export interface _Source { object: string; request: _Request; content: _Content }
 

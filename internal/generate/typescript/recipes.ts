@@ -106,6 +106,7 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, re
 
 /** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
 export async function holdLock<T>(cluster: Cluster, object: string, name: string, work: (lock: HeldLock) => T, options: HoldOptions = {}): Promise<Awaited<T>> {
+  if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options"); // before it waits in line
   _checkOptions("hold", options, ["owner", "ttl", "wait", "signal"]);
   const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
   const patience = Math.max(ttl, 5); // for how long a place in line is kept

@@ -21,7 +21,7 @@ func TestClientsContainers(t *testing.T) {
 
 // The generated clients warn of unknown options, and of a helper's calls that the cluster refused.
 func TestClientsReportIgnoredInput(t *testing.T) {
-	runLocalPrograms(t, "ignored", "../../../scripts/lock.lua", "queue")
+	runLocalPrograms(t, "ignored", "../../../scripts/lock.lua", "queue", "kv")
 }
 
 // runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients

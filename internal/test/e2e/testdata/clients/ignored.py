@@ -6,7 +6,7 @@ import logging
 import queue
 import threading
 
-from syncsh import Cluster, LocalNode, Lock, Queue
+from syncsh import Cluster, Kv, LocalNode, Lock, Queue
 
 logged = queue.SimpleQueue()
 logging.getLogger("syncsh").addFilter(lambda record: logged.put(record.getMessage()))
@@ -26,12 +26,14 @@ def expect(want):
 
 
 with contextlib.redirect_stderr(Stderr()):
-    cluster = LocalNode("ignored.lua", "counter")
+    cluster = LocalNode("ignored.lua", "counter", "kv")
     warned.wait()
 
 with cluster:
     with cluster.live("counter", "get", 1):  # the first result may arrive before the response that has the warning
         expect("counter:get: argument #1 has no parameter")
+    with Kv(cluster).live.get("none", {"max_staleness": 5}):
+        assert "argument #2 of kv:get looks like options" in logged.get_nowait()
     with Lock(cluster, "door").hold("front"):
         pass
     expect("door:release failed")

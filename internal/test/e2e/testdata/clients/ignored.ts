@@ -1,12 +1,12 @@
 // Checks that options and calls without effect are reported, and prints "ok".
 import assert from "node:assert/strict";
-import { LocalNode, Lock, Queue } from "./syncsh.js";
+import { Kv, LocalNode, Lock, Queue } from "./syncsh.js";
 
 const logged: string[] = [];
 const cluster = await (async () => {
   const write = process.stderr.write;
   const warned = new Promise((resolve) => (process.stderr.write = (text) => (`${text}`.includes("@private has no effect") && resolve(null), true)));
-  const [node] = await Promise.all([LocalNode.start("ignored.lua", "counter"), warned]);
+  const [node] = await Promise.all([LocalNode.start("ignored.lua", "counter", "kv"), warned]);
   process.stderr.write = write;
   return node;
 })();
@@ -28,6 +28,17 @@ expect('events has no option "signal"');
 // The first result may arrive before the response that has the warning.
 await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.live("counter", "get", [1])]);
 expect("counter:get: argument #1 has no parameter");
+
+// Options must not become an argument of the query, unless other options follow them.
+const kv = new Kv(cluster), limit = { maxStaleness: 5000 };
+await assert.rejects(kv.live.get("none", limit), /argument #2 of kv:get looks like options/);
+await assert.rejects(cluster.live("kv", "get", ["none", limit]), /argument #2 of kv:get looks like options/);
+assert.equal((await kv.live.get("none", undefined, limit)).value, null);
+assert.deepEqual((await kv.live.get("none", limit, limit)).value, limit);
+assert.deepEqual((await kv.live.get("none", { ...limit, name: "a" })).value, { ...limit, name: "a" });
+assert.throws(() => cluster.store(0, (() => kv.live.len()) as never, limit), /to the live query/);
+await assert.rejects(new Lock(cluster, "door").hold("front", { ttl: 1 } as never, (() => {}) as never), /then options/);
+expect();
 
 assert.throws(() => cluster.call("counter", "inc", "12" as never), TypeError);
 await cluster.call("counter", "inc", [1], { timeout: 5 } as never);
