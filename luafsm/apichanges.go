@@ -66,11 +66,15 @@ func (m *method) breaksCallers(next *method) (changes []string) {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
 	}
 	was, is := m.arguments(), next.arguments()
-	moved := len(is) < len(was) && !slices.Contains(is, "...")
+	moved := !next.variadic() && (len(is) < len(was) || m.variadic())
 	for i, name := range was {
-		moved = moved || name != "..." && name != "_" && slices.Index(is, name) != i
+		moved = moved || name != "..." && name != "_" && (i >= len(is) || is[i] != name)
 	}
-	if moved || next.required() > len(was) {
+	named := len(was)
+	if m.variadic() {
+		named--
+	}
+	if moved || next.required() > named {
 		changes = append(changes, fmt.Sprintf("%s(%s) becomes %[1]s(%[3]s)", m.name, strings.Join(was, ", "), strings.Join(is, ", ")))
 	}
 	return changes
@@ -85,10 +89,13 @@ func (m *method) retypedIn(next *method) (narrowed, unchecked []string) {
 	old := m.contract.Params
 	for i, is := range next.contract.Params {
 		at := slices.IndexFunc(old, func(was signature.Field) bool { return was.Name == is.Name })
-		if at < 0 && i >= len(old) {
-			continue
-		} else if at < 0 { // renamed
+		switch {
+		case i < len(old) && (at < 0 || old[i].Name == is.Name): // renamed, or one of several with that name
 			at = i
+		case at < 0 && m.variadic(): // it takes one of the values of "..."
+			at = len(old) - 1
+		case at < 0:
+			continue
 		}
 		switch fits, loses := signature.Compare(old[at], m.contract.types, is, next.contract.types); {
 		case !fits:
@@ -111,6 +118,8 @@ func (m *method) required() int {
 	}
 	return signature.Types(nil).Required(signature.Of(command.Method{Params: params, Doc: m.doc}).Params)
 }
+
+func (m *method) variadic() bool { return slices.Contains(m.params, "...") }
 
 // served reports whether a client can ask a node to run the method.
 func (m *method) served() bool { return m.kind != command.Local && !m.private() }

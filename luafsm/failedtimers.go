@@ -202,11 +202,11 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	}
 	counts, misfits := map[string]int{}, map[string]int{}
 	arities := map[*method]arity{}
-	fits := func(mt *method, args int) bool {
+	arityOf := func(mt *method) arity {
 		if _, known := arities[mt]; !known {
 			arities[mt] = mt.arity()
 		}
-		return arities[mt].least <= args && args <= arities[mt].most
+		return arities[mt]
 	}
 	eachTimer(m.store.Section(sectionTimers), nil, func(_ int64, t *state.Table) bool {
 		o, method := r.ownerOf(t), textOf(t, nil, "method")
@@ -217,8 +217,8 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 			counts[o.class+":"+method]++
 			return true
 		}
-		was, now := m.prog.class(o).methods[method], p.class(o).methods[method]
-		if args := codec.NewReader(timerSet(t).Args); len(was.arguments()) != len(now.arguments()) && !fits(now, args.Len()) {
+		was, now := arityOf(m.prog.class(o).methods[method]), arityOf(p.class(o).methods[method])
+		if args := codec.NewReader(timerSet(t).Args); now.breaks(was, args.Len()) {
 			misfits[o.class+":"+method]++
 		}
 		return true
@@ -237,17 +237,27 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 	return warnings
 }
 
-// An arity is the range of the number of arguments that a method expects.
-type arity struct{ least, most int }
+// An arity describes the number of arguments that a method expects.
+type arity struct {
+	least, most int
+	named       int // parameters other than "..."
+	required    int // like least, but counts only what annotations require
+}
 
-// arity counts a parameter as required unless it is annotated with an optional type.
+// breaks reports whether a call with the given number of arguments suffers if a replaces was.
+func (a arity) breaks(was arity, args int) bool {
+	reshaped := a.named != was.named || a.most != was.most
+	return reshaped && (args < a.least || args > a.most) || was.required <= args && args < a.required
+}
+
+// arity counts a parameter towards least unless it is annotated with an optional type.
 func (m *method) arity() (a arity) {
 	params := signature.Of(command.Method{Name: m.name, Kind: m.kind, Params: m.arguments(), Doc: m.doc}).Params
-	a.most = len(params)
+	a.most, a.named, a.required = len(params), len(params), m.required()
 	for i, p := range params {
 		switch {
 		case p.Name == "...":
-			a.most = math.MaxInt
+			a.most, a.named = math.MaxInt, i
 		case !p.Optional || p.Type.Kind == signature.Any:
 			a.least = i + 1
 		}
@@ -256,7 +266,7 @@ func (m *method) arity() (a arity) {
 }
 
 // losesMethods reports whether replacing p with next may remove a replicated method, or change
-// the number of its parameters.
+// the number of arguments that it expects.
 func (p *program) losesMethods(next *program) bool {
 	for name, d := range p.defs {
 		now := next.defs[name]
@@ -264,7 +274,7 @@ func (p *program) losesMethods(next *program) bool {
 			return true
 		}
 		for _, mt := range d.order {
-			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || len(kept.arguments()) != len(mt.arguments())) {
+			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || kept.arity() != mt.arity()) {
 				return true
 			}
 		}

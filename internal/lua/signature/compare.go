@@ -1,6 +1,9 @@
 package signature
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // This file compares two versions of a method's parameters, for the report of a deploy.
 
@@ -32,9 +35,13 @@ type comparison struct {
 	open      []string // the named types that are being compared with their next versions
 	steps     int
 	unchecked bool
+	extends   bool // a record also fits one that has only some of its fields, such as its parent
 }
 
 func (c *comparison) field(was, is Field) bool {
+	if rest, nilable := c.was.Resolve(was.Type).orNil(); nilable && is.Optional { // an alias that includes nil
+		was.Type = rest
+	}
 	return (!was.Optional || is.Optional || c.accepts(is.Type, Type{Kind: Nil})) && (was.Type.Kind == Nil && is.Optional || c.fits(was.Type, is.Type))
 }
 
@@ -63,9 +70,11 @@ func (c *comparison) fits(was, is Type) bool {
 		return true
 	case was.Kind == Union:
 		return !slices.ContainsFunc(was.Of, func(t Type) bool { return !c.fits(t, is) })
+	case was.Kind == Boolean && is.Kind == Union:
+		return c.fits(builtin["true"], is) && c.fits(builtin["false"], is)
 	case is.Kind == Union:
 		return slices.ContainsFunc(is.Of, func(t Type) bool { return c.accepts(t, was) && c.fits(was, t) })
-	case isAnyTable(is) && (was.Kind == List || was.Kind == Map || was.Kind == Record || was.Kind == Tuple):
+	case isAnyTable(is) && isTable(was):
 		c.unchecked = c.unchecked || !isAnyTable(was)
 		return true
 	case was.Kind == Literal:
@@ -76,27 +85,125 @@ func (c *comparison) fits(was, is Type) bool {
 			return is.Kind == Number || is.Kind == Integer && v == float64(int64(v)) || is.Value == v
 		}
 		return is.Kind == Boolean || is.Kind == Literal && is.Text == was.Text
-	case was.Kind != is.Kind || len(was.Of) > len(is.Of):
+	case isTable(was) && (is.Kind == Map || is.Kind == Record):
+		was = asRecord(was)
+		fields := c.fields(was, is)
+		return c.others(was.Of, is.Of) && fields
+	case was.Kind == Tuple && is.Kind == List:
+		return c.fits(Type{Kind: Union, Of: was.Of}, is.Of[0])
+	case was.Kind != is.Kind || len(was.Of) != len(is.Of):
 		return was.Kind == Integer && is.Kind == Number
 	}
-	return c.parts(was, is)
-}
-
-// parts compares the elements and fields of two types of the same kind.
-func (c *comparison) parts(was, is Type) bool {
-	fits, kept := was.Kind != Tuple || len(was.Of) == len(is.Of), 0
+	fits := true
 	for i := range was.Of {
 		fits = c.fits(was.Of[i], is.Of[i]) && fits
 	}
+	return fits
+}
+
+// asRecord describes a list or a tuple in the terms of a record.
+func asRecord(t Type) Type {
+	switch t.Kind {
+	case List:
+		return Type{Kind: Record, Of: []Type{{Kind: Integer}, t.Of[0]}}
+	case Tuple:
+		record := Type{Kind: Record}
+		for i, element := range t.Of {
+			record.Fields = append(record.Fields, Field{Name: fmt.Sprintf("[%d]", i+1), Key: float64(i + 1), Type: element})
+		}
+		return record
+	}
+	return t
+}
+
+// fields compares the entries that either of two tables declares as fields. The other table may
+// allow such an entry through a key type, as in {[string]: any}.
+func (c *comparison) fields(was, is Type) bool {
+	fits := true
 	for _, f := range is.Fields {
-		if at := slices.IndexFunc(was.Fields, func(old Field) bool { return old.Name == f.Name && old.Key == f.Key }); at >= 0 {
-			fits = c.field(was.Fields[at], f) && fits
-			kept++
-		} else if !f.Optional && !c.accepts(f.Type, Type{Kind: Nil}) {
-			fits = false
+		old, found := c.entry(was, c.was, f)
+		if found {
+			fits = c.field(old, f) && fits
+		} else {
+			fits = (f.Optional || c.accepts(f.Type, Type{Kind: Nil})) && fits
 		}
 	}
-	return fits && kept == len(was.Fields)
+	for _, old := range was.Fields {
+		if slices.ContainsFunc(is.Fields, old.sameKey) {
+			continue
+		}
+		f, found := c.entry(is, c.is, old)
+		fits = (found && c.field(old, f) || !found && c.extends) && fits
+	}
+	return fits
+}
+
+func (f Field) sameKey(other Field) bool { return f.Name == other.Name && f.Key == other.Key }
+
+// entry returns what a table allows under the key of f, if it allows that key.
+func (c *comparison) entry(table Type, types Types, f Field) (entry Field, found bool) {
+	if at := slices.IndexFunc(table.Fields, f.sameKey); at >= 0 {
+		return table.Fields[at], true
+	}
+	key := Type{Kind: Literal, Value: f.Name}
+	if f.Key != nil {
+		key = Type{Kind: Literal, Text: fmt.Sprint(f.Key), Value: f.Key}
+	}
+	if at := c.pairFor(table.Of, types, key, nil); at >= 0 {
+		return Field{Type: table.Of[at+1], Optional: true}, true
+	}
+	return Field{}, false
+}
+
+// others compares two lists of key and value types. The first pair that allows a key decides.
+func (c *comparison) others(was, is []Type) bool {
+	fits := true
+	for i := 0; i < len(was); i += 2 {
+		key, earlier := was[i], was[:i]
+		if c.pairFor(earlier, c.was, key, c.was) >= 0 {
+			continue
+		}
+		at := c.pairFor(is, c.is, key, c.was)
+		if at < 0 {
+			return false
+		}
+		fits = c.fits(key, is[at]) && c.fits(was[i+1], is[at+1]) && fits
+		for j := 0; j < at; j += 2 { // these pairs may take over some of the keys
+			if c.pairFor(earlier, c.was, is[j], c.is) < 0 && c.overlap(key, is[j]) {
+				fits = c.fits(was[i+1], is[j+1]) && fits
+			}
+		}
+	}
+	return fits
+}
+
+// pairFor returns the index of the first key type in pairs that allows every value of key, or -1.
+func (c *comparison) pairFor(pairs []Type, pairTypes Types, key Type, keyTypes Types) int {
+	keys := comparison{was: keyTypes, is: pairTypes, open: c.open, steps: c.steps}
+	defer func() { c.steps = keys.steps }()
+	for i := 0; i < len(pairs) && keys.steps <= comparisonStepsMax; i += 2 {
+		if keys.fits(key, pairs[i]) {
+			return i
+		}
+	}
+	return -1
+}
+
+// overlap reports whether an old and a new key type allow a common value.
+func (c *comparison) overlap(was, is Type) bool {
+	return slices.ContainsFunc(alternatives(c.was.Resolve(was)), func(t Type) bool { return c.accepts(is, t) }) ||
+		slices.ContainsFunc(alternatives(c.is.Resolve(is)), func(t Type) bool { return c.pairFor([]Type{was}, c.was, t, c.is) >= 0 })
+}
+
+func alternatives(t Type) []Type {
+	if t.Kind == Union {
+		return t.Of
+	}
+	return []Type{t}
+}
+
+func isTable(t Type) bool {
+	return t.Kind == List || t.Kind == Map || t.Kind == Record || t.Kind == Tuple
 }
 
 func exact(t Type) Type {

@@ -1,0 +1,52 @@
+package signature
+
+import (
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+func TestCompare(t *testing.T) {
+	read := func(annotation string) (Field, Types) {
+		source := "---@alias Maybe integer|nil\n---@alias Tree {[string]: Tree, n?: integer}\n\n---@param x " + annotation + "\nfunction S.query:m(x) end"
+		s, err := ReadStrict([]command.Script{{Name: "s.lua", Source: source}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := s.Contract(Method{Name: "m", Script: "s.lua", Line: 5, Params: []string{"x"}, Kind: command.QueryOnly, Strict: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Params[0], s.Types
+	}
+	for _, c := range []struct {
+		was, is string
+		fits    bool
+	}{
+		{`{id: string, [string]: any}`, `{id: string, age?: integer, [string]: any}`, false},
+		{`table<string, any>`, `{age?: integer, [string]: any}`, false},
+		{`table`, `{age?: integer, [any]: any}`, false},
+		{`{[number]: string, [string]: any}`, `{[integer]: boolean, [number]: string, [string]: any}`, false},
+		{`{a: string, [string]: integer}`, `table<string, integer>`, false},
+		{`{a: string, b: string}`, `{a: string}`, false},
+		{`boolean`, `true|string`, false},
+		{`[string, integer]`, `string[]`, false},
+		{`table<integer, string>`, `string[]`, false},
+		{`{id: string, [string]: integer}`, `{id: string, age?: number, [string]: integer}`, true},
+		{`{id: string, [integer]: any}`, `{id: string, age?: integer, [integer]: any}`, true},
+		{`{[integer]: boolean, [number]: string}`, `{[integer]: boolean, [number]: string}`, true},
+		{`{[integer]: boolean, [string]: string}`, `{[string]: string, [integer]: boolean}`, true},
+		{`{a: integer}`, `table<string, number>`, true},
+		{`string[]`, `table<integer, string>`, true},
+		{`[string, string]`, `string[]`, true},
+		{`boolean`, `true|false`, true},
+		{`Maybe`, `integer?`, true},
+		{`Tree`, `Tree`, true},
+	} {
+		was, wasTypes := read(c.was)
+		is, isTypes := read(c.is)
+		if fits, unchecked := Compare(was, wasTypes, is, isTypes); fits != c.fits || fits && unchecked {
+			t.Errorf("%s to %s: fits is %v, unchecked is %v", c.was, c.is, fits, unchecked)
+		}
+	}
+}
