@@ -221,7 +221,7 @@ var nearMisses = [][2]string{
 	{"---@class A: table\n---@feild a string\n\n---@param x A" + putMethod, "3:4: @feild: unknown annotation; did you mean @field?"},
 	{"---@class A: table\n\n---@field a string\n\n---@param x A" + putMethod, "4:4: @field: belongs to no class"},
 
-	{"-- ---@private\n-----@private\n--[[\n---@private\n]]" + putMethod, ""},
+	{"-- ---@private\n-----@private\n--[[\n---@private\n]]" + putMethod, "5:1: @private: has no effect in a block comment"},
 	{"-- @author someone\n-- @package shop\n-- @return nothing\n--- return nil if the field is private\n--- param x is a number" + putMethod, ""},
 	{"-- @param n the count\nlocal function helper(n) end" + putMethod, ""},
 	{"local H = {}\n---@private\n---@param n integer\nfunction H:put(n) end" + putMethod, ""},
@@ -235,8 +235,18 @@ var nearMisses = [][2]string{
 
 const strictObject = "local S = object('s', {strict = true})\n"
 
+// unrecordedMisses is like nearMisses, but testdata/annotations-v3.txt has no results for it.
+var unrecordedMisses = [][2]string{
+	{"--[[ Timers only.\n---@private\n]]" + putMethod, "3:1: @private: has no effect in a block comment"},
+	{"--[==[\n  --- @param x integer\n  Stores x.\n]==]" + putMethod, "3:1: @param: has no effect in a block comment"},
+	{"--[[ Timers only. ---@private ]]" + putMethod, "2:5: @private: has no effect in a block comment"},
+
+	{"-- ---@private\n-----@private\n--[[\n-- ---@private\n]]" + putMethod, ""},
+	{"--[[\n---@private\n---@param n integer\nfunction S.replicated:old(n) end\n]]" + putMethod, ""},
+}
+
 func TestStrictRejectsNearMisses(t *testing.T) {
-	for _, c := range nearMisses {
+	for _, c := range slices.Concat(nearMisses, unrecordedMisses) {
 		source, want := c[0], c[1]
 		got := show(newRig(t).deploy("s.lua", strictObject+source))
 		if want == "" && !strings.HasPrefix(got, "s: new") || want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want) {

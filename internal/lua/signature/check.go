@@ -33,6 +33,7 @@ type Method struct {
 // type, or name a parameter that their function lacks. The scripts must define the functions.
 func Check(scripts []command.Script, functions []Method) []Fault {
 	c := &checker{resolver: newResolver(readProject(scripts))}
+	overridden := newOverrides(c)
 	byScript := map[string][]Method{}
 	for _, f := range functions {
 		byScript[f.Script] = append(byScript[f.Script], f)
@@ -53,6 +54,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 			c.hiddenFields(s, r, private)
 			if strict || anyStrict && !hasMethods { // a module may declare a strict object's types
 				c.tails(s, r)
+				overridden.run(s, r)
 			}
 		}
 		if strict {

@@ -10,6 +10,7 @@ const (
 	trailForm             // ---, after code
 	plainForm             // --
 	longForm              // one line of --[[ ]]
+	deadForm              // the same, if a function that is commented out follows in the block
 )
 
 // A comment is the part of a comment that lies on one line.
@@ -31,6 +32,7 @@ type splitter struct {
 	// The string or long comment that is open:
 	closer    string // the text that ends it
 	inComment bool
+	undecided int // index of the long comment's first line that no function has followed yet
 }
 
 // split returns a script's comments, and the code of each line, indexed by line number.
@@ -57,6 +59,7 @@ func (s *splitter) line(number int, line string) string {
 		switch level := longBracket(text); {
 		case level >= 0:
 			s.closer, s.inComment = "]"+strings.Repeat("=", level)+"]", dashes
+			s.undecided = len(s.comments)
 			at = s.close(number, line, len(line)-len(text)+level+2, &code)
 		case dashes:
 			c := comment{number, at + 2, text, plainForm}
@@ -103,6 +106,11 @@ func (s *splitter) close(number int, line string, from int, code *strings.Builde
 	}
 	switch {
 	case s.inComment:
+		if text := trimSpace(line[from:at]); strings.Contains(text, "(") && declaresFunction.MatchString(text) {
+			for ; s.undecided < len(s.comments); s.undecided++ {
+				s.comments[s.undecided].form = deadForm
+			}
+		}
 		s.comments = append(s.comments, comment{number, from, line[from:at], longForm})
 	case len(closer) == 1:
 		code.WriteString(line[from:end])

@@ -57,12 +57,23 @@ func nearMiss(c comment) (a annotation, ok bool) {
 		return a, false
 	}
 	text := "has no effect in this form; write ---@" + tag + " at the start of a line of its own"
+	if c.form == longForm || c.form == deadForm {
+		text = "has no effect in a block comment; write ---@" + tag + " on a line of its own outside it, or -- ---@" + tag + " to switch it off"
+	}
 	return annotation{tag: tag, position: position{c.line, c.col + 1}, miss: true, fault: &Fault{Line: c.line, Col: c.col + 1, Text: text}}, true
 }
 
 func missedTag(c comment) string {
 	text := trimSpace(c.text)
-	if c.form == docForm && strings.HasPrefix(c.text, "--@") || c.form != docForm && strings.HasPrefix(text, "---") {
+	if rest, ok := strings.CutPrefix(text, "---"); ok && c.form == longForm {
+		// Declarations may be commented out on their own, but these tags are about a function,
+		// and the block has none.
+		rest, marked := strings.CutPrefix(trimSpace(rest), "@")
+		if tag := meant(firstWord(rest)); marked && (hides(tag) || tag == "param" || tag == "vararg") {
+			return tag
+		}
+	}
+	if c.form == docForm && strings.HasPrefix(c.text, "--@") || c.form != docForm && (strings.HasPrefix(text, "---") || strings.HasPrefix(text, "-- ---")) {
 		return "" // an annotation that was commented out
 	}
 	bare := strings.TrimLeft(text, "@-*!: \t")
@@ -78,6 +89,8 @@ func missedTag(c comment) string {
 		return word
 	}
 	switch { // an annotation at the end of another comment
+	case c.form == longForm && strings.HasSuffix(text, " ---@private"):
+		return "private"
 	case c.form != docForm:
 	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"):
 		return "private"

@@ -124,6 +124,7 @@ func (p *parser) parse() {
 		p.typ = cannotCheck(fmt.Sprintf(`an @enum; write ---@alias %s "a"|"b"`, p.name))
 	case "generic":
 		p.typeParameters()
+		p.noteTail()
 	}
 	p.record()
 	p.text = p.recorded.String()

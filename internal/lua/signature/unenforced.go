@@ -31,7 +31,7 @@ var (
 	// punctuation matches the usual ways to start a remark directly after a type.
 	punctuation = regexp.MustCompile(`^[,;:.](\s|$)`)
 	// moreSyntax matches a tail that starts like a type or an operator.
-	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|(extends|implements)\s|or\s+["'])`)
+	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|<:|(extends|implements)\s|or\s+["'])`)
 	// bound matches a tail that starts with a comparison, as in ">= 0" and "(< 100)".
 	bound = regexp.MustCompile(`^[,;(]?\s*([<>]=?|[~!]=|≤|≥)\s*-?\d`)
 	// moreTypes matches a tail that ends with its first possible type name, as in "or string",
@@ -84,6 +84,8 @@ func (c *checker) tails(s *script, r *run) {
 		advice := "join alternatives with |"
 		if a.tag == "class" {
 			advice = "write ---@class " + a.name + ": Parent to inherit"
+		} else if a.tag == "generic" {
+			advice = "write a constraint as ---@generic T: A|B"
 		}
 		for _, t := range a.tails {
 			const text = "@%s: '%.40s' is only a remark, and is not checked; %s, or start the remark with #"
