@@ -33,10 +33,11 @@ results than it declares with ---@return.
 
 If a script uses objects from other scripts, list those scripts too. Given a
 directory (default: the current one), checks the scripts in it that define objects,
-and their modules. Of its other Lua files, except specs, it checks only the syntax,
-and names them. It does not check subdirectories, except for required modules, and
-names those that have other Lua files. These notes go to standard error, even
-with --json. In the JSON, a warning has "warning": true.`,
+and their modules. Of its other Lua files, and of the specs in and below it, it
+checks only the syntax, and names them. It checks nothing else in subdirectories,
+except for required modules, and names those that have other Lua files. These notes
+go to standard error, even with --json. In the JSON, a warning has
+"warning": true.`,
 		Example: `  syncsh check
   syncsh check counter.lua
   syncsh check orders.lua kv.lua
@@ -94,21 +95,32 @@ func writeUnchecked(given []command.Script) {
 // out, and names the files that have none and what it did not look at.
 func checkOthers(paths []string, checked []command.Script) (findings []luafsm.Finding, err error) {
 	others, err := deploy.Others(paths, checked)
+	if err != nil {
+		return nil, err
+	}
+	specs, err := deploy.Specs(paths)
+	findings = slices.Concat(checkSyntax(others, "files that define no object"), checkSyntax(specs, "specs, which 'syncsh test' runs"))
+	if skipped := deploy.Skipped(paths, checked); len(skipped) > 0 {
+		fmt.Fprintln(tty.Stderr, "not checked: "+strings.Join(skipped, ", ")+"; to check them, pass them as arguments")
+	}
+	return findings, err
+}
+
+// checkSyntax returns the syntax errors in files, and names those that have none.
+func checkSyntax(files []command.Script, what string) (findings []luafsm.Finding) {
 	var parsed []string
-	for _, s := range others {
-		if _, f := luafsm.Parse(s); f != nil {
+	for _, s := range files {
+		_, err := deploy.WordsOf(s.Source) // unlike Parse, it doesn't apply the limits of replicated code
+		if _, f := luafsm.Parse(s); f != nil && err != nil {
 			findings = append(findings, *f)
 		} else {
 			parsed = append(parsed, s.Name)
 		}
 	}
 	if len(parsed) > 0 {
-		fmt.Fprintln(tty.Stderr, "checked only the syntax of files that define no object: "+strings.Join(parsed, ", "))
+		fmt.Fprintln(tty.Stderr, "checked only the syntax of "+what+": "+strings.Join(parsed, ", "))
 	}
-	if skipped := deploy.Skipped(paths, checked); len(skipped) > 0 {
-		fmt.Fprintln(tty.Stderr, "not checked: "+strings.Join(skipped, ", ")+"; to check them, pass them as arguments")
-	}
-	return findings, err
+	return findings
 }
 
 func writeWarnings(w io.Writer, warnings []luafsm.Finding) {

@@ -54,6 +54,29 @@ func Others(paths []string, read []command.Script) (others []command.Script, err
 	return others, nil
 }
 
+// Specs returns the specs in and below the directories among paths, except for files that are
+// in paths themselves. Each is named by its path.
+func Specs(paths []string) (specs []command.Script, err error) {
+	seen := map[string]bool{}
+	for _, path := range paths {
+		seen[filepath.Clean(path)] = true
+	}
+	for _, dir := range paths {
+		files, _ := FilesBelow(dir) // Skipped reports a directory that is too large
+		for _, file := range files {
+			if !isSpec(file) || seen[file] || holdsObjects(file) {
+				continue
+			}
+			source, err := os.ReadFile(file)
+			if err != nil {
+				return nil, &ArgumentError{err.Error()}
+			}
+			seen[file], specs = true, append(specs, command.Script{Name: file, Source: string(source)})
+		}
+	}
+	return specs, nil
+}
+
 // Skipped returns what a check of the directories among paths does not look at: the
 // subdirectories with Lua files other than specs, type definitions and the scripts that were
 // read, the files that end in .LUA or the like, and object scripts that are named like

@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// Arguments reports surplus arguments and wrong options in calls to the functions that syncsh
-// adds to Lua. The state machine ignores them, and must continue to for the scripts that are
-// already deployed. It also checks calls to the methods that the scripts define.
+// Arguments reports surplus arguments and wrong options in calls to built-in functions. The
+// state machine ignores them, and must continue to for the scripts that are already deployed.
+// It also checks calls to the methods that the scripts define.
 func Arguments(scripts []command.Script) (out []luafsm.Finding) {
 	all, _ := definitions(scripts)
 	callees := map[callee]defined{}
@@ -67,6 +67,41 @@ func (c *checker) builtinName(e ast.Expr) string {
 	return ""
 }
 
+// noteLibraryCall records which built-in function e calls, if any, in the first pass.
+func (c *checker) noteLibraryCall(e *ast.FuncCallExpr) {
+	switch {
+	case !c.dry:
+	case e.Func != nil:
+		c.library[e] = c.builtinName(e.Func)
+	case c.callsStringMethod(e):
+		c.library[e] = "string." + e.Method
+	}
+}
+
+// callsStringMethod reports whether the receiver of a method call appears to be a string. Tables
+// often have methods named find or match too, so for those it requires a literal pattern, or the
+// arguments of a plain search.
+func (c *checker) callsStringMethod(e *ast.FuncCallExpr) bool {
+	switch {
+	case literalType(e.Receiver) == "string":
+		return true
+	case c.placeOf(e.Receiver).root || c.moduleFieldOf(e.Receiver).script != "":
+		return false
+	case e.Method == "find" || e.Method == "match":
+		return len(e.Args) > 0 && literalType(e.Args[0]) == "string" || len(e.Args) == 3 && literalType(e.Args[2]) == "boolean"
+	}
+	return slices.Contains([]string{"byte", "gmatch", "gsub", "lower", "rep", "upper"}, e.Method)
+}
+
+// stringArguments checks a call such as s:rep(3).
+func (c *checker) stringArguments(e *ast.FuncCallExpr) {
+	for _, u := range c.usages(c.library[e]) {
+		if text := u.Surplus(1 + len(e.Args)); text != "" {
+			c.ignore(e.Method, e.Line(), text)
+		}
+	}
+}
+
 func isClientGlobal(name string) bool {
 	return slices.ContainsFunc(luastd.ClientUsages, func(u luastd.Usage) bool {
 		global, _, _ := strings.Cut(u.Name(), ".")
@@ -78,7 +113,7 @@ func isClientGlobal(name string) bool {
 // either runtime.
 func (c *checker) usages(name string) (out []luastd.Usage) {
 	kind, _ := c.fn.context()
-	lists := [][]luastd.Usage{luastd.CommonUsages, luastd.CronUsages}
+	lists := [][]luastd.Usage{luastd.CommonUsages, luastd.CronUsages, luastd.StandardUsages}
 	if kind != command.Local || name == "object" { // a local method has the script's own object function
 		lists = append(lists, luastd.ReplicatedUsages)
 	}

@@ -34,17 +34,21 @@ func TestIgnoredArguments(t *testing.T) {
 		`local function f() watch{query = "a:b()", on_error = 1} end`:          `option "on_error" must be a function`,
 		`local cron = require("syncsh.cron") cron.date(0, nil, "UTC")`:         `cron.date: argument #3 is ignored`,
 		inMethod(`self:m(1, 2)`):                                               `a:m: argument #2 is ignored; the usage is a:m(x)`,
+		inMethod(`return string.rep("x", 3, ",")`):                             `string.rep: argument #3 is ignored`,
+		inMethod(`return x:rep(3, ",")`):                                       `string.rep: argument #3 is ignored`,
+		inMethod(`return math.log(8, 2)`):                                      `math.log: argument #2 is ignored`,
+		inMethod(`return xpcall(x, x, 1)`):                                     `xpcall: argument #3 is ignored`,
 
 		// The linter must not warn about any of the following calls.
-		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                   `[]`,
-		`local A = object "a" function A.query:m(...) self:m(1, 2) end`: `[]`,
-		inMethod(`return json.encode(x:gsub("a", "b"))`):                `[]`,
-		inMethod(`after(1, "m", {any = 1})`):                            `[]`,
-		inMethod(`local now = x return now(1)`):                         `[]`,
-		inMethod(`local f = now f = x return f(1)`):                     `[]`,
-		inMethod(`return string.len("a", 2), tostring(1, 2)`):           `[]`,
-		`local function helper() after(1, "m", {any = 1}) end`:          `[]`,
-		`local time = require("my.time") time.format(1, "%d")`:          `[]`,
+		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                      `[]`,
+		`local A = object "a" function A.query:m(...) self:m(1, 2) end`:    `[]`,
+		inMethod(`return json.encode(x:gsub("a", "b"))`):                   `[]`,
+		inMethod(`after(1, "m", {any = 1})`):                               `[]`,
+		inMethod(`local now = x return now(1)`):                            `[]`,
+		inMethod(`local f = now f = x return f(1)`):                        `[]`,
+		inMethod(`return x:sub(1, 2, 3), tostring(x:find("a")), x:rep(2)`): `[]`,
+		`local function helper() after(1, "m", {any = 1}) end`:             `[]`,
+		`local time = require("my.time") time.format(1, "%d")`:             `[]`,
 	} {
 		if got := warningsOf(source); !strings.Contains(got, want) {
 			t.Errorf("%s\ngot  %s\nwant %s", source, got, want)

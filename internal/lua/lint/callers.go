@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -136,23 +137,59 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	return found, failing
 }
 
-// mentionsLost reports whether s contains the name of a method that is removed, changes its kind,
-// becomes private or strict, or requires more arguments. This saves parsing the scripts that a deploy
-// can't have broken.
+// mentionsLost reports whether s contains the name of a method whose callers the deploy may
+// break. This saves parsing the scripts that a deploy can't have broken.
 func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObject) bool {
 	for object, methods := range before {
 		for name, kind := range methods {
-			if !strings.Contains(s.Source, name) {
-				continue
-			}
-			hidden := t.After.Private(object, name) && !t.Before.Private(object, name)
-			strict := t.After.Strict(object, name) && !t.Before.Strict(object, name)
-			if after[object][name] != kind || hidden || strict || t.After.Required(object, name) > t.Before.Required(object, name) {
+			if strings.Contains(s.Source, name) && (after[object][name] != kind || restricts(t, object, name)) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// restricts reports whether a method becomes private or strict, or requires more arguments.
+func restricts(t *luafsm.Trial, object, method string) bool {
+	hidden := t.After.Private(object, method) && !t.Before.Private(object, method)
+	strict := t.After.Strict(object, method) && !t.Before.Strict(object, method)
+	return hidden || strict || t.After.Required(object, method) > t.Before.Required(object, method)
+}
+
+// untrackedCalls returns a note for each call that a deploy may break without BrokenCalls noticing.
+// Its script names an object whose method is removed or restricted, and calls a method of that
+// name on a value that the checker can't identify, such as an element of a table.
+func untrackedCalls(t *luafsm.Trial) (notes []string) {
+	for _, s := range t.After.Scripts() {
+		before, after := foreignObjects(t.Before, s), foreignObjects(t.After, s)
+		if !mentionsLost(t, s, before, after) {
+			continue
+		}
+		src, f := luafsm.Parse(s)
+		if f != nil {
+			continue
+		}
+		c := checkAmong(src, after)
+		named := map[string]bool{}
+		for _, r := range c.reaching {
+			if before[r.object] != nil {
+				named[r.object] = true
+			}
+		}
+		for _, object := range slices.Sorted(maps.Keys(named)) {
+			for _, r := range c.untracked {
+				if kind := before[object][r.member]; kind == 0 || after[object][r.member] == kind && !restricts(t, object, r.member) {
+					continue
+				}
+				if len(notes) == brokenCallsMax {
+					return append(notes, "not checked: more such calls")
+				}
+				notes = append(notes, "not checked: "+r.finding(src, "whether this calls "+object+":"+r.member+", which the deploy removes or changes").String())
+			}
+		}
+	}
+	return notes
 }
 
 // checkAmong checks a script as if the given objects were defined along with it.

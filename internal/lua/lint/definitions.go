@@ -12,13 +12,14 @@ import (
 
 // defined is a method, a local function, or a function that is defined with a colon.
 type defined struct {
-	src    *luafsm.Source
-	object *checked           // nil unless it is a method
-	kind   command.MethodKind // Local for init and migrate, too
-	name   string
-	colon  bool
-	value  ast.Expr
-	fn     *ast.FunctionExpr // nil if the value is computed
+	src     *luafsm.Source
+	object  *checked           // nil unless it is a method
+	kind    command.MethodKind // Local for init and migrate, too
+	name    string
+	colon   bool
+	value   ast.Expr
+	fn      *ast.FunctionExpr            // nil if the value is computed
+	library map[*ast.FuncCallExpr]string // of its script; see checker.library
 }
 
 // define records a definition, in the first pass.
@@ -26,7 +27,7 @@ func (c *checker) define(o *checked, kind command.MethodKind, name string, value
 	if !c.dry || value == nil {
 		return
 	}
-	d := defined{src: c.src, object: o, kind: kind, name: name, colon: colon, value: value}
+	d := defined{src: c.src, object: o, kind: kind, name: name, colon: colon, value: value, library: c.library}
 	d.fn, _ = value.(*ast.FunctionExpr)
 	if id, ok := value.(*ast.IdentExpr); ok && c.find(id.Value) != nil { // X.replicated.m = f
 		for _, helper := range c.defined {

@@ -11,6 +11,7 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -118,13 +119,15 @@ type checker struct {
 	callees    map[callee]defined // for Arguments: the methods of all the scripts
 	requires   []Require
 	reaching   []reference // uses of globals, and of the members of objects
+	untracked  []reference // method calls on values that may be any object
 	defined    []defined
-	bodies     map[ast.Expr]*checkedFunc // the function that a function expression or a helper's name denotes
-	forClients []pending                 // a module's uses of client-only globals
-	seen       map[string]int            // occurrences of each identifier per line, for finding columns
-	dry        bool                      // first pass: only collect definitions
-	applied    ast.Expr                  // the callee of the innermost call
-	looked     map[string]bool           // unavailable names that the script has tested for, keyed by their hint
+	library    map[*ast.FuncCallExpr]string // the built-in function that each call seems to call
+	bodies     map[ast.Expr]*checkedFunc    // the function that a function expression or a helper's name denotes
+	forClients []pending                    // a module's uses of client-only globals
+	seen       map[string]int               // occurrences of each identifier per line, for finding columns
+	dry        bool                         // first pass: only collect definitions
+	applied    ast.Expr                     // the callee of the innermost call
+	looked     map[string]bool              // unavailable names that the script has tested for, keyed by their hint
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
@@ -133,9 +136,11 @@ const findingsMax = 100
 
 func (c *checker) collect() {
 	c.replaced, c.sets = map[int]bool{}, map[string]bool{}
+	c.library = map[*ast.FuncCallExpr]string{}
 	c.dry = true
 	c.walk()
 	c.dry = false
+	maps.DeleteFunc(c.library, func(e *ast.FuncCallExpr, _ string) bool { return c.fields[e.Method] }) // the script has such a method
 }
 
 func (c *checker) walk() {

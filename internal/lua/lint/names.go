@@ -108,6 +108,9 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 		if isField {
 			c.note(k.Value, k.Line())
 			c.referToMember(e.Object, k.Value, k.Line())
+			if o, kind := c.receiver(e.Object); o != nil && kind == command.Local {
+				c.definitionField(e, o, k)
+			}
 		} else {
 			c.expr(e.Key)
 		}

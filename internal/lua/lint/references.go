@@ -40,6 +40,13 @@ func (c *checker) referToMember(receiver ast.Expr, member string, line int) {
 	}
 }
 
+// noteUntracked records a method call whose receiver is not known to be a particular object.
+func (c *checker) noteUntracked(e *ast.FuncCallExpr) {
+	if receiver, _ := c.withoutAsync(e.Receiver); !c.dry && !c.placeOf(receiver).root {
+		c.untracked = append(c.untracked, reference{fn: c.fn, member: e.Method, line: e.Line(), nth: c.occurrence(e.Method, e.Line())})
+	}
+}
+
 // withoutAsync returns the object and true if e is object.async, and otherwise e and false.
 // In replicated code, async is an ordinary field.
 func (c *checker) withoutAsync(e ast.Expr) (ast.Expr, bool) {

@@ -3,7 +3,10 @@ package lint
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -64,8 +67,11 @@ func undeclared(count int, declared []signature.Field) string {
 // many is the number of results of "return ..." or "return unpack(list)".
 const many = math.MaxInt32
 
-// resultCounts lists the library functions whose later results a caller would miss.
-var resultCounts = map[string]int{"unpack": many, "table.unpack": many, "pcall": 2, "xpcall": 2, "next": 2}
+// resultCounts lists the library functions whose later results a caller would miss. It leaves
+// out string.gsub, since "return s:gsub(...)" is rarely meant to return the count.
+var resultCounts = map[string]int{
+	"unpack": many, "table.unpack": many, "xpcall": 2, "next": 2, "caller": 2, "math.modf": 2, "math.frexp": 2, "cron.find": 2,
+}
 
 // A callee is a method of an object, or a local function of a script.
 type callee struct {
@@ -75,7 +81,7 @@ type callee struct {
 }
 
 // A counter finds the most results that functions return. It follows calls to methods and
-// local functions, and assumes that any other function returns one result.
+// local functions, knows the library, and assumes that any other function returns one result.
 type counter struct {
 	functions map[callee]defined
 	counts    map[*ast.FunctionExpr]int
@@ -159,8 +165,69 @@ func (c *counter) call(d defined, e *ast.FuncCallExpr) int {
 			called.object = d.object
 		}
 		return c.function(called)
+	case target.name == "unpack": // also after "local unpack = table.unpack or unpack"
+		return many
 	case e.Func != nil:
-		return max(resultCounts[target.name], 1)
+		name, written := d.library[e]
+		if !written { // the call that pcall makes
+			name = target.name
+		}
+		return c.library(d, name, e.Args)
 	}
-	return 1
+	return c.library(d, d.library[e], append([]ast.Expr{e.Receiver}, e.Args...))
+}
+
+// library counts the results of a call to the built-in function with this name, if there is one.
+func (c *counter) library(d defined, name string, args []ast.Expr) int {
+	switch {
+	case name == "string.match" && len(args) > 1:
+		return max(captures(args[1]), 1)
+	case name == "string.find" && (len(args) == 2 || len(args) == 3):
+		return 2 + captures(args[1])
+	case name == "string.find": // the fourth argument turns patterns off
+		return 2
+	case (name == "string.byte" || name == "utf8.codepoint") && len(args) > 2:
+		return many
+	case name == "assert" && len(args) == 1: // a message is not meant as a result
+		return c.values(d, args)
+	case name == "select" && len(args) > 1:
+		return selected(args[0], c.values(d, args[1:]))
+	case name == "pcall" && len(args) > 0:
+		if results := c.call(d, &ast.FuncCallExpr{Func: args[0], Args: args[1:]}); results != many {
+			return 1 + max(results, 1)
+		}
+		return many
+	}
+	return max(resultCounts[name], 1)
+}
+
+// selected counts the results of select, given its first argument and the number of the others.
+func selected(first ast.Expr, values int) int {
+	switch first := first.(type) {
+	case *ast.NumberExpr:
+		if values == many {
+			return many
+		}
+		n, _ := strconv.Atoi(first.Value) // 0 for an unusual spelling
+		return max(values-max(n, 1)+1, 1)
+	case *ast.UnaryMinusOpExpr:
+		if last, ok := first.Expr.(*ast.NumberExpr); ok {
+			n, _ := strconv.Atoi(last.Value)
+			return min(n, values)
+		}
+	case *ast.StringExpr: // "#"
+		return 1
+	}
+	return values
+}
+
+// patternLiterals matches the parts of a Lua pattern in which a parenthesis starts no capture.
+var patternLiterals = regexp.MustCompile(`(?s)%b..|%f|%.|\[\^?\]?(?:%.|[^\]])*\]`)
+
+// captures counts the captures of a literal pattern. It returns 0 for any other expression.
+func captures(pattern ast.Expr) int {
+	if literal, ok := pattern.(*ast.StringExpr); ok {
+		return strings.Count(patternLiterals.ReplaceAllString(literal.Value, ""), "(")
+	}
+	return 0
 }

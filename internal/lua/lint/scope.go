@@ -39,6 +39,7 @@ type checkedFunc struct {
 	// literal is true for a function expression, as opposed to a function statement.
 	literal bool
 	inner   []*checkedFunc // nested functions
+	invokes []*checkedFunc // the local functions and function expressions that it calls directly
 	uses    []moduleField  // the fields of modules that it refers to
 
 	// For finding lost changes:

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -99,7 +100,14 @@ func (c *checker) change(e, value ast.Expr) {
 	if o, kind := c.receiver(a.Object); o != nil && kind != 0 {
 		// X.replicated.m = f also defines a method. X.replicated[name] = f cannot be
 		// tracked.
-		if isField && c.dry {
+		switch from, _ := c.fn.context(); {
+		case !isField:
+		case from != 0 || neverFunction(value): // probably meant for self
+			c.fields[k.Value] = true
+			if !c.fn.chunk && from != command.Local {
+				c.definitionAsState(a, o, k)
+			}
+		case c.dry:
 			o.methods[k.Value] = kind
 			c.define(o, kind, k.Value, value, false)
 		}
@@ -132,6 +140,34 @@ func (c *checker) change(e, value ast.Expr) {
 		c.reportAtClients(at, line, "local methods can't change state; %s", c.replicatedHint())
 	case kind != 0 && kind != command.Local && p.root && isField && d != nil && d.methods[k.Value] != 0 && !isNil:
 		c.report(at, line, "%s.%s can't be assigned: %s has a method of that name", p.object.name, k.Value, p.object.name)
+	}
+}
+
+// neverFunction reports whether e is evidently something other than a function.
+func neverFunction(e ast.Expr) bool {
+	switch e.(type) {
+	case *ast.ArithmeticOpExpr, *ast.StringConcatOpExpr, *ast.RelationalOpExpr, *ast.UnaryMinusOpExpr, *ast.UnaryNotOpExpr, *ast.UnaryLenOpExpr:
+		return true
+	}
+	return literalType(e) != "" && literalType(e) != "function"
+}
+
+// definitionField checks X.name, where X holds the definition of o. That has only methods, so any
+// other field is nil.
+func (c *checker) definitionField(e *ast.AttrGetExpr, o *checked, k *ast.StringExpr) {
+	if _, isMethod := o.methods[k.Value]; isMethod || k.Value == "replicated" || k.Value == "query" {
+		return
+	}
+	if c.inMachine() && o.complete() || !c.fn.chunk && o.fields[k.Value] {
+		c.definitionAsState(e, o, k)
+	}
+}
+
+// definitionAsState warns that e uses the definition of o as if it were the object.
+func (c *checker) definitionAsState(e *ast.AttrGetExpr, o *checked, k *ast.StringExpr) {
+	c.ignore(k.Value, k.Line(), fmt.Sprintf("%s is the definition of %s, which has no state; write self.%s", rootName(e), o.name, k.Value))
+	if n := len(c.ignored); n > 1 && c.ignored[n-1] == c.ignored[n-2] { // the target of an assignment is also checked as an expression
+		c.ignored = c.ignored[:n-1]
 	}
 }
 

@@ -232,9 +232,11 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	if c.require(e) {
 		return
 	}
+	c.noteLibraryCall(e)
 	if e.Func != nil {
 		c.applied = e.Func
 		c.expr(e.Func)
+		c.noteInvoked(e.Func)
 		if o := c.definition(e); o != nil && c.dry && o.prototype == "" {
 			o.made++
 		}
@@ -245,6 +247,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 			c.expr(arg)
 			if i == 0 && c.builtinName(e.Func) == "pcall" {
 				c.omittedAfterSelf(arg, e.Args[1:])
+				c.noteInvoked(arg)
 			}
 		}
 		return
@@ -257,5 +260,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.omittedArguments(e.Receiver, e.Method, e.Line(), e.Args, false)
 	c.methodCall(e)
 	c.methodArguments(e)
+	c.stringArguments(e)
+	c.noteUntracked(e)
 	c.exprs(e.Args)
 }

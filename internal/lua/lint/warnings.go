@@ -12,15 +12,24 @@ import (
 // Warnings reports what scripts say to no effect, although they load. Unlike the findings of
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
+	return warningsAmong(scripts, func(string) bool { return false })
+}
+
+// warningsAmong is Warnings for a cluster that has the objects for which isObject is true.
+func warningsAmong(scripts []command.Script, isObject func(name string) bool) []luafsm.Finding {
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts))
+	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts),
+		objectsAtLoad(scripts, isObject))
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
 // the scripts that it carries: their warnings, the calls that it would break, what is left
 // unchecked, and new modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
-	warnings := Warnings(withModules(scripts, t.After.Scripts()))
+	warnings := warningsAmong(withModules(scripts, t.After.Scripts()), func(name string) bool {
+		methods, _ := t.After.Methods(name)
+		return methods != nil
+	})
 	var notes []string
 	for _, s := range scripts {
 		warnings = append(warnings, retiredFields(t, s)...)
@@ -46,7 +55,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), notes)
+	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), untrackedCalls(t), notes)
 }
 
 // isRequired reports whether any of the scripts requires the module.

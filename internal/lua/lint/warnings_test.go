@@ -103,6 +103,26 @@ func TestResults(t *testing.T) {
 		"---@return any ...\n" + m + "return ... end":                                         "",
 		"---@return any\n---@return any\n" + m + "return 1, 2 end":                            "",
 		"local Q = S.query\nfunction Q:m() return 1, 2 end":                                   "3:12: s:m returns 2 results",
+		m + "return string.match(self.s, \"(%w+)=(%w+)\") end":                                "2:18: s:m returns 2 results",
+		m + "local match = string.match return match(self.s, \"(a)()\") end":                  "2:18: s:m returns 2 results",
+		m + "return self.s:find(\"=\") end":                                                   "2:18: s:m returns 2 results",
+		m + "return self.s:find(self.t, 1, true) end":                                         "2:18: s:m returns 2 results",
+		m + "return self.s:find(\"(=)\") end":                                                 "2:18: s:m returns 3 results",
+		m + "return caller() end":                                                             "2:18: s:m returns 2 results",
+		m + "return math.modf(1.5) end":                                                       "2:18: s:m returns 2 results",
+		m + "return assert(caller()) end":                                                     "2:18: s:m returns 2 results",
+		m + "return select(2, 1, 2, 3) end":                                                   "2:18: s:m returns 2 results",
+		m + "return self.s:byte(1, -1) end":                                                   "2:18: s:m returns any number",
+		m + "return pcall(caller) end":                                                        "2:18: s:m returns 3 results",
+		m + "return self.s:match(\"%((%w+)[(]%b()%f[(]\") end":                                "",
+		m + "return select(2, caller()) end":                                                  "",
+		m + "return select('#', ...) end":                                                     "",
+		m + "return select(-1, ...) end":                                                      "",
+		m + "return self.s:gsub(\"a\", \"b\") end":                                            "",
+		m + "return assert(self.n, \"no n\") end":                                             "",
+		m + "return users:find(\"ann\") end":                                                  "",
+		m + "local T = {} function T:find() end return T:find(\"a\") end":                     "",
+		m + "local caller = self.f return caller() end":                                       "",
 		m + "return 1, nil end":                                                               "",
 		m + "local function f() return 1, 2 end return (f()) end":                             "",
 		m + "return self:m() end":                                                             "",
@@ -131,4 +151,53 @@ func TestFractionalRandomBounds(t *testing.T) {
 		"function S.replicated:m() return math.random(-0.5, 2) end": "2:39: math.random: the fraction of a bound is ignored",
 		"function S.replicated:m() return random(1.0, 1e3) end":     "",
 	})
+}
+
+func TestObjectsAtLoad(t *testing.T) {
+	expectFindings(t, Warnings, "", map[string]string{
+		"local all = {s}": "2:14: s is nil here",
+		"local s = s":     "2:11: s is nil here",
+		"local function all() return {s} end local list = all()":                           "2:30: s is nil here",
+		"pcall(function() return s end)":                                                   "2:25: s is nil here",
+		"local get = function() return s.n end":                                            "",
+		"local function get() return s.n end S.query.get = get":                            "",
+		"local function wrap() return function() return s.n end end S.query.get = wrap()":  "",
+		"local function f(n) return n or s.n end f(1) function S.query:m() return f() end": "",
+	})
+}
+
+func TestDefinitionUsedAsState(t *testing.T) {
+	const init = "function S:init() self.n = 0 end\n"
+	expectFindings(t, Warnings, "", map[string]string{
+		"function S.replicated:m() S.n = 1 end":        "2:29: S is the definition of s, which has no state; write self.n",
+		"function S.query:m() return S.n end":          "2:31: S is the definition",
+		"function S.replicated:m(k) S.rows[k] = 1 end": "2:30: S is the definition",
+		"local function reset() S.n = 0 end":           "2:26: S is the definition",
+		init + "local function get() return S.n end":   "3:31: S is the definition",
+		"local function define(f) S.query.get = f end": "",
+	})
+	expectFindings(t, func(s []command.Script) []luafsm.Finding { return Check(s, nil) }, "", map[string]string{
+		init + "function S.replicated:m(x) S.n = x end": "",
+	})
+}
+
+func TestOverriddenTypes(t *testing.T) {
+	const m = "\nfunction S.replicated:m(x) end"
+	cases := map[string]string{}
+	for annotations, want := range map[string]string{
+		"---@generic T extends integer\n---@param x T":                                                                   "2:15: @generic: 'extends integer' is only a remark",
+		"---@generic T integer\n---@param x T":                                                                           "2:15: @generic: 'integer' is only a remark",
+		"---@generic T: integer, T\n---@param x T":                                                                       "2:4: @generic: type parameter 'T' is declared twice",
+		"---@alias L<T: integer> T[]\n\n---@param x {a: L<string>}":                                                      "4:4: @param: string does not meet the constraint T: integer of L",
+		"---@class P\n---@field [string] integer\n---@field [string] string":                                             "4:4: @field: the type of [string] is not enforced",
+		"---@param x {[number]: string, [integer]: boolean}":                                                             "2:4: @param: the type of [integer] is not enforced",
+		"---@generic T the element\n---@param x T":                                                                       "",
+		"---@alias L<T: number> T[]\n\n---@generic U: integer\n---@param x L<U>|L<1|2>":                                  "",
+		"---@class A\n---@field a string\n---@class B: A\n---@field b string\n---@alias L<T: A> T[]\n\n---@param x L<B>": "",
+		"---@param x {[integer]: boolean, [number]: string}":                                                             "",
+		"---@class A\n---@field [string] any\n---@class B: A\n---@field [string] string":                                 "",
+	} {
+		cases[annotations+m] = want
+	}
+	expectFindings(t, Warnings, "strict = true", cases)
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// A Usage says what a function that syncsh adds to Lua accepts. Lua drops surplus arguments
+// A Usage says what a built-in function accepts. Lua drops surplus arguments
 // and unused table fields without a word, so the client checks each call against the
 // function's Usage, and the linter does so for replicated code. Both only warn: a program
-// that passes too much may still work. Standard Lua functions have no Usage.
+// that passes too much may still work.
 type Usage struct {
 	// Call shows the parameters, as in "after(seconds, f [, options])". "..." accepts any
 	// number of arguments, and a method such as "h:stop()" also takes its receiver.
@@ -36,6 +36,67 @@ var CronUsages = []Usage{
 	{Call: "cron.next(spec, time, zone)"},
 	{Call: "cron.offset(time, zone)"},
 	{Call: "cron.date(time, zone)"},
+}
+
+// StandardUsages describes the functions of standard Lua that take a limited number of arguments.
+// Only the linter uses it, since a call such as tostring(f()) may pass more on purpose.
+var StandardUsages = []Usage{
+	{Call: "error(message [, level])"},
+	{Call: "getmetatable(t)"},
+	{Call: "ipairs(t)"},
+	{Call: "next(t [, key])"},
+	{Call: "pairs(t)"},
+	{Call: "rawequal(a, b)"},
+	{Call: "rawget(t, key)"},
+	{Call: "rawset(t, key, v)"},
+	{Call: "setmetatable(t, metatable)"},
+	{Call: "tonumber(v [, base])"},
+	{Call: "tostring(v)"},
+	{Call: "type(v)"},
+	{Call: "unpack(list [, i [, j]])"},
+	{Call: "xpcall(f, handler)"},
+	{Call: "math.abs(x)"},
+	{Call: "math.acos(x)"},
+	{Call: "math.asin(x)"},
+	{Call: "math.atan(x)"},
+	{Call: "math.ceil(x)"},
+	{Call: "math.cos(x)"},
+	{Call: "math.cosh(x)"},
+	{Call: "math.deg(x)"},
+	{Call: "math.exp(x)"},
+	{Call: "math.floor(x)"},
+	{Call: "math.frexp(x)"},
+	{Call: "math.log(x)"},
+	{Call: "math.log10(x)"},
+	{Call: "math.modf(x)"},
+	{Call: "math.rad(x)"},
+	{Call: "math.sin(x)"},
+	{Call: "math.sinh(x)"},
+	{Call: "math.sqrt(x)"},
+	{Call: "math.tan(x)"},
+	{Call: "math.tanh(x)"},
+	{Call: "math.atan2(y, x)"},
+	{Call: "math.fmod(x, y)"},
+	{Call: "math.ldexp(m, e)"},
+	{Call: "math.mod(x, y)"},
+	{Call: "math.pow(x, y)"},
+	{Call: "math.random([m [, n]])"},
+	{Call: "string.byte(s [, i [, j]])"},
+	{Call: "string.find(s, pattern [, init [, plain]])"},
+	{Call: "string.gmatch(s, pattern)"},
+	{Call: "string.gsub(s, pattern, replacement [, n])"},
+	{Call: "string.len(s)"},
+	{Call: "string.lower(s)"},
+	{Call: "string.match(s, pattern [, init])"},
+	{Call: "string.rep(s, n)"},
+	{Call: "string.reverse(s)"},
+	{Call: "string.sub(s, i [, j])"},
+	{Call: "string.upper(s)"},
+	{Call: "table.concat(list [, separator [, i [, j]]])"},
+	{Call: "table.getn(list)"},
+	{Call: "table.maxn(t)"},
+	{Call: "table.remove(list [, position])"},
+	{Call: "table.sort(list [, less])"},
 }
 
 // CommonUsages describes the functions that both runtimes have. A module's functions are

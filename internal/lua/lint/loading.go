@@ -1,0 +1,51 @@
+package lint
+
+import (
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// objectsAtLoad reports the objects that scripts use while they load, when every object is nil.
+// These are only warnings, because a script works as long as it doesn't depend on the value.
+func objectsAtLoad(scripts []command.Script, isObject func(name string) bool) (out []luafsm.Finding) {
+	var all []*checker
+	defined := map[string]bool{}
+	for _, s := range scripts {
+		if c := walked(s); c != nil {
+			all = append(all, c)
+			for name := range c.objects {
+				defined[name] = true
+			}
+		}
+	}
+	for _, c := range all {
+		loading := c.calledAtLoad()
+		for _, r := range c.reaching {
+			if r.member == "" && loading[r.fn] && !luafsm.IsGlobal(r.object) && (defined[r.object] || isObject(r.object)) {
+				out = append(out, r.finding(c.src, r.object+" is nil here: objects are not available while the script is loaded; use it in a method"))
+			}
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// calledAtLoad returns the chunk and the functions that it evidently calls. It leaves out those
+// that methods use too, since they may take other branches then. The walk must be complete.
+func (c *checker) calledAtLoad() map[*checkedFunc]bool {
+	called, used := map[*checkedFunc]bool{}, c.methodUse()
+	for todo := []*checkedFunc{c.fn}; len(todo) > 0; todo = todo[1:] {
+		if f := todo[0]; !called[f] && used[f] == nil {
+			called[f], todo = true, append(todo, f.invokes...)
+		}
+	}
+	return called
+}
+
+// noteInvoked records that the current function calls f, which the walk must have passed.
+func (c *checker) noteInvoked(f ast.Expr) {
+	if body := c.bodies[f]; body != nil {
+		c.fn.invokes = append(c.fn.invokes, body)
+	}
+}
