@@ -136,7 +136,7 @@ func (c *Console) bare(ctx context.Context, word string) (known bool, err error)
 	case c.pretty != nil && c.adviseForeign(ctx, word):
 		return true, nil
 	case word != "help" && word != "exit" && word != "quit",
-		c.pretty == nil, // in a script, these are ordinary Lua names
+		c.continued(ctx, word), // as in "quit" and then "= true"
 		c.Session.Taken(ctx, word):
 		return false, nil
 	case word == "help":

@@ -122,7 +122,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		at = c.line + 1
 	}
 	c.source = strings.Join(c.pending, "\n")
-	if c.continued(ctx) {
+	if c.continued(ctx, c.source) {
 		return true, nil
 	}
 	c.returned, err = c.Session.Statement(ctx, c.name, at, c.source)

@@ -111,23 +111,23 @@ func (s *script) peek(ctx context.Context, wait func() time.Duration) string {
 	return ""
 }
 
-// continued reports whether the current input must wait for the next lines of its script.
-func (c *Console) continued(ctx context.Context) bool {
-	if c.ahead == nil || !shell.HasCode(c.source) {
+// continued reports whether the input must wait for the next lines of its script.
+func (c *Console) continued(ctx context.Context, input string) bool {
+	if c.ahead == nil || !shell.HasCode(input) {
 		return false
 	}
-	if shell.Jumps(c.source) { // a goto may jump to any later line
+	if shell.Jumps(input) { // a goto may jump to any later line
 		return c.ahead.peek(ctx, func() time.Duration { return math.MaxInt64 }) != ""
 	}
 	next := c.ahead.peek(ctx, func() time.Duration {
-		if shell.IsExpression(c.source) {
+		if shell.IsExpression(input) {
 			return 0
 		}
 		return statementWait
 	})
 	word, _, _ := strings.Cut(strings.TrimSpace(next), " ")
 	_, isCommand := dotNamed(c.dots, word)
-	return !isCommand && shell.Continues(c.source, next)
+	return !isCommand && shell.Continues(input, next)
 }
 
 // Lines runs a block of typed or pasted text. If the text defines objects, it is deployed
@@ -166,7 +166,7 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 		var badFile *deploy.ArgumentError
 		switch {
 		case errors.Is(err, errQuit):
-			return nil
+			return c.Session.DrainWrites(ctx)
 		case errors.As(err, &usage), errors.As(err, &badFile): // a bad dot-command is a script error, not a usage error
 			return &shell.LuaError{Text: fmt.Sprintf("%s:%d: %s", c.name, c.line, err)}
 		case err != nil || c.Session.Err() != nil:

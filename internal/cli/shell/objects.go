@@ -139,7 +139,11 @@ func (s *Session) asyncIndex(l *lua.LState) int {
 
 func (s *Session) proxyNewIndex(l *lua.LState) int {
 	p := checkProxy(l)
-	s.Raise(l, s.assignError(l, p.name, p.name+keySuffix(l.Get(2))))
+	path := p.name + keySuffix(l.Get(2))
+	if l.Get(3).Type() == lua.LTFunction {
+		s.Raise(l, fmt.Errorf("%s can't be assigned directly: methods come from the object's script; to add a method, edit the script and deploy it", path))
+	}
+	s.Raise(l, s.assignError(l, p.name, path))
 	return 0
 }
 

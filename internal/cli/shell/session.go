@@ -402,6 +402,16 @@ func (s *Session) Drain(ctx context.Context, timers bool) error {
 	return s.Err()
 }
 
+// DrainWrites is like Drain, but waits only for the asynchronous writes in flight.
+func (s *Session) DrainWrites(ctx context.Context) error {
+	return s.do(ctx, func(*task) error {
+		if err := s.afterChanges(); err != nil {
+			return err
+		}
+		return s.unawaited.err()
+	})
+}
+
 func (s *Session) checkIdle() {
 	if len(s.idle) == 0 || s.open > 0 || s.sched.tasks > 0 {
 		return
