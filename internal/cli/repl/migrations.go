@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
@@ -19,11 +21,18 @@ import (
 const (
 	migrationPoll     = 100 * time.Millisecond
 	migrationProgress = time.Second // interval between progress lines
+
+	// stalledSteps is how many steps may return the same cursor before that gets a warning.
+	stalledSteps = 1000
 )
 
 // AwaitMigrations waits for the stepwise migrations in a deploy report to finish or halt,
 // and writes their progress to w. It fails if one of the deploy's scripts is dropped meanwhile.
 func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer) error {
+	return awaitMigrations(ctx, c, scripts, report, w, &stallDetector{warnings: w})
+}
+
+func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer, stalls *stallDetector) error {
 	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
 		return nil
 	}
@@ -38,11 +47,13 @@ func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 				"; the object stays unavailable until you deploy a corrected script, which resumes the migration"}
 		case list.Pending == 0:
 			return checkNotDropped(ctx, c, scripts)
-		case time.Since(printed) >= migrationProgress:
-			if i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" }); i >= 0 {
+		default:
+			i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" })
+			if i >= 0 && time.Since(printed) >= migrationProgress {
 				fmt.Fprintf(w, "%s, %s left\n", Progress(list.Migrations[i]), tty.Count(int(list.Pending), "object"))
+				printed = time.Now()
 			}
-			printed = time.Now()
+			stalls.observe(list.Migrations)
 		}
 		select {
 		case <-ctx.Done():
@@ -50,6 +61,32 @@ func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 			return shell.ErrInterrupted
 		case <-time.After(migrationPoll):
 		}
+	}
+}
+
+// A stallDetector warns once if a migration keeps returning the same cursor.
+type stallDetector struct {
+	warnings io.Writer
+	since    map[string]client.Migration // by object: its progress when its cursor was first seen
+	warned   bool
+}
+
+func (d *stallDetector) observe(migrations []client.Migration) {
+	last := d.since
+	d.since = map[string]client.Migration{}
+	for _, m := range migrations {
+		first, seen := last[m.Object]
+		if !seen || !bytes.Equal(first.Cursor, m.Cursor) {
+			first = m
+		}
+		d.since[m.Object] = first
+		// A migrate that keeps its position in the state returns true.
+		if d.warned || m.Steps < first.Steps+stalledSteps || bytes.Equal(m.Cursor, codec.AppendBool(nil, true)) {
+			continue
+		}
+		d.warned = true
+		fmt.Fprintf(d.warnings, "%s%s: the cursor has not changed in %d steps; if migrate(from, cursor) makes no progress, the object stays unavailable until you deploy a corrected script\n",
+			command.Warning, m.Object, m.Steps-first.Steps)
 	}
 }
 
@@ -90,7 +127,7 @@ func (c *Console) followMigrations(ctx context.Context, scripts []command.Script
 		return FollowMigrations(ctx, cl, scripts, report, c.err)
 	}
 	go func() {
-		if err := AwaitMigrations(c.background, cl, scripts, report, io.Discard); err != nil && c.background.Err() == nil {
+		if err := awaitMigrations(c.background, cl, scripts, report, io.Discard, &stallDetector{warnings: c.err}); err != nil && c.background.Err() == nil {
 			fmt.Fprintln(c.err, command.Warning+err.Error())
 		}
 	}()
