@@ -107,7 +107,11 @@ func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
 	p.enterLine(".edit counter", "the edit is lost on exit")
 	writeFile(t, dir+"/a.lua", "local A = object('a', {version = 2, stepwise = true})\nfunction A:migrate(_, c) assert(not c) return 1 end\n")
 	p.awaitText("a: halted after 1 step")
-	if err := os.Remove(dir + "/b.lua"); err != nil {
+	if err := os.Rename(dir+"/b.lua", dir+"/c.lua"); err != nil {
+		t.Fatal(err)
+	}
+	p.awaitText("b.lua is still deployed; to move its objects")
+	if err := os.Remove(dir + "/c.lua"); err != nil {
 		t.Fatal(err)
 	}
 	p.awaitText("b.lua is gone or defines no object")

@@ -139,16 +139,28 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 	if len(changed) > 0 {
 		err = r.console.deploy(ctx, r.console.node, changed)
 	}
-	if err != nil {
-		return err
-	}
-	for _, s := range r.deployed {
-		if _, stays := deploy.Deployed(&d, s.Name); stays && !slices.Contains(deploy.ScriptNames(scripts), s.Name) && deploy.DefinesObjects(s.Source) {
-			fmt.Fprintf(r.console.err, "%s%s is gone or defines no object, but its last version stays deployed; .drop removes an object\n", command.Warning, s.Name)
+	for _, name := range r.leftBehind(&d, scripts) {
+		if err == nil {
+			fmt.Fprintf(r.console.err, "%s%s is gone or defines no object, but its last version stays deployed; .drop removes an object\n", command.Warning, name)
+		} else if strings.Contains(err.Error(), "is already defined at") && strings.Contains(err.Error(), name) {
+			fmt.Fprintf(r.console.err, "%s%s is still deployed; to move its objects to another file, 'syncsh deploy' that file together with an empty %[2]s\n", command.Warning, name)
 		}
 	}
-	r.deployed, r.saved = scripts, saved
-	return nil
+	if err == nil {
+		r.deployed, r.saved = scripts, saved
+	}
+	return err
+}
+
+// leftBehind returns the deployed object scripts that were among the files at the last reload,
+// but no longer are.
+func (r *reloader) leftBehind(d *command.Description, scripts []command.Script) (names []string) {
+	for _, s := range r.deployed {
+		if _, stays := deploy.Deployed(d, s.Name); stays && !slices.Contains(deploy.ScriptNames(scripts), s.Name) && deploy.DefinesObjects(s.Source) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // lacksObjects reports whether the cluster lacks an object that s defines.
