@@ -80,7 +80,7 @@ func (f *csvFile) next() (Row, error) {
 			f.options.noteOncef("line %d repeats the header, so it is skipped, like any later repetition", f.line)
 			continue
 		}
-		if err == nil && f.reordersHeader(cells) {
+		if err == nil && f.hasHeaderNames(cells, equal) {
 			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
 		}
 		var args []byte
@@ -95,6 +95,12 @@ func (f *csvFile) next() (Row, error) {
 		}
 		if isTotal(cells[0]) {
 			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
+		}
+		if f.hasHeaderNames(cells, strings.EqualFold) {
+			f.options.noteOncef("line %d looks like a header, and is imported like any other row; if it is one, import the files separately", f.line)
+		}
+		if slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\x00") }) {
+			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged", f.line)
 		}
 		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
 			f.options.notef("line %d looks like a row of units, and is imported like any other row; if it is one, delete it", f.line)
@@ -187,19 +193,30 @@ func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
 }
 
-// reordersHeader reports whether cells are the header's names in any order. The rows below
+// hasHeaderNames reports whether cells are the header's names in any order. The rows below
 // such a header would be imported with their columns swapped.
-func (f *csvFile) reordersHeader(cells []string) bool {
-	if len(cells) < 2 || len(cells) != len(f.header) || !slices.Contains(f.header, columnName(cells[0])) {
+func (f *csvFile) hasHeaderNames(cells []string, same func(a, b string) bool) bool {
+	if len(cells) < 2 || len(cells) != len(f.header) {
 		return false
 	}
-	names := make([]string, len(cells))
-	for i, cell := range cells {
-		names[i] = columnName(cell)
+	matches := func(cell string) func(string) bool {
+		return func(name string) bool { return same(columnName(cell), name) }
 	}
-	slices.Sort(names)
-	return slices.Equal(names, slices.Sorted(slices.Values(f.header)))
+	if !slices.ContainsFunc(f.header, matches(cells[0])) { // spares most rows the copy
+		return false
+	}
+	unmatched := slices.Clone(f.header)
+	for _, cell := range cells {
+		i := slices.IndexFunc(unmatched, matches(cell))
+		if i < 0 {
+			return false
+		}
+		unmatched = slices.Delete(unmatched, i, i+1)
+	}
+	return true
 }
+
+func equal(a, b string) bool { return a == b }
 
 func (f *csvFile) args(cells []string) (b []byte, err error) {
 	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
