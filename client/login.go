@@ -30,6 +30,9 @@ func ParseTarget(text string) (t Target, err error) {
 	if some != full { // don't quote the input, which may contain a secret
 		return Target{}, errors.New("invalid connection string: expected " + scheme + "USER:SECRET@HOST:PORT, without quotes, or HOST:PORT")
 	}
+	if strings.Contains(addrs, "@") || strings.Contains(addrs, scheme) {
+		return Target{}, errors.New("invalid connection string: expected only one, but its addresses seem to include another")
+	}
 	if some {
 		t.User, t.Secret, _ = strings.Cut(who, ":")
 		if t.User == "" {

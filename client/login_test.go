@@ -12,15 +12,17 @@ import (
 func TestParseTarget(t *testing.T) {
 	secret := secure.NewSecret().String()
 	for text, want := range map[string]string{
-		"a:1, b:2":                                "a:1,b:2",
-		"syncsh://anna:" + secret + "@a:1,b:2":    "syncsh://anna:" + secret + "@a:1,b:2",
-		"syncsh://anna@a:1":                       "syncsh://anna@a:1",
-		`"syncsh://anna:` + secret + `@a:1"`:      "",
-		"anna:" + secret + "@a:1":                 "",
-		"syncsh://anna:" + secret:                 "",
-		"syncsh://anna:" + secret[1:] + "@a:1":    "",
-		"syncsh://:" + secret + "@a:1":            "",
-		"redis://anna:" + secret + "@a:1/0?x=y@z": "",
+		"a:1, b:2":                                      "a:1,b:2",
+		"syncsh://anna:" + secret + "@a:1,b:2":          "syncsh://anna:" + secret + "@a:1,b:2",
+		"syncsh://anna@a:1":                             "syncsh://anna@a:1",
+		`"syncsh://anna:` + secret + `@a:1"`:            "",
+		"anna:" + secret + "@a:1":                       "",
+		"syncsh://anna:" + secret:                       "",
+		"syncsh://anna:" + secret[1:] + "@a:1":          "",
+		"syncsh://:" + secret + "@a:1":                  "",
+		"syncsh://a@a:1\nsyncsh://b:" + secret + "@a:1": "",
+		"syncsh://a@a:1,syncsh://b:" + secret:           "",
+		"redis://anna:" + secret + "@a:1/0?x=y@z":       "",
 	} {
 		got, err := ParseTarget(text)
 		if (err == nil) != (want != "") || got.String() != want || err != nil && strings.Contains(err.Error(), secret[1:10]) {
