@@ -183,12 +183,21 @@ func newTransfer() *cobra.Command {
 			}
 		}
 		if err := c.TransferLeadership(ctx, to.ID); err != nil {
+			if client.CodeOf(err) == client.CodeBadArgument && leads(ctx, c, to) {
+				return &client.Error{Code: client.CodeBadArgument, Message: to.Name + " is already the leader"}
+			}
 			return memberError(err, to)
 		}
 		return f.print(map[string]string{"transfer": to.Name}, "leadership transfer started")
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
+}
+
+// leads reports whether m is known to be the leader.
+func leads(ctx context.Context, c *client.Client, m client.Member) bool {
+	s, err := c.NodeStatus(ctx)
+	return err == nil && m.Name != "" && s.Leader == m.Name
 }
 
 // memberError rewrites a raft error, replacing the member's id with its name.
@@ -213,7 +222,7 @@ func memberError(err error, m client.Member) error {
 	case m.Name == "":
 		text = "no other voter is responding to the leader"
 	case m.Role == "voter":
-		text = m.Name + " is already the leader, or is not responding to the leader"
+		text = m.Name + " is not responding to the leader"
 	default:
 		text = fmt.Sprintf("%s is not a voter (its role is %s), so it can't become the leader", m.Name, m.Role)
 	}
