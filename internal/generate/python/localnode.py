@@ -14,6 +14,8 @@ from .cluster import Cluster
 from .notices import _warn_once
 
 _START = 60.0  # seconds for a child that waits for no other
+_SWITCHES = "insecure", "lease_reads", "observer"  # the options that take a bool
+_DIRECTORIES = "data", "backup_to"  # any text would be created
 
 
 class _LocalNode(Cluster):
@@ -50,6 +52,8 @@ class _LocalNode(Cluster):
         key_file: str | os.PathLike[str] | None = None,
         **options: Any,
     ):
+        if start_timeout is not None and not isinstance(start_timeout, (int, float)):
+            raise TypeError("the option start_timeout must be a number of seconds")
         peers = join if join is None or isinstance(join, str) else ",".join(join)
         flags = _node_flags(name=name, addr=addr, join=peers, expect=expect, data=data, key_file=key_file, **options)
         if flags and not peers and expect is None:
@@ -124,4 +128,16 @@ class _LocalNode(Cluster):
 def _node_flags(**options: Any) -> list[str]:
     """Turns options into flags of the command, which rejects those that it doesn't know."""
     given = {name: os.fspath(value) if isinstance(value, os.PathLike) else value for name, value in options.items() if value is not None}
+    for name, value in given.items():
+        if not _fits_flag(name, value):
+            raise TypeError(f"the option {name} can't be of type {type(value).__name__}; to leave it out, pass None")
     return [f"--{name.replace('_', '-')}={value}" for name, value in given.items()]
+
+
+def _fits_flag(name: str, value: object) -> bool:
+    """Whether a value keeps its meaning as the text of a flag. data=False would name a directory "False"."""
+    if isinstance(value, bool):
+        return name in _SWITCHES
+    if isinstance(value, (int, float)):
+        return name not in _DIRECTORIES
+    return isinstance(value, str)

@@ -8,6 +8,8 @@ declare global {
 }
 
 const _START = 60_000; // milliseconds for a child that waits for no other
+const _SWITCHES = ["insecure", "leaseReads", "observer"]; // the options that take a boolean
+const _DIRECTORIES = ["data", "backupTo"]; // any text would be created
 
 /** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case, and make the node a member. */
 export interface _NodeOptions {
@@ -63,6 +65,7 @@ export class _LocalNode extends Cluster {
     const last = args.at(-1), options = typeof last === "object" ? last : {};
     const scripts = (options === last ? args.slice(0, -1) : args) as string[];
     const { program = "syncsh", startTimeout, keyFile } = options, flags = nodeFlags(options), children: _Child[] = [];
+    if (typeof (startTimeout ?? 0) !== "number") throw new globalThis.TypeError("the option startTimeout must be a number of milliseconds");
     const run = (command: string[], quiet = false) => children[children.push(new _Child(program, command, quiet)) - 1]!;
     try {
       if (flags.length === 0) {
@@ -104,7 +107,17 @@ export class _LocalNode extends Cluster {
 function nodeFlags(options: _NodeOptions): string[] {
   const given = Object.entries(options).filter(([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key));
   for (const [key, value] of given) {
-    if (value === null) throw new globalThis.TypeError(`the option ${key} is null; leave it out, or pass undefined`); // it would be the text "null"
+    if (!fitsFlag(key, value)) {
+      const kind = value === null ? "null" : Array.isArray(value) ? "an array" : `of type ${typeof value}`;
+      throw new globalThis.TypeError(`the option ${key} can't be ${kind}; to leave it out, pass undefined`);
+    }
   }
   return given.map(([key, value]) => `--${key.replace(/[A-Z]/g, (capital) => "-" + capital.toLowerCase())}=${value}`);
+}
+
+/** Reports whether a value keeps its meaning as the text of a flag. `data: false` would name a directory "false". */
+function fitsFlag(key: string, value: unknown): boolean {
+  if (typeof value === "boolean") return _SWITCHES.includes(key);
+  if (typeof value === "number") return !_DIRECTORIES.includes(key);
+  return typeof value === "string" || (key === "join" && Array.isArray(value));
 }

@@ -49,4 +49,11 @@ with LocalNode("counter", on_exit="restart") as cluster:
     with Cluster(cluster.address, timeout="5") as other:
         expect("timeout is ignored")
         assert other.call("counter", "inc") == 1
+for name, value in ("data", False), ("data", 0), ("data", ["a"]), ("data", b"a"), ("name", True), ("backup_to", False), ("start_timeout", "5s"):
+    try:
+        LocalNode(program="absent", **{name: value})
+    except TypeError as e:
+        assert name in str(e), e
+with contextlib.suppress(RuntimeError):  # the options are valid, but there is no such program
+    LocalNode(program="absent", observer=False, join=["a:1"], expect=3)
 print("ok")

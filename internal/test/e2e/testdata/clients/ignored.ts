@@ -43,7 +43,10 @@ expect();
 assert.throws(() => cluster.call("counter", "inc", "12" as never), TypeError);
 await cluster.call("counter", "inc", [1], { timeout: 5 } as never);
 expect("must be the number of results");
-await assert.rejects(LocalNode.start({ data: null } as never), TypeError);
+for (const options of [{ data: null }, { data: false }, { data: 0 }, { data: ["a"] }, { data: { dir: "a" } }, { name: true }, { backupTo: false }, { startTimeout: "5s" }]) {
+  await assert.rejects(LocalNode.start({ program: "absent", ...options } as never), { name: "TypeError", message: RegExp(Object.keys(options)[0]!) });
+}
+await assert.rejects(LocalNode.start({ program: "absent", observer: false, join: ["a:1"], expect: 3 }), { name: "Error" });
 
 await new Lock(cluster, "door").hold("front", () => {}, { timeout: 1 } as never);
 expect('hold has no option "timeout"', "door:release failed");
