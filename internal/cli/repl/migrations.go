@@ -13,7 +13,6 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
@@ -81,7 +80,7 @@ func (d *stallDetector) observe(migrations []client.Migration) {
 		}
 		d.since[m.Object] = first
 		// A migrate that keeps its position in the state returns true.
-		if d.warned || m.Steps < first.Steps+stalledSteps || bytes.Equal(m.Cursor, codec.AppendBool(nil, true)) {
+		if d.warned || m.Steps < first.Steps+stalledSteps || cursorText(m) == "true" {
 			continue
 		}
 		d.warned = true
@@ -140,8 +139,17 @@ func Progress(m client.Migration) string {
 	if m.Error != "" {
 		verb = "halted"
 	}
-	if text, err := jsonvalue.Append(nil, m.Cursor); err == nil && len(m.Cursor) > 0 {
+	if text := cursorText(m); text != "" {
 		at = fmt.Sprintf(", cursor %.80s", text)
 	}
 	return fmt.Sprintf("%s: %s after %s%s", m.Object, verb, tty.Count(int(m.Steps), "step"), at)
+}
+
+// cursorText returns a migration's cursor as JSON, or "" if it has none that JSON can express.
+func cursorText(m client.Migration) string {
+	text, err := jsonvalue.Append(nil, m.Cursor)
+	if err != nil || len(m.Cursor) == 0 {
+		return ""
+	}
+	return string(text)
 }
