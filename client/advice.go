@@ -99,9 +99,9 @@ func (a *adviser) retryLater(form callForm, object string) bool {
 
 var chunkSeed = maphash.MakeSeed()
 
-// isFirstRun is like isFirstCall, for a chunk of Lua.
-func (a *adviser) isFirstRun(source string) bool {
-	hash := maphash.String(chunkSeed, source)
+// isFirstRun is like isFirstCall, for a chunk of Lua and its number of arguments.
+func (a *adviser) isFirstRun(source string, args int) bool {
+	hash := maphash.String(chunkSeed, source) + uint64(args)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.chunks) >= chunksMax || slices.Contains(a.chunks, hash) {
@@ -223,8 +223,8 @@ func isDuration(v any) bool {
 
 // checkChunk warns of the arguments and options that a chunk passes to no effect. isWrite says
 // that the chunk ran as a replicated call.
-func (c *Client) checkChunk(ctx context.Context, mode Mode, source string, hasArgs, isWrite bool) {
-	if !c.advice.isFirstRun(source) {
+func (c *Client) checkChunk(ctx context.Context, mode Mode, source string, args int, isWrite bool) {
+	if !c.advice.isFirstRun(source, args) {
 		return
 	}
 	c.advise(ctx, c.cfg.Timeout, func() []string {
@@ -235,7 +235,7 @@ func (c *Client) checkChunk(ctx context.Context, mode Mode, source string, hasAr
 		called := slices.DeleteFunc(slices.Clone(catalog.Scripts), func(s Script) bool {
 			return !slices.ContainsFunc(catalog.Objects, func(o command.Object) bool { return o.Script == s.Name && strings.Contains(source, o.Name) })
 		})
-		warnings := lint.ChunkWarnings(source, hasArgs, called)
+		warnings := lint.ChunkWarnings(source, args, called)
 		if flag := lint.CommentedFlag(source); flag != "" && isWrite {
 			warnings = append(warnings, flag+" inside the source is only a Lua comment; use ExecLuaDryRun or ExecLuaReadOnly")
 		}

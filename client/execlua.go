@@ -22,7 +22,7 @@ func (c *Client) ExecLua(ctx context.Context, source string, args ...any) ([]any
 	}
 	res, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendExec(nil, source, encoded))
 	if err == nil {
-		c.checkChunk(ctx, Linearizable, source, len(args) > 0, true)
+		c.checkChunk(ctx, Linearizable, source, len(args), true)
 	}
 	return c.values(res, command.ExecError(err))
 }
@@ -60,7 +60,7 @@ func (c *Client) execLuaQuery(ctx context.Context, kind command.QueryKind, sourc
 	}
 	res, err := c.Exec(ctx, wire.OpQuery, c.cfg.Mode, command.AppendExecQuery(nil, kind, source, encoded))
 	if err == nil {
-		c.checkChunk(ctx, c.cfg.Mode, source, len(args) > 0, false)
+		c.checkChunk(ctx, c.cfg.Mode, source, len(args), false)
 	}
 	return res, command.ExecError(err)
 }

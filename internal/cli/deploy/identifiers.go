@@ -16,8 +16,6 @@ type Words struct {
 	// Instances holds the objects created with object("name", "prototype"), and Prototypes
 	// their prototypes.
 	Instances, Prototypes map[string]bool
-	// Varargs reports whether "..." is used as a value.
-	Varargs bool
 }
 
 // WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
@@ -64,8 +62,6 @@ func (w *Words) visit(v reflect.Value) {
 
 func (w *Words) note(node any) {
 	switch node := node.(type) {
-	case *ast.Comma3Expr:
-		w.Varargs = true
 	case *ast.IdentExpr:
 		w.Names[node.Value] = true
 	case *ast.FuncCallExpr:

@@ -227,6 +227,15 @@ func Continues(input, next string) bool {
 	return indented || !IsExpression(input) || !IsExpression(code) && (err == nil || code[0] != '.')
 }
 
+// UncalledEntry is like lint.UncalledEntry, for the source of a client script.
+func UncalledEntry(source string) (name string, line int) {
+	stmts, err := parseChunk(source, "")
+	if err != nil {
+		return "", 0
+	}
+	return lint.UncalledEntry(stmts, deploy.PlainSource(source))
+}
+
 // Jumps reports whether input has a top-level label, or a goto to an undefined label.
 func Jumps(input string) bool {
 	if !strings.Contains(input, "::") && !strings.Contains(input, "goto") {

@@ -48,10 +48,14 @@ func (c Chunk) check() error {
 	if statements, err := parseChunk(c.Source, command.ChunkName); err == nil && len(statements) == 0 {
 		return &UsageError{Text: "the code has no statements; a comment runs to the end of its line, so were line breaks lost?"}
 	}
-	if words, _ := deploy.WordsOf(code); len(c.Args) > 0 && !words.Varargs {
+	switch taken := lint.ArgumentsTaken(code); {
+	case len(c.Args) <= taken:
+		return nil
+	case taken == 0:
 		return &UsageError{Text: `the code doesn't use "...", so it would ignore the further arguments; quote all statements as one argument`}
+	default:
+		return &UsageError{Text: fmt.Sprintf("the code takes %d of the %d arguments, so it would ignore the rest; quote an argument that contains spaces", taken, len(c.Args))}
 	}
-	return nil
 }
 
 // trailingFlag returns the flag of "syncsh exec" that the last line of client code has as a
@@ -138,15 +142,15 @@ func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind
 	})
 }
 
-// lintChunk warns of the arguments and options that the cluster ignored in a chunk. A user who
-// can't fetch the scripts gets only the warnings about built-in functions.
+// lintChunk warns of the parts of a chunk that had no effect. A user who can't fetch the scripts
+// gets no warnings about calls of their methods.
 func (s *Session) lintChunk(t *task, c Chunk) {
 	var deployed []command.Script
 	if strings.Contains(c.Source, ":") && s.refresh(t.thread) == nil {
 		deployed = s.Description().Scripts
 	}
-	for _, f := range lint.ChunkArguments(c.code(), deployed) {
-		fmt.Fprintf(s.conf.Err, "%s%s:%d: %s\n", command.Warning, f.File, f.Line, f.Text)
+	for _, text := range lint.ChunkWarnings(c.code(), len(c.Args), deployed) {
+		fmt.Fprintln(s.conf.Err, command.Warning+text)
 	}
 }
 

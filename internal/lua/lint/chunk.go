@@ -2,11 +2,15 @@ package lint
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
-	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+	luaparse "github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -15,29 +19,113 @@ func chunkScript(source string) command.Script {
 	return command.Script{Name: command.ChunkName, Source: source}
 }
 
-// ChunkArguments is like Arguments, for a chunk of exec that calls the deployed scripts.
-func ChunkArguments(source string, deployed []command.Script) []luafsm.Finding {
-	all := append([]command.Script{chunkScript(source)}, deployed...)
-	return slices.DeleteFunc(Arguments(all), func(f luafsm.Finding) bool { return f.File != command.ChunkName })
-}
-
-// ChunkWarnings returns all warnings about a valid chunk: those of ChunkArguments, and whether
-// it ignores its own arguments or does nothing.
-func ChunkWarnings(source string, hasArgs bool, deployed []command.Script) (warnings []string) {
+// ChunkWarnings returns the warnings about a valid chunk that gets the given number of arguments
+// and calls the deployed scripts.
+func ChunkWarnings(source string, args int, deployed []command.Script) (warnings []string) {
 	src, f := luafsm.Parse(chunkScript(source))
 	if f != nil {
 		return nil
 	}
+	warn := func(line int, format string, values ...any) {
+		warnings = append(warnings, fmt.Sprintf("%s:%d: %s", command.ChunkName, line, fmt.Sprintf(format, values...)))
+	}
 	if len(src.Chunk) == 0 {
 		warnings = append(warnings, "the source has no statements; a comment runs to the end of its line, so were line breaks lost?")
 	}
-	if hasArgs && parses(strings.ReplaceAll(source, "...", "@")) { // as in CommentedFlag
+	tokens := luacode.Tokens(source)
+	switch taken := argumentsTaken(src.Chunk, tokens); {
+	case args <= taken:
+	case taken == 0:
 		warnings = append(warnings, `the source doesn't use "...", so it ignores args`)
+	default:
+		warnings = append(warnings, fmt.Sprintf("the source takes %d of the %d args, and ignores the rest", taken, args))
 	}
-	for _, f := range ChunkArguments(source, deployed) {
-		warnings = append(warnings, fmt.Sprintf("%s:%d: %s", f.File, f.Line, f.Text))
+	if name, line := missingArgument(src.Chunk, tokens, args); name != "" {
+		warn(line, "%s is nil, because there is no argument %d", name, args+1)
+	}
+	if name, line := uncalled(src.Chunk, tokens, false); name != "" {
+		warn(line, "the function %s is never called", name)
+	}
+	for _, f := range Arguments(append([]command.Script{chunkScript(source)}, deployed...)) {
+		if f.File == command.ChunkName {
+			warn(f.Line, "%s", f.Text)
+		}
 	}
 	return warnings
+}
+
+// ArgumentsTaken returns how many arguments a chunk can use at most. That is math.MaxInt unless
+// the chunk is valid, and uses "..." only to end assignments at its top level.
+func ArgumentsTaken(source string) int {
+	src, f := luafsm.Parse(chunkScript(source))
+	if f != nil {
+		return math.MaxInt
+	}
+	return argumentsTaken(src.Chunk, luacode.Tokens(source))
+}
+
+func argumentsTaken(stmts []ast.Stmt, tokens []ast.Token) (taken int) {
+	uses := 0
+	for _, t := range tokens {
+		if t.Type == luaparse.T3Comma {
+			uses++
+		}
+	}
+	for _, s := range stmts {
+		var targets int
+		var values []ast.Expr
+		switch s := s.(type) {
+		case *ast.LocalAssignStmt:
+			targets, values = len(s.Names), s.Exprs
+		case *ast.AssignStmt:
+			targets, values = len(s.Lhs), s.Rhs
+		}
+		if endsInVarargs(values) {
+			uses--
+			taken = max(taken, targets-(len(values)-1))
+		}
+	}
+	if uses > 0 {
+		return math.MaxInt
+	}
+	return taken
+}
+
+func endsInVarargs(values []ast.Expr) bool {
+	if len(values) == 0 {
+		return false
+	}
+	varargs, ok := values[len(values)-1].(*ast.Comma3Expr)
+	return ok && !varargs.AdjustRet
+}
+
+// missingArgument returns the first local variable that a top-level "..." leaves nil, unless the
+// chunk tests that variable, as it would an optional one.
+func missingArgument(stmts []ast.Stmt, tokens []ast.Token, args int) (name string, line int) {
+	for _, s := range stmts {
+		local, ok := s.(*ast.LocalAssignStmt)
+		if !ok || !endsInVarargs(local.Exprs) {
+			continue
+		}
+		if i := len(local.Exprs) - 1 + args; i < len(local.Names) && !isTested(local.Names[i], tokens) {
+			return local.Names[i], s.Line()
+		}
+	}
+	return "", 0
+}
+
+// isTested reports whether a variable appears anywhere as a condition, or in a test of equality.
+func isTested(name string, tokens []ast.Token) bool {
+	for i := 1; i+1 < len(tokens); i++ {
+		if tokens[i].Type != luaparse.TIdent || tokens[i].Str != name {
+			continue
+		}
+		after := []int{luaparse.TOr, luaparse.TAnd, luaparse.TThen, luaparse.TEqeq, luaparse.TNeq}
+		if tokens[i-1].Type == luaparse.TNot || slices.Contains(after, tokens[i+1].Type) {
+			return true
+		}
+	}
+	return false
 }
 
 func parses(chunk string) bool {

@@ -136,7 +136,7 @@ func (a *account) lintChunk(ctx context.Context, j *job, e execRequest) {
 			}
 		}
 	}
-	j.warn(lint.ChunkWarnings(e.source, len(e.args) > 0, called)...)
+	j.warn(lint.ChunkWarnings(e.source, len(e.args), called)...)
 }
 
 // preview is the response to a dry run.

@@ -1,4 +1,4 @@
-package shell
+package lint
 
 import (
 	"slices"
@@ -6,24 +6,26 @@ import (
 
 	"github.com/yuin/gopher-lua/ast"
 
-	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
 // UncalledEntry returns the name and line of a top-level function that looks like the entry point
 // of a script, but that the script never calls. That is a function named main or, if the script
 // consists of definitions, its last unused one. The name is "" if there is none.
-func UncalledEntry(source string) (name string, line int) {
-	stmts, err := parseChunk(source, "")
-	tokens := luacode.Tokens(deploy.PlainSource(source))
+func UncalledEntry(stmts []ast.Stmt, source string) (name string, line int) {
+	acts := slices.ContainsFunc(stmts, func(s ast.Stmt) bool { return !isDefinition(s) })
+	return uncalled(stmts, luacode.Tokens(source), acts)
+}
+
+// uncalled returns a top-level function that nothing else mentions: main, or else the last one.
+func uncalled(stmts []ast.Stmt, tokens []ast.Token, onlyMain bool) (name string, line int) {
 	reachesGlobals := func(t ast.Token) bool { return t.Str == "_G" || t.Str == "getfenv" }
-	if err != nil || slices.ContainsFunc(tokens, reachesGlobals) {
+	if slices.ContainsFunc(tokens, reachesGlobals) {
 		return "", 0
 	}
-	acts := slices.ContainsFunc(stmts, func(s ast.Stmt) bool { return !isDefinition(s) })
 	for _, s := range stmts {
 		defined, fn := definedFunction(s)
-		if fn == nil || acts && defined != "main" {
+		if fn == nil || onlyMain && defined != "main" {
 			continue
 		}
 		mentions, recursive := 0, 0
