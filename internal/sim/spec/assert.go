@@ -100,7 +100,7 @@ func (p *testRun) checkActivity() {
 	usedObjects := len(p.session.Description().Objects) > 0
 	if !p.active && !usedObjects && !conditionalCheck.MatchString(p.file.Source) && !p.run.IsG {
 		p.warn(fmt.Sprintf("%s:%d: the test made no assertion and no call; use t:skip if it is unfinished", p.run.Proto.SourceName, p.run.Proto.LineDefined))
-	} else if p.assertions == 0 && !p.run.IsG && hasAssertion(p.run) {
+	} else if p.assertions == 0 && !p.run.IsG && hasAssertion(p.run.Proto) {
 		p.out.vacuous = fmt.Sprintf("%s:%d: none of the test's assertions ran; check that its loops and branches are entered", p.run.Proto.SourceName, p.run.Proto.LineDefined)
 	}
 }
@@ -311,7 +311,7 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method; if it is the expected one, pass a part of its message as the first argument: "+text)
-	case p.assertions == assertions && p.inSpec(fn) && hasAssertion(fn):
+	case p.assertions == assertions && p.inSpec(fn) && hasAssertion(fn.Proto):
 		p.session.Warn(l, "t:fails: the error came before the assertions in the function, so they did not run; move them after t:fails")
 	}
 	return shell.Return(l, raised)
@@ -374,6 +374,9 @@ func (p *testRun) eventually(l *lua.LState) int {
 			return shell.Return(l, values...)
 		}
 		if p.world.Elapsed() >= end {
+			if returnsNothing(fn, map[*lua.LFunction]bool{}) {
+				p.session.Warn(l, "t:eventually: the function returns nothing, so its condition can never be met; return the condition")
+			}
 			p.raise(l, 4, "%s %v", notMet, within)
 		}
 		p.pause(l, eventuallyEvery)

@@ -12,13 +12,20 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 )
 
-// This file finds the assertions and tests that a spec contains but that never ran.
+// This file finds the assertions, tests and users that a spec contains but that never ran.
 
 // A call identifies the calls of test, or of one of assertionNames, on one line of a spec.
 type call struct {
 	line int
 	name string
 }
+
+// These stand in for a call's name, to record that t:user created a user on the call's line, and
+// that such a user ran a function.
+const (
+	userCreated = "user created"
+	userUsed    = "user used"
+)
 
 // reach records that the spec is calling the named function, and returns the call's line. It
 // returns 0 if the caller is other code.
@@ -34,7 +41,8 @@ func (p *testRun) reach(l *lua.LState, name string) int {
 	return frame.CurrentLine
 }
 
-// A site is a call that the spec expects to run, because no condition guards it.
+// A site is a call that the spec expects to run, because no condition guards it, or the use of a
+// user that it creates.
 type site struct {
 	call
 	after call // an earlier or enclosing call without which this one can't run, if any
@@ -64,8 +72,11 @@ func warnOfUnreached(jobs []*job, results []Result) {
 			continue
 		}
 		text := "this assertion never ran; check that its loop is entered, or its function called"
-		if s.name == "test" {
+		switch s.name {
+		case "test":
 			text = "this test was never defined; check that its loop is entered, or its function called"
+		case userUsed:
+			text = "this user never ran anything, so its permissions were not checked; they apply only inside its run and start"
 		}
 		owner := &results[max(slices.IndexFunc(jobs, func(j *job) bool { return j.line == s.test }), 0)]
 		owner.Warnings = addWarning(owner.Warnings, fmt.Sprintf("%s:%d: %s", file.Path, s.line, text))
@@ -242,6 +253,9 @@ func (w *siteFinder) call(e *ast.FuncCallExpr, at *spot) {
 	w.exprs(at, e.Func, e.Receiver)
 	if e.Func == nil {
 		w.use(e.Method, at)
+	}
+	if e.Method == "user" {
+		w.sites = append(w.sites, site{call{e.Line(), userUsed}, call{e.Line(), userCreated}, at.test})
 	}
 	c := call{e.Line(), w.nameOf(e)}
 	if c.name != "" && !at.guarded {

@@ -89,7 +89,7 @@ func (p *testRun) finish() error {
 		}
 	}
 	for _, fn := range p.session.Uncalled() {
-		if p.isOwn(fn) && hasAssertion(fn) {
+		if slices.ContainsFunc(p.withHelpers(fn), hasAssertion) {
 			left = append(left, fmt.Sprintf("%s:%d: this callback never ran, so its assertions were not checked; wait for it, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))
 		}
 	}
@@ -98,15 +98,6 @@ func (p *testRun) finish() error {
 		p.warn(text)
 	}
 	return p.session.Unawaited()
-}
-
-// assertionNames lists the functions that check something. t:fail does not count, because code
-// that calls it is meant never to run.
-var assertionNames = []string{"assert", "equal", "differ", "truthy", "falsy", "near", "fails", "eventually"}
-
-// hasAssertion reports whether fn's own code names an assertion.
-func hasAssertion(fn *lua.LFunction) bool {
-	return slices.ContainsFunc(fn.Proto.Constants, func(v lua.LValue) bool { return slices.Contains(assertionNames, v.String()) })
 }
 
 // isOwn reports whether fn is the spec's code. Local methods, such as lock:hold, leave timers

@@ -218,6 +218,9 @@ func (p *testRun) cutOff(l *lua.LState) int {
 // Without a name, each call returns a new client.
 func (p *testRun) client(l *lua.LState) int {
 	name := l.OptString(2, "")
+	if p.clients[userKey(name)] != nil {
+		p.session.Warn(l, fmt.Sprintf("t:client: this client has all permissions, and is not the user %s; write t:user(%q), or choose another name", name, name))
+	}
 	if t := p.clients[name]; t != nil {
 		return shell.Return(l, t)
 	}
@@ -225,7 +228,7 @@ func (p *testRun) client(l *lua.LState) int {
 	if !named {
 		name = "client"
 	}
-	t := p.newProgram(l, p.world.NewClient(name))
+	t := p.newProgram(l, p.world.NewClient(name), 0)
 	if named {
 		p.clients[name] = t
 	}
@@ -240,7 +243,10 @@ func (p *testRun) user(l *lua.LState) int {
 	for i := 3; i <= l.GetTop(); i++ {
 		permissions = append(permissions, l.CheckString(i))
 	}
-	key := "user\x00" + name
+	if p.clients[name] != nil {
+		p.session.Warn(l, fmt.Sprintf("t:user: this user is separate from t:client(%q), which keeps all permissions; use only t:user, or choose another name", name))
+	}
+	key := userKey(name)
 	if p.clients[key] == nil {
 		if permissions == nil {
 			permissions = []string{"call"}
@@ -249,13 +255,17 @@ func (p *testRun) user(l *lua.LState) int {
 		if err != nil {
 			l.RaiseError("%v", err)
 		}
-		p.clients[key] = p.newProgram(l, c)
+		p.clients[key] = p.newProgram(l, c, p.reach(l, userCreated))
 		p.users = append(p.users, testUser{p.where(l), c.Rights()})
 	} else if permissions != nil {
 		l.RaiseError("user %s already exists", name)
 	}
 	return shell.Return(l, p.clients[key])
 }
+
+// userKey returns the key of a user in testRun.clients, which differs from that of a client with
+// the same name.
+func userKey(name string) string { return "user\x00" + name }
 
 // A testUser records a call of t:user.
 type testUser struct {
@@ -277,8 +287,8 @@ func (p *testRun) checkUsers() {
 	}
 }
 
-func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
-	c := &program{testRun: p, client: client, link: p.connect(client)}
+func (p *testRun) newProgram(l *lua.LState, client *lab.Client, userLine int) *lua.LTable {
+	c := &program{testRun: p, client: client, link: p.connect(client), userLine: userLine}
 	c.process = p.session.NewProcess(c.link)
 	p.programs = append(p.programs, c)
 	t := l.NewTable()
@@ -289,11 +299,12 @@ func (p *testRun) newProgram(l *lua.LState, client *lab.Client) *lua.LTable {
 
 // program is a client created by t:client or t:user.
 type program struct {
-	testRun *testRun
-	client  *lab.Client
-	link    *link
-	process *shell.Process
-	started []string // where each unfinished task was started, as "file:line:"
+	testRun  *testRun
+	client   *lab.Client
+	link     *link
+	process  *shell.Process
+	started  []string // where each unfinished task was started, as "file:line:"
+	userLine int      // the line of the spec on which t:user created it, or 0
 }
 
 func (c *program) methods() map[string]lua.LGFunction {
@@ -311,6 +322,7 @@ func (c *program) function(l *lua.LState) (fn *lua.LFunction, args []lua.LValue)
 	if c.process.Dead() {
 		l.RaiseError("client %s has been killed", c.client.Name())
 	}
+	c.testRun.reached[call{c.userLine, userUsed}] = true
 	return fn, shell.Args(l, 3)
 }
 

@@ -103,7 +103,7 @@ type testRun struct {
 	failedAssert     string          // the message of the spec's last failed assert since t:fails was called
 	active           bool            // the test has called assert, or a method of t other than t:log
 	assertions       int             // calls of the functions in assertionNames
-	reached          map[call]bool   // the assertions and definitions of tests that have run
+	reached          map[call]bool   // the assertions, definitions of tests and users that have run
 	checkedFields    map[string]bool // the names that checkField has seen
 	out              outcome
 }

@@ -35,7 +35,20 @@ func TestUncheckedLines(t *testing.T) {
 	const script = `local S = object "stock"
 function S:init() self.n = 0 end
 function S.replicated:hold(who) self.holder = who end
-function S.replicated:put(k, v) self[k] = v end`
+function S.replicated:put(k, v) self[k] = v end
+function S.query:held() if self.holder then return true end end`
+	const (
+		uncalled = "this callback never ran"
+		noResult = "t:eventually: the function returns nothing"
+		unused   = "this user never ran anything"
+	)
+	// In these specs, before is on line 1 and the body of the function is on line 2.
+	never := func(before, body string) string {
+		return "test('a', function(t) " + before + "\nt:fails('not met', function() t:eventually(function() " + body + " end, 0.2) end) end)"
+	}
+	watching := func(before, body string) string {
+		return "test('a', function(t) t:equal(stock.n, 0) " + before + "\nwatch('x', function(k) " + body + " end) end)"
+	}
 	const assertion, undefined = "this assertion never ran", "this test was never defined"
 	for _, c := range []struct{ name, spec, want string }{
 		{"empty loop", "test('a', function(t) t:equal(stock.n, 0)\nfor _, v in ipairs({a = 1}) do t:equal(v, 2)\nt:truthy(v) end end)", ":2: " + assertion},
@@ -48,7 +61,29 @@ function S.replicated:put(k, v) self[k] = v end`
 		{"misspelt method", "test('a', function(t)\nt:falsy(pcall(function() stock:hodl() end)) end)", ":2: t:falsy accepted an error"},
 		{"call not awaited", "test('a', function(t)\nassert(stock.async:hold('a')) end)", ":2: assert: got an asynchronous call"},
 		{"returned error", "test('a', function(t) stock:hold('a') return nil, 'failed' end)", "the test returned nil and a message"},
+		{"condition without return", never("", "local _ = stock.n == 0"), ":2: " + noResult},
+		{"assertion as a condition", never("", "t:equal(stock.n, 0)"), ":2: " + noResult},
+		{"returned assertion", never("", "return t:equal(stock.n, 0)"), ":2: " + noResult},
+		{"condition with a bare return", never("", "if stock.n == 0 then return end"), ":2: " + noResult},
+		{"condition in a helper without return", never("local function empty() local _ = stock.n == 0 end", "return empty()"), ":2: " + noResult},
+		{"condition that drops a helper's result", never("local function empty() return stock.n == 0 end", "empty()"), ":2: " + noResult},
+		{"watch with a helper", watching("local function check(k) t:equal(k, 1) end", "check(k)"), ":2: " + uncalled},
+		{"watch with global helpers", watching("function inner(k) assert(k) end function outer(k) inner(k) end", "outer(k)"), ":2: " + uncalled},
+		{"watch with a method", watching("local C = {} function C:check(k) t:equal(k, 1) end local c = setmetatable({}, {__index = C})", "c:check(k)"), ":2: " + uncalled},
+		{"watch with a nested function", watching("", "t:client():run(function() t:equal(k, 1) end)"), ":2: " + uncalled},
+		{"timer with a helper", "test('a', function(t) stock:hold('a') local function check() t:equal(stock.n, 1) end\nevery(9, function() check() end) end)", ":2: " + uncalled},
+		{"client named like a user", "test('a', function(t) t:user('ann', 'read')\nt:client('ann'):run(stock.hold, stock, 'a') end)", ":2: t:client: this client has all permissions"},
+		{"user named like a client", "test('a', function(t) local ann = t:client('ann')\nt:user('ann', 'read') ann:run(stock.hold, stock, 'a') end)", ":2: t:user: this user is separate"},
+		{"call outside the user", "test('a', function(t)\nt:user('ann', 'read') stock:hold('a') end)", ":2: " + unused},
+		{"misspelt user", "test('a', function(t)\nt:user('ann', 'read')\nt:user('anne'):run(stock.hold, stock, 'a') end)", ":2: " + unused},
 
+		{"false condition", never("", "return stock.n == 1"), ""},
+		{"condition in a branch", never("", "if stock.n == 1 then return true end"), ""},
+		{"condition in a helper's branch", never("local function one() if stock.n == 1 then return true end end", "return one()"), ""},
+		{"condition in a method's branch", never("", "return stock:held()"), ""},
+		{"condition in a guarded call", never("", "if stock.n == 1 then return stock:held() end"), ""},
+		{"watch that must not run", watching("local H = {check = function() t:equal(1, 1) end} function H.no(k) t:fail() H.no(k) end H.check()", "H.no(k)"), ""},
+		{"user of another test", "local function ann(t) return t:user('ann') end\ntest('a', function(t) ann(t) stock:hold('a') end)\ntest('b', function(t) ann(t):start(stock.hold, stock, 'a') end)", ""},
 		{"expected error", "test('a', function(t) t:falsy(pcall(stock.put, stock)) end)", ""},
 		{"deep and cyclic tables", "local function ring(n) local first = {n = 1} local last = first for _ = 1, 200 do last = {last} end first.last, last.n = last, n return first end\ntest('a', function(t) t:equal(ring(1), ring(1)) t:differ(ring(1), ring(2)) end)", ""},
 		{"nil field", "test('a', function(t) t:falsy(stock.holder) end)", ""},
