@@ -112,11 +112,15 @@ func (m *method) required() int {
 	if m.contract != nil {
 		return m.contract.types.Required(m.contract.Params)
 	}
-	params := m.params
+	return signature.Types(nil).Required(signature.Of(command.Method{Params: m.passed(), Doc: m.doc}).Params)
+}
+
+// passed returns the parameters that a caller passes, for a method of any kind.
+func (m *method) passed() []string {
 	if m.fn != nil {
-		params = m.arguments()
+		return m.arguments()
 	}
-	return signature.Types(nil).Required(signature.Of(command.Method{Params: params, Doc: m.doc}).Params)
+	return m.params
 }
 
 func (m *method) variadic() bool { return slices.Contains(m.params, "...") }

@@ -18,7 +18,27 @@ type Outcome struct {
 	Steps  uint64
 	State  Digest
 	Events uint64 // a hash of the events that it emitted; set only for the actual outcome
+	Setup  Setup  // what it ran under; set only for the actual outcome
 }
+
+// A Setup is the scripts, settings and machine version in effect at some index. Two are equal if
+// they come from the same Machine, and none of those changed in between.
+type Setup struct {
+	code   *code
+	limits limits
+}
+
+// Setup returns the current setup.
+func (m *Machine) Setup() Setup { return Setup{m.code, *m.limits} }
+
+// Scripts returns the deployed scripts, which the caller must not modify.
+func (s Setup) Scripts() []command.Script { return s.code.scripts }
+
+// Settings returns the settings, sorted by name.
+func (s Setup) Settings() []command.SettingInfo { return s.limits.infos() }
+
+// Version returns the machine version.
+func (s Setup) Version() int { return s.limits.version }
 
 // A Rehearsed function is called for each applied call, create and tick. It receives two outcomes:
 // "was" is the actual outcome, and "tried" is the outcome of the rehearsed scripts on the
@@ -260,7 +280,7 @@ func (m *Machine) happened(result []byte) {
 		return
 	}
 	m.prog.x.fold()
-	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: m.hashEvents(r.event)}
+	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: m.hashEvents(r.event), Setup: m.Setup()}
 	tried := &r.tried
 	if r.prog == nil {
 		tried = nil

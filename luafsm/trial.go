@@ -280,6 +280,15 @@ func (o Outline) Required(object, method string) int {
 	return 0
 }
 
+// Params returns the names of a method's parameters, which the caller must not modify. The last
+// may be "...".
+func (o Outline) Params(object, method string) []string {
+	if m := o.method(object, method); m != nil {
+		return m.passed()
+	}
+	return nil
+}
+
 // Strict reports whether a method checks the arguments of clients' calls.
 func (o Outline) Strict(object, method string) bool {
 	m := o.method(object, method)

@@ -41,6 +41,9 @@ compared. For each method whose calls differ, the report shows how many and in w
 way, and the first such call as an example. It also shows methods that take notably
 more or fewer steps, and names those that were never called.
 
+The other scripts and the settings are also those of the call's time. The report
+names those that have changed since, and warns if that leaves a method untested.
+
 Scripts that create an object, or migrate one by increasing its version, can't
 run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results, errors and events are compared call by call. Also,
@@ -198,11 +201,23 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 			warnings = append(warnings, "could not check that migrate sets the fields that init sets: a new instance of "+object+" can't be created")
 		}
 	}
+	warnings = append(warnings, outdatedWarnings(r.Outdated)...)
 	if r.Pending.Blocked > 0 {
 		warnings = append(warnings, "a halted migration kept "+tty.Count(r.Pending.Blocked, "pending timer")+" from being tried")
 	}
 	if len(r.Unreached) > 0 && r.Calls() > 0 {
 		warnings = append(warnings, "possibly untested: "+strings.Join(r.Unreached, ", ")+"; no call went to an object defined there, or in a script that requires it")
+	}
+	return warnings
+}
+
+// outdatedWarnings returns the warnings about methods that were not tried as they would run today.
+func outdatedWarnings(o past.Outdated) (warnings []string) {
+	for _, u := range o.Untested {
+		warnings = append(warnings, fmt.Sprintf("not tried with the current %s, which changed after the last call of %s", u.Change, strings.Join(u.Methods, ", ")))
+	}
+	for _, m := range o.OverBudget {
+		warnings = append(warnings, fmt.Sprintf("%s takes up to %d steps, but the setting instructions has since been lowered to %d", m.Name, m.Steps, o.Instructions))
 	}
 	return warnings
 }
@@ -278,6 +293,9 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool) error {
 	}
 	if r.Migrates {
 		fmt.Fprint(w, "; the state after each call is not compared, because the scripts create or migrate an object")
+	}
+	if o := r.Outdated; o.Calls > 0 {
+		fmt.Fprintf(w, "; %s, up to index %d, ran before a change to %s", tty.Count(int(o.Calls), "call"), o.Until, strings.Join(o.Changes, ", "))
 	}
 	if r.Unsampled > 0 {
 		fmt.Fprintf(w, "; %s did not run on the state that the old scripts wrote", tty.Count(int(r.Unsampled), "call"))

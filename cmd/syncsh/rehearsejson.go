@@ -15,6 +15,7 @@ type (
 		Sampled   uint64         `json:"calls_sampled"`
 		Unsampled uint64         `json:"calls_unsampled"`
 		Pending   pendingJSON    `json:"pending_timers"`
+		Outdated  outdatedJSON   `json:"outdated"`
 		Warnings  []string       `json:"warnings"`
 		Report    []string       `json:"report"`
 		Methods   []methodJSON   `json:"methods"`
@@ -37,6 +38,11 @@ type (
 		Failing     int                `json:"failing_already"`
 		Failures    []timerFailureJSON `json:"failures"`
 		Differences []string           `json:"differences"` // from the deployed to the new scripts
+	}
+	outdatedJSON struct {
+		Calls   uint64   `json:"calls"`
+		Until   uint64   `json:"until"` // the index of the last one
+		Changes []string `json:"changes"`
 	}
 	timerFailureJSON struct {
 		Method string `json:"method"`
@@ -80,6 +86,7 @@ func rehearsedOf(r *past.Rehearsal) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
 		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
+		Outdated:  outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
 		Warnings:  append([]string{}, allWarnings(r)...),
 		Report:    append([]string{}, r.Report...),
 		Methods:   []methodJSON{},

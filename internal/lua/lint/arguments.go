@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
-	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -36,6 +34,7 @@ func Arguments(scripts []command.Script) (out []luafsm.Finding) {
 		c.callees = callees
 		c.collect()
 		c.walk()
+		c.checkMethodCalls()
 		out = append(out, c.ignored...)
 	}
 	return out[:min(len(out), findingsMax)]
@@ -192,29 +191,6 @@ func (c *checker) timerArguments(e *ast.FuncCallExpr) {
 		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d%s%s:%s(%s)", len(e.Args)+1, isMissing, own.name, method.Value, strings.Join(d.params(), ", ")))
 	case d.fn != nil && !d.fn.ParList.HasVargs && len(e.Args)-before > len(d.params()):
 		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d is ignored; the usage is %s:%s(%s)", before+len(d.params())+1, own.name, method.Value, strings.Join(d.params(), ", ")))
-	}
-}
-
-// methodArguments checks self:m(...) or object:m(...) against the method's definition.
-func (c *checker) methodArguments(e *ast.FuncCallExpr) {
-	p := c.placeOf(e.Receiver)
-	if !p.root {
-		return
-	}
-	object := rootName(e.Receiver)
-	if p.object != nil {
-		object = cmp.Or(p.object.prototype, p.object.name)
-	}
-	d := c.callees[callee{object: object, name: e.Method}]
-	if d.fn == nil {
-		return
-	}
-	name := object + ":" + e.Method
-	if params := d.params(); len(e.Args) > len(params) && !d.fn.ParList.HasVargs {
-		c.ignore(e.Method, e.Line(), fmt.Sprintf("%s: argument #%d is ignored; the usage is %s(%s)", name, len(params)+1, name, strings.Join(params, ", ")))
-	}
-	if from, _ := c.fn.context(); from == command.Local && d.kind != command.Local && d.object.has("strict") && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
-		c.ignore(e.Method, e.Line(), name+privateAtClient)
 	}
 }
 

@@ -24,10 +24,17 @@ func CallOf(warning string) string {
 
 // BrokenCalls returns a warning for each call from one script to another that a deploy would
 // break: its method or module function is missing, or can't be called from there, or it
-// lacks an argument, or it uses a field that is removed. Check
+// has too few or too many arguments, or it uses a field that is removed. Check
 // can't see these, because it is given only the scripts being deployed. Calls that were
 // broken before are reported only if the deploy changes their script.
-func BrokenCalls(t *luafsm.Trial) (warnings []string) {
+func BrokenCalls(t *luafsm.Trial) []string {
+	warnings, _ := affectedCalls(t)
+	return warnings
+}
+
+// affectedCalls returns the warnings of BrokenCalls, and the calls that still work, but pass an
+// argument that their method no longer takes.
+func affectedCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
 	var modules []string // the names under which the changed scripts would be required
 	for _, s := range t.After.Scripts() {
 		if !slices.Contains(t.Before.Scripts(), s) {
@@ -35,11 +42,12 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string) {
 		}
 	}
 	if len(modules) == 0 {
-		return nil
+		return nil, nil
 	}
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
-		found, failing := brokenMethodCalls(t, s, changed)
+		found, failing, surplus := brokenMethodCalls(t, s, changed)
+		ignored = append(ignored, surplus[:min(len(surplus), brokenCallsMax-len(ignored))]...)
 		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
 			found = append(found, brokenModuleCalls(t, s, changed)...)
@@ -51,12 +59,12 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string) {
 				prefix = failingCall
 			}
 			if len(warnings) == brokenCallsMax {
-				return append(warnings, prefix+"and more")
+				return append(warnings, prefix+"and more"), ignored
 			}
 			warnings = append(warnings, prefix+f.String())
 		}
 	}
-	return warnings
+	return warnings, ignored
 }
 
 // methodsByObject holds the methods of the objects that a script takes from other scripts.
@@ -83,19 +91,19 @@ func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 }
 
 // brokenMethodCalls returns the calls in s that the deploy breaks. Those in failing are reported
-// as failingCall.
-func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, failing []luafsm.Finding) {
+// as failingCall. Those in ignored only lose an argument.
+func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, failing, ignored []luafsm.Finding) {
 	var before methodsByObject
 	if !changed {
 		before = foreignObjects(t.Before, s)
 	}
 	after := foreignObjects(t.After, s)
 	if len(after) == 0 || !changed && !mentionsLost(t, s, before, after) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	src, f := luafsm.Parse(s)
 	if f != nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	c := checkAmong(src, after)
 	found = c.findings
@@ -103,7 +111,7 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		old := checkAmong(src, before).findings
 		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
 	}
-	client := c.clientOnly()
+	client, used := c.clientOnly(), c.methodUse()
 	for _, r := range c.reaching {
 		var text string
 		onlyWarn := r.async
@@ -114,6 +122,20 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			text = r.object + " has no method '" + r.member + "'"
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
+		case r.forbidden(after[r.object][r.member], used) != "":
+			was, _ := t.Before.Methods(r.object)
+			if !(changed && r.called) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
+				continue
+			}
+			text, onlyWarn = r.forbidden(after[r.object][r.member], used), true
+		case r.rejectedBy(t.After, used):
+			if !changed && r.rejectedBy(t.Before, used) {
+				continue
+			}
+			text, onlyWarn = r.surplusText(t.After, isRejected), true
+		case before[r.object][r.member] != 0 && r.exceeds(t.After) && takesFewer(t, r.object, r.member):
+			ignored = append(ignored, r.finding(src, r.surplusText(t.After, isIgnored)))
+			continue
 		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member):
 			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
 			omittedBefore := r.args < t.Before.Required(r.object, r.member)
@@ -128,13 +150,30 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		default:
 			continue
 		}
-		if f := r.finding(src, text); onlyWarn {
+		switch f := r.finding(src, text); {
+		case slices.Contains(found, f):
+		case onlyWarn:
 			failing = append(failing, f)
-		} else if !slices.Contains(found, f) {
+		default:
 			found = append(found, f)
 		}
 	}
-	return found, failing
+	return found, failing, ignored
+}
+
+// exceeds reports whether r is a call with more arguments than its method takes in o.
+func (r reference) exceeds(o luafsm.Outline) bool {
+	return exceeds(r.least, o.Params(r.object, r.member))
+}
+
+// rejectedBy reports whether a client may make the call r, and o would reject it for its surplus arguments.
+func (r reference) rejectedBy(o luafsm.Outline, used methodUse) bool {
+	return o.Strict(r.object, r.member) && used[r.fn][command.Local] != "" && r.exceeds(o)
+}
+
+func (r reference) surplusText(o luafsm.Outline, verdict string) string {
+	params := o.Params(r.object, r.member)
+	return argumentText(r.object+":"+r.member, len(params)+1, verdict, params)
 }
 
 // mentionsLost reports whether s contains the name of a method whose callers the deploy may
@@ -150,16 +189,22 @@ func mentionsLost(t *luafsm.Trial, s command.Script, before, after methodsByObje
 	return false
 }
 
-// restricts reports whether a method becomes private or strict, or requires more arguments.
+// restricts reports whether a method becomes private or strict, requires more arguments or takes fewer.
 func restricts(t *luafsm.Trial, object, method string) bool {
 	hidden := t.After.Private(object, method) && !t.Before.Private(object, method)
 	strict := t.After.Strict(object, method) && !t.Before.Strict(object, method)
-	return hidden || strict || t.After.Required(object, method) > t.Before.Required(object, method)
+	return hidden || strict || takesFewer(t, object, method) || t.After.Required(object, method) > t.Before.Required(object, method)
+}
+
+func takesFewer(t *luafsm.Trial, object, method string) bool {
+	was, is := t.Before.Params(object, method), t.After.Params(object, method)
+	return !slices.Contains(is, "...") && (len(is) < len(was) || slices.Contains(was, "..."))
 }
 
 // untrackedCalls returns a note for each call that a deploy may break without BrokenCalls noticing.
 // Its script names an object whose method is removed or restricted, and calls a method of that
-// name on a value that the checker can't identify, such as an element of a table.
+// name on a value that the checker can't identify, such as an element of a table. Or it uses the
+// method in a function that none of its own methods uses, as in a module, so the caller is unknown.
 func untrackedCalls(t *luafsm.Trial) (notes []string) {
 	for _, s := range t.After.Scripts() {
 		before, after := foreignObjects(t.Before, s), foreignObjects(t.After, s)
@@ -171,25 +216,37 @@ func untrackedCalls(t *luafsm.Trial) (notes []string) {
 			continue
 		}
 		c := checkAmong(src, after)
-		named := map[string]bool{}
+		used, named := c.methodUse(), map[string]bool{}
+		note := func(r reference, text string) { notes = append(notes, "not checked: "+r.finding(src, text).String()) }
 		for _, r := range c.reaching {
-			if before[r.object] != nil {
-				named[r.object] = true
+			if before[r.object] == nil {
+				continue
+			}
+			named[r.object] = true
+			if used[r.fn] == nil && before[r.object][r.member] != 0 && after[r.object][r.member] != 0 && r.dependsOnCaller(t, before, after) {
+				note(r, "whether the callers of this function may still call "+r.object+":"+r.member+", which the deploy changes")
 			}
 		}
 		for _, object := range slices.Sorted(maps.Keys(named)) {
 			for _, r := range c.untracked {
-				if kind := before[object][r.member]; kind == 0 || after[object][r.member] == kind && !restricts(t, object, r.member) {
-					continue
+				if kind := before[object][r.member]; kind != 0 && (after[object][r.member] != kind || restricts(t, object, r.member)) && len(notes) <= brokenCallsMax {
+					note(r, "whether this calls "+object+":"+r.member+", which the deploy removes or changes")
 				}
-				if len(notes) == brokenCallsMax {
-					return append(notes, "not checked: more such calls")
-				}
-				notes = append(notes, "not checked: "+r.finding(src, "whether this calls "+object+":"+r.member+", which the deploy removes or changes").String())
 			}
+		}
+		if len(notes) > brokenCallsMax {
+			return append(notes[:brokenCallsMax], "not checked: more such calls")
 		}
 	}
 	return notes
+}
+
+// dependsOnCaller reports whether the deploy breaks r for some kinds of calling method, but not for others.
+func (r reference) dependsOnCaller(t *luafsm.Trial, before, after methodsByObject) bool {
+	was, is := before[r.object][r.member], after[r.object][r.member]
+	return is != was && is != command.QueryOnly && was != command.Local ||
+		t.After.Private(r.object, r.member) && !t.Before.Private(r.object, r.member) ||
+		t.After.Strict(r.object, r.member) && !t.Before.Strict(r.object, r.member) && r.exceeds(t.After)
 }
 
 // checkAmong checks a script as if the given objects were defined along with it.

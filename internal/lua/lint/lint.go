@@ -117,6 +117,7 @@ type checker struct {
 	findings   []luafsm.Finding
 	ignored    []luafsm.Finding   // the warnings for Arguments
 	callees    map[callee]defined // for Arguments: the methods of all the scripts
+	made       []madeCall         // for Arguments: the calls of those methods
 	requires   []Require
 	reaching   []reference // uses of globals, and of the members of objects
 	untracked  []reference // method calls on values that may be any object

@@ -3,6 +3,7 @@ package lint
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -17,13 +18,26 @@ type reference struct {
 	object string
 	member string // empty for the name itself
 	line   int
-	nth    int // which occurrence on the line
-	// counted is true for a method call that is known to pass args arguments.
-	counted bool
-	args    int
-	async   bool // the member is reached through object.async
-	// indirect is true if the call passes the object explicitly, or its last argument is a call.
-	indirect bool
+	nth    int  // which occurrence on the line
+	async  bool // the member is reached through object.async
+
+	// The other fields are set only if the member is called, directly or by pcall.
+	called     bool
+	args       int  // the number of arguments that are written
+	counted    bool // exactly that many are passed
+	least      int  // see leastArguments
+	passesSelf bool // the object is passed explicitly
+	indirect   bool // the object is passed explicitly, or the last argument is a call
+}
+
+// forbidden explains why the calling rules forbid calling r's member from where r is, if it is a
+// method of the given kind. It returns "" if they don't.
+func (r reference) forbidden(kind command.MethodKind, used methodUse) string {
+	o := &checked{name: r.object, methods: map[string]command.MethodKind{r.member: kind}}
+	if from, _ := r.fn.context(); from != 0 {
+		return wrongCall(from, o, r.member)
+	}
+	return wrongUse(helperCall{fn: r.fn, object: o, method: r.member}, used)
 }
 
 func (c *checker) refer(object, member string, line int) {
@@ -81,6 +95,17 @@ func Users(scripts []command.Script, object string) (out []luafsm.Finding) {
 		}
 	}
 	return out
+}
+
+// Globals returns the sorted global names that a script uses, which include the objects of other scripts.
+func Globals(s command.Script) (names []string) {
+	if src, f := luafsm.Parse(s); f == nil {
+		for _, r := range checkAmong(src, nil).reaching {
+			names = append(names, r.object)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // DropWarnings returns a warning for each script that would still use an object after it is

@@ -240,13 +240,13 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 		if o := c.definition(e); o != nil && c.dry && o.prototype == "" {
 			o.made++
 		}
-		c.omittedAfterSelf(e.Func, e.Args)
+		c.noteCallWithSelf(e.Func, e.Args)
 		c.functionCall(e)
 		c.arguments(e)
 		for i, arg := range e.Args {
 			c.expr(arg)
 			if i == 0 && c.builtinName(e.Func) == "pcall" {
-				c.omittedAfterSelf(arg, e.Args[1:])
+				c.noteCallWithSelf(arg, e.Args[1:])
 				c.noteInvoked(arg)
 			}
 		}
@@ -257,9 +257,8 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.note(e.Method, e.Line())
 	c.referToMember(e.Receiver, e.Method, e.Line())
 	c.useModuleField(c.moduleFieldOf(e.Receiver).field(e.Method))
-	c.omittedArguments(e.Receiver, e.Method, e.Line(), e.Args, false)
+	c.noteMethodCall(e.Receiver, e.Method, e.Line(), e.Args, false)
 	c.methodCall(e)
-	c.methodArguments(e)
 	c.stringArguments(e)
 	c.noteUntracked(e)
 	c.exprs(e.Args)

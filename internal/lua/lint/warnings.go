@@ -49,10 +49,15 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
-	broken := BrokenCalls(t)
+	broken, ignored := affectedCalls(t)
 	for _, f := range Unreported(warnings, broken) {
 		if slices.ContainsFunc(scripts, named(f.File)) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
+		}
+	}
+	for _, f := range ignored {
+		if line := command.LintWarning(f.File, f.Line, f.Col, f.Text); !slices.Contains(lines, line) {
+			lines = append(lines, line)
 		}
 	}
 	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), untrackedCalls(t), notes)

@@ -27,6 +27,7 @@ type Rehearsal struct {
 	// Unsampled is the number of calls that succeeded in both runs, but were not among those.
 	Unsampled uint64
 	Pending   PendingTimers
+	Outdated  Outdated
 	// Migration is set if the scripts raise the version of an existing object, or create one.
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
@@ -121,6 +122,10 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if err != nil {
 		return nil, err
 	}
+	setups, err := p.newSetups(ctx, end)
+	if err != nil {
+		return nil, err
+	}
 	r := &Rehearsal{From: min(uint64(p.entryEnd(from)), to), To: to}
 	if r.Report, err = tryDeploy(end, scripts); err != nil {
 		return nil, err
@@ -157,6 +162,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		default:
 			method := methodOf(methods, c)
 			method.add(index, m.Clock(), cmd, *now, was, !r.Migrates)
+			setups.add(method, index, *now, was)
 			if r.Migrates && latest.add(&r.Deployed, method, c, index, *now, was) {
 				r.Unsampled++
 			}
@@ -193,6 +199,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		}
 	}
 	r.listUntested(affected(&r.Deployed, given), methods)
+	r.Outdated = setups.outdated(&r.Deployed, given, scripts, r.Methods)
 	r.Unreached = unreached(&r.Deployed, given, methods)
 	r.Reached = len(r.Unreached) < len(given)
 	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
