@@ -71,9 +71,7 @@ func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
 		p.active = true
 		p.assertions++
 		p.reach(l, "assert")
-		if shell.IsAsyncCall(l.Get(1)) { // a function is no mistake here, as in assert(loadstring(s))
-			p.checkResult(l, "assert", l.Get(1))
-		}
+		p.checkAssertArguments(l)
 		if !lua.LVAsBool(l.Get(1)) && p.caughtAssert == "" && p.inLocalMethod(l) && p.isOwn(luacode.Caller(l).Function()) {
 			p.caughtAssert = p.where(l)
 		}
@@ -84,6 +82,46 @@ func (p *testRun) observeAssert(assert lua.LGFunction) lua.LGFunction {
 			}
 		}
 		return assert(l)
+	}
+}
+
+// checkAssertArguments warns about the mistakes of t:truthy in a call of assert. It allows more,
+// because assert(loadstring(s)) and assert(a == b, i) are idiomatic, and scripts use assert too.
+func (p *testRun) checkAssertArguments(l *lua.LState) {
+	v, caller := l.Get(1), luacode.Caller(l)
+	fn, isFunction := v.(*lua.LFunction)
+	own := caller.Exists() && p.isOwn(caller.Function())
+	if !isFunction || own && !p.isOwn(fn) {
+		p.checkResult(l, "assert", v)
+	}
+	if own && v.Type() != lua.LTBool {
+		p.checkMessage(l, "assert", 1)
+	}
+}
+
+// observeCatch wraps pcall or xpcall, to warn if a local method such as queue:run catches a mistake
+// in the spec's callback. Other errors are how a spec makes a job fail.
+func (p *testRun) observeCatch(catch lua.LGFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		called := l.Get(1)
+		n := catch(l)
+		if n < 2 || l.Get(-n) != lua.LFalse {
+			return n
+		}
+		if caller := luacode.Caller(l); !caller.Exists() || p.isOwn(caller.Function()) || !p.inLocalMethod(l) {
+			return n
+		}
+		text := p.session.Text(l.Get(1 - n))
+		if !mistake.MatchString(text) && !crash.MatchString(text) {
+			return n
+		}
+		const caught = " (a method caught this error; to fail a callback on purpose, call error)"
+		if strings.HasPrefix(text, p.file.Path+":") {
+			p.warn(text + caught)
+		} else if fn := p.callbackOf(called); fn != nil {
+			p.warn(fmt.Sprintf("%s:%d: %s%s", fn.Proto.SourceName, fn.Proto.LineDefined, text, caught))
+		}
+		return n
 	}
 }
 
@@ -230,20 +268,21 @@ func (p *testRun) differ(l *lua.LState) int {
 // truthy implements t:truthy(v [, why]), which returns v.
 func (p *testRun) truthy(l *lua.LState) int {
 	p.checkResult(l, "t:truthy", l.Get(2))
-	p.checkMessage(l, "t:truthy")
+	p.checkMessage(l, "t:truthy", 2)
 	if v := l.Get(2); !lua.LVAsBool(v) {
 		p.raise(l, 3, "got %s, want a truthy value", show(v))
 	}
 	return shell.Return(l, l.Get(2))
 }
 
-// checkMessage warns if the message of an assertion on one value looks like a second value.
-func (p *testRun) checkMessage(l *lua.LState, name string) {
-	if written, known := luacode.Written(l, 1); known && written < 3 { // it is a further result of the checked call
+// checkMessage warns if the message of an assertion on one value looks like a second value. The
+// value is Lua argument n.
+func (p *testRun) checkMessage(l *lua.LState, name string, n int) {
+	if written, known := luacode.Written(l, 1); known && written <= n { // it is a further result of the checked call
 		return
 	}
-	_, textFirst := l.Get(2).(lua.LString)
-	if kind := l.Get(3).Type(); kind == lua.LTNumber || kind == lua.LTBool && textFirst {
+	_, textFirst := l.Get(n).(lua.LString)
+	if kind := l.Get(n + 1).Type(); kind == lua.LTNumber || kind == lua.LTBool && textFirst {
 		p.session.Warn(l, name+": the second argument is only a message, but is a "+kind.String()+"; the value comes first, and t:equal compares two")
 	}
 }
@@ -253,7 +292,7 @@ func (p *testRun) falsy(l *lua.LState) int {
 	if written, known := luacode.Written(l, 1); known && written < 2 && l.GetTop() < 2 {
 		p.session.Warn(l, "t:falsy: there is no value to check")
 	}
-	p.checkMessage(l, "t:falsy")
+	p.checkMessage(l, "t:falsy", 2)
 	if l.Get(2) == lua.LFalse && l.Get(3) != lua.LNil { // the results of pcall
 		if text := p.session.Text(l.Get(3)); mistake.MatchString(text) && (misnamed.MatchString(text) || strings.Contains(text, "no method '")) {
 			p.session.Warn(l, "t:falsy accepted an error that looks like a mistake in the spec; if it is the expected one, use t:fails: "+text)

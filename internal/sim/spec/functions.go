@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
 // This file inspects the compiled code of a spec's functions.
@@ -23,19 +25,15 @@ var resultless = []string{"equal", "differ", "falsy", "near"}
 // returnsNothing reports whether fn certainly has no result. Running it would not show that, since
 // "if done then return true end" may have none either. seen holds the functions already examined.
 func returnsNothing(fn *lua.LFunction, seen map[*lua.LFunction]bool) bool {
-	const (
-		opcodeShift = 26
-		operandB    = 0x1ff // of OP_RETURN: the number of values plus one
-	)
 	if fn.IsG || seen[fn] {
 		return !fn.IsG
 	}
 	seen[fn] = true
 	code := fn.Proto.Code
 	for pc := 0; pc < len(code); pc++ {
-		switch int(code[pc] >> opcodeShift) {
+		switch i := luacode.Instruction(code[pc]); i.Op() {
 		case lua.OP_RETURN:
-			if code[pc]&operandB != 1 {
+			if i.B() != 1 { // the number of values plus one
 				return false
 			}
 		case lua.OP_TAILCALL:
@@ -126,4 +124,24 @@ func functionsUsed(fn *lua.LFunction, code []*lua.FunctionProto) (used []*lua.LF
 		}
 	}
 	return used
+}
+
+// callbackOf returns v if it is a function of the spec. For a script's function, it returns a
+// function of the spec that v holds in its upvalues, directly or through others, or nil.
+func (p *testRun) callbackOf(v lua.LValue) *lua.LFunction {
+	seen := map[*lua.LFunction]bool{}
+	for left := []lua.LValue{v}; len(left) > 0; left = left[1:] {
+		fn, ok := left[0].(*lua.LFunction)
+		if !ok || fn.IsG || seen[fn] {
+			continue
+		}
+		if p.isOwn(fn) {
+			return fn
+		}
+		seen[fn] = true
+		for _, u := range fn.Upvalues {
+			left = append(left, u.Value())
+		}
+	}
+	return nil
 }

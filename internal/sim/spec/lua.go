@@ -22,10 +22,13 @@ const (
 	leaderEvery    = 10 * time.Millisecond
 )
 
-// open defines the global Lua function "test", and observes "assert".
+// open defines the global Lua function "test", and observes "assert" and the errors that are caught.
 func (p *testRun) open(s *shell.Session, l *lua.LState) {
 	l.SetGlobal("test", l.NewFunction(s.Checked(luastd.Usage{Call: "test(name, f)"}, p.define)))
 	l.SetGlobal("assert", l.NewFunction(p.observeAssert(l.GetGlobal("assert").(*lua.LFunction).GFunction)))
+	for _, name := range []string{"pcall", "xpcall"} {
+		l.SetGlobal(name, l.NewFunction(p.observeCatch(l.GetGlobal(name).(*lua.LFunction).GFunction)))
+	}
 }
 
 // define implements test(name, f).

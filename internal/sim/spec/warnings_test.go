@@ -36,15 +36,25 @@ func TestUncheckedLines(t *testing.T) {
 function S:init() self.n = 0 end
 function S.replicated:hold(who) self.holder = who end
 function S.replicated:put(k, v) self[k] = v end
-function S.query:held() if self.holder then return true end end`
+function S.query:held() if self.holder then return true end end
+function S:each(f) return pcall(f) end
+function S:wrapped(f) return xpcall(function() f() end, function(e) return e end) end
+function S:probe() assert(self.hold, 1) return pcall(function() return self.holder.name end) end`
 	const (
 		uncalled = "this callback never ran"
 		noResult = "t:eventually: the function returns nothing"
 		unused   = "this user never ran anything"
 	)
+	const caught = "a method caught this error"
 	// In these specs, before is on line 1 and the body of the function is on line 2.
 	never := func(before, body string) string {
 		return "test('a', function(t) " + before + "\nt:fails('not met', function() t:eventually(function() " + body + " end, 0.2) end) end)"
+	}
+	callback := func(body string) string {
+		return "test('a', function(t) stock:each(function(v) " + body + " end) end)"
+	}
+	worker := func(body string) string {
+		return "test('a', function(t) queue:put(1)\nlocal w = queue:run(function(v) " + body + " end)\nt:eventually(function() return w.done + w.failed > 0 end) w:stop() end)"
 	}
 	watching := func(before, body string) string {
 		return "test('a', function(t) t:equal(stock.n, 0) " + before + "\nwatch('x', function(k) " + body + " end) end)"
@@ -72,11 +82,26 @@ function S.query:held() if self.holder then return true end end`
 		{"watch with a method", watching("local C = {} function C:check(k) t:equal(k, 1) end local c = setmetatable({}, {__index = C})", "c:check(k)"), ":2: " + uncalled},
 		{"watch with a nested function", watching("", "t:client():run(function() t:equal(k, 1) end)"), ":2: " + uncalled},
 		{"timer with a helper", "test('a', function(t) stock:hold('a') local function check() t:equal(stock.n, 1) end\nevery(9, function() check() end) end)", ":2: " + uncalled},
+		{"misspelt method in a worker", worker("stock:hodl()"), caught},
+		{"misspelt object in a callback", callback("stok:hold()"), caught},
+		{"crash in a callback", callback("return v.id.x"), caught},
+		{"crash of a method in a callback", callback("counter:inc({})"), caught},
+		{"misspelt method in a callback", callback("stock:hodl()"), caught},
+		{"misspelt method in a wrapped callback", "test('a', function(t) stock:wrapped(function() stock:hodl() end) end)", caught},
+		{"misspelt method in a scheduled job", "test('a', function(t) scheduler:set('j', '* * * * *') local w = scheduler:run('j', function() stock:hodl() end) t:eventually(function() return w.problem end, 90) w:stop() end)", caught},
+		{"assert of a method", "test('a', function(t)\nassert(stock.held) end)", ":2: assert: got a function"},
+		{"assert of a local method", "test('a', function(t)\nassert(stock.each) end)", ":2: assert: got a function"},
+		{"assert with swapped arguments", "test('a', function(t)\nassert('n is 5', stock.n == 5) end)", ":2: assert: the second argument is only a message"},
+		{"assert of two values", "test('a', function(t)\nassert(stock.n, 5) end)", ":2: assert: the second argument is only a message"},
 		{"client named like a user", "test('a', function(t) t:user('ann', 'read')\nt:client('ann'):run(stock.hold, stock, 'a') end)", ":2: t:client: this client has all permissions"},
 		{"user named like a client", "test('a', function(t) local ann = t:client('ann')\nt:user('ann', 'read') ann:run(stock.hold, stock, 'a') end)", ":2: t:user: this user is separate"},
 		{"call outside the user", "test('a', function(t)\nt:user('ann', 'read') stock:hold('a') end)", ":2: " + unused},
 		{"misspelt user", "test('a', function(t)\nt:user('ann', 'read')\nt:user('anne'):run(stock.hold, stock, 'a') end)", ":2: " + unused},
 
+		{"job that fails on purpose", worker("error('no')"), ""},
+		{"callback with its own pcall", callback("pcall(function() stock:hodl() end)"), ""},
+		{"script that probes", "test('a', function(t) stock:probe() end)", ""},
+		{"idiomatic assert", "test('a', function(t) local f, e = loadstring('return 1') assert(f, e) assert(stock.n == 0, 1) assert(('a'):gsub('a', 'b')) end)", ""},
 		{"false condition", never("", "return stock.n == 1"), ""},
 		{"condition in a branch", never("", "if stock.n == 1 then return true end"), ""},
 		{"condition in a helper's branch", never("local function one() if stock.n == 1 then return true end end", "return one()"), ""},
