@@ -114,17 +114,17 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	client, used := c.clientOnly(), c.methodUse()
 	for _, r := range c.reaching {
 		var text string
-		onlyWarn := r.async
+		onlyWarn := r.async || r.at != ""
 		switch {
 		case r.member == "" || after[r.object] == nil:
 			continue
-		case (before[r.object][r.member] != 0 || r.async && changed) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
+		case (before[r.object][r.member] != 0 || (r.async || r.watched) && changed) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
 			text = r.object + " has no method '" + r.member + "'"
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
 		case r.forbidden(after[r.object][r.member], used) != "":
 			was, _ := t.Before.Methods(r.object)
-			if !(changed && r.called) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
+			if !(changed && (r.called || r.watched)) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
 				continue
 			}
 			text, onlyWarn = r.forbidden(after[r.object][r.member], used), true

@@ -14,12 +14,14 @@ import (
 
 // A reference is a use of a global name, or of a member of an object.
 type reference struct {
-	fn     *checkedFunc
-	object string
-	member string // empty for the name itself
-	line   int
-	nth    int  // which occurrence on the line
-	async  bool // the member is reached through object.async
+	fn      *checkedFunc
+	object  string
+	member  string // empty for the name itself
+	line    int
+	nth     int    // which occurrence on the line
+	async   bool   // the member is reached through object.async
+	watched bool   // the member is named as a live query
+	at      string // the identifier that gives the position, if it is neither the member nor the object
 
 	// The other fields are set only if the member is called, directly or by pcall.
 	called     bool
@@ -30,9 +32,12 @@ type reference struct {
 	indirect   bool // the object is passed explicitly, or the last argument is a call
 }
 
-// forbidden explains why the calling rules forbid calling r's member from where r is, if it is a
-// method of the given kind. It returns "" if they don't.
+// forbidden explains why the calling rules forbid this use of r's member, if it is a method
+// of the given kind. It returns "" if they don't.
 func (r reference) forbidden(kind command.MethodKind, used methodUse) string {
+	if r.watched && kind != 0 && kind != command.QueryOnly {
+		return r.object + ":" + r.member + " is not a query, so it can't be watched"
+	}
 	o := &checked{name: r.object, methods: map[string]command.MethodKind{r.member: kind}}
 	if from, _ := r.fn.context(); from != 0 {
 		return wrongCall(from, o, r.member)
@@ -73,7 +78,7 @@ func (c *checker) withoutAsync(e ast.Expr) (ast.Expr, bool) {
 }
 
 func (r reference) finding(src *luafsm.Source, text string) luafsm.Finding {
-	return luafsm.Finding{File: src.Name, Line: r.line, Col: src.Column(cmp.Or(r.member, r.object), r.line, r.nth), Text: text}
+	return luafsm.Finding{File: src.Name, Line: r.line, Col: src.Column(cmp.Or(r.at, r.member, r.object), r.line, r.nth), Text: text}
 }
 
 // Users returns the first use of an object's name in each script that does not define it.

@@ -189,6 +189,7 @@ func (c *checker) expr(e ast.Expr) {
 	case *ast.AttrGetExpr:
 		c.useModuleField(c.moduleFieldOf(e))
 		c.attr(e)
+		c.referThroughGlobals(e)
 	case *ast.TableExpr:
 		given := map[string]bool{}
 		for _, f := range e.Fields {
@@ -243,6 +244,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 		c.noteCallWithSelf(e.Func, e.Args)
 		c.functionCall(e)
 		c.arguments(e)
+		c.referInArguments(e)
 		for i, arg := range e.Args {
 			c.expr(arg)
 			if i == 0 && c.builtinName(e.Func) == "pcall" {
