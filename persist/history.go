@@ -37,10 +37,18 @@ func (d *Dir) giveUp(name string) error {
 			err = d.fs.Rename(d.file(name), to)
 		}
 	}
-	if err != nil {
-		err = d.remove(name)
+	if err == nil {
+		d.historyFails.Store(false)
+		return nil
 	}
-	return err
+	removeErr := d.fs.Remove(d.file(name))
+	if errors.Is(removeErr, fs.ErrNotExist) { // there was nothing to move
+		return nil
+	}
+	if !d.historyFails.Swap(true) && d.opt.HistoryFailed != nil {
+		d.opt.HistoryFailed(err)
+	}
+	return removeErr
 }
 
 func (d *Dir) remove(name string) error {

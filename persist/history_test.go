@@ -486,3 +486,26 @@ func TestHistoryIsNotADirectory(t *testing.T) {
 		t.Errorf("the log ends at %d after a restart, want %d", reopened.lastIndex, k.lastIndex)
 	}
 }
+
+// noHistoryFS fails every move into the history, as if that were on another file system.
+type noHistoryFS struct{ FS }
+
+func (f noHistoryFS) Rename(from, to string) error {
+	if filepath.Base(filepath.Dir(to)) == HistoryDir {
+		return syscall.EXDEV
+	}
+	return f.FS.Rename(from, to)
+}
+
+// Files that can't be moved into the history are deleted, and that is reported once.
+func TestHistoryReportsFailedMoves(t *testing.T) {
+	var failures []error
+	k := newHistoryMember(t, noHistoryFS{NewMemFS()}, Options{History: History{Bytes: 1 << 30}, HistoryFailed: func(err error) { failures = append(failures, err) }})
+	for range 5 {
+		k.appendEntries(100)
+		k.snapshot(100)
+	}
+	if len(failures) != 1 || failures[0] != syscall.EXDEV {
+		t.Errorf("got %v, want one EXDEV", failures)
+	}
+}
