@@ -77,7 +77,7 @@ func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression 
 // lostChanges finds the changes that src has made to a copy of an object's state to no effect.
 // It must be called after src has run, because only then are its objects in the catalog.
 func (s *Session) lostChanges(src string) []luafsm.Finding {
-	if !slices.ContainsFunc([]string{"local", "pairs", ").", ")["}, func(part string) bool { return strings.Contains(src, part) }) {
+	if !slices.ContainsFunc([]string{"local", "pairs", "next", "table.", "rawset", ").", ")["}, func(part string) bool { return strings.Contains(src, part) }) {
 		return nil // nothing holds a copy
 	}
 	isObject := func(name string) bool {

@@ -34,7 +34,9 @@ func Arguments(scripts []command.Script) (out []luafsm.Finding) {
 		c.callees = callees
 		c.collect()
 		c.walk()
-		c.checkMethodCalls()
+		used := c.methodUse()
+		c.checkMethodCalls(used)
+		c.checkTopLevel(used)
 		out = append(out, c.ignored...)
 	}
 	return out[:min(len(out), findingsMax)]

@@ -44,12 +44,25 @@ func (c *checker) remoteCall(e ast.Expr) string {
 	case *ast.AttrGetExpr:
 		return c.remoteCall(e.Object)
 	case *ast.FuncCallExpr:
-		o, ok := e.Receiver.(*ast.IdentExpr)
-		if ok && c.isRemote != nil && c.find(o.Value) == nil && c.known(o.Value) && c.isRemote(o.Value, e.Method) {
-			return o.Value + ":" + e.Method
+		if p := c.placeOf(e.Receiver); p.root && !c.dry && c.runsInCluster(p, e) {
+			return rootName(e.Receiver) + ":" + e.Method
 		}
 	}
 	return ""
+}
+
+// runsInCluster reports whether e is a call by client code of a query or a replicated method of p.
+func (c *checker) runsInCluster(p statePlace, e *ast.FuncCallExpr) bool {
+	object := rootName(e.Receiver)
+	if c.isRemote != nil {
+		return c.find(object) == nil && c.isRemote(object, e.Method)
+	}
+	kind := c.callees[callee{object: object, name: e.Method}].kind
+	if o := c.class(p.object); o != nil {
+		kind = o.methods[e.Method]
+	}
+	from, _ := c.fn.context()
+	return from == command.Local && (kind == command.Replicated || kind == command.QueryOnly)
 }
 
 // variableOf returns the variable at which the path e starts, if it holds a copy.
@@ -73,12 +86,6 @@ func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 		return
 	}
 	copied := l.holds.part || c.placeOf(e).part || c.remoteCall(e) != ""
-	if call, ok := e.(*ast.FuncCallExpr); ok && call.Receiver != nil {
-		if p := c.placeOf(call.Receiver); p.root && c.class(p.object) != nil {
-			kind := c.class(p.object).methods[call.Method]
-			copied = kind == command.Replicated || kind == command.QueryOnly
-		}
-	}
 	// Arguments takes every global for an object, even one such as "package".
 	if name := rootName(e); copied && !luafsm.IsGlobal(name) && missing(name) == "" {
 		l.copy = &stateCopy{owner: l}
@@ -169,7 +176,7 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 	for _, e := range tables {
 		if call := c.remoteCall(e); call != "" {
 			text := "the result of " + call + " is a copy of the state, so this change does not reach the object; "
-			c.fn.copies = append(c.fn.copies, &stateCopy{written: &luafsm.Finding{Line: s.Line(), Text: text}})
+			c.fn.copies = append(c.fn.copies, &stateCopy{written: &luafsm.Finding{File: c.src.Name, Line: s.Line(), Col: 1, Text: text}})
 		}
 	}
 	if slices.ContainsFunc(tables, func(e ast.Expr) bool {

@@ -118,6 +118,8 @@ type checker struct {
 	ignored    []luafsm.Finding   // the warnings for Arguments
 	callees    map[callee]defined // for Arguments: the methods of all the scripts
 	made       []madeCall         // for Arguments: the calls of those methods
+	topReads   []topAccess
+	topWrites  []topAccess
 	requires   []Require
 	reaching   []reference // uses of globals, and of the members of objects
 	untracked  []reference // method calls on values that may be any object
@@ -128,6 +130,7 @@ type checker struct {
 	seen       map[string]int               // occurrences of each identifier per line, for finding columns
 	dry        bool                         // first pass: only collect definitions
 	applied    ast.Expr                     // the callee of the innermost call
+	accessed   *ast.AttrGetExpr             // the innermost field access
 	looked     map[string]bool              // unavailable names that the script has tested for, keyed by their hint
 
 	isRemote func(object, method string) bool // nil except in LostChanges

@@ -94,8 +94,7 @@ func (c *checker) leastArguments(args []ast.Expr, async bool) int {
 }
 
 // checkMethodCalls checks the calls that the walk has recorded against the methods' definitions.
-func (c *checker) checkMethodCalls() {
-	used := c.methodUse()
+func (c *checker) checkMethodCalls(used methodUse) {
 	for _, call := range c.made {
 		warn := func(text string) {
 			if text != "" {

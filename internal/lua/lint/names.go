@@ -19,9 +19,11 @@ func (c *checker) assign(e, value ast.Expr) {
 	if !ok {
 		c.expr(e)
 		c.change(e, value)
+		c.noteTopWrite(e)
 		return
 	}
 	c.note(id.Value, id.Line())
+	c.noteTopWrite(id)
 	l := c.find(id.Value)
 	if l != nil {
 		c.assigned[l.n] = true
@@ -48,6 +50,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 		if l.object != nil && c.dry {
 			l.object.other++
 		}
+		c.noteTopRead(e)
 		if l.copy != nil {
 			c.readCopy(l, e)
 		}
@@ -97,6 +100,7 @@ func (c *checker) ownHint(name string) string {
 }
 
 func (c *checker) attr(e *ast.AttrGetExpr) {
+	c.accessed = e
 	id, isName := e.Object.(*ast.IdentExpr)
 	k, isField := e.Key.(*ast.StringExpr)
 	if !isName || !isField || c.find(id.Value) != nil || c.objects[id.Value] != nil {

@@ -46,9 +46,16 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 }
 
 // visits returns the part of the state that a pairs or ipairs loop iterates over, and the
-// expression for its table. For other loops, the expression is nil.
+// expression for its table. For table.range and next it returns only the expression, so that
+// they cause warnings but no errors. For other loops, the expression is nil.
 func (c *checker) visits(exprs []ast.Expr) (statePlace, ast.Expr) {
+	if len(exprs) > 1 && c.builtinName(exprs[0]) == "next" {
+		return statePlace{}, exprs[1]
+	}
 	call, ok := exprs[0].(*ast.FuncCallExpr)
+	if ok && len(call.Args) > 0 && c.builtinName(call.Func) == "table.range" {
+		return statePlace{}, call.Args[0]
+	}
 	if !ok || len(exprs) != 1 || len(call.Args) != 1 {
 		return statePlace{}, nil
 	}

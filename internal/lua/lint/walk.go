@@ -251,6 +251,9 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 				c.noteCallWithSelf(arg, e.Args[1:])
 				c.noteInvoked(arg)
 			}
+			if i == 0 && luacode.Writers[c.builtinName(e.Func)] {
+				c.noteTopWrite(arg)
+			}
 		}
 		return
 	}
