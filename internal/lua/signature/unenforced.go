@@ -34,6 +34,12 @@ var (
 	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|<:|(extends|implements)\s|or\s+["'])`)
 	// bound matches a tail that starts with a comparison, as in ">= 0" and "(< 100)".
 	bound = regexp.MustCompile(`^[,;(]?\s*([<>]=?|[~!]=|≤|≥)\s*-?\d`)
+	// interval matches a tail that starts with a range, as in "1..10", "(1-10)", "from 1 to 10",
+	// "[0, 1]" and "max 10". A date is none.
+	interval = regexp.MustCompile(`^[,;:]?\s*[(\[]?\s*(?:(?:in|from|between|range)\s+[(\[]?)?` +
+		`(?:-?[\d.]*\d\s*(?:\.\.+|[-–…]|to|and)\s*-?[\d.]*\d(?:$|[^-\w])|-?[\d.]*\d\s*,\s*-?[\d.]*\d\s*[)\]]|(?:min|max)[\s:=]+-?\d)`)
+	// elements matches a tail that starts by naming a type in the plural, as in "of strings".
+	elements = regexp.MustCompile(`^\(?of\s+([\w.]+)s\b`)
 	// moreTypes matches a tail that ends with its first possible type name, as in "or string",
 	// "of Item", "(Parent)" and ", next integer".
 	moreTypes = regexp.MustCompile(`^(?:[,;]\s*(?:\w+\??\s+)?|(?:or|and|of)\s+|[(/]\s*)?([\w.]+)(?:\[\]|[?)])*\s*(?:#|--|$)`)
@@ -44,7 +50,12 @@ func (c *checker) continuesType(t tail) bool {
 	if t.glued && !punctuation.MatchString(t.text) || moreSyntax.MatchString(t.text) {
 		return true
 	}
-	m := moreTypes.FindStringSubmatch(t.text)
+	return c.capturesType(moreTypes, t)
+}
+
+// capturesType reports whether a pattern matches a tail, and its group is the name of a type.
+func (c *checker) capturesType(pattern *regexp.Regexp, t tail) bool {
+	m := pattern.FindStringSubmatch(t.text)
 	if m == nil {
 		return false
 	}
@@ -90,8 +101,10 @@ func (c *checker) tails(s *script, r *run) {
 		for _, t := range a.tails {
 			const text = "@%s: '%.40s' is only a remark, and is not checked; %s, or start the remark with #"
 			switch {
-			case bound.MatchString(t.text):
+			case bound.MatchString(t.text), interval.MatchString(t.text):
 				c.report(s, t.position, text, a.tag, t.text, "check the range in the method")
+			case c.capturesType(elements, t):
+				c.report(s, t.position, text, a.tag, t.text, "write the type as V[] or table<K, V>")
 			case c.continuesType(t):
 				c.report(s, t.position, text, a.tag, t.text, advice)
 			}
