@@ -95,6 +95,7 @@ type Dir struct {
 	log      *log     // nil before Load
 	loaded   bool     // Load was called
 	notes    []string // messages for Recovered.Notes
+	checked  checkedFiles
 
 	background sync.WaitGroup
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/raft"
 )
@@ -125,4 +126,54 @@ func TestCheckFiles(t *testing.T) {
 	}
 	must(t, os.WriteFile(active, nil, 0o600))
 	wantErr(t, d.CheckFiles(), ErrMissing, "replaced")
+}
+
+// cp overwrites a file in place, so the name still refers to the file that the node has open.
+func TestCheckFilesFindsOverwrites(t *testing.T) {
+	empty := func([]byte) []byte { return nil }
+	older := func(copied []byte) []byte { return copied }
+	for _, c := range []struct {
+		name, file string
+		content    func(copied []byte) []byte
+		entries    raft.Index // appended between the copy and the overwrite
+	}{
+		{"an older copy of the active segment", segmentName(1), older, 2},
+		{"an older copy of an earlier segment", segmentName(1), older, 20},
+		{"an empty active segment", segmentName(1), empty, 0},
+		{"an empty earlier segment", segmentName(1), empty, 20},
+		{"an empty identity", IdentityFile, empty, 0},
+		{"an empty snapshot", snapshotName(raft.SnapshotMeta{Index: 1, Term: 1}), empty, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, err := Open(t.TempDir(), Options{SegmentBytes: 4096})
+			must(t, err)
+			defer d.Close()
+			must(t, d.SetIdentity(Identity{NodeID: testNode, Name: "n1"}))
+			_, err = d.Load()
+			must(t, err)
+			last := raft.Index(0)
+			write := func() {
+				last++
+				must(t, errors.Join(d.Append(save(entry(last, 1, 300))), d.Sync()))
+			}
+			write()
+			snapshot(t, d, 1, 1)
+			path := d.file(c.file)
+			copied, err := os.ReadFile(path)
+			must(t, err)
+			for range c.entries {
+				write()
+			}
+			must(t, d.CheckFiles())
+
+			// A new modification time alone is harmless.
+			must(t, os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)))
+			must(t, d.CheckFiles())
+
+			must(t, os.WriteFile(path, c.content(copied), 0o600))
+			write() // a later record must not hide the gap before it
+			wantErr(t, d.CheckFiles(), ErrMissing, c.file, "overwritten")
+			wantErr(t, d.CheckFiles(), ErrMissing)
+		})
+	}
 }
