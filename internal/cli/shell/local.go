@@ -94,12 +94,18 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 	env, mt := l.NewTable(), l.NewTable()
 	mt.RawSetString("__index", l.G.Global)
 	env.Metatable = mt
+	loading := true
+	defer func() { loading = false }()
 	env.RawSetString("object", l.NewFunction(func(l *lua.LState) int {
 		if p := proxyIn(l.Get(1)); p != nil { // object(self) returns the object's name
 			return Return(l, lua.LString(p.name))
 		}
 		name := l.CheckString(1)
-		if _, ok := l.Get(2).(lua.LString); ok { // object(name, prototype) declares an instance, which has no methods of its own
+		_, isInstance := l.Get(2).(lua.LString)
+		if !loading && (isInstance || out.objects[name] == nil) { // a local method is client code
+			return s.createObject(l)
+		}
+		if isInstance { // it has no methods of its own
 			return Return(l, definition(l))
 		}
 		t := out.objects[name]
@@ -109,8 +115,6 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 		}
 		return Return(l, t)
 	}))
-	loading := true
-	defer func() { loading = false }()
 	results := map[string]lua.LValue{}
 	env.RawSetString("require", l.NewFunction(func(l *lua.LState) int {
 		name := l.CheckString(1)
