@@ -58,7 +58,11 @@ type HistoryCheck struct {
 func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 	names, err := c.dir.fs.List(c.dir.file(HistoryDir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return h, nil
+		names, err = c.dir.fs.List(c.Path)
+		if slices.Contains(names, HistoryDir) { // a link to a volume that is not mounted
+			h.Unchecked = []string{HistoryDir}
+		}
+		return h, err
 	}
 	if err != nil {
 		return h, err

@@ -93,3 +93,23 @@ func TestSnapshotStream(t *testing.T) {
 		}
 	}
 }
+
+// A history directory that is a link to a missing volume is reported as unchecked.
+func TestCheckHistoryNamesABrokenLink(t *testing.T) {
+	path := t.TempDir()
+	d, err := Open(path, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(d.SetIdentity(Identity{NodeID: 7, Name: "n"}), d.Close(), os.Symlink("gone", filepath.Join(path, HistoryDir)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Inspect(path, InspectOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h, err := c.CheckHistory(); err != nil || len(h.Unchecked) != 1 || h.Unchecked[0] != HistoryDir {
+		t.Errorf("got %+v, %v; want %s unchecked", h, err, HistoryDir)
+	}
+}

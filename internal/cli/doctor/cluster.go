@@ -403,8 +403,9 @@ func authentication(nodes []client.StatusNode) []Check {
 		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
 }
 
-// backups warns if the backups would change when another node takes them over.
+// backups warns if the backups would stop or change when another node takes them over.
 func backups(nodes []client.StatusNode) (checks []Check) {
+	checks = missingDestinations(nodes)
 	schedules := groups(nodes, func(n client.StatusNode) string {
 		if n.Backup == nil || n.Backup.Keep == 0 {
 			return ""
@@ -426,6 +427,30 @@ func backups(nodes []client.StatusNode) (checks []Check) {
 			"a restore from there would miss it: give all nodes the same --backup-to, on shared storage"})
 	}
 	return checks
+}
+
+// missingDestinations warns if a member that may lead lacks --backup-to while another member
+// has it. Leaving the backups to two or more observers is deliberate, and survives a failure.
+func missingDestinations(nodes []client.StatusNode) []Check {
+	var with, without, versions []string
+	onlyObservers := true
+	for _, n := range nodes {
+		if n.Alive && n.Backup != nil {
+			with, versions = append(with, n.Name), append(versions, n.Version)
+			onlyObservers = onlyObservers && n.Role == "observer"
+		}
+	}
+	for _, n := range nodes {
+		mayLead := n.Role != "observer" && n.Role != "joining" && n.Role != "removed"
+		if n.Alive && n.Backup == nil && mayLead && slices.Contains(versions, n.Version) { // another version may lack the flag
+			without = append(without, n.Name)
+		}
+	}
+	if len(without) == 0 || onlyObservers && len(with) > 1 {
+		return nil
+	}
+	return []Check{{"backups", "", Warn, "--backup-to is set on " + strings.Join(with, " ") + ", but not on " + strings.Join(without, " "),
+		"backups stop without an alarm when no running node has the flag: give all nodes the same --backup-to"}}
 }
 
 // clusterKeys warns if the members have different sets of cluster keys.

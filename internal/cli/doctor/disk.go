@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -35,21 +36,59 @@ const (
 )
 
 // disk checks the file system that holds, or will hold, a data directory.
-func disk(data string) []Check {
+func disk(data string) (checks []Check) {
+	if text := backup.DataWarning(data); text != "" {
+		checks = append(checks, Check{"data", data, Warn, text, "a node would use this path as it is written, and so do the checks below"})
+	}
 	dir, err := existing(data)
 	if err != nil {
-		return []Check{{"data", data, Fail, err.Error(), "set --data to a directory that exists or can be created"}}
+		return append(checks, Check{"data", data, Fail, err.Error(), "set --data to a directory that exists or can be created"})
 	}
 	synced := fsync(persist.OSFS(), dir, data)
 	if synced.Status != Fail && inMemory(dir) {
 		synced.Status, synced.Seen = Warn, "the file system is in memory, so fsync stores nothing"
 		synced.Advice = "a reboot erases the data, whatever --durability says; put --data on a disk"
 	}
-	return []Check{synced, space(dir, data)}
+	checks = append(checks, synced, space(dir, data))
+	if synced.Status != Fail {
+		checks = append(checks, history(data)...)
+	}
+	return checks
+}
+
+// history warns if the history directory exists, but files can't be moved into it. It may be a
+// link to a missing volume, or lie on another file system.
+func history(data string) []Check {
+	dir := filepath.Join(data, persist.HistoryDir)
+	if _, err := os.Lstat(dir); err != nil {
+		return nil // a node creates it when needed
+	}
+	if err := tryMove(data, dir); err != nil {
+		return []Check{{"history", data, Warn, fmt.Sprintf("files can't be moved into %s: %v", dir, err),
+			"--history keeps nothing: remove it, or make it a writable directory on the same file system"}}
+	}
+	return nil
+}
+
+// tryMove moves an empty temporary file from one directory to another, and removes it.
+func tryMove(from, to string) error {
+	f, err := os.CreateTemp(from, ".doctor-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	if err := f.Close(); err != nil {
+		return err
+	}
+	moved := filepath.Join(to, filepath.Base(f.Name()))
+	if err := os.Rename(f.Name(), moved); err != nil {
+		return errors.Unwrap(err) // without the temporary names
+	}
+	return os.Remove(moved)
 }
 
 // existing returns the nearest existing directory at or above path. It fails if it finds a
-// file instead.
+// file or a broken link instead.
 func existing(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -64,6 +103,9 @@ func existing(path string) (string, error) {
 			return path, nil
 		case !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path:
 			return "", err
+		}
+		if target, err := os.Readlink(path); err == nil {
+			return "", fmt.Errorf("%s is a link to %s, which does not exist", path, target)
 		}
 		path = filepath.Dir(path)
 	}

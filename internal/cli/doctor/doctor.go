@@ -2,8 +2,8 @@
 // speed, free space and the open file limit. Across members it checks reachability, clock
 // skew, versions, architectures and durability.
 //
-// Its only side effect is a temporary 1 MiB file, written in or above the data directory to
-// measure the disk. Start with Run.
+// Its only side effects are temporary files of at most 1 MiB, written in or above the data
+// directory to test the disk. Start with Run.
 package doctor
 
 import (

@@ -164,7 +164,7 @@ func TestBackups(t *testing.T) {
 		want   string
 	}{
 		{&usual, ""},
-		{nil, ""},
+		{nil, "--backup-to is set on n1, but not on n2"},
 		{&client.BackupStatus{}, ""}, // an older release
 		{&client.BackupStatus{EverySeconds: 3600, Keep: 500}, "every 1h0m0s keeping 24 on n1, every 1h0m0s keeping 500 on n2"},
 		{&client.BackupStatus{EverySeconds: 3600, Keep: 24, Elsewhere: true}, "the newest backup is not in the destination of n2"},
@@ -176,6 +176,38 @@ func TestBackups(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%+v: %q, want %q", c.second, got, c.want)
+		}
+	}
+}
+
+// A member that may lead needs a backup destination if another member has one.
+func TestMissingBackupDestinations(t *testing.T) {
+	with := func(name, role string) client.StatusNode {
+		return client.StatusNode{Name: name, Role: role, Alive: true, Version: "0.4", Backup: &client.BackupStatus{}}
+	}
+	without := func(name, role string) client.StatusNode {
+		return client.StatusNode{Name: name, Role: role, Alive: true, Version: "0.4"}
+	}
+	for name, c := range map[string]struct {
+		nodes []client.StatusNode
+		want  string
+	}{
+		"none has one":        {[]client.StatusNode{without("a", "leader"), without("b", "follower")}, ""},
+		"only the leader":     {[]client.StatusNode{with("a", "leader"), without("b", "follower"), without("c", "learner")}, "--backup-to is set on a, but not on b c"},
+		"all but the leader":  {[]client.StatusNode{without("a", "leader"), with("b", "follower"), with("c", "follower")}, "--backup-to is set on b c, but not on a"},
+		"only an observer":    {[]client.StatusNode{without("a", "leader"), with("o", "observer")}, "--backup-to is set on o, but not on a"},
+		"two observers":       {[]client.StatusNode{without("a", "leader"), with("o", "observer"), with("p", "observer")}, ""},
+		"all but an observer": {[]client.StatusNode{with("a", "leader"), without("o", "observer")}, ""},
+		"a joining node":      {[]client.StatusNode{with("a", "leader"), without("j", "joining")}, ""},
+		"a member is down":    {[]client.StatusNode{with("a", "leader"), {Name: "b"}}, ""},
+		"an older release":    {[]client.StatusNode{with("a", "leader"), {Name: "b", Role: "follower", Alive: true, Version: "0.1"}}, ""},
+	} {
+		got := ""
+		for _, check := range backups(c.nodes) {
+			got += check.Seen
+		}
+		if got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }

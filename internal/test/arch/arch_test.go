@@ -83,7 +83,7 @@ var allowedImports = map[string][]string{
 	"internal/server/service": {"persist", "client", "internal/command", "internal/wire", "internal/server/backup", "internal/server/node", "internal/server/web"},
 	"internal/server/restore": {"raft", "persist", "luafsm"},
 	"internal/server/backup":  {"raft", "persist", "client", "internal/server/node"},
-	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/wire", "internal/server/node", "internal/cli/tty"},
+	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/wire", "internal/server/backup", "internal/server/node", "internal/cli/tty"},
 	"cmd/syncsh":              {"*"},
 	"examples":                {".", "client"},
 }
