@@ -139,7 +139,7 @@ func OmittedText(files []string) string {
 func holdsObjects(file string) bool {
 	source, _ := os.ReadFile(file)
 	words, _ := WordsOf(string(source))
-	return DefinesObjects(string(source)) && !words.Calls["test"]
+	return DefinesObjects(string(source)) && !words.Calls["test"] || OnlyInstances(string(source))
 }
 
 // needsCheck reports whether a Lua file holds code that is not among the scripts that were read.
@@ -214,10 +214,10 @@ func isSpec(file string) bool {
 
 var definition = regexp.MustCompile(`\bobject\s*\(?\s*["']`)
 
-// meantForDeploy is like DefinesObjects, but also recognises a script whose call to "object"
-// is unusual or misspelt, by the methods that it defines.
+// meantForDeploy is like DefinesObjects, but also recognises a script of instances, and one whose
+// call to "object" is unusual or misspelt, by the methods that it defines.
 func meantForDeploy(source string) bool {
-	if DefinesObjects(source) {
+	if DefinesObjects(source) || OnlyInstances(source) {
 		return true
 	}
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")

@@ -18,12 +18,16 @@ type Words struct {
 	Instances, Prototypes map[string]bool
 }
 
-// WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
-func WordsOf(source string) (Words, error) {
-	w := Words{
+func newWords() Words {
+	return Words{
 		Names: map[string]bool{}, Calls: map[string]bool{}, Objects: map[string]bool{},
 		Instances: map[string]bool{}, Prototypes: map[string]bool{},
 	}
+}
+
+// WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
+func WordsOf(source string) (Words, error) {
+	w := newWords()
 	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
 	if err == nil {
 		w.visit(reflect.ValueOf(stmts))
@@ -96,6 +100,25 @@ func DefinesObjects(source string) bool {
 		return strings.Contains(source, ".replicated:") || strings.Contains(source, ".query:")
 	}
 	return len(w.Objects) > 0
+}
+
+// OnlyInstances reports whether a script consists of calls such as object("hits", "counter"). Client
+// scripts create instances too, but those do something else as well.
+func OnlyInstances(source string) bool {
+	stmts, _ := parse.Parse(strings.NewReader(PlainSource(source)), "script")
+	for _, s := range stmts {
+		var value ast.Expr
+		if call, ok := s.(*ast.FuncCallStmt); ok {
+			value = call.Expr
+		} else if local, ok := s.(*ast.LocalAssignStmt); ok && len(local.Exprs) == 1 {
+			value = local.Exprs[0]
+		}
+		w := newWords()
+		if w.note(value); len(w.Instances) == 0 {
+			return false
+		}
+	}
+	return len(stmts) > 0
 }
 
 // IsClient reports whether a script is client code, which never calls the Lua function

@@ -153,7 +153,7 @@ func definitions(dir string) map[string][]string {
 		path := filepath.Join(dir, e.Name())
 		source, unreadable := os.ReadFile(path)
 		words, syntax := deploy.WordsOf(string(source))
-		if len(words.Objects) > 0 { // client scripts create instances too
+		if len(words.Objects) > 0 || deploy.OnlyInstances(string(source)) { // client scripts create instances too
 			maps.Copy(words.Objects, words.Instances)
 		}
 		if syntax != nil {
