@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/raft"
@@ -190,13 +191,11 @@ func (d *Dev) on(f func(n *devNode) error) func(context.Context, *Console, strin
 
 // Commands returns the dot-commands that kill, restart, partition and heal nodes.
 func (d *Dev) Commands() []DotCommand {
-	cut := func(cut bool) func(n *devNode) error {
-		return func(n *devNode) error {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.cut[n.conf.Name] = cut
-			return nil
-		}
+	cut := func(n *devNode) error {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.cut[n.conf.Name] = true
+		return nil
 	}
 	return []DotCommand{
 		{".kill", "NODE", "kill a node, like kill -9", d.on(func(n *devNode) error {
@@ -213,10 +212,18 @@ func (d *Dev) Commands() []DotCommand {
 			}
 			return n.start(context.Background())
 		})},
-		{".partition", "NODE", "partition a node from the others", d.on(cut(true))},
+		{".partition", "NODE", "partition a node from the others", d.on(cut)},
 		{".heal", "[NODE]", "reconnect a partitioned node (default: all nodes)", func(ctx context.Context, c *Console, arg string) error {
 			if arg != "" {
-				return d.on(cut(false))(ctx, c, arg)
+				return d.on(func(n *devNode) error {
+					d.mu.Lock()
+					defer d.mu.Unlock()
+					if !d.cut[arg] {
+						fmt.Fprintf(c.err, "%s%s is not partitioned, so nothing was healed\n", command.Warning, arg)
+					}
+					delete(d.cut, arg)
+					return nil
+				})(ctx, c, arg)
 			}
 			d.mu.Lock()
 			defer d.mu.Unlock()
