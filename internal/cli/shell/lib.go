@@ -440,7 +440,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 			callback, args = f, args[:n-1]
 		}
 	}
-	m, err := s.findMethod(object, name)
+	m, err := s.methodToCall(l, object, name)
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args)
 	if s.open >= openCallsMax {

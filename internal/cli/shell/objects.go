@@ -264,7 +264,7 @@ func returnCall(l *lua.LState, f lua.LValue, args ...lua.LValue) int {
 
 func (s *Session) invoke(l *lua.LState, object, name string) int {
 	args := arguments(l, object, name)
-	m, err := s.findMethod(object, name)
+	m, err := s.methodToCall(l, object, name)
 	s.must(l, err)
 	if m.Kind == command.Local {
 		s.checkSurplus(l, object, m, args)

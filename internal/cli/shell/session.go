@@ -92,6 +92,7 @@ type Session struct {
 	idle      []idleWaiter
 	paging    map[lua.LValue]bool // the functions that can read a state table in pages; see openPaging
 	noPages   bool                // the last refresh found that the node does not support Page queries
+	recheckAt time.Time           // when the catalog must next be checked; see methodToCall
 }
 
 type idleWaiter struct {
@@ -559,6 +560,7 @@ func (s *Session) readCatalog(l *lua.LState, read func(api.QueryFunc) (*api.Cata
 	}
 	s.leaderless.Store(leaderless)
 	s.noPages = c.Old
+	s.recheckAt = began.Add(recheckEvery)
 	s.catalog.Store(c)
 	return nil
 }
