@@ -16,8 +16,9 @@ import (
 )
 
 // LeftOut returns the files under the directories in paths that may hold tests but are not in
-// files. notRun lists the specs among them. unrecognized lists misnamed specs, and other files in a spec
-// directory that have no apparent purpose. If a directory is too large to search, notRun has DIR/...
+// files. notRun lists the specs among them. unrecognized lists misnamed specs, files with tests in
+// another form, and other files in a spec directory that have no apparent purpose.
+// If a directory is too large to search, notRun has DIR/...
 func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	known := map[string]bool{}
 	isNew := func(path string) bool {
@@ -37,7 +38,7 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 			case holdsTests(path):
 				notRun = append(notRun, path)
 			case misnamedSpec.MatchString(filepath.Base(path)),
-				inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) && !supports(path, files):
+				(inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) || resemblesTests(path)) && !supports(path, files):
 				unrecognized = append(unrecognized, path)
 			}
 		}
@@ -55,6 +56,31 @@ var specLike = regexp.MustCompile(`(?i)\.lua\b|_(spec|test)(\.lu\w*|\.txt)?$`)
 // misnamedSpec matches the names that suggest a spec in any directory, such as a_spec.lua.txt and
 // a-spec.lua. It does not match an editor's backup.
 var misnamedSpec = regexp.MustCompile(`(?i)[-_.]specs?\.lua?(\.txt)?$|_test\.lua?(\.txt)?$`)
+
+var (
+	// testName matches the names that other frameworks give to test files, such as test_stock.lua.
+	testName = regexp.MustCompile(`(?i)^(test|spec)s?[-_.]`)
+	// testCode matches an assertion, and the start of a test in other frameworks.
+	testCode = regexp.MustCompile(`(?m)^[^-\n]*\bt:(equal|differ|truthy|falsy|near|fails|eventually)\s*\(|^(describe|it|_G\.test)\s*\(?\s*["']|^function\s+[Tt]est[_A-Z]`)
+)
+
+// resemblesTests reports whether a Lua file that is not a spec seems to hold tests, judging by its
+// name, its code, or a module of it that calls test.
+func resemblesTests(path string) bool {
+	name := filepath.Base(path)
+	if !strings.HasSuffix(name, ".lua") {
+		return false
+	}
+	source, _ := os.ReadFile(path) // if it is unreadable, its name decides
+	if testName.MatchString(name) || testCode.Match(source) {
+		return true
+	}
+	modules, _ := deploy.WithModules(nil, command.Script{Name: name, Source: string(source)}, filepath.Dir(path))
+	return slices.ContainsFunc(modules, func(m command.Script) bool {
+		callsTest, _ := isSpec(m.Name, m.Source)
+		return callsTest
+	})
+}
 
 // inSpecDir reports whether dir, or a directory between it and path, is a spec directory.
 func inSpecDir(dir, path string) bool {
@@ -75,7 +101,8 @@ func supports(path string, specs []*File) bool {
 		return false
 	}
 	named := regexp.MustCompile(`\b(require|dofile|loadfile)\b.*["'./]` + regexp.QuoteMeta(strings.ToValidUTF8(stem, "?")) + `(\.lua)?["']`)
-	return deploy.DefinesObjects(string(source)) || lint.IsModule(command.Script{Name: "spec.lua", Source: string(source)}) ||
+	return deploy.DefinesObjects(string(source)) || deploy.OnlyInstances(string(source)) ||
+		lint.IsModule(command.Script{Name: "spec.lua", Source: string(source)}) ||
 		slices.ContainsFunc(specs, func(f *File) bool { return named.MatchString(f.Source) })
 }
 

@@ -100,7 +100,7 @@ func (c *Config) Summary(r *Report) {
 			fmt.Fprintf(c.Out, "warn  %s not recognized\n", tty.Count(len(r.Unrecognized)-i, "more file"))
 			break
 		}
-		fmt.Fprintf(c.Out, "warn  %s was not run: a spec's name ends in .lua, and it calls test\n", path)
+		fmt.Fprintf(c.Out, "warn  %s was not run: a spec's name ends in .lua, and it calls test directly\n", path)
 	}
 	with := fmt.Sprintf("seeds 0 to %d", c.Seeds)
 	if c.One {

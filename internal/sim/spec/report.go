@@ -113,8 +113,8 @@ type Report struct {
 	Counts Counts    `json:"counts"`
 	// NotRun lists the specs under the given directories that were not run. The caller sets it; see LeftOut.
 	NotRun []string `json:"not_run,omitempty"`
-	// Unrecognized lists the files in spec directories that were not run because they don't
-	// look like specs. The caller sets it too.
+	// Unrecognized lists the files that may be meant as specs, but were not run because they don't
+	// have the form of one. The caller sets it too.
 	Unrecognized []string `json:"unrecognized,omitempty"`
 	// Problem describes a failure that is not specific to one test.
 	Problem string `json:"problem,omitempty"`

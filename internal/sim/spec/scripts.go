@@ -51,6 +51,9 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 			}
 		}
 	}
+	for _, path := range f.found {
+		f.warnOfHidden(path, dirs, p)
+	}
 	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {
 		return &shell.LuaError{Text: findings[0].String()}
 	}
@@ -58,6 +61,30 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 		f.Warnings = append(f.Warnings, warning.String())
 	}
 	return nil
+}
+
+// warnOfHidden warns if the script at path was chosen over one in a farther directory, as an old
+// copy in spec/ would be. A script in the working directory is taken to be the project's own.
+func (f *File) warnOfHidden(path string, dirs []string, p project) {
+	dir := filepath.Dir(path)
+	if abs, _ := filepath.Abs(dir); dir == "." && len(dirs) == 2 && filepath.Base(abs) != specDir {
+		return
+	}
+	chosen, _ := os.Stat(path) // it has been read
+	farther := dirs[slices.Index(dirs, dir)+1:]
+	objects := p.in(dir)
+	for _, object := range slices.Sorted(maps.Keys(objects)) {
+		if !slices.Contains(objects[object], path) {
+			continue
+		}
+		for _, other := range p.definers(farther, object) {
+			if info, err := os.Stat(other); err == nil && !os.SameFile(info, chosen) {
+				f.Warnings = append(f.Warnings, fmt.Sprintf("%s was tested instead of %s, which also defines %s; name the one to test, as in 'syncsh test %s %s'",
+					path, other, object, quote(other), quote(f.Path)))
+				return
+			}
+		}
+	}
 }
 
 // scriptDirs returns the directories to search for a spec's scripts, nearest first: its own
@@ -116,6 +143,7 @@ func (f *File) add(path string) error {
 	if err != nil {
 		return &shell.UsageError{Text: err.Error()}
 	}
+	f.found = append(f.found, path)
 	s := command.Script{Name: filepath.Base(path), Source: string(source)}
 	f.Scripts, err = deploy.WithModules(append(f.Scripts, s), s, filepath.Dir(path))
 	return err
@@ -127,14 +155,19 @@ type project map[string]map[string][]string
 // definers returns the files that define an object, from the first of dirs that has any.
 func (p project) definers(dirs []string, object string) []string {
 	for _, dir := range dirs {
-		if p[dir] == nil {
-			p[dir] = definitions(dir)
-		}
-		if paths := p[dir][object]; len(paths) > 0 {
+		if paths := p.in(dir)[object]; len(paths) > 0 {
 			return paths
 		}
 	}
 	return nil
+}
+
+// in returns the files in dir that define each object.
+func (p project) in(dir string) map[string][]string {
+	if p[dir] == nil {
+		p[dir] = definitions(dir)
+	}
+	return p[dir]
 }
 
 // definition finds an object in a script that doesn't parse.

@@ -47,7 +47,9 @@ type File struct {
 	Source   string
 	Scripts  []command.Script
 	BuiltIn  []string // the built-in objects among Scripts that were not given
-	Warnings []string // the linter's warnings about Scripts
+	Warnings []string // about the choice of Scripts, and the linter's warnings about them
+
+	found []string // the paths of the scripts that were neither given nor built in
 }
 
 // Load reads specs, scripts and directories of specs, and chooses each spec's scripts. If
