@@ -68,6 +68,9 @@ func dotNamed(dots []DotCommand, name string) (d DotCommand, ok bool) {
 
 func (c *Console) dot(ctx context.Context, line string) error {
 	name, arg, _ := strings.Cut(line, " ")
+	if name == ".exit" { // as in sqlite3 and node
+		name = ".quit"
+	}
 	if d, ok := dotNamed(c.dots, name); ok {
 		if arg = strings.TrimSpace(arg); d.Args == "" && arg != "" && !strings.HasPrefix(arg, "-- ") { // a Lua comment is fine
 			fmt.Fprintf(c.err, "%s%s takes no argument, so '%s' is ignored\n", command.Warning, name, arg)
