@@ -278,6 +278,9 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	op, mode, payload, err := s.callPayload(object, m, args)
 	s.must(l, err)
 	out, err := values(s.request(l, op, mode, payload))
+	if m.Kind == command.QueryOnly && s.noLongerQuery(l, object, name, err) {
+		return s.invoke(l, object, name)
+	}
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args) // only now, because a strict object rejects the call instead
 	return Return(l, out...)

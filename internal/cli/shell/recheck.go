@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"strings"
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
@@ -34,6 +35,16 @@ func (s *Session) methodToCall(l *lua.LState, object, method string) (command.Me
 		s.recheckAt = time.Now().Add(recheckBackoff)
 	}
 	return s.findMethod(object, method)
+}
+
+// noLongerQuery reports whether a query failed because a deploy has changed the method's kind.
+// The catalog is then up to date, and the call can be prepared again.
+func (s *Session) noLongerQuery(l *lua.LState, object, method string, failed error) bool {
+	if !hasCode(failed, command.CodeBadArgument) || !strings.HasSuffix(failed.Error(), "method, not a query") || s.lookUp(l, object) != nil {
+		return false
+	}
+	m, err := s.findMethod(object, method)
+	return err == nil && m.Kind != command.QueryOnly
 }
 
 // recheckDue reports whether the catalog must be checked before a local method is called. A
