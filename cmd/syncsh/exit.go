@@ -59,6 +59,8 @@ func exitCode(err error) int {
 		case call.Code.Retry() == command.Elsewhere:
 			return exitNoLeader
 		}
+	case errors.Is(err, errNotHealthy):
+		return exitNoLeader
 	case errors.Is(err, context.DeadlineExceeded):
 		return exitTimeout
 	}

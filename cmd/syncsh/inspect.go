@@ -205,9 +205,9 @@ type logView struct {
 func (l *logView) String() string {
 	switch {
 	case l.Entries > 0 && l.AtLeast:
-		return fmt.Sprintf("indexes %d to at least %d, in %d readable entries after the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("indexes %d to at least %d, in %s after the newest snapshot", l.First, l.Last, tty.Count(l.Entries, "readable entry"))
 	case l.Entries > 0:
-		return fmt.Sprintf("indexes %d to %d, in %d entries after the newest snapshot", l.First, l.Last, l.Entries)
+		return fmt.Sprintf("indexes %d to %d, in %s after the newest snapshot", l.First, l.Last, tty.Count(l.Entries, "entry"))
 	case l.AtLeast && l.Last == 0:
 		return "unknown"
 	case l.AtLeast:

@@ -170,12 +170,15 @@ func (f *clientFlags) showReady(ctx context.Context, cmd *cobra.Command, c *clie
 	return failUnless(s.Ready(), f.print(result, "%s is %s", s.Name, text))
 }
 
+// errNotHealthy is returned when --wait times out although the cluster has a leader.
+var errNotHealthy = errors.New("not healthy")
+
 // awaitHealthy polls until the cluster accepts calls and can survive the given number of
 // voter failures. Unreachable nodes are not an error until wait has elapsed.
 func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tolerates int) (*client.Status, error) {
 	within, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	missing := "no node has responded"
+	missing, hasLeader := "no node has responded", false
 	var failed *client.Error
 	for {
 		s, err := f.statusOf(within)
@@ -184,11 +187,11 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 		case err == nil && lacking(s, tolerates) == "":
 			return s, nil
 		case err == nil:
-			missing = lacking(s, tolerates)
+			missing, hasLeader = lacking(s, tolerates), s.Leader != ""
 		case code.Retry() != command.Elsewhere:
 			return nil, err
 		case within.Err() == nil && errors.As(err, &failed):
-			missing = failed.Message
+			missing, hasLeader = failed.Message, false
 		}
 		// This node may be partitioned, unresponsive or not in a cluster yet, so try a
 		// different one first next time.
@@ -201,7 +204,11 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 			return nil, shell.ErrInterrupted
 		}
 		if within.Err() != nil {
-			return nil, &client.Error{Code: client.CodeNoLeader, Message: fmt.Sprintf("not healthy within %v: %s", wait, missing)}
+			err := fmt.Errorf("%w within %v: %s", errNotHealthy, wait, missing)
+			if !hasLeader {
+				err = &client.Error{Code: client.CodeNoLeader, Message: err.Error()}
+			}
+			return nil, err
 		}
 	}
 }

@@ -150,7 +150,8 @@ func printReport(v *restore.Report) {
 	case !v.OK:
 		fmt.Fprintf(tty.Stdout, "%s: %d damaged\n", v.Path, len(v.Damage))
 	case v.Segments > 0:
-		fmt.Fprintf(tty.Stdout, "%s: ok, %d segments, %d entries, %d snapshots\n", v.Path, v.Segments, v.Entries, len(v.Snapshots))
+		fmt.Fprintf(tty.Stdout, "%s: ok, %s, %s, %s\n", v.Path,
+			tty.Count(v.Segments, "segment"), tty.Count(v.Entries, "entry"), tty.Count(len(v.Snapshots), "snapshot"))
 	default:
 		fmt.Fprintf(tty.Stdout, "%s: ok\n", v.Path)
 	}
