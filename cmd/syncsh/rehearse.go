@@ -135,6 +135,10 @@ func rehearse(ctx context.Context, p *asked, files []string, scripts []command.S
 	if err := deploy.RefuseEmpty(ctx, cluster, scripts); err != nil {
 		return nil, err
 	}
+	p.LongMigration = func(steps int) {
+		p.bar.Clear()
+		fmt.Fprintf(tty.Stderr, "syncsh: the migration is still running after %d steps; it ends only when migrate returns nil or false\n", steps)
+	}
 	r, err := p.Rehearse(ctx, scripts, begin, end)
 	if err != nil {
 		return nil, &deploy.Error{Err: err, Scripts: scripts}
@@ -259,6 +263,9 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	differ = differ || len(r.Pending.Failures)+len(r.Pending.Differences) > 0
 	if r.Migrates && failedChunks(r) > 0 {
 		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
+	}
+	if failsNow(r) && r.Outdated.Calls > 0 {
+		fmt.Fprintf(w, "failures up to index %d may be due to the scripts and settings of that time; --from %[1]d starts after them\n", r.Outdated.Until)
 	}
 	if r.Migrates && r.Calls() > 0 {
 		fmt.Fprintf(w, "checked for failures on the state that the old scripts wrote: %s, the latest of each method\n", tty.Count(int(r.Sampled), "call"))
@@ -386,7 +393,8 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	switch {
 	case d.Kind == past.OtherEvents:
 	case d.Kind != past.OtherState:
-		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, shell.ResultText(d.Was), indent, shell.ResultText(d.Is))
+		was, is := shell.ResultTexts(d.Was, d.Is)
+		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
 	case d.PathsErr != nil:
 		fmt.Fprintf(w, "%sthe paths are unknown: %v\n", indent, d.PathsErr)
 	case len(d.Paths) == 0:

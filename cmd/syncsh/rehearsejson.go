@@ -110,7 +110,7 @@ func rehearsedOf(r *past.Rehearsal) any {
 			dj := differenceJSON{Kind: string(d.Kind), Error: d.Error, Calls: d.Calls}
 			dj.First.Index, dj.First.Clock = d.Index, d.Clock
 			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
-			dj.First.Was, dj.First.Is = shell.ResultText(d.Was), shell.ResultText(d.Is)
+			dj.First.Was, dj.First.Is = shell.ResultTexts(d.Was, d.Is)
 			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
 			if dj.First.PathsLeftOut = d.PathsLeftOut; d.PathsErr != nil {
 				dj.First.PathsError = d.PathsErr.Error()

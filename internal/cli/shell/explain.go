@@ -308,6 +308,30 @@ func ResultText(result []byte) string {
 	return strings.TrimLeft(text, " ")
 }
 
+// ResultTexts is ResultText for two results that are compared. If both are errors, and they raise
+// different values, it adds those.
+func ResultTexts(a, b []byte) (string, string) {
+	first, second := raisedSuffix(a), raisedSuffix(b)
+	if first == second || first == "" || second == "" {
+		first, second = "", ""
+	}
+	return ResultText(a) + first, ResultText(b) + second
+}
+
+// raisedSuffix returns a suffix that says what an encoded result raises. It returns "" if that is no
+// error, or if its text already shows the value.
+func raisedSuffix(result []byte) string {
+	d := codec.NewDecoder(result)
+	r, err := command.DecodeResult(&d)
+	if err != nil || r.Code == command.CodeOK || strings.HasPrefix(r.Message, noMessage) {
+		return ""
+	}
+	if text, _, err := seen(command.Seen{Value: r.Value}); err == nil && r.Value != nil {
+		return "; raises " + text
+	}
+	return "; raises a string"
+}
+
 // seen decodes a state value into its text and JSON forms.
 func seen(v command.Seen) (string, *any, error) {
 	if v.TooLarge {

@@ -45,7 +45,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	if name == nil && len(call.Args) == 1 && !c.fn.chunk { // object(self)
 		return nil
 	} else if name == nil {
-		c.report("object", call.Line(), "object: the name must be a string")
+		c.report("object", call.Line(), "object: the name must be a string literal; only client code can compute one")
 		return nil
 	}
 	if why := luafsm.BadName(name.Value); why != "" {

@@ -54,9 +54,20 @@ type migrated struct {
 }
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
-func migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
+func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
 	before, oldInit, timers := m.Publish(), m.InitFields(), m.TimerIDs()
-	if err := deployWhole(ctx, m, scripts); err != nil {
+	if err := deployNow(m, scripts); err != nil {
+		return nil, err
+	}
+	steps, notable := 0, 1000
+	err := m.FinishMigrations(scripts, func() error {
+		if steps++; steps == notable && p.LongMigration != nil {
+			p.LongMigration(steps)
+			notable *= 10
+		}
+		return ctx.Err()
+	})
+	if err != nil {
 		return nil, err
 	}
 	after := m.Publish()

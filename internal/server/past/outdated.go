@@ -1,9 +1,11 @@
 package past
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -44,8 +46,9 @@ const (
 	instructionSetting = "instructions"
 )
 
-// callLimits are the settings that can make a logged call fail.
-var callLimits = []string{"call_bytes", instructionSetting, "message_bytes", "nesting", "state_bytes", "string_bytes"}
+// callLimits are the settings that limit a logged call. The quota is none: it limits the state, and the
+// deploy is tried against it.
+var callLimits = []string{"call_bytes", instructionSetting, "message_bytes", "nesting", "string_bytes"}
 
 // setups records the scripts and settings under which the calls of a rehearsal ran.
 type setups struct {
@@ -123,7 +126,7 @@ func (s *setups) periodOf(then luafsm.Setup) *period {
 		}
 	}
 	for _, name := range callLimits {
-		if was, is := settingOf(then, name), settingOf(s.today, name); is != 0 && (was == 0 || is < was) { // 0 is no limit
+		if settingOf(s.today, name) < settingOf(then, name) {
 			p.changed = append(p.changed, settingPrefix+name)
 		}
 	}
@@ -177,11 +180,27 @@ func (s *setups) outdated(d *command.Description, given, replaced []command.Scri
 	return o
 }
 
-// isUnmeasuredLimit reports whether a change lowers a limit whose use by a call is not known. The
-// quota does not count, because it limits the state, and the deploy is tried against it.
+// isUnmeasuredLimit reports whether a change lowers a limit whose use by a call is not known.
 func isUnmeasuredLimit(change string) bool {
 	name, isSetting := strings.CutPrefix(change, settingPrefix)
-	return isSetting && name != instructionSetting && name != "state_bytes"
+	return isSetting && name != instructionSetting
+}
+
+// nilGlobal matches the name of the global in an error about a nil value.
+var nilGlobal = regexp.MustCompile(`a nil value \(global '(\w+)`)
+
+// tooEarly reports whether a call fails only now, and for lack of an object that m does not have
+// yet, but that is among the deployed ones.
+func tooEarly(m *luafsm.Machine, deployed *command.Description, now, was luafsm.Outcome) bool {
+	if bytes.Equal(now.Result, was.Result) {
+		return false
+	}
+	name := nilGlobal.FindStringSubmatch(decode(now.Result).Message)
+	if name == nil {
+		return false
+	}
+	_, later := deployed.Object(name[1])
+	return later && !m.Has(name[1])
 }
 
 // uses finds the scripts whose code a method may run. It follows modules, and objects by their names.

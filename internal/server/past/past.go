@@ -25,6 +25,9 @@ type Past struct {
 	Inexact bool
 	// Unverified is set by Blame if no snapshot confirms the newest interval that it searched.
 	Unverified bool
+	// LongMigration, if not nil, is called when the stepwise migration of a rehearsal has taken
+	// 1,000 steps, 10,000 and so on. Nothing limits their number.
+	LongMigration func(steps int)
 
 	files *persist.Past
 	last  raft.Index // last index in the log

@@ -134,7 +134,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		return nil, err
 	}
 	r.Migrates = !end.Fits()
-	final, err := migrate(ctx, end, scripts)
+	final, err := p.migrate(ctx, end, scripts)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		switch {
 		case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (r.Migrates || now.State == was.State)):
 		case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
-		case now == nil || postponed(*now) || postponed(was):
+		case now == nil || postponed(*now) || postponed(was) || tooEarly(m, &r.Deployed, *now, was):
 			r.Untried++
 		default:
 			method := methodOf(methods, c)
