@@ -64,7 +64,7 @@ func Specs(paths []string) (specs []command.Script, err error) {
 	for _, dir := range paths {
 		files, _ := FilesBelow(dir) // Skipped reports a directory that is too large
 		for _, file := range files {
-			if !isSpec(file) || seen[file] || holdsObjects(file) {
+			if !isSpec(file) || seen[file] || holdsObjects(file) || isBrokenLink(file) {
 				continue
 			}
 			source, err := os.ReadFile(file)
@@ -79,8 +79,8 @@ func Specs(paths []string) (specs []command.Script, err error) {
 
 // Skipped returns what a check of the directories among paths does not look at: the
 // subdirectories with Lua files other than specs, type definitions and the scripts that were
-// read, the files that end in .LUA or the like, and object scripts that are named like
-// specs. If a directory is too large to search, it is listed as DIR/...
+// read, the files that end in .LUA or the like, and the object scripts and broken links that
+// are named like specs. If a directory is too large to search, it is listed as DIR/...
 func Skipped(paths []string, read []command.Script) (skipped []string) {
 	given := func(path string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool { return filepath.Clean(p) == path })
@@ -90,7 +90,7 @@ func Skipped(paths []string, read []command.Script) (skipped []string) {
 		for _, file := range files {
 			name := filepath.Dir(file) + string(filepath.Separator)
 			switch ext := filepath.Ext(file); {
-			case !strings.EqualFold(ext, ".lua") || given(file) || isSpec(file) && !holdsObjects(file):
+			case !strings.EqualFold(ext, ".lua") || given(file) || isSpec(file) && !holdsObjects(file) && !isBrokenLink(file):
 				continue
 			case ext != ".lua" || isSpec(file):
 				name = file
@@ -154,8 +154,9 @@ var definitionsOnly = regexp.MustCompile(`(?m)^---\s*@meta\b`)
 // searchedMax bounds the entries that FilesBelow visits, since the directory may be someone's home.
 const searchedMax = 20_000
 
-// FilesBelow returns the paths of the regular files below dir, except for hidden ones and those
-// in node_modules. It follows symbolic links, unless they lead to dir, into it or above it. It
+// FilesBelow returns the paths of the regular files and broken links below dir, except for hidden
+// ones and those in node_modules.
+// It follows symbolic links, unless they lead to dir, into it or above it. It
 // returns none if dir is not a directory. complete is false if there were too many to list.
 func FilesBelow(dir string) (files []string, complete bool) {
 	searched := 0
@@ -184,7 +185,7 @@ func FilesBelow(dir string) (files []string, complete bool) {
 			case e.Type().IsRegular():
 				files = append(files, path)
 			case e.Type()&fs.ModeSymlink != 0:
-				if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+				if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() || isBrokenLink(path) {
 					files = append(files, path)
 				} else {
 					search(path)
@@ -195,6 +196,13 @@ func FilesBelow(dir string) (files []string, complete bool) {
 	}
 	search(dir)
 	return files, searched <= searchedMax
+}
+
+// isBrokenLink reports whether path is a symbolic link that leads nowhere.
+func isBrokenLink(path string) bool {
+	_, notLink := os.Readlink(path)
+	_, missing := os.Stat(path)
+	return notLink == nil && missing != nil
 }
 
 // luaFiles returns the paths of the Lua files in a directory, except hidden ones.

@@ -82,6 +82,9 @@ func ScriptNames(scripts []command.Script) []string {
 // suggestScript returns a "did you mean" hint for a missing file. The candidates are
 // similarly named Lua files in the same directory and the built-in scripts.
 func suggestScript(file string) string {
+	if target, err := os.Readlink(file); err == nil {
+		return "; it is a broken link to " + target
+	}
 	var names []string
 	for _, s := range scripts.All() {
 		names = append(names, strings.TrimSuffix(s.Name, ".lua"))

@@ -38,6 +38,7 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 			case holdsTests(path):
 				notRun = append(notRun, path)
 			case misnamedSpec.MatchString(filepath.Base(path)),
+				filepath.Base(path) == specDir, // such as a broken link to the directory
 				(inSpecDir(dir, path) && specLike.MatchString(filepath.Base(path)) || resemblesTests(path)) && !supports(path, files):
 				unrecognized = append(unrecognized, path)
 			}

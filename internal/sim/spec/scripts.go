@@ -17,8 +17,8 @@ import (
 )
 
 // choose selects the scripts that a spec runs with: the given ones, the one that it is named
-// after, and those that define the other objects which the spec or these scripts use. The
-// project's own script for an object takes precedence over a built-in one.
+// after, and those that define the other objects which the spec, its helpers or these scripts use.
+// The project's own script for an object takes precedence over a built-in one.
 func (f *File) choose(given []command.Script, names []string, p project) error {
 	f.Given = append(slices.Clone(names), f.Path)
 	f.Scripts = slices.Clone(given)
@@ -35,6 +35,12 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 		}
 	}
 	wanted, defined := objectsOf(f.Source)
+	for _, helper := range helpersOf(f.Source, dirs) {
+		uses, defines := objectsOf(helper)
+		maps.Copy(defined, defines)
+		// Specs share helpers, so this one may not need the object. Two scripts for it are no error.
+		wanted = append(wanted, slices.DeleteFunc(uses, func(name string) bool { return len(p.definers(dirs, name)) > 1 })...)
+	}
 	for next := 0; next < len(f.Scripts) || len(wanted) > 0; {
 		for ; next < len(f.Scripts); next++ {
 			uses, defines := objectsOf(f.Scripts[next].Source)
@@ -101,6 +107,37 @@ func scriptDirs(spec string) []string {
 		dirs = append(dirs, filepath.Join(dirs[i], ".."))
 	}
 	return dirs
+}
+
+// loads matches code that loads a module or a file with a literal name.
+var loads = regexp.MustCompile(`\b(require|dofile|loadfile)\s*\(?\s*["']([^"'\n]+)["']`)
+
+// helpersOf returns the source of the files that a spec loads, directly or through each other. It
+// looks in the working directory, and then in dirs, which the spec may add to package.path.
+func helpersOf(spec string, dirs []string) []string {
+	sources := []string{spec}
+	for i := 0; i < len(sources); i++ {
+		for _, m := range loads.FindAllStringSubmatch(sources[i], -1) {
+			paths := []string{m[2]}
+			if m[1] == "require" {
+				paths = nil
+				for _, dir := range append([]string{"."}, dirs...) {
+					paths = append(paths, filepath.Join(dir, strings.ReplaceAll(m[2], ".", "/")+".lua"))
+				}
+			}
+			for _, path := range paths {
+				source, err := os.ReadFile(path)
+				if err != nil {
+					continue
+				}
+				if text := string(source); !slices.Contains(sources, text) && !deploy.DefinesObjects(text) {
+					sources = append(sources, text)
+				}
+				break
+			}
+		}
+	}
+	return sources[1:]
 }
 
 // objectsOf returns the names that source may use as objects, and the objects that it
