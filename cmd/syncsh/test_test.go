@@ -50,6 +50,8 @@ var specCases = []struct {
 		files: sources{"mine.lua": brokenCounter, "spec/outer.lua": `return dofile "inner.lua"`, "inner.lua": `return function() return counter:inc() end`}},
 	{name: "two namesakes that a helper need not use", body: `t:truthy(require("h"))`, wantText: "passed",
 		files: sources{"x.lua": brokenCounter, "y.lua": brokenCounter, "h.lua": `return {inc = function() counter:inc() end}`}},
+	{name: "a broken script that a helper need not use", body: `t:truthy(require("h"))`, wantText: "use are not deployed: b.lua:1:",
+		files: sources{"b.lua": `object "b" = =`, "h.lua": `return {get = function() b:get() end}`}},
 	{name: "a namesake out of reach", body: `counter:inc()`, files: sources{"src/counter.lua": brokenCounter}, wantText: "(with built-in counter)", wantJSON: `"built_in":["counter"]`},
 	{name: "a local variable named like a broken script", body: `local counter = 1 t:equal(counter, 1)`, files: sources{"counter.lua": "= 1"}, wantText: "passed"},
 	{name: "a built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object "a" object("outbox", "queue")`}, wantText: "queue"},

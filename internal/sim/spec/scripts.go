@@ -20,6 +20,22 @@ import (
 // after, and those that define the other objects which the spec, its helpers or these scripts use.
 // The project's own script for an object takes precedence over a built-in one.
 func (f *File) choose(given []command.Script, names []string, p project) error {
+	before := *f
+	helpers := helpersOf(f.Source, scriptDirs(f.Path))
+	err := f.chooseFor(helpers, given, names, p)
+	if err == nil || len(helpers) == 0 {
+		return err
+	}
+	// Specs share helpers, so this one may not need the object that is at fault.
+	if *f = before; f.chooseFor(nil, given, names, p) != nil {
+		return err
+	}
+	f.Warnings = append(f.Warnings, fmt.Sprintf("the objects that only the helpers of %s use are not deployed: %v", f.Path, err))
+	return nil
+}
+
+// chooseFor is like choose, given the source of the helpers to consider.
+func (f *File) chooseFor(helpers []string, given []command.Script, names []string, p project) error {
 	f.Given = append(slices.Clone(names), f.Path)
 	f.Scripts = slices.Clone(given)
 	dirs := scriptDirs(f.Path)
@@ -35,10 +51,10 @@ func (f *File) choose(given []command.Script, names []string, p project) error {
 		}
 	}
 	wanted, defined := objectsOf(f.Source)
-	for _, helper := range helpersOf(f.Source, dirs) {
+	for _, helper := range helpers {
 		uses, defines := objectsOf(helper)
 		maps.Copy(defined, defines)
-		// Specs share helpers, so this one may not need the object. Two scripts for it are no error.
+		// Two scripts for an object must not keep the other objects from being deployed.
 		wanted = append(wanted, slices.DeleteFunc(uses, func(name string) bool { return len(p.definers(dirs, name)) > 1 })...)
 	}
 	for next := 0; next < len(f.Scripts) || len(wanted) > 0; {
