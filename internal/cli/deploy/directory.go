@@ -16,8 +16,10 @@ import (
 
 // Expand replaces each directory in paths with the Lua files in it that define objects. It
 // does not descend into subdirectories. It omits test specs and client scripts, and leaves
-// modules for ReadScripts to find.
+// modules for ReadScripts to find. A file of instances may be a client script too, so beside
+// other scripts it is included only if they need it.
 func Expand(paths []string) (files []string, err error) {
+	var optional []string
 	for _, path := range paths {
 		found, err := luaFiles(path)
 		if err != nil { // a file or a built-in script; ReadScripts reports anything else
@@ -32,8 +34,11 @@ func Expand(paths []string) (files []string, err error) {
 			return nil, &ArgumentError{path + ": no Lua file in this directory defines an object"}
 		}
 		files = append(files, found...)
+		if instances := slices.DeleteFunc(slices.Clone(found), func(file string) bool { return !holdsOnlyInstances(file) }); len(instances) < len(found) {
+			optional = append(optional, instances...)
+		}
 	}
-	return files, nil
+	return withoutUnneeded(files, optional), nil
 }
 
 // Others returns the Lua files in the directories among paths that are not specs, and that

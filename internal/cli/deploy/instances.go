@@ -1,0 +1,56 @@
+package deploy
+
+import (
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/lua/lint"
+)
+
+func holdsOnlyInstances(file string) bool {
+	source, _ := os.ReadFile(file)
+	return OnlyInstances(string(source))
+}
+
+// withoutUnneeded removes from files those of the optional files of instances that the others don't
+// need. One is needed if they use one of its instances, and define its prototypes but none of its instances.
+func withoutUnneeded(files, optional []string) []string {
+	if len(optional) == 0 {
+		return files
+	}
+	isOptional := func(file string) bool { return slices.Contains(optional, file) }
+	scripts, _ := ReadScripts(slices.DeleteFunc(slices.Clone(files), isOptional)) // the caller reads them again
+	used, defined := map[string]bool{}, map[string]bool{}
+	for _, s := range scripts {
+		for _, name := range lint.Globals(s) {
+			used[name] = true
+		}
+		words, _ := WordsOf(s.Source)
+		maps.Copy(defined, words.Objects)
+		maps.Copy(defined, words.Instances)
+	}
+	var kept []string
+	for _, file := range files {
+		if isOptional(file) {
+			source, _ := os.ReadFile(file)
+			words, _ := WordsOf(string(source))
+			if countIn(used, words.Instances) == 0 || countIn(defined, words.Instances) > 0 || countIn(defined, words.Prototypes) < len(words.Prototypes) {
+				continue
+			}
+			maps.Copy(defined, words.Instances)
+		}
+		kept = append(kept, file)
+	}
+	return kept
+}
+
+// countIn returns how many of the names are in set.
+func countIn(set, names map[string]bool) (count int) {
+	for name := range names {
+		if set[name] {
+			count++
+		}
+	}
+	return count
+}
