@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/syncsh/syncsh/raft"
 )
@@ -58,7 +57,7 @@ type Options struct {
 	// History sets the retention of segments and snapshots that are no longer needed.
 	History History
 	// HistoryFailed, if not nil, is called when a file is deleted because it could not be moved
-	// into the history. It is not called again until a move has succeeded. It may run on any goroutine.
+	// into the history. It may run on any goroutine.
 	HistoryFailed func(error)
 	// Rewrite, if not nil, lets Restore and Recover transform the state. It receives the
 	// snapshot's content (nil if there is none) and the entries after the snapshot. It
@@ -116,8 +115,6 @@ type Dir struct {
 
 	trimming sync.Mutex      // held while the history is trimmed
 	heads    map[string]head // cached file headers by name; guarded by trimming
-
-	historyFails atomic.Bool // the last move into the history failed
 }
 
 // Open opens a data directory, creating it if necessary. It locks the directory and reads

@@ -38,14 +38,13 @@ func (d *Dir) giveUp(name string) error {
 		}
 	}
 	if err == nil {
-		d.historyFails.Store(false)
 		return nil
 	}
 	removeErr := d.fs.Remove(d.file(name))
 	if errors.Is(removeErr, fs.ErrNotExist) { // there was nothing to move
 		return nil
 	}
-	if !d.historyFails.Swap(true) && d.opt.HistoryFailed != nil {
+	if d.opt.HistoryFailed != nil {
 		d.opt.HistoryFailed(err)
 	}
 	return removeErr

@@ -21,6 +21,7 @@ var (
 	AlarmClockSkew         = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")
 	AlarmDiskFull          = alarm("disk_full", "free up space on the full disks; a node with the log_missing alarm counts as full")
 	AlarmDiverged          = alarm("diverged", "the node repairs itself from a snapshot; if it does not, keep its data directory and report a bug")
+	AlarmHistoryFailed     = alarm("history_failed", "make history/ in the data directory a writable directory on the same file system; the history has a gap until then")
 	AlarmKeyFile           = alarm("key_file", "restore the key file; the node cannot restart without it")
 	AlarmLogMissing        = alarm("log_missing", "if a majority of the voters still have their data, restart this node with an empty directory; otherwise run 'syncsh backup' before any node stops")
 	AlarmMemberUnreachable = alarm("member_unreachable", "open the member's TCP port in the firewall, and check its --advertise address")

@@ -56,7 +56,7 @@ func (n *Node) openDir() (err error) {
 	n.dir, err = persist.Open(n.cfg.Data, persist.Options{
 		FS: n.cfg.FS, Sync: true, Go: n.group.Go, History: n.cfg.History, SegmentBytes: n.cfg.segmentBytes,
 		HistoryFailed: func(err error) {
-			n.log.Warn("history is not being kept: old files can't be moved into the history directory, so they are deleted", "err", err)
+			n.alarm(wire.AlarmHistoryFailed, "an old file could not be moved into the history, so it was deleted: "+err.Error())
 		},
 	})
 	return err

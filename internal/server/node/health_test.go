@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -220,4 +221,32 @@ func TestStatusThroughOneNode(t *testing.T) {
 	}
 	nodes[0].Kill()
 	awaitStatus(t, cl, "n1 to be missed", func(s *client.Status) bool { return s.Why == "n1 does not respond" })
+}
+
+// A node that can't move old files into its history deletes them, and raises an alarm.
+func TestHistoryFailedAlarm(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	n := startNode(t, Config{Name: "n1", Single: true, Data: data, SnapshotEntries: 1, History: persist.History{Age: time.Hour}, FS: historyFailingFS{persist.OSFS()}})
+	t.Cleanup(n.Kill)
+	await(t, n)
+	cl := dial(t, n)
+	defer cl.Close()
+	deploy(t, cl)
+	awaitCondition(t, "the alarm history_failed", func() bool {
+		_, err := cl.Call(context.Background(), "counter", "inc")
+		mustSucceed(t, err)
+		s, err := cl.NodeStatus(context.Background())
+		return err == nil && slices.ContainsFunc(s.Alarms, func(a client.Alarm) bool { return a.Name == "history_failed" })
+	})
+}
+
+// historyFailingFS fails every move into the history, as if that were on another file system.
+type historyFailingFS struct{ persist.FS }
+
+func (f historyFailingFS) Rename(from, to string) error {
+	if filepath.Base(filepath.Dir(to)) == persist.HistoryDir {
+		return syscall.EXDEV
+	}
+	return f.FS.Rename(from, to)
 }
