@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -84,7 +85,7 @@ func (s *Session) compileExplain(src, name string) (*lua.FunctionProto, error) {
 func (s *Session) luaExplain(l *lua.LState) int {
 	p := proxyIn(l.Get(1))
 	if p == nil || p.async {
-		l.RaiseError(".explain requires a cluster object, not a %s", typeName(l.Get(1)))
+		l.RaiseError(".explain requires a cluster object, not %s", luastd.WithArticle(typeName(l.Get(1))))
 	}
 	object, method := p.name, l.CheckString(2)
 	m, err := s.findMethod(object, method)

@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // depthMax bounds the nesting of tables that are sent, received or printed. It equals the
@@ -50,7 +51,7 @@ func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, 
 	case *lua.LTable:
 		return e.table(b, v, path, depth)
 	}
-	return b, &notData{path, "a " + typeName(v), v}
+	return b, &notData{path, luastd.WithArticle(typeName(v)), v}
 }
 
 func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // parsePath parses an object name or a path in Lua syntax, such as kv.data.colour,
@@ -141,7 +142,7 @@ func watchMethod(object lua.LValue, method string, args lua.LValue) (o client.Wa
 	}
 	list, ok := args.(*lua.LTable)
 	if !ok {
-		return o, errors.New("'args' must be a list, not a " + typeName(args))
+		return o, errors.New("'args' must be a list, not " + luastd.WithArticle(typeName(args)))
 	}
 	var values []lua.LValue
 	for k, v := list.Next(lua.LNil); k != lua.LNil; k, v = list.Next(k) {
@@ -299,7 +300,7 @@ func (t *watchTarget) resumeFrom(given lua.LValue) error {
 	}
 	from, ok := given.(lua.LNumber)
 	if !ok { // starting at the end instead would lose events
-		return errors.New("'from' must be a number, not a " + typeName(given))
+		return errors.New("'from' must be a number, not " + luastd.WithArticle(typeName(given)))
 	}
 	if !(from >= 0 && from <= 1<<53) {
 		return errors.New("'from' must be a non-negative log index")

@@ -192,7 +192,7 @@ func (u Usage) WrongOptions(typeName string) string {
 	if u.OtherTypes || typeName == "table" || typeName == "nil" {
 		return ""
 	}
-	return fmt.Sprintf("%s: argument #%d must be a table, not a %s; the usage is %s", u.Name(), u.OptionsAt, typeName, u.Call)
+	return fmt.Sprintf("%s: argument #%d must be a table, not %s; the usage is %s", u.Name(), u.OptionsAt, WithArticle(typeName), u.Call)
 }
 
 // WrongOption returns a warning if there is no such option or its value can't have the given
@@ -207,7 +207,15 @@ func (u Usage) WrongOption(name, typeName string) string {
 		return fmt.Sprintf("%s: unknown option %.64q; expected one of: %s", u.Name(), name, strings.Join(names, ", "))
 	}
 	if want := u.Options[i].Type; want != "" && typeName != "" && typeName != "nil" && typeName != want {
-		return fmt.Sprintf("%s: option %q must be a %s, not a %s", u.Name(), name, want, typeName)
+		return fmt.Sprintf("%s: option %q must be a %s, not %s", u.Name(), name, want, WithArticle(typeName))
 	}
 	return ""
+}
+
+// WithArticle returns the name of a type after its indefinite article, as in "an object".
+func WithArticle(typeName string) string {
+	if typeName == "object" {
+		return "an object"
+	}
+	return "a " + typeName
 }
