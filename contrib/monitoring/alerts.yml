@@ -46,12 +46,27 @@ groups:
           summary: "{{ $labels.member }}, a {{ $labels.role }}, does not answer"
           description: "Start it again, or take it out with: syncsh member remove {{ $labels.member }}"
       - alert: SyncshNodeDown # also a node that gossip still reaches, because only its disk has stalled
-        expr: up == 0 and on (job, namespace, cluster, instance) last_over_time(syncsh_has_leader[1d])
+        expr: |
+          up{syncsh="node"} == 0
+          or up == 0 and on (job, namespace, cluster, instance) last_over_time(syncsh_has_leader[1d])
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't be scraped"
           description: "The node is down, its port is blocked, or its disk has stalled. See syncsh doctor."
+      # Prometheus renames the label node to exported_node if the target has one too, as on Kubernetes.
+      - alert: SyncshMemberNotScraped # also one that is missing from the targets
+        expr: |
+          max by (job, namespace, cluster, member) (syncsh_member_up) == 1
+            unless on (job, namespace, cluster, member)
+              label_replace(syncsh_build_info, "member", "$1", "node", "(.*)")
+            unless on (job, namespace, cluster, member)
+              label_replace(syncsh_build_info, "member", "$1", "exported_node", "(.*)")
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} is running, but Prometheus has no metrics from it"
+          description: "None of its alarms can raise an alert. Add it to the targets, or correct its address, certificate or password."
       - alert: SyncshNodeNotReady # if no node has a leader, SyncshNoLeader fires instead
         expr: syncsh_ready == 0 and on (job, namespace, cluster) syncsh_has_leader == 1
         for: 5m

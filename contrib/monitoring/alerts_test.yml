@@ -186,6 +186,35 @@ tests:
             exp_annotations:
               summary: n1 can't be scraped
               description: "The node is down, its port is blocked, or its disk has stalled. See syncsh doctor."
+  - name: a labelled target that was never scraped, also in a cluster of which nothing else is known
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_has_leader{job="shop",instance="n1",syncsh="node"}', values: '1x10'}
+      - {series: 'up{job="shop",instance="n1",syncsh="node"}', values: '1x10'}
+      - {series: 'up{job="bank",instance="b1",syncsh="node"}', values: '0x10'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="SyncshNodeDown",instance="b1"}', value: 1}]
+  - name: a running member is not scraped, although another cluster has a node of that name
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_has_leader{job="shop",instance="a"}', values: '1x20'}
+      - {series: 'syncsh_build_info{job="shop",instance="a",node="n1"}', values: '1x20'}
+      - {series: 'syncsh_build_info{job="shop",instance="b",node="host7",exported_node="n2"}', values: '1x20'}
+      - {series: 'syncsh_build_info{job="bank",instance="c",node="n3"}', values: '1x20'}
+      - {series: 'syncsh_member_up{job="shop",instance="a",member="n1",role="voter"}', values: '1x20'}
+      - {series: 'syncsh_member_up{job="shop",instance="a",member="n2",role="voter"}', values: '1x20'}
+      - {series: 'syncsh_member_up{job="shop",instance="a",member="n3",role="voter"}', values: '1x20'}
+      - {series: 'syncsh_member_up{job="shop",instance="a",member="n4",role="voter"}', values: '0x20'}
+    alert_rule_test:
+      - alertname: SyncshMemberNotScraped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, member: n3}
+            exp_annotations:
+              summary: n3 is running, but Prometheus has no metrics from it
+              description: "None of its alarms can raise an alert. Add it to the targets, or correct its address, certificate or password."
   - name: a distant member, a rolling restart and one interrupted call are normal
     interval: 1m
     input_series:
