@@ -49,6 +49,10 @@ verify' to check their contents too.`,
 			if err != nil {
 				return err
 			}
+			foreign, _ := c.Foreign()
+			for _, f := range foreign {
+				c.Damage = append(c.Damage, f)
+			}
 			s := summaryOf(c)
 			s.State = measureNewest(c)
 			if json {

@@ -246,6 +246,60 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	c.check(checkFaultReported(1, `was interrupted here`, "verify", dir))
 }
 
+// A snapshot of another cluster is copied into a data directory, in an attempt to restore it. The
+// commands that read the directory must report it, and the node must not reset its log to it.
+func TestPlantedFaultsForeignSnapshot(t *testing.T) {
+	t.Parallel()
+	other := newFaultCluster(t, 1, node.Config{})
+	for range 10 {
+		other.setKV(1)
+	}
+	other.run("snapshot")
+	other.nodes[0].Kill()
+	files, err := filepath.Glob(filepath.Join(other.dir, "n1", "snapshot-*.snap"))
+	other.check(err)
+	foreign, name := files[0], filepath.Base(files[0])
+
+	for _, hasSnapshot := range []bool{false, true} {
+		c := newFaultCluster(t, 1, node.Config{})
+		c.setKV(3)
+		if hasSnapshot {
+			c.run("snapshot")
+		}
+		c.nodes[0].Kill()
+		dir := filepath.Join(c.dir, "n1")
+		c.eventually(func() error { return checkFaultReported(0, "", "verify", dir) })
+
+		c.check(os.Link(foreign, filepath.Join(dir, name)))
+		reported := name + ".* belongs to another cluster"
+		c.check(checkFaultReported(1, reported, "verify", dir))
+		c.check(checkFaultReported(1, reported, "inspect", dir))
+		if out, err := exec.Command("syncsh", "at", "now", `kv:get("k")`, "--data", dir).CombinedOutput(); err != nil || !regexp.MustCompile(`(?s)xxx.*`+reported).Match(out) {
+			t.Errorf("at must ignore the snapshot, and say so: %v\n%s", err, out)
+		}
+		if out, _ := exec.Command("syncsh", "recover", "--force-new-cluster", "--data", dir).CombinedOutput(); !regexp.MustCompile(reported).Match(out) {
+			t.Errorf("the plan of recover doesn't mention the snapshot:\n%s", out)
+		}
+		c.eventually(func() error {
+			n, err := node.Start(c.confs[0])
+			if err == nil {
+				n.Kill()
+				t.Fatal("the node started from another cluster's snapshot")
+			}
+			if !errors.Is(err, persist.ErrIdentity) {
+				return err
+			}
+			return nil
+		})
+
+		// The node doesn't load the history, so it starts once the file is there.
+		c.check(os.MkdirAll(filepath.Join(dir, persist.HistoryDir), 0o700))
+		c.check(os.Rename(filepath.Join(dir, name), filepath.Join(dir, persist.HistoryDir, name)))
+		c.eventually(func() error { return checkFaultReported(1, "history/"+reported, "verify", dir) })
+		c.restart(0)
+	}
+}
+
 // Given a corrupt backup, syncsh restore must fail without creating a data directory, and must not
 // fall back to an older backup. syncsh verify must reject the same backup with the same exit code.
 func TestPlantedFaultsRestore(t *testing.T) {

@@ -137,6 +137,10 @@ func (f *recoverFlags) run() error {
 // recoveryNotes returns the reasons to doubt that c is the directory to recover.
 func recoveryNotes(c *persist.Contents) []string {
 	notes := append([]string{}, c.Notes...)
+	foreign, _ := c.Foreign()
+	for _, f := range foreign {
+		notes = append(notes, f.Error())
+	}
 	members := c.Configuration()
 	switch self, _ := members.Member(c.Identity.NodeID); {
 	case members.OnlyVoter(self.ID):

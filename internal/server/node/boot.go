@@ -80,7 +80,10 @@ func (n *Node) loadDir() error {
 	if err := id.Check(persist.Identity{NodeID: n.id, Name: n.cfg.Name}); err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Data, err)
 	}
-	var err error
+	err := dir.CheckSnapshotOrigin()
+	if err != nil {
+		return err
+	}
 	if n.recovered, err = dir.Load(); err != nil {
 		return err
 	}

@@ -56,6 +56,11 @@ func Open(path string, f persist.FS) (*Past, error) {
 		return nil, err
 	}
 	p := &Past{files: files, memo: new(luafsm.Memo)}
+	foreign, _ := files.Foreign()
+	for _, f := range foreign {
+		p.doubt("%s is ignored, because it belongs to another cluster", f.File)
+		files.Snapshots = slices.DeleteFunc(files.Snapshots, func(s raft.SnapshotMeta) bool { return s.Index == f.Meta.Index && s.Term == f.Meta.Term })
+	}
 	if n := len(files.Snapshots); n > 0 {
 		p.last = files.Snapshots[n-1].Index
 		p.sure = p.last

@@ -124,6 +124,7 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 	if err := r.checkHistory(c); err != nil {
 		return nil, err
 	}
+	r.checkOrigin(c)
 	r.OK = len(r.Damage) == 0
 	if r.OK {
 		r.LastIndex = uint64(c.LastIndex())
@@ -132,6 +133,17 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 		r.Notes = append(r.Notes, fmt.Sprintf("entries after index %d that were erased from the end of the log can't be detected", r.LastIndex))
 	}
 	return r, nil
+}
+
+// checkOrigin reports the snapshots that were copied from another cluster.
+func (r *Report) checkOrigin(c *persist.Contents) {
+	foreign, known := c.Foreign()
+	for _, f := range foreign {
+		r.Damage = append(r.Damage, Damage{File: f.File, Text: f.Error()})
+	}
+	if !known && len(r.Damage) == 0 {
+		r.Notes = append(r.Notes, "no snapshot lists this node as a member; unless it was still joining, they were copied from another cluster")
+	}
 }
 
 func (r *Report) checkOtherFiles(c *persist.Contents, checks Checks) error {
