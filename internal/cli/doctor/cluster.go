@@ -78,6 +78,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
 	checks = append(checks, certificates(s.Nodes, o.Client.Addrs)...)
+	checks = append(checks, unscheduledBackups(s.Nodes)...)
 	checks = append(checks, backups(s.Nodes)...)
 	checks = append(checks, clusterKeys(s.Nodes)...)
 	checks = append(checks, unreachable(s.Nodes)...)
@@ -401,6 +402,16 @@ func authentication(nodes []client.StatusNode) []Check {
 	}
 	return []Check{{"authentication", "", Warn, "anyone who can connect to " + strings.Join(open, " ") + " has full access",
 		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
+}
+
+// unscheduledBackups says so if no member takes backups. That is not a warning, because another
+// program may run 'syncsh backup'.
+func unscheduledBackups(nodes []client.StatusNode) []Check {
+	if slices.ContainsFunc(nodes, func(n client.StatusNode) bool { return n.Alive && n.Backup != nil }) {
+		return nil
+	}
+	return []Check{{"backups", "", Skip, "no running member has --backup-to",
+		"set it on all nodes, unless you run 'syncsh backup' yourself"}}
 }
 
 // backups warns if the backups would stop or change when another node takes them over.
