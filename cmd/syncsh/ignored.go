@@ -22,7 +22,7 @@ func warnOfIgnoredInput(cmd *cobra.Command) {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			err := check(cmd, args)
 			if err != nil { // RunE won't run, and these warnings may explain the error
-				for _, text := range detachedValues(cmd, args) {
+				for _, text := range detachedWarnings(cmd, args) {
 					warn(cmd, text)
 				}
 			}
@@ -34,8 +34,8 @@ func warnOfIgnoredInput(cmd *cobra.Command) {
 			if err := swallowedFlag(cmd, args); err != nil {
 				return err
 			}
-			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), unreadVariables(cmd), detachedValues(cmd, args),
-				overriddenFlags(cmd, args), emptyFlags(cmd), ignoredFlags(cmd, args), shadowedScripts(cmd, args))
+			warnings := slices.Concat(misspeltVariables(cmd.Root(), os.Environ()), unreadVariables(cmd), detachedWarnings(cmd, args),
+				overriddenFlags(cmd, args), emptyFlags(cmd), emptyVariables(cmd), ignoredFlags(cmd, args), shadowedScripts(cmd, args))
 			for _, text := range warnings {
 				warn(cmd, text)
 			}
@@ -103,37 +103,6 @@ func swallowedFlag(cmd *cobra.Command, args []string) (err error) {
 		}
 	})
 	return err
-}
-
-// booleanWords maps the words that may be meant as a boolean flag's value to that value.
-var booleanWords = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
-
-// detachedValues returns a warning for each boolean flag that is followed by a value, as in
-// "--faults false". That sets the flag, and makes the value an argument.
-func detachedValues(cmd *cobra.Command, args []string) (warnings []string) {
-	switch cmd.Name() {
-	case "at", "call", "exec", "run", "settings": // the later arguments are values
-		args = args[:min(len(args), 1)]
-	case "eval":
-		if len(args) == 1 {
-			return nil
-		}
-	}
-	line := os.Args[1:]
-	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
-		var f *pflag.Flag
-		if name, long := strings.CutPrefix(line[i], "--"); long {
-			f = cmd.Flags().Lookup(name)
-		} else if len(name) == 2 && name[0] == '-' {
-			f = cmd.Flags().ShorthandLookup(name[1:])
-		}
-		word := line[i+1]
-		value, isBoolean := booleanWords[strings.ToLower(word)]
-		if f != nil && f.Changed && f.Value.Type() == "bool" && isBoolean && slices.Contains(args, word) {
-			warnings = append(warnings, fmt.Sprintf("--%s is set, and %s is a separate argument; to give it a value, write --%[1]s=%[3]t", f.Name, word, value))
-		}
-	}
-	return warnings
 }
 
 // overriddenFlags returns a warning for each flag that holds one value but was given several,

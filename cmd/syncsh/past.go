@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -129,6 +130,9 @@ func (p *asked) moment(text string) (uint64, error) {
 	at, ok := parseTime(text, now)
 	if !ok {
 		return 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
+	}
+	if doubt := localTimeDoubt(text, at, now, os.Getenv("TZ")); doubt != "" {
+		p.Doubts = append(p.Doubts, doubt)
 	}
 	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
 		return 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))

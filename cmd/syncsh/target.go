@@ -61,6 +61,9 @@ func (t *targetFlags) config(cmd *cobra.Command) (client.Config, error) {
 			return conf, err
 		}
 		t.login = loginName(to)
+		if _, empty := os.LookupEnv("SYNCSH_CONNECT"); empty && to.User != "" { // as SYNCSH_CONNECT=$UNSET leaves it
+			warn(cmd, "SYNCSH_CONNECT is set but empty, so the saved login "+t.login+" is used")
+		}
 	case to.User != "" && to.Secret == "":
 		if to, err = savedLogin(to); err != nil {
 			return conf, err

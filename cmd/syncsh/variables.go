@@ -89,3 +89,19 @@ func unreadVariables(cmd *cobra.Command) (warnings []string) {
 	})
 	return warnings
 }
+
+// emptyVariables returns a warning for each of a node's variables that is set but empty, as
+// SYNCSH_BACKUP_TO=$UNSET leaves it. For other commands, an empty value is the usual way to
+// override an exported variable, such as a node's SYNCSH_KEY_FILE.
+func emptyVariables(cmd *cobra.Command) (warnings []string) {
+	if cmd.Name() != "node" {
+		return nil
+	}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		variable := variableOf(f.Name)
+		if value, set := os.LookupEnv(variable); set && value == "" && !f.Changed {
+			warnings = append(warnings, fmt.Sprintf("the environment variable %s has no effect with an empty value", variable))
+		}
+	})
+	return warnings
+}
