@@ -74,8 +74,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready for clients"
           description: "syncsh status --ready, connected to that node, shows why."
-      - alert: SyncshLeaderChanges
-        expr: max by (job, namespace, cluster) (changes(syncsh_term[15m])) > 5
+      - alert: SyncshLeaderChanges # compares the highest terms, because a new node starts at 0
+        expr: |
+          max by (job, namespace, cluster) (max_over_time(syncsh_term[15m]))
+            - max by (job, namespace, cluster) (min_over_time(syncsh_term[15m])) > 5
         labels: {severity: warning}
         annotations:
           summary: The leader keeps changing

@@ -215,6 +215,16 @@ tests:
             exp_annotations:
               summary: n3 is running, but Prometheus has no metrics from it
               description: "None of its alarms can raise an alert. Add it to the targets, or correct its address, certificate or password."
+  - name: many elections between two scrapes count, but a new node that learns the term does not
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_term{job="shop",instance="n1"}', values: '2 2 12 22x5'}
+      - {series: 'syncsh_term{job="bank",instance="b1"}', values: '40x8'}
+      - {series: 'syncsh_term{job="bank",instance="b2"}', values: '_ _ 0 40x5'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SyncshLeaderChanges"})
+        eval_time: 8m
+        exp_samples: [{labels: '{job="shop"}', value: 1}]
   - name: a distant member, a rolling restart and one interrupted call are normal
     interval: 1m
     input_series:
