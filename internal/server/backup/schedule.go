@@ -52,6 +52,7 @@ type Schedule struct {
 
 	replacedAt time.Time // when this node last replaced a backup that had disappeared
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
+	unreadable bool      // the latest attempt to read a backup again failed
 }
 
 // Run follows the schedule until ctx ends.
@@ -213,6 +214,10 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 		return s.renew(ctx, files, cluster, now, last.String())
 	case err != nil:
 		s.Log.Warn("failed to read the last backup; taking a new one", "err", err)
+		if s.unreadable { // a single failure may be the network's
+			s.node.BackupCorrupt(fmt.Errorf("twice in a row, the newest backup could not be read: %w", err))
+		}
+		s.unreadable = true
 		return s.renew(ctx, files, cluster, now, "")
 	}
 	// If the node that took the last backup was killed before it could prune, there may be
@@ -277,7 +282,7 @@ func (s *Schedule) check(ctx context.Context, f File) error {
 	if err := checkStored(ctx, s.Store, f.Name); err != nil {
 		return err
 	}
-	s.intact = f
+	s.intact, s.unreadable = f, false
 	return nil
 }
 

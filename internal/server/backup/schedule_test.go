@@ -20,11 +20,19 @@ import (
 )
 
 // faultyStore is a backup directory with injectable faults. It can corrupt the files that it
-// stores, run out of space, or refuse to delete files.
+// stores, run out of space, or refuse to read or delete files.
 type faultyStore struct {
 	Dir
 	corrupt, undeletable bool
-	filesMax             int // the most files that the store can hold; 0 means no limit
+	filesMax             int    // the most files that the store can hold; 0 means no limit
+	unreadable           string // the location of a file that can't be opened
+}
+
+func (f *faultyStore) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	if f.Location(name) == f.unreadable {
+		return nil, 0, errors.New("the object is archived")
+	}
+	return f.Dir.Open(ctx, name)
 }
 
 func (f *faultyStore) Put(ctx context.Context, name string, content *io.SectionReader) error {
@@ -307,8 +315,8 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 	}
 }
 
-// If the newest backup is overwritten with an intact backup of an older state, the schedule takes a
-// new backup, even though the cluster's state has not changed.
+// If the newest backup is overwritten with an intact backup of an older state, the node treats it as
+// corrupt, even though the cluster's state has not changed.
 func TestOverwrittenBackupIsRenewed(t *testing.T) {
 	r := newScheduleCluster(t, 1)
 	r.advanceAndCheck(0, "", 0)
@@ -317,7 +325,22 @@ func TestOverwrittenBackupIsRenewed(t *testing.T) {
 	r.write()
 	r.advanceAndCheck(time.Hour, "", 0, 60)
 	r.check(os.WriteFile(r.awaitSettled().Backup.Location, older, 0o600))
-	r.advanceAndCheck(time.Hour, "", 60, 120)
+	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 0, 120)
+}
+
+// One failure to read the newest backup may be a network error, so the node only replaces it. If
+// the replacement can't be read either, it raises an alarm.
+func TestUnreadableBackups(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	archiveNewest := func() { r.store.unreadable = r.awaitSettled().Backup.Location }
+	r.advanceAndCheck(0, "", 0)
+	archiveNewest()
+	r.advanceAndCheck(time.Hour, "", 0, 60)
+	r.advanceAndCheck(time.Hour, "", 0, 60)
+	archiveNewest()
+	r.advanceAndCheck(time.Hour, "", 60, 180)
+	archiveNewest()
+	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 180, 240)
 }
 
 func TestResponsible(t *testing.T) {

@@ -114,7 +114,8 @@ func readHeader(ctx context.Context, s Store, name string) (raft.SnapshotMeta, e
 	return r.Meta(), nil
 }
 
-// checkStored reads a stored backup in full. It returns persist.ErrDamage if it is corrupt.
+// checkStored reads a stored backup in full. It returns persist.ErrDamage if it is corrupt,
+// or was overwritten with another state.
 func checkStored(ctx context.Context, s Store, name string) error {
 	r, err := openSnapshot(ctx, s, name)
 	if err != nil {
@@ -122,7 +123,7 @@ func checkStored(ctx context.Context, s Store, name string) error {
 	}
 	defer r.Close()
 	if why := Misnamed(name, uint64(r.Meta().Index)); why != "" {
-		return fmt.Errorf("%s %s", s.Location(name), why)
+		return &persist.DamageError{File: s.Location(name), Reason: "the file " + why}
 	}
 	_, err = io.Copy(io.Discard, r)
 	return err
