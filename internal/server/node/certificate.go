@@ -1,9 +1,14 @@
 package node
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"net"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,6 +29,7 @@ type certificate struct {
 	now    atomic.Pointer[tls.Certificate]
 	unread string // last error reading the files; owned by watchKeys
 	warned bool   // the log says that the current certificate expires soon; owned by watchKeys
+	broken bool   // the file had a broken PEM block when it was last read; owned by watchKeys
 }
 
 // loadCertificate reads the certificate files at startup.
@@ -68,7 +74,7 @@ func (n *Node) rereadCertificate() {
 	if err == nil {
 		c.unread = ""
 		n.adoptCertificate(&loaded)
-		if fault := certificateFault(loaded.Leaf, n.cfg.Now()); fault != "" {
+		if fault := cmp.Or(certificateFault(&loaded, n.cfg.Now()), c.truncation(n.cfg.Cert)); fault != "" {
 			n.setAlarm(wire.AlarmCertificate, n.cfg.Cert+" "+fault)
 		} else {
 			n.clearAlarm(wire.AlarmCertificate)
@@ -81,6 +87,22 @@ func (n *Node) rereadCertificate() {
 	}
 }
 
+// truncation returns a fault if the file has a broken PEM block, which crypto/tls skips silently.
+// It must have had one at the previous read too, or it may just be being replaced.
+func (c *certificate) truncation(file string) string {
+	text, _ := os.ReadFile(file) // if it has become unreadable, the next reload reports that
+	blocks := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		blocks++
+	}
+	wasBroken := c.broken
+	c.broken = blocks < bytes.Count(append([]byte("\n"), text...), []byte("\n-----BEGIN"))
+	if !c.broken || !wasBroken {
+		return ""
+	}
+	return "has a PEM block that is truncated or malformed, so clients may lack an intermediate certificate"
+}
+
 // adoptCertificate serves a certificate from now on. If it is new, its names are logged: the
 // node can't check them, because it doesn't know by which names its clients reach it.
 func (n *Node) adoptCertificate(c *tls.Certificate) {
@@ -89,7 +111,7 @@ func (n *Node) adoptCertificate(c *tls.Certificate) {
 	if status == nil {
 		return
 	}
-	expires := c.Leaf.NotAfter.Format(time.RFC3339)
+	expires := time.UnixMilli(status.ExpiresMs).UTC().Format(time.RFC3339)
 	if old == nil || !c.Leaf.Equal(old.Leaf) {
 		n.certificate.warned = false
 		n.log.Info("HTTPS certificate loaded", "names", status.Names, "expires", expires)
@@ -113,22 +135,53 @@ func (n *Node) certificateStatus() *wire.CertificateStatus {
 	for _, ip := range c.Leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	left := c.Leaf.NotAfter.Sub(n.cfg.Now())
-	notice := min(c.Leaf.NotAfter.Sub(c.Leaf.NotBefore)/expiryNoticeShare, expiryNoticeMax)
-	return &wire.CertificateStatus{Names: names, ExpiresMs: c.Leaf.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice}
+	first := c.Leaf // to expire
+	if issuer := issuerOf(c); issuer != nil && issuer.NotAfter.Before(first.NotAfter) {
+		first = issuer
+	}
+	left := first.NotAfter.Sub(n.cfg.Now())
+	notice := min(first.NotAfter.Sub(first.NotBefore)/expiryNoticeShare, expiryNoticeMax)
+	return &wire.CertificateStatus{Names: names, ExpiresMs: first.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice}
 }
 
-// certificateFault returns why clients reject a certificate even if they trust it, or "".
-func certificateFault(leaf *x509.Certificate, now time.Time) string {
+// issuerOf returns the certificate in the chain that issued the leaf, or nil. Of several, it
+// returns the last to expire. Those further up are not checked: clients that trust a lower one
+// don't need them, as with a root that an expired one has cross-signed.
+func issuerOf(c *tls.Certificate) (issuer *x509.Certificate) {
+	for _, der := range c.Certificate[1:] {
+		other, err := x509.ParseCertificate(der)
+		if err == nil && bytes.Equal(other.RawSubject, c.Leaf.RawIssuer) && (issuer == nil || other.NotAfter.After(issuer.NotAfter)) {
+			issuer = other
+		}
+	}
+	return issuer
+}
+
+// certificateFault returns why clients reject a certificate even if they trust its root, or "".
+func certificateFault(c *tls.Certificate, now time.Time) string {
+	if c.Leaf == nil { // GODEBUG can turn the parsing off
+		return ""
+	}
+	if fault := usageFault(c.Leaf, now); fault != "" {
+		return fault
+	}
+	if issuer := issuerOf(c); issuer != nil {
+		if fault := usageFault(issuer, now); fault != "" {
+			return fmt.Sprintf("has an issuer, %s, that %s", issuer.Subject, fault)
+		}
+	}
+	return ""
+}
+
+// usageFault returns why a server can't use one certificate of its chain now, or "".
+func usageFault(c *x509.Certificate, now time.Time) string {
 	forServers := func(u x509.ExtKeyUsage) bool { return u == x509.ExtKeyUsageServerAuth || u == x509.ExtKeyUsageAny }
 	switch {
-	case leaf == nil: // GODEBUG can turn the parsing off
-		return ""
-	case now.After(leaf.NotAfter):
-		return "expired at " + leaf.NotAfter.Format(time.RFC3339)
-	case now.Before(leaf.NotBefore):
-		return "is not valid before " + leaf.NotBefore.Format(time.RFC3339)
-	case len(leaf.ExtKeyUsage) > 0 && !slices.ContainsFunc(leaf.ExtKeyUsage, forServers):
+	case now.After(c.NotAfter):
+		return "expired at " + c.NotAfter.Format(time.RFC3339)
+	case now.Before(c.NotBefore):
+		return "is not valid before " + c.NotBefore.Format(time.RFC3339)
+	case len(c.ExtKeyUsage) > 0 && !slices.ContainsFunc(c.ExtKeyUsage, forServers):
 		return "is not for servers: its extendedKeyUsage lacks serverAuth"
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"log/slog"
@@ -42,6 +43,55 @@ func TestUnusableCertificates(t *testing.T) {
 		n.rereadCertificate()
 		if got := log.String(); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
 			t.Errorf("logged %q, want %q", got, c.want)
+		}
+	}
+}
+
+// Clients also reject a certificate because of the intermediate that follows it in the file.
+func TestUnusableCertificateChains(t *testing.T) {
+	now := time.Now()
+	later, earlier := now.AddDate(1, 0, 0), now.Add(-time.Hour)
+	issuerPublic, issuerKey, issuerErr := ed25519.GenerateKey(rand.Reader)
+	leafPublic, leafKey, leafErr := ed25519.GenerateKey(rand.Reader)
+	keyDER, marshalErr := x509.MarshalPKCS8PrivateKey(leafKey)
+	if err := errors.Join(issuerErr, leafErr, marshalErr); err != nil {
+		t.Fatal(err)
+	}
+	authority := func(name string, notAfter time.Time) *x509.Certificate {
+		return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: notAfter, IsCA: true, BasicConstraintsValid: true}
+	}
+	sign := func(template *x509.Certificate, public ed25519.PublicKey) string {
+		der, err := x509.CreateCertificate(rand.Reader, template, authority("issuer", later), public, issuerKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
+	issuer := func(notAfter time.Time) string { return sign(authority("issuer", notAfter), issuerPublic) }
+	start := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})) +
+		sign(&x509.Certificate{NotAfter: later, DNSNames: []string{"n1.example"}}, leafPublic)
+	for name, c := range map[string]struct{ rest, want string }{
+		"valid":                    {issuer(later), ""},
+		"expired, and renewed":     {issuer(earlier) + issuer(later), ""},
+		"another one has expired":  {issuer(later) + sign(authority("old root", earlier), leafPublic), ""},
+		"expired":                  {issuer(earlier), "has an issuer, CN=issuer, that expired at"},
+		"expiring":                 {issuer(now.Add(time.Hour)), "expires soon"},
+		"truncated":                {issuer(later)[:200], "is truncated or malformed"},
+		"truncated in its heading": {issuer(later)[:15], "is truncated or malformed"},
+	} {
+		var log strings.Builder
+		file := filepath.Join(t.TempDir(), "cert.pem")
+		if err := os.WriteFile(file, []byte(start+c.rest), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := &Node{cfg: Config{Cert: file, CertKey: file, Now: time.Now}, log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+		if err := n.loadCertificate(); err != nil {
+			t.Fatal(err)
+		}
+		n.rereadCertificate()
+		n.rereadCertificate()
+		if got := log.String(); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
+			t.Errorf("%s: logged %q, want %q", name, got, c.want)
 		}
 	}
 }
