@@ -9,7 +9,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -51,9 +53,33 @@ func disk(data string) (checks []Check) {
 	}
 	checks = append(checks, synced, space(dir, data))
 	if synced.Status != Fail {
-		checks = append(checks, history(data)...)
+		checks = slices.Concat(checks, permissions(persist.OSFS(), data), history(data))
 	}
 	return checks
+}
+
+// nodeFiles matches the files that a node opens for reading and writing when it starts.
+var nodeFiles = regexp.MustCompile(`^(identity|lock|bootstrap|async|\d+\.(wal|free)|snapshot-[\d-]+\.snap)$`)
+
+// permissions fails if this user can't open the node's files, as after a run under sudo.
+func permissions(files persist.FS, data string) []Check {
+	names, _ := files.List(data) // it need not exist, and space reports other errors
+	var denied []string
+	for _, name := range names {
+		if !nodeFiles.MatchString(name) {
+			continue
+		}
+		if f, err := files.Open(filepath.Join(data, name)); err == nil {
+			f.Close() // nothing was written
+		} else if errors.Is(err, fs.ErrPermission) {
+			denied = append(denied, name)
+		}
+	}
+	if len(denied) == 0 {
+		return nil
+	}
+	return []Check{{"data", data, Fail, "this user may not read and write " + strings.Join(denied, " "),
+		"give the files to the node's user with chown -R, and run 'syncsh doctor' as that user"}}
 }
 
 // history warns if the history directory exists, but files can't be moved into it. It may be a
