@@ -200,9 +200,13 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 				o.Method, tty.Count(n, "row"), l.Refused.Lines(warnedLinesMax)))
 		}
 	}
-	if l.Earlier > 0 && l.MayRefuse() && !errors.Is(err, transfer.ErrOtherInput) {
+	if l.Earlier > 0 && !errors.Is(err, transfer.ErrOtherInput) {
+		text := fmt.Sprintf("%s that the earlier import applied could not be compared with this input, so changes to them are not imported", tty.Count(l.Earlier, "row"))
+		if l.MayRefuse() {
+			text += ", and refusals among them are not counted"
+		}
 		result["unchecked"] = l.Earlier
-		o.Note(fmt.Sprintf("the earlier import applied %s whose results are no longer known, so refusals among them are not counted", tty.Count(l.Earlier, "row")))
+		o.Note(text)
 	}
 	if l.MixedResults() {
 		o.Note(o.Method + " returned a result for some rows and nothing for others, which count as imported; if it refuses those, make it return false")
