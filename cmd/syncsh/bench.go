@@ -92,8 +92,8 @@ to the cluster.`,
 	return cmd
 }
 
-// addressWarnings names the addresses that don't lead to the cluster. The clients that are meant
-// for them would load other nodes instead. If no node responds, the benchmark reports that.
+// addressWarnings names the addresses that don't lead to the cluster. A client would silently
+// use other nodes instead. If no node responds, the caller's own connection reports that.
 func addressWarnings(ctx context.Context, conf client.Config) []string {
 	if len(conf.Addrs) < 2 {
 		return nil

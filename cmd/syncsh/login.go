@@ -30,7 +30,8 @@ func newLogin() *cobra.Command {
 		Short: "Save a connection string for later commands",
 		Long: `Reads a connection string (as printed by 'syncsh user add') from standard input,
 tests it, and saves it in syncsh/logins under your configuration directory. Only
-you can read that file. Credentials that the cluster rejects are not saved.
+you can read that file. Credentials that the cluster rejects are not saved, and an
+address that doesn't lead to the cluster gets a warning.
 
 Commands without --connect then use that cluster and user, even if a node runs
 on this host; reach that node with -c 127.0.0.1:7400. The most recent login is
@@ -70,11 +71,23 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 			if err != nil {
 				return asInterrupted(ctx, err)
 			}
+			result := map[string]any{"user": t.User, "addrs": t.Addrs}
+			if !forget {
+				warnings := addressWarnings(ctx, loginConfig(t, timeout))
+				for i, text := range warnings {
+					warnings[i] = strings.ReplaceAll(text, "--connect", "the connection string")
+				}
+				result = withWarnings(cmd, result, warnings)
+			}
 			f := clientFlags{json: json}
-			return f.print(map[string]any{"user": t.User, "addrs": t.Addrs}, "%s %s", done, loginName(t))
+			return f.print(result, "%s %s", done, loginName(t))
 		})
 	}
 	return cmd
+}
+
+func loginConfig(t client.Target, timeout time.Duration) client.Config {
+	return client.Config{Addrs: t.Addrs, User: t.User, Secret: t.Secret, Timeout: timeout, Name: "syncsh login"}
 }
 
 func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error) {
@@ -94,7 +107,7 @@ func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := dial(ctx, client.Config{Addrs: t.Addrs, User: t.User, Secret: t.Secret, Timeout: timeout, Name: "syncsh login"})
+	c, err := dial(ctx, loginConfig(t, timeout))
 	if err != nil {
 		return t, err
 	}
