@@ -71,7 +71,8 @@ func newLog() *cobra.Command {
 		Use:   "cat PATH",
 		Short: "Print log entries as calls",
 		Long: `Prints the log entries after a data directory's newest snapshot: the index, the
-term, the leader's timestamp, and the call with its arguments.
+term, the leader's timestamp, and the call with its arguments. --from and --to
+also reach earlier entries, as far as the directory and its history have them.
 
 ` + besideNode,
 		Example: `  syncsh log cat ./n1

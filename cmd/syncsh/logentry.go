@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -141,17 +143,27 @@ type logRange struct {
 	json     bool
 }
 
+func (r logRange) includes(e raft.Entry) bool {
+	return uint64(e.Index) >= r.from && (r.to == 0 || uint64(e.First()) <= r.to)
+}
+
+// startsBefore reports whether the flags ask for entries up to the given snapshot.
+func (r logRange) startsBefore(s *raft.SnapshotMeta) bool {
+	first := cmp.Or(r.from, r.to)
+	return s != nil && first > 0 && first <= uint64(s.Index)
+}
+
 // printLog prints a data directory's log. JSON output is an array, one entry per line.
 func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	if r.to > 0 && r.from > r.to {
 		return usage("--from %d is greater than --to %d", r.from, r.to)
 	}
 	sep := "["
-	for _, e := range c.Entries {
-		if uint64(e.Index) < r.from || r.to > 0 && uint64(e.First()) > r.to {
-			continue
+	show := func(e raft.Entry, commit raft.Index) error {
+		if !r.includes(e) {
+			return nil
 		}
-		l := decodeEntry(e, c.HardState.Commit)
+		l := decodeEntry(e, commit)
 		if !r.json {
 			l.write(w)
 		} else if _, err := io.WriteString(w, sep); err != nil {
@@ -160,6 +172,16 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 			return err
 		}
 		sep = ","
+		return nil
+	}
+	var historyErr error // the later entries are still worth showing
+	if r.startsBefore(c.Snapshot) {
+		historyErr = visitEarlier(c, r, show)
+	}
+	for _, e := range c.Entries {
+		if err := show(e, c.HardState.Commit); err != nil {
+			return err
+		}
 	}
 	none := sep == "["
 	if r.json && none {
@@ -168,12 +190,49 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 		fmt.Fprintln(w, "]")
 	}
 	switch n := len(c.Entries); {
+	case r.startsBefore(c.Snapshot): // visitEarlier has named what is missing
 	case n == 0 && c.Snapshot != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries after the newest snapshot, which is at index %d\n", c.Snapshot.Index)
 	case n > 0 && none:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log covers %d to %d\n", c.Entries[0].First(), c.Entries[n-1].Index)
-	case n > 0 && c.Snapshot != nil && r.from <= uint64(c.Snapshot.Index):
-		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown\n", c.Snapshot.Index)
+	case n > 0 && c.Snapshot != nil && r.from == 0:
+		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown without --from\n", c.Snapshot.Index)
 	}
+	return historyErr
+}
+
+var errRangeEnd = errors.New("end of the range")
+
+// visitEarlier visits the entries of r up to the newest snapshot, which may be in the history, and
+// reports those that are missing.
+func visitEarlier(c *persist.Contents, r logRange, visit func(e raft.Entry, commit raft.Index) error) error {
+	past, err := persist.OpenPast(c.Path, nil)
+	if err != nil {
+		return err
+	}
+	next, last := raft.Index(max(r.from, 1)), c.Snapshot.Index
+	if r.to > 0 {
+		last = min(last, raft.Index(r.to))
+	}
+	missingUpTo := func(index raft.Index) {
+		if next <= index {
+			fmt.Fprintf(tty.Stderr, "syncsh: the entries from %d to %d are not in this directory or its history\n", next, index)
+		}
+	}
+	err = past.Entries(next-1, func(e raft.Entry, committed bool) error {
+		if e.First() > last {
+			return errRangeEnd
+		}
+		missingUpTo(e.First() - 1)
+		next = e.Index + 1
+		if !committed {
+			return visit(e, 0)
+		}
+		return visit(e, e.Index)
+	})
+	if err != nil && !errors.Is(err, errRangeEnd) {
+		return err
+	}
+	missingUpTo(last)
 	return nil
 }
