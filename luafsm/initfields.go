@@ -66,9 +66,9 @@ func fieldsOf(t *state.Table) fieldTree {
 
 // Forgotten returns the paths that the new init sets, but that the named objects lack after
 // their migration. It leaves out a field that the old init set too and that was gone before the
-// migration, since methods may remove it. Instances that lack the same field are reported once.
-// unknown lists the definitions whose new init failed.
-func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []string) (paths, unknown []string) {
+// migration, since methods may remove it. Instances that lack the same field are reported once,
+// and others counts the rest by that path. unknown lists the definitions whose new init failed.
+func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []string) (paths []string, others map[string]int, unknown []string) {
 	g := gapFinder{before: before, after: after.state, left: math.MaxInt}
 	for _, name := range objects {
 		o := after.roots.named(name)
@@ -78,10 +78,12 @@ func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []st
 			unknown = append(unknown, o.class)
 		}
 	}
+	others = map[string]int{}
 	for _, gap := range g.unexplained(oldInit) {
-		paths = append(paths, briefPath(gap.path))
+		path := briefPath(gap.path)
+		paths, others[path] = append(paths, path), gap.others
 	}
-	return paths, unknown
+	return paths, others, unknown
 }
 
 // A gap is a path that an object's new init sets, but that is nil after its migration.
@@ -89,6 +91,7 @@ type gap struct {
 	definition string
 	path       []lua.LValue // starts with the object's name
 	wasNil     bool         // before the migration too
+	others     int          // further instances with the same gap
 }
 
 // field identifies the gap among the instances of its definition.
@@ -103,7 +106,7 @@ type gapFinder struct {
 	left   int            // fields that may still be looked up
 
 	gaps []gap
-	seen map[gapKey]bool
+	seen map[gapKey]int // indexes into gaps
 }
 
 type gapKey struct {
@@ -111,10 +114,10 @@ type gapKey struct {
 	wasNil bool
 }
 
-// search adds the gaps of an object, unless another instance has the same.
+// search adds the gaps of an object, or only counts them if another instance has the same.
 func (f *gapFinder) search(o *object, fields fieldTree) {
 	if f.seen == nil {
-		f.seen = map[gapKey]bool{}
+		f.seen = map[gapKey]int{}
 	}
 	var visit func(path []lua.LValue, t *state.Table, fields fieldTree)
 	visit = func(path []lua.LValue, t *state.Table, fields fieldTree) {
@@ -126,9 +129,12 @@ func (f *gapFinder) search(o *object, fields fieldTree) {
 				visit(path, inner, fields[field])
 				continue
 			}
-			g := gap{o.class, path, valueAt(f.before.state, path) == lua.LNil}
-			if key := (gapKey{g.field(), g.wasNil}); !f.seen[key] {
-				f.seen[key] = true
+			g := gap{definition: o.class, path: path, wasNil: valueAt(f.before.state, path) == lua.LNil}
+			key := gapKey{g.field(), g.wasNil}
+			if i, seen := f.seen[key]; seen {
+				f.gaps[i].others++
+			} else {
+				f.seen[key] = len(f.gaps)
 				f.gaps = append(f.gaps, g)
 			}
 		}
@@ -139,14 +145,19 @@ func (f *gapFinder) search(o *object, fields fieldTree) {
 // unexplained returns one gap for each field, except for those that the old init set too and
 // that were gone before the migration.
 func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
-	reported := map[string]bool{}
+	reported := map[string]int{} // indexes into the result
 	for _, g := range f.gaps {
 		tree, wasSet := oldInit[g.definition]
 		for _, field := range g.path[1:] {
 			tree, wasSet = tree[field.String()]
 		}
-		if !(wasSet && g.wasNil) && !reported[g.field()] {
-			reported[g.field()] = true
+		if wasSet && g.wasNil {
+			continue
+		}
+		if i, seen := reported[g.field()]; seen {
+			gaps[i].others += 1 + g.others
+		} else {
+			reported[g.field()] = len(gaps)
 			gaps = append(gaps, g)
 		}
 	}
@@ -196,7 +207,7 @@ func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
 	gaps := f.unexplained(m.initFields(definitions))
 	for _, g := range gaps[:min(len(gaps), gapsShown)] {
 		init := next.class(&object{class: g.definition}).init
-		lines = append(lines, command.LintWarning(init.script, init.line, 1, ForgottenText(briefPath(g.path))))
+		lines = append(lines, command.LintWarning(init.script, init.line, 1, ForgottenText(briefPath(g.path), g.others)))
 	}
 	if more := len(gaps) - gapsShown; more > 0 {
 		lines = append(lines, fmt.Sprintf("more fields of init that are nil after the migration: %d", more))
@@ -204,7 +215,12 @@ func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
 	return lines
 }
 
-// ForgottenText returns the warning about a path that Forgotten has returned.
-func ForgottenText(path string) string {
-	return "init sets " + path + ", but it is nil after the migration; set it in migrate"
+// ForgottenText returns the warning about a path that Forgotten has returned, given the number
+// of other instances that lack it.
+func ForgottenText(path string, others int) string {
+	text := "init sets " + path + ", but it is nil after the migration"
+	if others > 0 {
+		text += fmt.Sprintf(", as in other instances (%d)", others)
+	}
+	return text + "; set it in migrate"
 }

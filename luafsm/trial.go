@@ -142,13 +142,23 @@ func (m *Machine) preview(before *Version) []string {
 // idleMigrations returns a line for each defined object that the open dry run has migrated
 // without changing it. An empty migrate declares that this is intended.
 func (m *Machine) idleMigrations(before *Version, changed map[string]bool) (lines []string) {
+	instances := map[string]int{} // those migrated, by definition
+	for _, name := range m.roots.names() {
+		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating && is.class != name {
+			instances[is.class]++
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(m.prog.defs)) {
 		was, is := before.roots.named(name), m.roots.named(name)
 		if was == nil || is == nil || was.version == is.version || is.migrating || changed[name] {
 			continue
 		}
 		if d := m.prog.class(is); d != nil && d.migrate != nil && len(d.migrate.fn.Proto.Code) > 1 { // an empty function only returns
-			lines = append(lines, fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, was.version))
+			line := fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, was.version)
+			if instances[name] > 0 {
+				line += fmt.Sprintf(", nor in its instances (%d)", instances[name])
+			}
+			lines = append(lines, line)
 		}
 	}
 	return lines

@@ -33,6 +33,8 @@ type Migration struct {
 	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
 	// InitFails lists the objects for which this is unknown, because init fails on an instance.
 	Forgotten, InitFails []string
+	// AlsoForgotten counts the other instances that lack each path of Forgotten.
+	AlsoForgotten map[string]int
 }
 
 // A Loss describes an object whose migration appears to lose data. It has fewer values
@@ -91,7 +93,7 @@ func (s *migrated) compare(r replay) *Migration {
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
-	g.Forgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
+	g.Forgotten, g.AlsoForgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
 	reference := after
 	if g.Compared {
 		reference = replayed.Publish()
