@@ -76,7 +76,7 @@ var raisedLimits = map[string]float64{
 }
 
 // tryAlone deploys scripts on an empty state machine with the given settings. It returns the
-// errors, or else the calls between the scripts that would fail.
+// errors, or else the calls between the scripts that would fail, and the missing fields of modules.
 func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, broken []luafsm.Finding) {
 	m := luafsm.NewCurrent(luafsm.Options{})
 	for name, value := range settings {
@@ -89,7 +89,8 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 	if result.Code != command.CodeOK {
 		return findingsIn(result.Message, scripts), nil
 	}
-	for _, line := range lint.BrokenCalls(&trial) {
+	lines, broken := lint.BrokenCalls(&trial)
+	for _, line := range lines {
 		broken = append(broken, findingsIn(lint.CallOf(line), scripts)...)
 	}
 	return nil, broken

@@ -39,16 +39,22 @@ func TestIgnoredArguments(t *testing.T) {
 		inMethod(`return math.log(8, 2)`):                                      `math.log: argument #2 is ignored`,
 		inMethod(`return xpcall(x, x, 1)`):                                     `xpcall: argument #3 is ignored`,
 
+		inMethod(`counter.async:inc(1)`):                               `a.lua:3:15: counter.async is nil here`,
+		inMethod(`pcall(self.async.m, self.async)`):                    `self.async is nil here`,
+		"local function f() kv.async:set(1, 2) end " + inMethod(`f()`): `kv.async is nil here`,
+
 		// The linter must not warn about any of the following calls.
-		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                      `[]`,
-		`local A = object "a" function A.query:m(...) self:m(1, 2) end`:    `[]`,
-		inMethod(`return json.encode(x:gsub("a", "b"))`):                   `[]`,
-		inMethod(`after(1, "m", {any = 1})`):                               `[]`,
-		inMethod(`local now = x return now(1)`):                            `[]`,
-		inMethod(`local f = now f = x return f(1)`):                        `[]`,
-		inMethod(`return x:sub(1, 2, 3), tostring(x:find("a")), x:rep(2)`): `[]`,
-		`local function helper() after(1, "m", {any = 1}) end`:             `[]`,
-		`local time = require("my.time") time.format(1, "%d")`:             `[]`,
+		inMethod(`self.async = "yes" return self.async:upper()`):                                               `[]`,
+		`local A = object "a" local function f() kv.async:set(1, 2) end function A:m() f() self.async:m() end`: `[]`,
+		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                                                          `[]`,
+		`local A = object "a" function A.query:m(...) self:m(1, 2) end`:                                        `[]`,
+		inMethod(`return json.encode(x:gsub("a", "b"))`):                                                       `[]`,
+		inMethod(`after(1, "m", {any = 1})`):                                                                   `[]`,
+		inMethod(`local now = x return now(1)`):                                                                `[]`,
+		inMethod(`local f = now f = x return f(1)`):                                                            `[]`,
+		inMethod(`return x:sub(1, 2, 3), tostring(x:find("a")), x:rep(2)`):                                     `[]`,
+		`local function helper() after(1, "m", {any = 1}) end`:                                                 `[]`,
+		`local time = require("my.time") time.format(1, "%d")`:                                                 `[]`,
 	} {
 		if got := warningsOf(source); !strings.Contains(got, want) {
 			t.Errorf("%s\ngot  %s\nwant %s", source, got, want)

@@ -27,14 +27,10 @@ func CallOf(warning string) string {
 // has too few or too many arguments, or it uses a field that is removed. Check
 // can't see these, because it is given only the scripts being deployed. Calls that were
 // broken before are reported only if the deploy changes their script.
-func BrokenCalls(t *luafsm.Trial) []string {
-	warnings, _ := affectedCalls(t)
-	return warnings
-}
-
-// affectedCalls returns the warnings of BrokenCalls, and the calls that still work, but pass an
-// argument that their method no longer takes.
-func affectedCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
+//
+// The findings in ignored are about code that still runs: it passes an argument that its method no
+// longer takes, or reads nil from a module.
+func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
 	var modules []string // the names under which the changed scripts would be required
 	for _, s := range t.After.Scripts() {
 		if !slices.Contains(t.Before.Scripts(), s) {
@@ -46,12 +42,13 @@ func affectedCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding
 	}
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
-		found, failing, surplus := brokenMethodCalls(t, s, changed)
-		ignored = append(ignored, surplus[:min(len(surplus), brokenCallsMax-len(ignored))]...)
+		found, failing, doubtful := brokenMethodCalls(t, s, changed)
 		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
-			found = append(found, brokenModuleCalls(t, s, changed)...)
+			broken, absent := brokenModuleCalls(t, s, changed)
+			found, doubtful = append(found, broken...), append(doubtful, absent...)
 		}
+		ignored = append(ignored, doubtful[:min(len(doubtful), brokenCallsMax-len(ignored))]...)
 		found = append(found, removedFields(t, s)...)
 		for i, f := range slices.Concat(found, failing) {
 			prefix := command.BrokenCall
@@ -115,15 +112,17 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	for _, r := range c.reaching {
 		var text string
 		onlyWarn := r.async || r.at != ""
+		was, _ := t.Before.Methods(r.object) // unlike before, also if s has changed
 		switch {
 		case r.member == "" || after[r.object] == nil:
 			continue
 		case (before[r.object][r.member] != 0 || (r.async || r.watched) && changed) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
 			text = r.object + " has no method '" + r.member + "'"
+		case r.passesSelf && was[r.member] != 0 && after[r.object][r.member] == 0:
+			text, onlyWarn = r.object+" has no method '"+r.member+"'", true
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
 		case r.forbidden(after[r.object][r.member], used) != "":
-			was, _ := t.Before.Methods(r.object)
 			if !(changed && (r.called || r.watched)) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
 				continue
 			}
@@ -136,10 +135,10 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		case before[r.object][r.member] != 0 && r.exceeds(t.After) && takesFewer(t, r.object, r.member):
 			ignored = append(ignored, r.finding(src, r.surplusText(t.After, isIgnored)))
 			continue
-		case r.counted && before[r.object][r.member] != 0 && r.args < t.After.Required(r.object, r.member):
+		case r.counted && was[r.member] != 0 && r.args < t.After.Required(r.object, r.member):
 			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
 			omittedBefore := r.args < t.Before.Required(r.object, r.member)
-			onlyWarn = onlyWarn || r.indirect || omittedBefore
+			onlyWarn = onlyWarn || r.indirect || omittedBefore || changed
 			if omittedBefore && (!checked || t.Before.Strict(r.object, r.member)) { // no worse than before
 				continue
 			}

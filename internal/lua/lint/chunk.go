@@ -46,6 +46,9 @@ func ChunkWarnings(source string, args int, deployed []command.Script) (warnings
 	if name, line := uncalled(src.Chunk, tokens, false); name != "" {
 		warn(line, "the function %s is never called", name)
 	}
+	for _, f := range EscapesIn(source) {
+		warn(f.Line, "%s", f.Text)
+	}
 	for _, f := range Arguments(append([]command.Script{chunkScript(source)}, deployed...)) {
 		if f.File == command.ChunkName {
 			warn(f.Line, "%s", f.Text)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
@@ -17,10 +18,13 @@ var (
 	escape = regexp.MustCompile(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
 )
 
-// Escapes reports the \x, \u and \z escapes of later Lua versions. Lua 5.1 accepts
-// them and drops the backslash, so "\x41" is "x41".
+// Escapes reports a backslash before a letter that is no escape in Lua 5.1, such as the \x, \u
+// and \z of later versions. Lua 5.1 drops the backslash, so "\x41" is "x41".
 func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 	for _, s := range scripts {
+		if !strings.Contains(s.Source, `\`) {
+			continue
+		}
 		text := strings.TrimPrefix(s.Source, "\ufeff")
 		for _, quoted := range quotedStrings(text) {
 			for _, m := range escape.FindAllStringIndex(text[quoted[0]:quoted[1]], -1) {
@@ -35,6 +39,11 @@ func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 		}
 	}
 	return out
+}
+
+// EscapesIn is like Escapes, for a piece of Lua that is not a script.
+func EscapesIn(source string) []luafsm.Finding {
+	return Escapes([]command.Script{{Source: source}})
 }
 
 func quotedStrings(text string) (out [][2]int) {
@@ -64,10 +73,12 @@ func escapeAdvice(found string) string {
 	switch kind := found[1]; {
 	case kind == 'z':
 		return "join the parts with .."
-	case kind != 'x' && kind != 'u':
+	case !strings.ContainsRune("cdeghijklmopqsuwxyABCDEFGHIJKLMNOPQRSTUVWXYZ", rune(kind)):
 		return ""
 	case err != nil:
 		return `write \\ for a backslash`
+	case !utf8.ValidRune(rune(n)): // half of a surrogate pair, as in JSON
+		return "write the character itself"
 	case kind == 'x':
 		meant = []byte{byte(n)}
 	default:

@@ -27,7 +27,10 @@ type export struct {
 // operations on constants that it lacks, and other uses of the fields that it loses. It follows
 // nested tables, and variables that are declared as in
 // local money = require("money") or local format = money.format.
-func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
+//
+// absent has the other reads of fields that a module lacks, if s has changed. They yield nil,
+// which is taken to be intended if s tests the field anywhere, or if the module names it.
+func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, absent []luafsm.Finding) {
 	tokens := tokenList(luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff")))
 	// Another variable of the same name may hide one, unless the name appears only once
 	// without being indexed or called.
@@ -38,40 +41,73 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found [
 		}
 	}
 	variables := map[string]export{}
-	optional := map[string]bool{} // the fields whose presence the script has tested
+	optional := map[string]bool{}  // the fields whose presence the script has tested
+	explained := map[string]bool{} // the fields that don't belong in absent
+	type read struct {
+		export
+		finding luafsm.Finding
+	}
+	var reads []read
 	for i := range tokens {
 		e, end := tokens.exportAt(i, variables)
-		if e.module == "" || tokens.is(end, '=') {
+		if e.module == "" {
 			continue
 		}
-		if tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
-			(tokens.is(i-3, syntax.TLocal) || len(e.path) == 0 && !tokens.is(i-3, '.', ',')) {
-			name := tokens[i-2].Str
-			e.certain = e.certain && bare[name] == 1
-			variables[name] = e
+		if tokens.is(end, '=') {
+			explained[e.key()] = true
 			continue
+		}
+		declares := tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
+			(tokens.is(i-3, syntax.TLocal) || len(e.path) == 0 && !tokens.is(i-3, '.', ','))
+		if declares {
+			name := tokens[i-2].Str
+			variables[name] = export{e.module, e.path, e.certain && bare[name] == 1}
 		}
 		script, called := e.module+".lua", tokens.beginsArguments(end)
 		if now, known := t.After.Export(script, e.path); !known || now != lua.LTNil {
 			continue
 		}
 		was, _ := t.Before.Export(script, e.path)
-		field := strings.Join(e.path, ".")
-		key := script + " " + field
+		key := e.key()
 		if tokens.tests(i, end) {
 			optional[key] = true
 		}
+		what, at := "field", tokens[end-1].Pos
+		if called || was == lua.LTFunction {
+			what = "function"
+		}
+		f := luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
+			Text: fmt.Sprintf("module %s has no %s '%s'", e.module, what, strings.Join(e.path, "."))}
 		needed := called || tokens.is(i-1, operators...) || tokens.is(end, operators...) || tokens.is(end, '[')
-		if (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain) {
-			what, at := "field", tokens[end-1].Pos
-			if called || was == lua.LTFunction {
-				what = "function"
-			}
-			found = append(found, luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
-				Text: fmt.Sprintf("module %s has no %s '%s'", e.module, what, field)})
+		switch {
+		case !declares && (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain):
+			found, explained[key] = append(found, f), true
+		case optional[key] || tokens.is(i-1, syntax.TNot) || i >= 2 && tokens[i-2].Str == "type":
+			explained[key] = true
+		case changed && e.certain && len(reads) < findingsMax:
+			reads = append(reads, read{e, f})
 		}
 	}
-	return found
+	for _, r := range reads {
+		if !explained[r.key()] && !r.namedIn(t.After.Scripts()) {
+			absent = append(absent, r.finding)
+		}
+	}
+	return found, absent
+}
+
+// key identifies e among the exports of all modules.
+func (e export) key() string { return e.module + " " + strings.Join(e.path, ".") }
+
+// namedIn reports whether e's module, which is one of the scripts, has the name of e's last field
+// anywhere in its code. The module may then set the field to nil, or set it later.
+func (e export) namedIn(scripts []command.Script) bool {
+	at := slices.IndexFunc(scripts, named(e.module+".lua"))
+	if at < 0 || len(e.path) == 0 {
+		return true
+	}
+	tokens := luacode.Tokens(strings.TrimPrefix(scripts[at].Source, "\ufeff"))
+	return slices.ContainsFunc(tokens, func(t ast.Token) bool { return t.Str == e.path[len(e.path)-1] })
 }
 
 type tokenList []ast.Token

@@ -118,6 +118,7 @@ type checker struct {
 	ignored    []luafsm.Finding   // the warnings for Arguments
 	callees    map[callee]defined // for Arguments: the methods of all the scripts
 	made       []madeCall         // for Arguments: the calls of those methods
+	asyncCalls []asyncCall        // for Arguments
 	topReads   []topAccess
 	topWrites  []topAccess
 	requires   []Require

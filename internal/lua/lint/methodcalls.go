@@ -9,6 +9,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -41,9 +43,21 @@ type madeCall struct {
 	callee    defined
 }
 
+// An asyncCall is a call through object.async, with the warning that applies in replicated code.
+type asyncCall struct {
+	fn      *checkedFunc
+	warning luafsm.Finding
+}
+
 // noteMethodCall records a call of the receiver's method. The walk must have just passed the
 // method's name.
 func (c *checker) noteMethodCall(receiver ast.Expr, method string, line int, args []ast.Expr, passesSelf bool) {
+	// A field named async may hold a string, which is the only kind of state that has methods.
+	if object, ok := c.asyncOf(receiver); ok && !c.dry && luastd.Strings(nil)[method] == nil {
+		at := c.spot(method, line)
+		at.Text = luacode.Path(object) + ".async is nil here: only local methods can make asynchronous calls"
+		c.asyncCalls = append(c.asyncCalls, asyncCall{c.fn, at})
+	}
 	receiver, async := c.withoutAsync(receiver)
 	p := c.placeOf(receiver)
 	if !p.root || c.dry {
@@ -74,7 +88,7 @@ func (c *checker) noteCallWithSelf(f ast.Expr, args []ast.Expr) {
 	if !ok || len(args) == 0 {
 		return
 	}
-	self, _ := c.withoutAsync(args[0])
+	self, _ := c.asyncOf(args[0])
 	if k, named := field.Key.(*ast.StringExpr); named && c.placeOf(self).root {
 		c.noteMethodCall(field.Object, k.Value, k.Line(), args[1:], true)
 	}
@@ -95,6 +109,14 @@ func (c *checker) leastArguments(args []ast.Expr, async bool) int {
 
 // checkMethodCalls checks the calls that the walk has recorded against the methods' definitions.
 func (c *checker) checkMethodCalls(used methodUse) {
+	for _, call := range c.asyncCalls {
+		for kind := range used[call.fn] {
+			if kind != command.Local {
+				c.ignored = append(c.ignored, call.warning)
+				break
+			}
+		}
+	}
 	for _, call := range c.made {
 		warn := func(text string) {
 			if text != "" {

@@ -69,7 +69,15 @@ func (c *checker) noteUntracked(e *ast.FuncCallExpr) {
 // withoutAsync returns the object and true if e is object.async, and otherwise e and false.
 // In replicated code, async is an ordinary field.
 func (c *checker) withoutAsync(e ast.Expr) (ast.Expr, bool) {
-	if field, ok := e.(*ast.AttrGetExpr); ok && !c.inMachine() && !c.fields["async"] && c.placeOf(field.Object).root {
+	if c.inMachine() {
+		return e, false
+	}
+	return c.asyncOf(e)
+}
+
+// asyncOf is like withoutAsync, in any kind of code.
+func (c *checker) asyncOf(e ast.Expr) (ast.Expr, bool) {
+	if field, ok := e.(*ast.AttrGetExpr); ok && !c.fields["async"] && c.placeOf(field.Object).root {
 		if k, named := field.Key.(*ast.StringExpr); named && k.Value == "async" {
 			return field.Object, true
 		}

@@ -49,7 +49,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
-	broken, ignored := affectedCalls(t)
+	broken, ignored := BrokenCalls(t)
 	for _, f := range Unreported(warnings, broken) {
 		if slices.ContainsFunc(scripts, named(f.File)) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
