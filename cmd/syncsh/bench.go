@@ -50,6 +50,9 @@ to the cluster.`,
 				if values[i], err = shell.ParseArg(a); err != nil {
 					return usage("--arg %s: %v", a, err)
 				}
+				if values[i] != lua.LString(a) {
+					warnOfEscapes("--arg: ", a)
+				}
 			}
 			if o.Args, err = shell.GoValues(values); err != nil {
 				return err

@@ -69,6 +69,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	if err != nil {
 		return err
 	}
+	warnOfEscapes("", place)
 	encoded, err := client.EncodeArgs(o.Path...)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 func newCall() *cobra.Command {
@@ -139,6 +140,9 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			if key, found := shell.RepeatedKey(a); found {
 				warnRepeatedKey(i+1, key)
 			}
+			if values[i] != lua.LString(a) {
+				warnOfEscapes(fmt.Sprintf("argument %d: ", i+1), a)
+			}
 			if values[i] == lua.LString(a) && jsonLike.MatchString(a) {
 				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string; use --json-args to send JSON, or --text to silence this warning\n", i+1)
 			}
@@ -149,4 +153,11 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 
 func warnRepeatedKey(argument int, key string) {
 	fmt.Fprintf(tty.Stderr, "syncsh: warning: argument %d has the key %q twice in one table, so one of its values is lost\n", argument, key)
+}
+
+// warnOfEscapes warns if an argument that is read as Lua has an escape that Lua 5.1 lacks.
+func warnOfEscapes(prefix, arg string) {
+	for _, f := range lint.EscapesIn(arg) {
+		fmt.Fprintf(tty.Stderr, "syncsh: warning: %s%s\n", prefix, f.Text)
+	}
 }

@@ -46,6 +46,7 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
 			return err
 		}
+		warnOfEscapes("", args[0])
 		clearBar := func() {}
 		if bar := newBar(f.json); bar != nil && !tty.Is(os.Stdout) {
 			clearBar = bar.Clear

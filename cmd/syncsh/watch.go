@@ -56,6 +56,7 @@ picture (the initial value), change, removed, event, lagged, result or failed.`,
 			if err != nil {
 				return err
 			}
+			warnOfEscapes("", args[0])
 			all = append(all, o)
 		}
 		for _, t := range topics {

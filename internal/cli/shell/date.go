@@ -1,11 +1,16 @@
 package shell
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ncruces/go-strftime"
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // luaDate implements os.date in the C locale. gopher-lua's version returns "mon" for every
@@ -34,4 +39,38 @@ func luaDate(l *lua.LState) int {
 	set("yday", t.YearDay())
 	date.RawSetString("isdst", lua.LBool(t.IsDST()))
 	return Return(l, date)
+}
+
+// luaTime implements os.time. In a simulation, dates are in UTC. Where Lua 5.1 rejects a date,
+// it only warns, and uses gopher-lua's defaults, which earlier releases had.
+func (s *Session) luaTime(l *lua.LState) int {
+	if l.Get(1) == lua.LNil {
+		return Return(l, lua.LNumber(s.now().Unix()))
+	}
+	const required = -1
+	date := l.CheckTable(1)
+	field := func(name string, fallback int, misspellings ...string) int {
+		v := date.RawGetString(name)
+		if text, ok := luastd.Text(v); ok {
+			if n, ok := lualib.ParseNumber(text); ok {
+				return int(n)
+			}
+		}
+		switch i := slices.IndexFunc(misspellings, func(key string) bool { return date.RawGetString(key) != lua.LNil }); {
+		case v != lua.LNil:
+			s.Warn(l, fmt.Sprintf("os.time: field %q is not a number, so the result is wrong", name))
+		case fallback == required:
+			s.Warn(l, fmt.Sprintf("os.time: field %q is missing, so the result is wrong", name))
+		case i >= 0:
+			s.Warn(l, fmt.Sprintf("os.time: field %q is ignored; write %q", misspellings[i], name))
+		}
+		return fallback
+	}
+	zone := time.Local
+	if s.conf.World != nil {
+		zone = time.UTC
+	}
+	t := time.Date(field("year", required), time.Month(field("month", required)), field("day", required),
+		field("hour", 12, "hours"), field("min", 0, "minute", "minutes"), field("sec", 0, "second", "seconds"), 0, zone)
+	return Return(l, lua.LNumber(t.Unix()))
 }

@@ -24,3 +24,14 @@ func TestDate(t *testing.T) {
 		}
 	}
 }
+
+// In a simulation, os.time reads the simulated clock and uses UTC, as os.date does.
+func TestSimulatedTime(t *testing.T) {
+	s, _, out := newSessionInFakeWorld(t, Config{})
+	if err := s.Run(t.Context(), "main.lua", `print(os.time(nil), os.time{year = 1970, month = 1, day = 1})`, nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.Take(); got != "1800000000\t43200\n" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -111,31 +111,31 @@ func (h host) Iterator(f luastd.Function) lua.LValue {
 }
 
 // openBasics replaces gopher-lua's functions for numbers, strings and errors.
-func openBasics(l *lua.LState) {
+func (s *Session) openBasics(l *lua.LState) {
 	set := func(table string, functions luastd.Library) *lua.LTable {
 		return setFunctions(l, l.GetGlobal(table).(*lua.LTable), functions)
 	}
 	set("_G", luastd.Library{
 		"assert": basics["assert"], "error": basics["error"], "select": basics["select"],
 		"tostring": basics["tostring"], "tonumber": basics["tonumber"], "pcall": luaPCall, "xpcall": luaXPCall,
-		"unpack": luaUnpack, "ipairs": luaIpairs, "load": luaLoad, "loadstring": luaLoad, "loadfile": luaLoadFile, "dofile": luaDoFile,
+		"unpack": luaUnpack, "ipairs": luaIpairs, "load": s.luaLoad, "loadstring": s.luaLoad, "loadfile": s.luaLoadFile, "dofile": s.luaDoFile,
 	})
 	set("math", luastd.Math(hostOf)).RawSetString("huge", lua.LNumber(math.Inf(1)))
 	set("table", luastd.Library{"concat": tableConcat, "getn": length, "insert": tableInsert, "maxn": tableMaxn, "remove": tableRemove})
-	set("package", nil).RawGetString("loaders").(*lua.LTable).RawSetInt(2, l.NewFunction(loadPackage))
+	set("package", nil).RawGetString("loaders").(*lua.LTable).RawSetInt(2, l.NewFunction(s.loadPackage))
 	text := l.GetMetatable(lua.LString("")).(*lua.LTable)
 	text.RawSetString("__index", set("string", luastd.Strings(hostOf)))
 	for _, op := range []string{"add", "sub", "mul", "div", "unm"} { // allow arithmetic on numeric strings
 		text.RawSetString("__"+op, l.NewFunction(basics[op]))
 	}
-	openYield(l)
+	s.openYield(l)
 }
 
 // openYield wraps coroutine.yield in a Lua function, because gopher-lua cannot resume a
 // coroutine whose function ends with the tail call return coroutine.yield().
-func openYield(l *lua.LState) {
+func (s *Session) openYield(l *lua.LState) {
 	library := l.GetGlobal("coroutine").(*lua.LTable)
-	load(l, "local yield, select, check = ... return function(...) check() return select(1, yield(...)) end", "coroutine")
+	s.load(l, "local yield, select, check = ... return function(...) check() return select(1, yield(...)) end", "coroutine")
 	l.Push(library.RawGetString("yield"))
 	l.Push(l.GetGlobal("select"))
 	l.Push(l.NewFunction(checkYield))
@@ -419,21 +419,22 @@ func protected(l *lua.LState, nargs int, handler lua.LValue) int {
 }
 
 // load compiles a chunk and pushes its function, or nil and an error message.
-func load(l *lua.LState, source, name string) int {
+func (s *Session) load(l *lua.LState, source, name string) int {
 	proto, err := CompileScript(name, source)
 	if err != nil {
 		return Return(l, lua.LNil, lua.LString(err.Error()))
 	}
+	s.WarnOfEscapes(name, 1, source)
 	return Return(l, l.NewFunctionFromProto(proto))
 }
 
 // luaLoad implements load(f [, name]), where f returns the pieces of a chunk, and
 // loadstring(s [, name]).
-func luaLoad(l *lua.LState) int {
+func (s *Session) luaLoad(l *lua.LState) int {
 	name := strings.TrimLeft(l.OptString(2, "chunk"), "=@")
 	f, ok := l.Get(1).(*lua.LFunction)
 	if !ok {
-		return load(l, l.CheckString(1), name)
+		return s.load(l, l.CheckString(1), name)
 	}
 	var source strings.Builder
 	for {
@@ -442,30 +443,30 @@ func luaLoad(l *lua.LState) int {
 		part := lua.LVAsString(l.Get(-1))
 		l.Pop(1)
 		if part == "" {
-			return load(l, source.String(), name)
+			return s.load(l, source.String(), name)
 		}
 		source.WriteString(part)
 	}
 }
 
-func luaLoadFile(l *lua.LState) int {
+func (s *Session) luaLoadFile(l *lua.LState) int {
 	name := l.CheckString(1)
 	source, err := os.ReadFile(name)
 	if err != nil {
 		return Return(l, lua.LNil, lua.LString(err.Error()))
 	}
-	return load(l, string(source), name)
+	return s.load(l, string(source), name)
 }
 
-func luaDoFile(l *lua.LState) int {
-	if luaLoadFile(l) == 2 {
+func (s *Session) luaDoFile(l *lua.LState) int {
+	if s.luaLoadFile(l) == 2 {
 		l.RaiseError("%s", l.Get(-1).String())
 	}
 	return returnCall(l, l.Get(-1))
 }
 
 // loadPackage is the loader with which Lua's require searches package.path.
-func loadPackage(l *lua.LState) int {
+func (s *Session) loadPackage(l *lua.LState) int {
 	name := strings.ReplaceAll(l.CheckString(1), ".", string(os.PathSeparator))
 	path := lua.LVAsString(l.GetField(l.GetGlobal("package"), "path"))
 	var missing strings.Builder
@@ -476,7 +477,7 @@ func loadPackage(l *lua.LState) int {
 			missing.WriteString("\n\t" + err.Error())
 			continue
 		}
-		if load(l, string(source), file) == 2 {
+		if s.load(l, string(source), file) == 2 {
 			l.RaiseError("%s", l.Get(-1).String())
 		}
 		return 1

@@ -29,7 +29,7 @@ const timerMin = time.Millisecond
 
 func (s *Session) openLibraries() {
 	l := s.lua
-	openBasics(l)
+	s.openBasics(l)
 	s.openOrdered(l)
 	s.openModules(l)
 	s.errorMeta = errorMetatable(l)
@@ -41,7 +41,8 @@ func (s *Session) openLibraries() {
 		"print":     s.luaPrint, "sleep": s.luaSleep, "every": s.luaEvery, "after": s.luaAfter, "watch": s.luaWatch, "await": s.luaAwait,
 		"help": s.luaHelp, "object": s.createObject, "exit": s.luaExit, "now": s.luaNow, "acting_as": s.luaActingAs,
 	})
-	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"date": luaDate, "exit": s.luaExit})
+	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"date": luaDate, "time": s.luaTime, "exit": s.luaExit})
+	setFunctions(l, l.GetGlobal("math").(*lua.LTable), luastd.Library{"random": s.luaRandom, "randomseed": s.luaRandomSeed})
 	openCoroutines(s, l)
 	l.SetGlobal("json", functions(l, luastd.Library{"encode": luaEncode, "decode": luaDecode}))
 	s.openHTTP(l)
@@ -275,6 +276,7 @@ func (s *Session) PrintEvery(ctx context.Context, period time.Duration, expr str
 		return err
 	}
 	return s.do(ctx, func(t *task) error {
+		s.WarnOfEscapes("watch", 1, expr)
 		if err := show(t); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -196,9 +197,29 @@ func (s *Session) method(l *lua.LState, p *proxy, name string) *lua.LFunction {
 		invoke = s.invokeAsync
 	}
 	object := p.name
-	f := s.lua.NewFunction(func(l *lua.LState) int { return invoke(l, object, name) })
+	f := s.lua.NewFunction(func(l *lua.LState) int { return invoke(l, s.receiver(l, object, name), name) })
 	p.methods[name] = f
 	return f
+}
+
+// receiver returns the object that the running call of object's method goes to. As in replicated
+// code, that is the one passed as self, provided that the method is its own too.
+func (s *Session) receiver(l *lua.LState, object, method string) string {
+	self := proxyIn(l.Get(1))
+	if self == nil || self.name == object {
+		return object
+	}
+	prototype := func(name string) string {
+		d, err := s.about(l, name)
+		s.must(l, err)
+		o, _ := d.Object(name)
+		return cmp.Or(o.Prototype, name)
+	}
+	if prototype(self.name) == prototype(object) {
+		return self.name
+	}
+	s.Warn(l, fmt.Sprintf("%s.%s: %s has another prototype, so the call goes to %[1]s; write %[1]s:%[2]s(...) or %[3]s:%[2]s(...)", object, method, self.name))
+	return object
 }
 
 // checkMethod runs before v:name(...). It returns v, or raises an error if v is an object

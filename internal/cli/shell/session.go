@@ -20,6 +20,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -83,6 +84,7 @@ type Session struct {
 	scripts   map[string]*localScript // by name
 	declared  map[string]bool         // names of all globals ever assigned; reading them is not an error
 	warned    map[string]bool         // the warnings reported so far
+	random    *lualib.Rand            // the generator of math.random; see luaRandom
 	timers    map[*timer]bool
 	watches   map[*subscription]bool
 	results   []lua.LValue // the most recent results, for .all; kept only if Config.Pretty is set
@@ -223,6 +225,7 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 	began := time.Now()
 	var times callTimes
 	err = s.do(ctx, func(t *task) error {
+		s.WarnOfEscapes(name, line, src)
 		t.times, t.printed = callTimes{}, proto
 		values, err := s.callProto(t, proto)
 		times = t.times
@@ -256,6 +259,7 @@ func (s *Session) Prepare(name, src string) (func(ctx context.Context) ([]lua.LV
 	proto, err := s.compileInput(src, name, 1)
 	return func(ctx context.Context) (out []lua.LValue, err error) {
 		err = s.do(ctx, func(t *task) error {
+			s.WarnOfEscapes(name, 1, src)
 			values, err := s.callProto(t, proto)
 			out = values
 			return err
@@ -281,6 +285,7 @@ func (s *Session) Run(ctx context.Context, name, src string, args []string) erro
 		}
 		s.setGlobal("arg", table)
 		s.setGlobal("args", table)
+		s.WarnOfEscapes(name, 1, src)
 		returned, err := s.callProto(t, proto, values...)
 		if err == nil || s.exit.Load() != nil {
 			for _, f := range s.lostChanges(deploy.PlainSource(src)) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -114,11 +115,21 @@ func (s *Session) checkOptions(l *lua.LState, u luastd.Usage) {
 // Warn reports a likely mistake at the line that called the running Go function, unless
 // text is empty. A warning is reported once, however often the line runs.
 func (s *Session) Warn(l *lua.LState, text string) {
-	if text == "" || len(s.warned) >= warningsMax {
-		return
+	if text != "" {
+		s.warnOnce(cmp.Or(host{l}.Place(1), host{l}.Place(pcallLevel)) + text)
 	}
-	text = cmp.Or(host{l}.Place(1), host{l}.Place(pcallLevel)) + text
-	if s.warned[text] {
+}
+
+// WarnOfEscapes reports the escapes that Lua 5.1 lacks in client code that starts at the given
+// line. It must be called from a task.
+func (s *Session) WarnOfEscapes(name string, line int, source string) {
+	for _, f := range lint.EscapesIn(source) {
+		s.warnOnce(fmt.Sprintf("%s:%d: %s", name, max(line, 1)+f.Line-1, f.Text))
+	}
+}
+
+func (s *Session) warnOnce(text string) {
+	if s.warned[text] || len(s.warned) >= warningsMax {
 		return
 	}
 	s.warned[text] = true

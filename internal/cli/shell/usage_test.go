@@ -41,6 +41,12 @@ func TestIgnoredInput(t *testing.T) {
 		`pcall(http.get, "nowhere", {headers = {"a: b"}})`:                      `must map names to strings`,
 		`require("syncsh.time").time{year = 1, month = 1, day = 1, minute = 5}`: `unknown option "minute"`,
 
+		`os.time{year = 2024, month = 3, mday = 15}`:            `a.lua:1: os.time: field "day" is missing`,
+		`os.time{year = 2024, month = "Mar", day = 1}`:          `os.time: field "month" is not a number`,
+		`os.time{year = 2024, month = 3, day = 1, minute = 5}`:  `os.time: field "minute" is ignored; write "min"`,
+		`os.time{year = "2024", month = "08", day = 1, id = 5}`: "",
+		`os.time(os.date("*t"))`:                                "",
+
 		// These calls must not warn about extra arguments. It is normal in Lua to pass on extra
 		// arguments that come from another function's results, from "..." or from the caller of a
 		// callback. Standard Lua functions, such as string.len, never warn.

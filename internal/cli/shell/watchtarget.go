@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -197,6 +198,7 @@ func (s *Session) checkWatchTarget(l *lua.LState) (t watchTarget) {
 // with an object's name, and a topic otherwise.
 func (s *Session) watchString(l *lua.LState, text string) (client.WatchOptions, error) {
 	if isQuery(text) {
+		s.checkEscapes(l, text)
 		return watchQuery(text)
 	}
 	name, _, err := parsePath(text)
@@ -204,12 +206,20 @@ func (s *Session) watchString(l *lua.LState, text string) (client.WatchOptions, 
 		s.must(l, s.lookUp(l, name))
 	}
 	if _, known := s.Object(name); err == nil && known {
+		s.checkEscapes(l, text)
 		return WatchPlace(text)
 	}
 	if strings.Contains(text, "(") || s.namesQuery(l, text) {
 		s.Warn(l, fmt.Sprintf(`watch: %.64q is taken for a topic; a live query has the form "object:method(arguments)"`, text))
 	}
 	return client.WatchOptions{Topic: text}, nil
+}
+
+// checkEscapes warns of the escapes that Lua 5.1 lacks in the text of a path or query.
+func (s *Session) checkEscapes(l *lua.LState, text string) {
+	for _, f := range lint.EscapesIn(text) {
+		s.Warn(l, "watch: "+f.Text)
+	}
 }
 
 // namesQuery reports whether text is OBJECT:METHOD for an existing query.
@@ -241,10 +251,12 @@ func (s *Session) watchTable(l *lua.LState, v *lua.LTable) (t watchTarget, err e
 	case topic.Type() == lua.LTString:
 		t.Topic = topic.String()
 	case path.Type() == lua.LTString:
+		s.checkEscapes(l, path.String())
 		t.WatchOptions, err = WatchPlace(path.String())
 	case path.Type() == lua.LTTable:
 		t.WatchOptions, err = watchKeys(object, path.(*lua.LTable))
 	case query.Type() == lua.LTString && object == lua.LNil:
+		s.checkEscapes(l, query.String())
 		t.WatchOptions, err = watchQuery(query.String())
 	case query.Type() == lua.LTString:
 		t.WatchOptions, err = watchMethod(object, query.String(), v.RawGetString("args"))

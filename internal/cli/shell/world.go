@@ -43,48 +43,25 @@ func (s *Session) after(d time.Duration, f func()) (stop func()) {
 	return func() { t.Stop() }
 }
 
-// openWorld replaces the host's clock, random numbers and network, so that runs with the
+// openWorld replaces the host's clock, time zone and network, so that runs with the
 // same seed are identical.
 func (s *Session) openWorld() {
 	l, w := s.lua, s.conf.World
 	s.sched.step = w.Step
 	o := l.GetGlobal("os").(*lua.LTable)
-	clock, date := o.RawGetString("time"), o.RawGetString("date")
+	date := o.RawGetString("date")
 	setFunctions(l, o, luastd.Library{
 		"clock": s.luaNow,
-		"time": func(l *lua.LState) int {
-			if l.GetTop() == 0 {
-				return Return(l, lua.LNumber(w.Now().Unix()))
-			}
-			return returnCall(l, clock, l.Get(1))
-		},
 		"date": func(l *lua.LState) int {
 			format, at := strings.TrimPrefix(l.OptString(1, "%c"), "!"), l.OptNumber(2, lua.LNumber(w.Now().Unix()))
 			return returnCall(l, date, lua.LString("!"+format), at) // use UTC, independent of the host's time zone
 		},
 	})
-	setFunctions(l, l.GetGlobal("math").(*lua.LTable), luastd.Library{"random": s.luaRandom, "randomseed": func(*lua.LState) int { return 0 }})
 	none := func(l *lua.LState) int {
 		l.RaiseError("http: the network is not available in a simulation; pass the request function as an argument so that tests can stub it")
 		return 0
 	}
 	l.SetGlobal("http", functions(l, luastd.Library{"get": none, "post": none}))
-}
-
-func (s *Session) luaRandom(l *lua.LState) int {
-	low, high := 1, 0
-	switch l.GetTop() {
-	case 0:
-		return Return(l, lua.LNumber(s.conf.World.Float()))
-	case 1:
-		high = l.CheckInt(1)
-	default:
-		low, high = l.CheckInt(1), l.CheckInt(2)
-	}
-	if high < low {
-		l.ArgError(1, "interval is empty")
-	}
-	return Return(l, lua.LNumber(low+s.conf.World.Rand(high-low+1)))
 }
 
 // A Process is a group of tasks with its own connection to the cluster. Timers, callbacks

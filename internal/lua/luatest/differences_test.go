@@ -266,6 +266,26 @@ var differences = []difference{
 		scope:       inClientCode,
 		wantResults: map[string]string{`xpcall(function() error("x") end, function() error("y") end)`: `false, "p.lua:14: y"`},
 	},
+	{
+		description: "`os.time` warns of a missing or invalid field, and ignores `isdst`",
+		reason:      "gopher-lua accepts such dates",
+		scope:       inClientCode,
+	},
+	{
+		description: "`os.getenv` returns nil for an empty variable, and `os.execute` returns 1 for any failure",
+		reason:      "as in gopher-lua",
+		scope:       inClientCode,
+	},
+	{
+		description: "Reading a line removes a final `\\r\\n` as well as `\\n`, and a new file is readable only by its owner",
+		reason:      "as in gopher-lua",
+		scope:       inClientCode,
+	},
+	{
+		description: "`collectgarbage` ignores its arguments and returns nothing",
+		reason:      "Go manages the memory",
+		scope:       inClientCode,
+	},
 }
 
 // nils returns "nil", in quotes, n times, separated by commas. That is the expected output of

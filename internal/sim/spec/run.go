@@ -179,6 +179,7 @@ func (p *testRun) test(l *lua.LState) error {
 	if err != nil {
 		return err
 	}
+	p.session.WarnOfEscapes(p.file.Path, 1, p.file.Source)
 	if _, err := shell.Call(l, l.NewFunctionFromProto(proto)); err != nil {
 		return p.locate(err)
 	}
