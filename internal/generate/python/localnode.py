@@ -11,7 +11,7 @@ from typing import Any
 
 from .child import _Child
 from .cluster import Cluster
-from .notices import _warn_once
+from .notices import _warn_of_generators, _warn_once
 
 _START = 60.0  # seconds for a child that waits for no other
 _SWITCHES = "insecure", "lease_reads", "observer"  # the options that take a bool
@@ -61,6 +61,7 @@ class _LocalNode(Cluster):
         if on_exit is not None and not callable(on_exit):
             _warn_once(f"on_exit is ignored: expected a function, not a {type(on_exit).__name__}")
             on_exit = None
+        _warn_of_generators("on_exit", on_exit)
         self._on_exit = on_exit or logging.getLogger("syncsh").error
         self._children: list[_Child] = []
         self._members: list[str] = []  # its own address first

@@ -14,7 +14,7 @@ import typing
 from typing import Any
 
 from .cluster import Cluster
-from .notices import _warn_of_refusal, _warn_once
+from .notices import _warn_of_generators, _warn_of_refusal, _warn_once
 from .process import _now
 from .threads import _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
@@ -115,6 +115,7 @@ class HeldLock(_Lease, _MustBeUsed):
         on_lost: typing.Callable[[], object] | None = None,
     ):
         super().__init__(cluster, object, ttl)
+        _warn_of_generators("on_lost", on_lost)
         self.name, self.token, self.on_lost = name, 0, on_lost
         self.owner = owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
         self._wait, self._holder = wait, None
@@ -215,9 +216,17 @@ class ReservedJob(_Lease):
         self.tries: int = job["tries"]
         self.receipt: int = job["receipt"]
         self._renewal = ["extend", self.receipt, seconds]
+        self._settled_by: tuple[Any, ...] = ()  # the call that ended the reservation
 
     def fail(self, delay: float | None = None) -> None:
-        """Returns the job to the queue, to be retried after delay seconds or the queue's backoff, whichever is longer."""
+        """Returns the job to the queue, to be retried after delay seconds or the queue's backoff, whichever is longer.
+
+        Call it inside the `with` block: leaving the block acknowledges or fails the job for good.
+        """
+        if self._settled_by[:1] == ("ack",):
+            _warn_once("job.fail() has no effect after the `with` block, which acknowledges the job: call it inside the block")
+        elif self._settled_by and delay not in (None, self._settled_by[-1]):
+            _warn_once("job.fail() ignores its delay, because the job has already failed: call it once, inside the `with` block")
         self._settle("fail", self.receipt, self._delay if delay is None else delay)
 
     async def afail(self, delay: float | None = None) -> None:
@@ -259,6 +268,7 @@ class ReservedJob(_Lease):
         """Ends the reservation, unless it has been ended. Retries for as long as it is valid."""
         if not self._ended.is_set():
             self._end()
+            self._settled_by = call
             try:
                 timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
                 self._lost = not self._cluster._run([self._object, *call], "write", 1, timeout)

@@ -20,3 +20,8 @@ export function _checkOptions(what: string, options: unknown, known: string[]) {
     if (value !== undefined && !known.includes(name)) _warnOnce(`${what} has no option "${name}"; ${takes}`);
   }
 }
+
+/** Whether a value is a generator function. Calling one doesn't run its body. */
+export function _isGenerator(f: unknown): boolean {
+  return Object.prototype.toString.call(f).endsWith("GeneratorFunction]");
+}

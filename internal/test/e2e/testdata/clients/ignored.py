@@ -37,9 +37,29 @@ with cluster:
     with Lock(cluster, "door").hold("front"):
         pass
     expect("door:release failed")
-    with next(iter(Queue(cluster, "jobs").consume())):
+    with next(iter(Queue(cluster, "jobs").consume())) as job:
         pass
     expect("jobs:ack failed")
+    job.fail()
+    assert "fail() has no effect after" in logged.get_nowait()
+    with contextlib.suppress(OSError), next(iter(Queue(cluster, "jobs").consume())) as job:
+        job.fail(30)
+        raise OSError
+    job.fail()
+    assert logged.empty()
+    job.fail(60)
+    assert "fail() ignores its delay" in logged.get_nowait()
+
+    def generator(*_):
+        yield
+
+    with cluster.mirror("counter") as mirror:
+        mirror.on_change(generator)
+        assert "on_change never runs" in logged.get_nowait()
+        mirror.max_staleness = 5
+        assert "max_staleness has no effect" in logged.get_nowait()
+    with Lock(cluster, "door").hold("front", on_lost=generator):
+        assert "on_lost never runs" in logged.get_nowait()
     Lock(cluster, "door").hold("front")
     expect("hold() took no lock")
     Queue(cluster, "jobs").consume(print)

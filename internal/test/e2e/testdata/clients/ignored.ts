@@ -1,6 +1,6 @@
 // Checks that options and calls without effect are reported, and prints "ok".
 import assert from "node:assert/strict";
-import { Kv, LocalNode, Lock, Queue } from "./syncsh.js";
+import { Kv, LocalNode, Lock, Queue, type ReservedJob } from "./syncsh.js";
 
 const logged: string[] = [];
 const cluster = await (async () => {
@@ -54,6 +54,20 @@ const jobs = new Queue(cluster, "jobs"), done = new AbortController();
 await assert.rejects(jobs.consume({} as never, (() => {}) as never), TypeError);
 await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never);
 expect('consume has no option "ttl"', "jobs:ack failed");
+
+// A job is settled once.
+for (const [work, warning] of [[() => {}, "fail() has no effect after"], [(job: ReservedJob) => job.fail(30), "fail() ignores its delay"]] as const) {
+  const once = new AbortController(), seen: ReservedJob[] = [];
+  await jobs.consume((job) => (seen.push(job), once.abort(), work(job)), { signal: once.signal });
+  await seen[0]!.fail(60);
+  expect(warning);
+}
+
+// Calling a generator function doesn't run its body.
+await assert.rejects(jobs.consume(async function* () {}, { signal: done.signal }), /generator/);
+await assert.rejects(new Lock(cluster, "door").hold("front", function* () {}), /generator/);
+(await cluster.mirror("counter")).onChange(function* () {})();
+expect("onChange never runs");
 
 await cluster.close();
 
