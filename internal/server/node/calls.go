@@ -304,6 +304,25 @@ func (c *calls) keepFailed(s callSample, result []byte) {
 	if r, err := command.DecodeResult(&d); err == nil {
 		s.Message = cut(r.Message)
 	}
+	c.addFailed(s)
+}
+
+// CountRejected counts a call as failed that the HTTP server has rejected without sending it, as
+// it does if the method doesn't exist. The call is not timed.
+func (n *Node) CountRejected(object, method string, code command.Code, message string) {
+	c := n.calls
+	count := (*c.counts.Load())[string(codec.AppendString(codec.AppendString(nil, object), method))]
+	if count == nil {
+		count = &c.other
+	}
+	count.calls.Add(1)
+	count.failed.Add(1)
+	// The names are cloned because they may be part of a large request.
+	sample := wire.CallSample{Object: strings.Clone(cut(object)), Method: strings.Clone(cut(method)), Code: code.String(), Message: cut(message)}
+	c.addFailed(callSample{CallSample: sample, ended: c.now()})
+}
+
+func (c *calls) addFailed(s callSample) {
 	c.mu.Lock()
 	c.failed[c.failures%failedKept] = s
 	c.failures++

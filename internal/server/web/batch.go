@@ -294,7 +294,11 @@ func (b *batch) jobOf(line any) (*job, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.prepare(d, b.o)
+		j, err := c.prepare(d, b.o)
+		if err != nil {
+			return nil, b.a.server.rejected(c, err)
+		}
+		return j, nil
 	}
 	created, create := fields["create"].(string)
 	prototype, typed := fields["prototype"].(string)

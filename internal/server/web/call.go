@@ -229,10 +229,10 @@ func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *opt
 			continue
 		}
 		if err != nil {
-			return err
+			return a.server.rejected(c, err)
 		}
 		if o.queries && j.op != wire.OpQuery {
-			return notAllowed(w, "POST", "%s:%s changes the state: use POST", c.object, c.method)
+			return a.server.rejected(c, notAllowed(w, "POST", "%s:%s changes the state: use POST", c.object, c.method))
 		}
 		j.by = by
 		o.key.stamp(j, 0)
@@ -246,6 +246,14 @@ func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *opt
 		a.reshape(ctx, j, res)
 		return a.server.writeResult(w, res, j)
 	}
+}
+
+// rejected counts c among the node's failed calls, which would otherwise miss it, and returns err.
+func (s *Server) rejected(c *call, err error) error {
+	if s.node != nil {
+		s.node.CountRejected(c.object, c.method, problemCode(err), problemOf(err).Detail)
+	}
+	return err
 }
 
 // problemCode returns the error code of a *problem or a *client.Error.

@@ -57,6 +57,25 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
+// A call that the HTTP server rejects without running it counts as failed, also in a batch.
+func TestMetricsCountRejectedCalls(t *testing.T) {
+	s := newSite(t, node.Config{})
+	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
+	s.expect(400, `/named argument`, "POST /v1/call/counter/inc", `{"step":1}`)
+	s.expect(404, `/not_found`, "POST /v1/call/counter/gone", `[]`)
+	s.expect(404, `/not_found`, "POST /v1/call/gone/inc", `[]`)
+	s.expect(200, `/not_found`, "POST /v1/calls", `["counter","inc"]`+"\n"+`["gone","inc"]`)
+	_, text := s.ask("GET /metrics", "")
+	for _, want := range []string{
+		`syncsh_calls_total{object="counter",method="inc"} 3`, `syncsh_calls_failed_total{object="counter",method="inc"} 1`,
+		`syncsh_calls_total{object="(others)",method=""} 3`, `syncsh_calls_failed_total{object="(others)",method=""} 3`,
+	} {
+		if !strings.Contains(text, "\n"+want+"\n") {
+			t.Errorf("%s is not there", want)
+		}
+	}
+}
+
 // The metrics describe the calls of all users, so GET /metrics requires permission to read all
 // objects.
 func TestMetricsPermission(t *testing.T) {
