@@ -48,6 +48,9 @@ type Config struct {
 	Name string   // unique in the cluster
 	Port *Port    // from Listen
 	Join []string // service addresses of other members; host names are resolved on every attempt
+	// Peers, if set, returns the service addresses of members that are known to be running by other
+	// means. They are contacted like those in Join.
+	Peers func() []string
 	// Packets encrypts and authenticates packets. If it is nil, they are sent in plaintext.
 	// If Open is set, plaintext packets are sent and accepted as well, which lets a running
 	// cluster switch to encryption.
@@ -151,7 +154,7 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	g.workers.Go(g.notify)
 	g.workers.Go(g.broadcast)
-	g.workers.Go(func() { g.seek(cfg.Join) })
+	g.workers.Go(func() { g.seek(cfg.Join, cfg.Peers) })
 	return g, nil
 }
 

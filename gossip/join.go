@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -22,15 +23,17 @@ const (
 	lookupTimeout = 5 * time.Second
 )
 
-// seek keeps contacting the join addresses that do not belong to a live member. It runs
-// until Close, because nothing else reunites a cluster after a long partition.
-func (g *Gossip) seek(join []string) {
-	if len(join) == 0 {
-		return
+// seek keeps contacting the join addresses and peers that do not belong to a live member. It
+// runs until Close, because nothing else reunites a cluster after a long partition.
+func (g *Gossip) seek(join []string, peers func() []string) {
+	if peers == nil {
+		peers = func() []string { return nil }
 	}
 	wait := seekWaitMin
 	for {
-		missing := g.missing(join)
+		addrs := slices.Concat(join, peers())
+		slices.Sort(addrs)
+		missing := g.missing(slices.Compact(addrs))
 		var contacts sync.WaitGroup // the addresses are contacted in parallel, since an unreachable one takes seconds to fail
 		for _, addr := range missing {
 			contacts.Go(func() { g.contact(addr) })

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"maps"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/syncsh/syncsh/gossip"
@@ -105,6 +107,21 @@ func (b *book) member(id raft.ID) gossip.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.gossip[id]
+}
+
+// connectedPeers returns the addresses of the members that have a connection to this node, so that
+// gossip finds them without join addresses. The address of any other member may by now belong to a
+// new node, which gossip would draw into this cluster.
+func (n *Node) connectedPeers() (addrs []string) {
+	n.incoming.mu.Lock()
+	lanes := slices.Collect(maps.Keys(n.incoming.conns))
+	n.incoming.mu.Unlock()
+	for _, lane := range lanes {
+		if addr := n.book.addr(lane.member); addr != "" {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
 }
 
 // nameOf returns a member's name for display, or its id if the name is unknown.

@@ -397,6 +397,38 @@ func TestRestartAtNewIPAddress(t *testing.T) {
 	}
 }
 
+// Members that restart without join addresses find each other through the stored configuration.
+// Gossip must follow, or it would report them as down for good.
+func TestGossipWithoutJoinAddresses(t *testing.T) {
+	t.Parallel()
+	addrs := wiretest.Addrs(t, 2)
+	var nodes []*Node
+	for i, addr := range addrs {
+		n := startNode(t, Config{Name: fmt.Sprint("n", i+1), Addr: addr, Data: t.TempDir(), Expect: 2, Join: addrs})
+		t.Cleanup(n.Kill)
+		nodes = append(nodes, n)
+	}
+	for _, n := range nodes {
+		await(t, n)
+	}
+	for _, n := range nodes {
+		n.Kill()
+	}
+	for i, n := range nodes {
+		conf := n.cfg
+		conf.Join = nil
+		nodes[i] = startNode(t, conf)
+		t.Cleanup(nodes[i].Kill)
+	}
+	poll := time.NewTicker(20 * time.Millisecond)
+	defer poll.Stop()
+	for deadline := time.Now().Add(wiretest.Patience); !nodes[0].book.member(nodes[1].id).Alive; <-poll.C {
+		if time.Now().After(deadline) {
+			t.Fatal("gossip has not found the other member")
+		}
+	}
+}
+
 // An observer without a data directory can't rejoin as the same member after a restart, so it must
 // leave the cluster when it stops. An observer with a data directory can rejoin, so it must remain
 // a member.
