@@ -22,6 +22,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/gossip"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -175,11 +176,29 @@ func (f *clientFlags) with(cmd *cobra.Command, run func(ctx context.Context, c *
 			return asInterrupted(ctx, err)
 		}
 		defer c.Close()
+		f.warnOfOtherClusters(ctx, cmd, c)
 		if f.acting != "" {
 			return asInterrupted(ctx, run(ctx, c.As(f.acting)))
 		}
 		return asInterrupted(ctx, run(ctx, c))
 	})
+}
+
+// operations lists the commands that check all addresses in --connect. Status does so itself. The
+// others would pay for it on every call.
+var operations = []string{"backup", "export", "member", "members", "settings", "snapshot", "top", "transfer", "user"}
+
+// warnOfOtherClusters warns if the command might as well have reached another cluster than c's.
+func (f *clientFlags) warnOfOtherClusters(ctx context.Context, cmd *cobra.Command, c *client.Client) {
+	name, _, _ := strings.Cut(strings.TrimPrefix(cmd.CommandPath(), "syncsh "), " ")
+	if !slices.Contains(operations, name) {
+		return
+	}
+	for _, check := range doctor.WrongAddresses(ctx, f.probeConfig(), &client.Status{Cluster: c.ClusterID()}) {
+		if check.Status == doctor.Fail {
+			warn(cmd, check.Text())
+		}
+	}
 }
 
 // clientCommand adds the client flags to cmd and makes it call run with a connected client.
