@@ -237,7 +237,7 @@ function List.replicated:pop(position)
 end
 
 --- Sorts the values, which must be all numbers or all strings. O(n log n): the default
---- budget covers about 20,000.
+--- budget covers about 20,000. It takes no key or options: a string or a table counts as true.
 ---@param descending? boolean
 ---@return nil
 function List.replicated:sort(descending)

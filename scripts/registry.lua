@@ -16,7 +16,7 @@ local Registry = object "registry"
 ---@class registry.Handle
 ---@field token integer
 ---@field replaced boolean true while a successor has the id
----@field update fun(self: registry.Handle, data: any)
+---@field update fun(self: registry.Handle, data: any): boolean
 ---@field stop fun(self: registry.Handle): boolean
 
 local guards = require("lib.guard")
@@ -313,6 +313,7 @@ end
 --- with `token`, `handle:update(data)` and `handle:stop()`, which removes the instance.
 --- While a later `announce` has the id, `replaced` is true and the handle changes nothing;
 --- if that one ends first, this one registers again with its latest data.
+--- `update` returns false if the handle is stopped or replaced.
 ---@param service string
 ---@param id string
 ---@param data any
@@ -351,9 +352,7 @@ function Registry:announce(service, id, data, ttl, on_lost)
   end, {renewal = true})
   function handle:update(new)
     data = new
-    if not over then
-      register()
-    end
+    return not over and register() ~= nil
   end
   function handle:stop()
     over = true

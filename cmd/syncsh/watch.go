@@ -118,6 +118,9 @@ func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json
 		if err != nil {
 			return err
 		}
+		if !started && o.Topic == "" {
+			checkWatch(ctx, c, o)
+		}
 		started = true
 		printing.Lock()
 		if json {
@@ -131,6 +134,25 @@ func watchOne(ctx context.Context, c *client.Client, o client.WatchOptions, json
 		}
 	}
 	return nil
+}
+
+// checkWatch warns of a running watch's surplus arguments, and of a path that names a method.
+func checkWatch(ctx context.Context, c *client.Client, o client.WatchOptions) {
+	if len(o.Args)+len(o.Path) == 0 {
+		return
+	}
+	catalog, err := api.ReadCatalog(func(q []byte) (client.Result, error) { return c.Exec(ctx, client.OpQuery, client.Stale, q) }, o.Object)
+	if err != nil {
+		return // the watch itself reports an outage
+	}
+	object, _ := catalog.Object(o.Object)
+	text := api.MethodPathWarning(object, o.Path)
+	if m, ok := object.Method(o.Method); ok {
+		text = api.SurplusWarning(o.Object, m, o.Args)
+	}
+	if text != "" {
+		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
+	}
 }
 
 // suggestQuery returns an error that suggests a name for a missing query or its object. It

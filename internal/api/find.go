@@ -54,3 +54,21 @@ func SurplusWarning(object string, m command.Method, args []any) string {
 	}
 	return ""
 }
+
+// MethodPathWarning returns a warning if a path into an object's state starts with the name of a
+// method, which no field can have, and otherwise "".
+func MethodPathWarning(o command.Object, path []any) string {
+	if len(path) == 0 {
+		return ""
+	}
+	field, _ := path[0].(string)
+	m, isMethod := o.Method(field)
+	if !isMethod {
+		return ""
+	}
+	text := fmt.Sprintf("%s.%s is a method, not a field, so this path never changes", o.Name, field)
+	if m.Kind == command.QueryOnly {
+		text += fmt.Sprintf("; to follow its result, watch '%s:%s(%s)'", o.Name, field, strings.Join(m.Params, ", "))
+	}
+	return text
+}

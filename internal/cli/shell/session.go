@@ -427,10 +427,26 @@ func (s *Session) checkIdle() {
 		if w.timers && len(s.timers)+len(s.watches) > 0 {
 			keep = append(keep, w)
 		} else {
+			s.warnOfAbandoned()
 			w.done <- s.unawaited.err()
 		}
 	}
 	s.idle = keep
+}
+
+// warnOfAbandoned warns if the session is about to end with a repeating timer that has never fired,
+// or with a watch whose callback has had no change or event.
+func (s *Session) warnOfAbandoned() {
+	abandoned := false
+	for t := range s.timers {
+		abandoned = abandoned || !t.fired
+	}
+	for w := range s.watches {
+		abandoned = abandoned || w.fn != nil && (w.calls == 0 || w.calls == 1 && !w.isTopic)
+	}
+	if abandoned {
+		s.warnOnce("the input has ended, which stops its repeating timers, renewals and watches; 'syncsh run FILE' keeps them running")
+	}
 }
 
 // uncaught handles an error from a timer or callback. It prints the error if

@@ -11,6 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -94,7 +95,8 @@ type subscription struct {
 	onError *lua.LFunction
 	live    *liveResult // set for a live query without a callback
 
-	called bool // fn has run at least once
+	calls   int  // how often fn has run
+	isTopic bool // otherwise the first call is for the initial value
 }
 
 // stop ends the watch. It must be called from a task or a scheduler event.
@@ -119,12 +121,18 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	}
 	w := &subscription{
 		s: s, proc: s.sched.current.proc, name: WatchName(t.WatchOptions), fn: fn, onError: t.onError, news: news{value: lua.LNil},
+		isTopic: t.Topic != "",
 	}
 	_, isInWorld := w.proc.cluster.(WorldWatcher)
 	if _, isWatcher := w.proc.cluster.(Watcher); !isInWorld && !isWatcher {
 		l.RaiseError("watch: this connection does not support watches")
 	}
 	s.checkQuerySurplus(l, t.WatchOptions)
+	if o, known := s.Object(t.Object); known {
+		if text := api.MethodPathWarning(o, t.Path); text != "" {
+			s.Warn(l, "watch: "+text)
+		}
+	}
 	if t.Method != "" && fn == nil {
 		query, err := client.EncodeQuery(t.Object, t.Method, t.Args...)
 		s.must(l, err)
@@ -323,7 +331,7 @@ func (w *subscription) deliverInWorld(fail func(error)) func(client.WatchEvent, 
 
 // callBack calls the watch's function in a task.
 func (w *subscription) callBack(t *task, args ...lua.LValue) error {
-	w.called = true
+	w.calls++
 	return t.callBack(w.fn, args...)
 }
 

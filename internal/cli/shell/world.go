@@ -140,7 +140,7 @@ func (s *Session) Uncalled() (out []*lua.LFunction) {
 		}
 	}
 	for w := range s.watches {
-		if w.fn != nil && !w.called && !w.proc.Dead() {
+		if w.fn != nil && w.calls == 0 && !w.proc.Dead() {
 			out = append(out, w.fn)
 		}
 	}

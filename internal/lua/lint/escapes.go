@@ -19,7 +19,8 @@ var (
 )
 
 // Escapes reports a backslash before a letter that is no escape in Lua 5.1, such as the \x, \u
-// and \z of later versions. Lua 5.1 drops the backslash, so "\x41" is "x41".
+// and \z of later versions, or before a special character of patterns. Lua 5.1 drops the
+// backslash, so "\x41" is "x41".
 func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 	for _, s := range scripts {
 		if !strings.Contains(s.Source, `\`) {
@@ -73,7 +74,9 @@ func escapeAdvice(found string) string {
 	switch kind := found[1]; {
 	case kind == 'z':
 		return "join the parts with .."
-	case !strings.ContainsRune("cdeghijklmopqsuwxyABCDEFGHIJKLMNOPQRSTUVWXYZ", rune(kind)):
+	case strings.ContainsRune("dswDSW.()+-*?^$", rune(kind)): // as in a regular expression
+		return "write %" + found[1:] + ` in a pattern, or \\ for a backslash`
+	case !strings.ContainsRune("ceghijklmopquxyABCEFGHIJKLMNOPQRTUVXYZ", rune(kind)):
 		return ""
 	case err != nil:
 		return `write \\ for a backslash`

@@ -24,7 +24,7 @@ func warningsAmong(scripts []command.Script, isObject func(name string) bool) []
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
 // the scripts that it carries: their warnings, the calls that it would break, what is left
-// unchecked, and new modules that nothing requires.
+// unchecked, and modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	warnings := warningsAmong(withModules(scripts, t.After.Scripts()), func(name string) bool {
 		methods, _ := t.After.Methods(name)
@@ -42,9 +42,11 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 		}
 		replaces := slices.ContainsFunc(t.Before.Scripts(), named(s.Name)) // an empty script is how objects are retired
 		switch {
-		case replaces || !slices.Contains(t.After.Scripts(), s) || len(defined) > 0:
+		case !slices.Contains(t.After.Scripts(), s) || len(defined) > 0:
 		case !IsModule(s):
-			warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
+			if !replaces {
+				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
+			}
 		case !isRequired(s, t.After.Scripts()): // not a warning, since its users may be deployed next
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
