@@ -30,7 +30,7 @@ To rotate the key without downtime:
 		Example: `  syncsh keygen cluster.key
   syncsh keygen --add cluster.key`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			key := secure.NewKey()
 			write, next := createKey, "copy it to each node, and start the nodes with --key-file"
 			if add {
@@ -38,6 +38,9 @@ To rotate the key without downtime:
 			}
 			if err := write(args[0], key); err != nil {
 				return usage("keygen: %v", err)
+			}
+			if text := secure.ExposureWarning(args[0]); text != "" { // --add keeps the file's mode
+				warn(cmd, text)
 			}
 			f := clientFlags{json: json}
 			return f.print(map[string]string{"file": args[0], "key": key.Mark()}, "new key %s in %s\n%s", key.Mark(), args[0], next)

@@ -13,6 +13,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"runtime"
 
 	"github.com/syncsh/syncsh/internal/textfile"
 )
@@ -78,6 +79,14 @@ func ReadKeys(file string) (Keys, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return keys, nil
+}
+
+// ExposureWarning returns a warning if all users may access a file that holds a key, or else "".
+func ExposureWarning(file string) string {
+	if info, err := os.Stat(file); err != nil || info.Mode()&0o007 == 0 || runtime.GOOS == "windows" {
+		return ""
+	}
+	return "the key file is accessible to all users on this host; run chmod o= " + file
 }
 
 // Marks returns the fingerprint of each key.

@@ -94,6 +94,9 @@ func (n *Node) rereadKeys() {
 		return
 	}
 	n.log.Info("cluster keys reloaded", "keys", keys.Marks())
+	if text := secure.ExposureWarning(n.cfg.KeyFile); text != "" {
+		n.log.Warn(text)
+	}
 	n.guard.keys.Store(&keys)
 	n.guard.packets.SetKeys(keys)
 	// Reconnect to the peers with the new keys first, so that no message is lost when the

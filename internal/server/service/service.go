@@ -10,11 +10,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/web"
@@ -60,8 +60,8 @@ const historyBytesLeast = 200e6
 // advise logs settings that are valid but probably unintended.
 func (c *Config) advise() {
 	for _, file := range []string{c.KeyFile, c.CertKey} {
-		if info, err := os.Stat(file); err == nil && info.Mode()&0o007 != 0 && runtime.GOOS != "windows" {
-			c.Advice.Warn("the key file is accessible to all users on this host; run chmod o= "+file, "mode", info.Mode())
+		if text := secure.ExposureWarning(file); text != "" {
+			c.Advice.Warn(text)
 		}
 	}
 	if size := c.History.Bytes; size > 0 && size < historyBytesLeast {

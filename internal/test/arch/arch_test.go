@@ -80,7 +80,7 @@ var allowedImports = map[string][]string{
 	"internal/cli/deploy":     {"client", "luafsm", "scripts", "internal/api", "internal/command", "internal/lua/lint", "raft", "internal/codec"},
 	"internal/cli/tty":        {},
 	"internal/cli/top":        {"client", "internal/wire", "internal/cli/tty"},
-	"internal/server/service": {"persist", "client", "internal/command", "internal/wire", "internal/server/backup", "internal/server/node", "internal/server/web"},
+	"internal/server/service": {"persist", "client", "internal/secure", "internal/command", "internal/wire", "internal/server/backup", "internal/server/node", "internal/server/web"},
 	"internal/server/restore": {"raft", "persist", "luafsm"},
 	"internal/server/backup":  {"raft", "persist", "client", "internal/server/node"},
 	"internal/cli/doctor":     {"persist", "gossip", "client", "internal/secure", "internal/wire", "internal/server/backup", "internal/server/node", "internal/cli/tty"},
