@@ -130,6 +130,7 @@ func (f *recoverFlags) run() error {
 			"index": c.LastIndex(), "replaced": replaced, "unused": unused, "notes": notes})
 	}
 	fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter; the log ends at %d\n", id.Cluster, id.NodeID, id.Name, c.LastIndex())
+	fmt.Fprintln(tty.Stdout, addVotersAdvice)
 	fmt.Fprintf(tty.Stdout, "the old files are in %s\n", replaced)
 	return nil
 }

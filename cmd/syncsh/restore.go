@@ -29,11 +29,13 @@ func newRestore() *cobra.Command {
 		Long: `Creates a data directory from a backup or a snapshot file. DIR must be empty or
 missing. The result is a new cluster with a new id, and this node is its only
 voter. Start it with 'syncsh node', then let other nodes join it with empty
-directories. Given a directory of backups or s3://BUCKET/PREFIX, it restores the
-backup with the highest log index, which it reads from a generated file name, or
-else from the file. If the backups come from several clusters and the choice is
-ambiguous, it lists each cluster's latest backup instead. Under sudo, the new files
-belong to the owner of DIR, or of its parent if DIR does not exist.
+directories. They become voters only if --expect or the setting voters asks for it.
+
+Given a directory of backups or s3://BUCKET/PREFIX, it restores the backup with
+the highest log index, which it reads from a generated file name, or else from the
+file. If the backups come from several clusters and the choice is ambiguous, it
+lists each cluster's latest backup instead. Under sudo, the new files belong to
+the owner of DIR, or of its parent if DIR does not exist.
 
 Changes made after the backup are lost. Log indexes, and therefore fencing tokens,
 jump past any that the old cluster could have issued. Sessions end, and event
@@ -116,6 +118,7 @@ stored are not changed.`,
 			fmt.Fprintf(tty.Stdout, "%s: the state after index %d, digest %s\n", data, r.Index, r.Digest)
 			fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter\n", r.Cluster, r.Node, name)
 			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.NextIndex)
+			fmt.Fprintln(tty.Stdout, addVotersAdvice)
 			fmt.Fprint(tty.Stdout, clockReport(r, o.ResetClock))
 			if leftOut > 0 {
 				fmt.Fprintf(tty.Stdout, "%s not restored: recreate them with 'syncsh user add', or restore with --users\n", tty.Count(leftOut, "user"))
@@ -132,6 +135,9 @@ stored are not changed.`,
 	addAfterIndexFlag(cmd, &o)
 	return cmd
 }
+
+// addVotersAdvice follows a restore or recovery, because nodes that merely join stay learners.
+const addVotersAdvice = "to add voters, start the other nodes with --join and --expect 3, or the number that you want"
 
 // laterEntries describes the log entries after index that a data directory around the backup has,
 // or may have. It returns "" if there are none.

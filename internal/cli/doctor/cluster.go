@@ -150,13 +150,24 @@ func health(s *client.Status) Check {
 	return c
 }
 
-// voters warns if the cluster has fewer voters than its setting asks for.
+// voters warns if the cluster has fewer voters than its setting asks for, or only one although
+// its learners could make it tolerate a failure. A restore leaves it that way.
 func voters(s *client.Status) []Check {
-	if s.Voters >= s.VotersTarget {
-		return nil
+	learners := 0
+	for _, n := range s.Nodes {
+		if n.Alive && n.Role == "learner" {
+			learners++
+		}
 	}
-	return []Check{{"voters", "", Warn, fmt.Sprintf("the cluster has %d, but the setting voters is %d", s.Voters, s.VotersTarget),
-		"start more nodes, promote learners if the autopilot is off, or lower the setting"}}
+	switch {
+	case s.Voters < s.VotersTarget:
+		return []Check{{"voters", "", Warn, fmt.Sprintf("the cluster has %d, but the setting voters is %d", s.Voters, s.VotersTarget),
+			"start more nodes, promote learners if the autopilot is off, or lower the setting"}}
+	case s.Voters == 1 && learners >= 2:
+		return []Check{{"voters", "", Warn, fmt.Sprintf("the cluster has 1 and %d learners, which can't take over if it fails", learners),
+			"run 'syncsh settings voters 3'; nodes that should never vote can join with --observer"}}
+	}
+	return nil
 }
 
 func alarms(nodes []client.StatusNode) (checks []Check) {

@@ -212,6 +212,19 @@ func TestMissingBackupDestinations(t *testing.T) {
 	}
 }
 
+// A single voter is deliberate, unless enough learners stand by to survive its failure.
+func TestSingleVoterWithLearners(t *testing.T) {
+	for roles, warns := range map[string]bool{"": false, "learner": false, "observer observer": false, "learner learner": true} {
+		s := &client.Status{Cluster: "c", Voters: 1, VotersTarget: 1, Nodes: []client.StatusNode{{Role: "leader", Alive: true}}}
+		for role := range strings.FieldsSeq(roles) {
+			s.Nodes = append(s.Nodes, client.StatusNode{Role: role, Alive: true})
+		}
+		if got := Mismatches(t.Context(), client.Config{}, s); (len(got) == 1) != warns {
+			t.Errorf("beside %q: %v", roles, got)
+		}
+	}
+}
+
 func TestHealth(t *testing.T) {
 	for want, s := range map[Status]client.Status{
 		OK:   {Leader: "n1", Health: client.Healthy, Voters: 3, Tolerates: 1},
