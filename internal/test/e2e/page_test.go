@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -359,14 +360,14 @@ func exists(file string) bool {
 }
 
 // env returns the environment for a document's commands. Normally it sets SYNCSH_CONNECT to the
-// first node. It leaves the variable empty for documents that show another way to choose the node,
+// first node. It leaves the variable unset for documents that show another way to choose the node,
 // such as syncsh login.
 func (p *page) env() []string {
-	connect := "SYNCSH_CONNECT=" + p.addrs[0]
-	if p.file == "docs/SECURITY.md" || p.file == "docs/HISTORY.md" {
-		connect = "SYNCSH_CONNECT="
+	env := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "SYNCSH_CONNECT=") })
+	if p.file != "docs/SECURITY.md" && p.file != "docs/HISTORY.md" {
+		env = append(env, "SYNCSH_CONNECT="+p.addrs[0])
 	}
-	return append(os.Environ(), connect, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
+	return append(env, "NPM_CONFIG_UPDATE_NOTIFIER=false", "PYTHONDONTWRITEBYTECODE=1", "XDG_CONFIG_HOME="+filepath.Join(p.dir, "config"), "PATH="+filepath.Join(p.dir, "tools")+":"+filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 }
 
 // toTestAddrs replaces the document's fixed addresses, such as 127.0.0.1:7400, with the free
