@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -113,7 +114,7 @@ func outdated(ctx context.Context, c *client.Client, known *command.Description,
 }
 
 // jsonLike matches arguments that look like a JSON array or object.
-var jsonLike = regexp.MustCompile(`(?s)^(\[.*\]|\{.*\})$`)
+var jsonLike = regexp.MustCompile(`(?s)^\s*(\[.*\]|\{.*\})\s*$`)
 
 // callArgs parses the arguments of a call, and warns about strings that look like JSON.
 func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
@@ -129,6 +130,9 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 		case asJSON:
 			if values[i], err = shell.ParseJSON(a); err != nil {
 				return nil, usage("argument %d (%s) is not valid JSON: %v; a string needs quotes, as in '\"a\"'", i+1, a, err)
+			}
+			if v := any(nil); json.Unmarshal([]byte(a), &v) == nil && jsonvalue.HasHole(v) {
+				fmt.Fprintln(tty.Stderr, "syncsh: warning:", jsonvalue.HoleWarning(i+1))
 			}
 			if key, found := jsonvalue.RepeatedKey([]byte(a)); found {
 				warnRepeatedKey(i+1, key)

@@ -33,7 +33,12 @@ func newEval() *cobra.Command {
 		}
 		s := f.session(c)
 		defer s.Close()
-		return repl.RunInput(ctx, repl.NewConsole(s, c, name, nil), in)
+		console := repl.NewConsole(s, c, name, nil)
+		err := repl.RunInput(ctx, console, in)
+		if err == nil && !console.HadCode() {
+			warn(cmd, "the input is empty, so nothing was run")
+		}
+		return err
 	})
 	return cmd
 }

@@ -54,6 +54,7 @@ type Console struct {
 	ahead    *script // the upcoming lines; nil if the caller supplies one line at a time
 	ranUntil int     // line number at which the previous Lua input ended
 	returned bool    // the current line ended the script with a return statement
+	hadCode  bool    // see HadCode
 
 	chunk  bool              // the pending lines are an incomplete .exec command
 	script bool              // the pending lines define objects, and continue until a .deploy line

@@ -161,6 +161,7 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 		if c.late(line) {
 			return &shell.LuaError{Text: fmt.Sprintf("%s:%d: this line continues a statement that has already run; send both lines together", c.name, c.line+1)}
 		}
+		c.hadCode = c.hadCode || shell.HasCode(line)
 		_, err := c.Line(ctx, line)
 		var usage *shell.UsageError
 		var badFile *deploy.ArgumentError
@@ -185,6 +186,9 @@ func RunInput(ctx context.Context, c *Console, in io.Reader) (err error) {
 	}
 	return c.Session.Drain(ctx, false)
 }
+
+// HadCode reports whether RunInput has read anything but blank lines and line comments.
+func (c *Console) HadCode() bool { return c.hadCode }
 
 // late reports whether the line arrived too late: it continues a statement that has already
 // run. Only indented lines qualify; an unindented line starts a new expression.

@@ -68,15 +68,17 @@ func (c *comparison) fits(was, is Type) bool {
 	case is.Kind == Any:
 		c.unchecked = c.unchecked || was.Kind != Any
 		return true
+	case was.Kind == Union && hasAnyTable(was, c.was): // its tables were unchecked already
+		return !slices.ContainsFunc(was.Of, func(t Type) bool { return !c.accepts(is, t) })
 	case was.Kind == Union:
 		return !slices.ContainsFunc(was.Of, func(t Type) bool { return !c.fits(t, is) })
 	case was.Kind == Boolean && is.Kind == Union:
 		return c.fits(builtin["true"], is) && c.fits(builtin["false"], is)
-	case is.Kind == Union:
-		return slices.ContainsFunc(is.Of, func(t Type) bool { return c.accepts(t, was) && c.fits(was, t) })
-	case isAnyTable(is) && isTable(was):
+	case isTable(was) && hasAnyTable(is, c.is):
 		c.unchecked = c.unchecked || !isAnyTable(was)
 		return true
+	case is.Kind == Union:
+		return slices.ContainsFunc(is.Of, func(t Type) bool { return c.accepts(t, was) && c.fits(was, t) })
 	case was.Kind == Literal:
 		switch v := was.Value.(type) {
 		case string:
@@ -214,3 +216,8 @@ func exact(t Type) Type {
 }
 
 func isAnyTable(t Type) bool { return t.Kind == Map && t.Of[0].Kind == Any && t.Of[1].Kind == Any }
+
+// hasAnyTable reports whether t, or one of its alternatives, allows every table.
+func hasAnyTable(t Type, types Types) bool {
+	return slices.ContainsFunc(alternatives(t), func(t Type) bool { return isAnyTable(exact(types.Resolve(t))) })
+}

@@ -49,4 +49,20 @@ func TestCompare(t *testing.T) {
 			t.Errorf("%s to %s: fits is %v, unchecked is %v", c.was, c.is, fits, unchecked)
 		}
 	}
+	for _, c := range []struct {
+		was, is   string
+		unchecked bool
+	}{
+		{`{id: integer}`, `{id: integer}|table`, true},
+		{`string[]|string`, `string[]|string|table`, true},
+		{`{id: integer}|table`, `{id: integer}|table`, false},
+		{`table`, `string[]|table`, false},
+		{`string`, `string|table`, false},
+	} {
+		was, wasTypes := read(c.was)
+		is, isTypes := read(c.is)
+		if fits, unchecked := Compare(was, wasTypes, is, isTypes); !fits || unchecked != c.unchecked {
+			t.Errorf("%s to %s: fits is %v, unchecked is %v", c.was, c.is, fits, unchecked)
+		}
+	}
 }

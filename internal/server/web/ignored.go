@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
@@ -99,23 +100,9 @@ func probe(serve http.HandlerFunc) http.Handler {
 
 // warnOfHoles adds a warning to j if an array in args contains null, which the exact form rejects.
 func (j *job) warnOfHoles(args []any) {
-	if i := slices.IndexFunc(args, hasHole); i >= 0 {
-		j.warn(fmt.Sprintf("argument %d has null in an array; a Lua table can't hold nil, so the array gets a gap or becomes shorter", i+1))
+	if i := slices.IndexFunc(args, jsonvalue.HasHole); i >= 0 {
+		j.warn(jsonvalue.HoleWarning(i + 1))
 	}
-}
-
-func hasHole(v any) bool {
-	switch v := v.(type) {
-	case []any:
-		return slices.ContainsFunc(v, func(element any) bool { return element == nil || hasHole(element) })
-	case map[string]any:
-		for _, value := range v {
-			if hasHole(value) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // deployedScripts returns the description that the linter needs, from the local replica.

@@ -12,7 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 )
 
-// This file finds the assertions, tests and users that a spec contains but that never ran.
+// This file finds the assertions, tests and users that a spec contains but that never ran, and the
+// assertions whose message is a value.
 
 // A call identifies the calls of test, or of one of assertionNames, on one line of a spec.
 type call struct {
@@ -67,7 +68,15 @@ func warnOfUnreached(jobs []*job, results []Result) {
 		}
 	}
 	file := jobs[0].file
-	for _, s := range sitesOf(file) {
+	warn := func(s site, text string) {
+		owner := &results[max(slices.IndexFunc(jobs, func(j *job) bool { return j.line == s.test }), 0)]
+		owner.Warnings = addWarning(owner.Warnings, fmt.Sprintf("%s:%d: %s", file.Path, s.line, text))
+	}
+	sites, surplus := sitesOf(file)
+	for _, s := range surplus {
+		warn(s, "t:"+s.name+": the last argument is only a message, and is not compared; to check several results, write t:equal({f()}, {1, 2})")
+	}
+	for _, s := range sites {
 		if reached[s.call] || !reached[s.after] || s.name != "test" && excused[s.test] {
 			continue
 		}
@@ -78,28 +87,29 @@ func warnOfUnreached(jobs []*job, results []Result) {
 		case userUsed:
 			text = "this user never ran anything, so its permissions were not checked; they apply only inside its run and start"
 		}
-		owner := &results[max(slices.IndexFunc(jobs, func(j *job) bool { return j.line == s.test }), 0)]
-		owner.Warnings = addWarning(owner.Warnings, fmt.Sprintf("%s:%d: %s", file.Path, s.line, text))
+		warn(s, text)
 	}
 }
 
-// sitesOf returns the calls that a spec expects to run.
-func sitesOf(f *File) []site {
+// sitesOf returns the calls that a spec expects to run, and the assertions that have a value in
+// place of their message.
+func sitesOf(f *File) (sites, surplus []site) {
 	chunk, err := parse.Parse(strings.NewReader(deploy.PlainSource(f.Source)+"\n"), f.Path)
 	if err != nil {
-		return nil // the spec has run, so it parses
+		return nil, nil // the spec has run, so it parses
 	}
 	w := siteFinder{guarded: map[string]bool{}, defined: map[string]bool{}, receivers: map[string]bool{"t": true}}
 	for known := -1; known != w.names(); { // a name may be used before the walk learns about it
-		known, w.sites = w.names(), nil
+		known, w.sites, w.surplus = w.names(), nil, nil
 		w.block(chunk, spot{})
 	}
-	return w.sites
+	return w.sites, w.surplus
 }
 
 // A siteFinder walks the syntax tree of a spec. It tells variables apart only by their names.
 type siteFinder struct {
 	sites     []site
+	surplus   []site
 	guarded   map[string]bool // names that are used under a condition
 	defined   map[string]bool // names that the spec assigns, and which are thus not the built-in functions
 	receivers map[string]bool // names of the parameter t
@@ -258,6 +268,9 @@ func (w *siteFinder) call(e *ast.FuncCallExpr, at *spot) {
 		w.sites = append(w.sites, site{call{e.Line(), userUsed}, call{e.Line(), userCreated}, at.test})
 	}
 	c := call{e.Line(), w.nameOf(e)}
+	if n, ok := operands[c.name]; ok && len(e.Args) > n && isValueLiteral(e.Args[n]) {
+		w.surplus = append(w.surplus, site{call: c, test: at.test})
+	}
 	if c.name != "" && !at.guarded {
 		w.sites = append(w.sites, site{c, at.after, at.test})
 		at.after = c
@@ -280,6 +293,26 @@ func (w *siteFinder) call(e *ast.FuncCallExpr, at *spot) {
 			w.exprs(at, arg)
 		}
 	}
+}
+
+// operands holds the number of arguments before an assertion's message.
+var operands = map[string]int{"truthy": 1, "falsy": 1, "equal": 2, "differ": 2, "near": 3}
+
+// isValueLiteral reports whether e is a literal that makes no sense as a message. A variable with
+// such a value does, since it may identify a loop's iteration.
+func isValueLiteral(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.NumberExpr, *ast.TrueExpr, *ast.FalseExpr:
+		return true
+	case *ast.UnaryMinusOpExpr:
+		return isValueLiteral(e.Expr)
+	case *ast.TableExpr:
+		return !slices.ContainsFunc(e.Fields, func(f *ast.Field) bool {
+			_, isString := f.Value.(*ast.StringExpr)
+			return !isString && !isValueLiteral(f.Value)
+		})
+	}
+	return false
 }
 
 // nameOf returns the name of the function that e calls, if it is test or an assertion.
