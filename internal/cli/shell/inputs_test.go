@@ -46,7 +46,7 @@ func TestInputs(t *testing.T) {
 		{"insert", "table.insert(kv.data.y, 3)", "! stdin:1: kv.data.y can't be assigned directly: only replicated methods can change state; call kv:set(key, value), or repair the data with 'syncsh exec'"},
 		{"insert in an object", "table.insert(kv, 3)", "! stdin:1: kv can't be assigned directly: only replicated methods can change state; call kv:set(key, value), or repair the data with 'syncsh exec'"},
 		{"insert in a copy", "y = kv.data.y\ntable.insert(y, 3)\ny", "{1, 2, 3}"},
-		{"insert in own table", "x = {y = {}}\ntable.insert(x.y, 3)\nrawset(x.y, 2, 4)\nx.y\ntable.insert(x.z, 1)", "{3, 4}\n! stdin:5: bad argument #1 to insert (table expected, got nil)"},
+		{"insert in own table", "x = {y = {}}\ntable.insert(x.y, 3)\nrawset(x.y, 2, 4)\ntable.insert(x.z, 1)", "{3, 4}\n! stdin:4: bad argument #1 to insert (table expected, got nil)"},
 		{"emit", "emit('x')", "! stdin:1: no object or variable 'emit'; it is only available in replicated code"},
 		{"local method that changes state", "lock:keep(1)", "! lock.lua:12: t.list[...] can't be assigned directly: only replicated methods can change state; write function Lock.replicated:keep(...)"},
 		{"local method that emits", "lock:tell()", "! lock.lua:14: no object or variable 'emit'; it is only available in replicated code: write function Lock.replicated:tell(...)"},

@@ -126,15 +126,12 @@ func (b *ioLibrary) onFirst(l *lua.LState, m fileMethod) int {
 	return b.on(l, f, m)
 }
 
-// result returns v to Lua. If err is not nil, it returns (nil, message, errno) instead.
+// result is like fileResult, but raises an error if the task has been interrupted.
 func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 	if b.sched.current.ctx.Err() != nil {
 		b.Raise(l, ErrInterrupted)
 	}
-	if err != nil {
-		return Return(l, lua.LNil, lua.LString(err.Error()), lua.LNumber(1))
-	}
-	return Return(l, v)
+	return fileResult(l, v, err)
 }
 
 func (b *ioLibrary) openFile(name, mode string) (*file, error) {

@@ -54,7 +54,7 @@ func TestFiles(t *testing.T) {
 		{`io.output("a") io.write(("x"):rep(70000), "\n\n") io.close() io.output(io.stdout) for l in io.lines("a") do io.write(#l, ";") end`, "70000;0;"},
 		{`io.input("a") print(#io.read(), io.input():close(), pcall(io.read))`, "70000\ttrue\tfalse\tmain.lua:1: attempt to use a closed file"},
 		{`local f = io.tmpfile() f:setvbuf("full") f:write("b") f:seek("set") print(f:read("*a"))`, "b"},
-		{`print(io.open("missing")) print((pcall(io.lines, "missing")))`, "nil\topen missing: no such file or directory\t1\nfalse"},
+		{`print(io.open("missing")) print((pcall(io.lines, "missing")))`, "nil\topen missing: no such file or directory\t2\nfalse"},
 		{`print(io.open("a"):write("x")) print(io.stdout:read())`, "nil\tfile is not open for writing\t1\nnil\tfile is not open for reading\t1"},
 		{`print(os.execute("true"), os.execute("exit 3"))`, "0\t1"},
 		// When two tasks read from the same pipe, each of them gets whole lines.

@@ -30,6 +30,7 @@ const timerMin = time.Millisecond
 func (s *Session) openLibraries() {
 	l := s.lua
 	s.openBasics(l)
+	s.correctInherited(l)
 	s.openOrdered(l)
 	s.openModules(l)
 	s.errorMeta = errorMetatable(l)
@@ -67,6 +68,9 @@ func openCoroutines(s *Session, l *lua.LState) {
 	lib := l.GetGlobal("coroutine").(*lua.LTable)
 	create, resume := lib.RawGetString("create"), lib.RawGetString("resume")
 	run := func(l *lua.LState, thread *lua.LState, firstArg int) int {
+		if coroutineStatus(l, thread) == "normal" { // gopher-lua would run it twice at once, and crash
+			return Return(l, lua.LFalse, lua.LString("cannot resume non-suspended coroutine"))
+		}
 		t := s.sched.current
 		defer func(was *Process) { t.proc = was }(t.proc)
 		t.enterCoroutine(l, thread)
@@ -80,6 +84,7 @@ func openCoroutines(s *Session, l *lua.LState) {
 	}
 	lib.RawSetString("create", l.NewFunction(func(l *lua.LState) int { return Return(l, newThread(l)) }))
 	lib.RawSetString("resume", l.NewFunction(func(l *lua.LState) int { return run(l, l.CheckThread(1), 2) }))
+	lib.RawSetString("status", l.NewFunction(func(l *lua.LState) int { return Return(l, lua.LString(coroutineStatus(l, l.CheckThread(1)))) }))
 	lib.RawSetString("wrap", l.NewFunction(func(l *lua.LState) int {
 		thread := newThread(l)
 		l.Push(l.NewFunction(func(l *lua.LState) int {

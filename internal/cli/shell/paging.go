@@ -37,7 +37,6 @@ func (s *Session) openPaging(l *lua.LState) {
 			}
 			return usual.GFunction(l)
 		})
-		wrapper.Upvalues = usual.Upvalues // gopher-lua's pairs keeps its iterator in an upvalue
 		library.RawSetString(name, wrapper)
 		s.paging[wrapper] = true
 	}

@@ -282,8 +282,33 @@ var differences = []difference{
 		scope:       inClientCode,
 	},
 	{
-		description: "`collectgarbage` ignores its arguments and returns nothing",
+		description: "`collectgarbage` ignores its arguments and returns nothing, and `__mode` and `__gc` have no effect",
 		reason:      "Go manages the memory",
+		scope:       inClientCode,
+	},
+	{
+		description: "`os.clock` measures elapsed time, not CPU time, `os.setlocale` always returns false, and `os.tmpname` leaves no file",
+		reason:      "as in gopher-lua",
+		scope:       inClientCode,
+	},
+	{
+		description: "`getfenv` returns the globals for nil or an invalid level, and `setmetatable` only warns of a number or a string",
+		reason:      "as in gopher-lua",
+		scope:       inClientCode,
+	},
+	{
+		description: "`require` prefers what a module has put in `package.loaded` to what it returns",
+		reason:      "as in gopher-lua",
+		scope:       inClientCode,
+	},
+	{
+		description: "`debug.traceback` always returns a string, which starts with the message",
+		reason:      "Lua 5.1 returns a table unchanged, without a traceback",
+		scope:       inClientCode,
+	},
+	{
+		description: "`debug.getinfo` has no `short_src`, and its `source` and `what` differ. `debug.getmetatable` respects `__metatable`",
+		reason:      "as in gopher-lua",
 		scope:       inClientCode,
 	},
 }

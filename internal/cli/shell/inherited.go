@@ -1,0 +1,129 @@
+package shell
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+)
+
+// correctInherited repairs the functions of gopher-lua that silently differ from Lua 5.1.
+// LIBRARY.md lists the differences that remain.
+func (s *Session) correctInherited(l *lua.LState) {
+	setFunctions(l, l.G.Global, luastd.Library{
+		"pairs": luaPairs, "rawset": luaRawSet,
+		"setmetatable": s.checkedSetMetatable(l.GetGlobal("setmetatable").(*lua.LFunction).GFunction),
+	})
+	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{
+		"remove": func(l *lua.LState) int { return fileResult(l, lua.LTrue, os.Remove(l.CheckString(1))) },
+		"rename": func(l *lua.LState) int {
+			return fileResult(l, lua.LTrue, os.Rename(l.CheckString(1), l.CheckString(2)))
+		},
+	})
+	traceback := l.GetField(l.GetGlobal("debug"), "traceback").(*lua.LFunction)
+	traceback.GFunction = s.withAnyMessage(traceback.GFunction)
+}
+
+func luaPairs(l *lua.LState) int {
+	return Return(l, nextPair, l.CheckTable(1), lua.LNil)
+}
+
+var nextPair = goFunction(func(l *lua.LState) int {
+	t, k := l.CheckTable(1), l.Get(2)
+	// table.remove shrinks the array. After an index beyond its end, Next would skip the first
+	// key of the hash part.
+	if n, ok := k.(lua.LNumber); ok && n < lua.LNumber(lua.MaxArrayIndex) && n == lua.LNumber(int(n)) {
+		if last := len(luacode.Array(t)); int(n) > last {
+			k = lua.LNumber(last)
+			if last == 0 {
+				k = lua.LNil
+			}
+		}
+	}
+	k, v := t.Next(k)
+	if k == lua.LNil {
+		return 0
+	}
+	l.Push(k)
+	l.Push(v)
+	return 2
+})
+
+// luaRawSet returns the table, which gopher-lua's rawset does not.
+func luaRawSet(l *lua.LState) int {
+	t := l.CheckTable(1)
+	l.RawSet(t, l.CheckAny(2), l.CheckAny(3))
+	return Return(l, t)
+}
+
+// checkedSetMetatable warns where Lua 5.1 raises an error, and gopher-lua changes a whole type.
+func (s *Session) checkedSetMetatable(set lua.LGFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		switch v := l.Get(1); v.Type() {
+		case lua.LTTable, lua.LTUserData, lua.LTNil:
+		default:
+			s.Warn(l, fmt.Sprintf("setmetatable: argument #1 is a %s, not a table, so this changes every %[1]s", typeName(v)))
+		}
+		return set(l)
+	}
+}
+
+// withAnyMessage makes debug.traceback show any message. gopher-lua's drops one that is no string,
+// such as the error of a call, and takes a coroutine's message for the level.
+func (s *Session) withAnyMessage(traceback lua.LGFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		at := 1
+		_, ofCoroutine := l.Get(1).(*lua.LState)
+		if ofCoroutine {
+			at = 2
+		}
+		message := l.Get(at)
+		if _, isLevel := message.(lua.LNumber); message == lua.LNil || ofCoroutine && isLevel {
+			return traceback(l)
+		}
+		text := s.Text(message)
+		if ofCoroutine {
+			l.Remove(at)
+		} else {
+			l.Replace(at, lua.LNil)
+		}
+		traceback(l)
+		if text == "" {
+			return 1
+		}
+		return Return(l, lua.LString(text+"\n"+luastd.Pop(l).String()))
+	}
+}
+
+// fileResult returns v to Lua. If err is not nil, it returns (nil, message, errno) instead.
+func fileResult(l *lua.LState, v lua.LValue, err error) int {
+	if err == nil {
+		return Return(l, v)
+	}
+	errno, ok := errors.AsType[syscall.Errno](err)
+	if !ok {
+		errno = 1
+	}
+	return Return(l, lua.LNil, lua.LString(err.Error()), lua.LNumber(errno))
+}
+
+// coroutineStatus returns the status of thread, as l sees it. gopher-lua calls a coroutine
+// suspended unless it has resumed l directly, though it may also be further up, or waiting in
+// another task.
+func coroutineStatus(l, thread *lua.LState) string {
+	_, isCoroutine := thread.Context().(coroutineContext) // and not a task's own thread
+	switch {
+	case thread.Dead:
+		return "dead"
+	case thread == l:
+		return "running"
+	case thread.Parent != nil || !isCoroutine:
+		return "normal"
+	}
+	return "suspended"
+}
