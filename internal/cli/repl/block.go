@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -72,5 +73,9 @@ func (t *terminal) run(ctx context.Context, line string) (more bool, err error) 
 		fmt.Fprintln(t.out, line)
 	}
 	t.typed = append(t.typed, line)
-	return c.Lines(ctx, line)
+	more, err = c.Lines(ctx, line)
+	if more && errors.Is(err, errDeployArguments) && hasDeployArguments(line) { // the script continues without this line
+		t.typed = t.typed[:len(t.typed)-1]
+	}
+	return more, err
 }

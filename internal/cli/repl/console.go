@@ -106,6 +106,11 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 			fmt.Fprintln(c.err, "defining a script: type .deploy to deploy it, Ctrl-O to edit it, Ctrl-C to cancel")
 		}
 	}
+	if c.script {
+		if err := c.checkScriptLine(line); err != nil {
+			return true, err
+		}
+	}
 	c.pending = append(c.pending, line)
 	if c.chunk {
 		return c.continueChunk(ctx)

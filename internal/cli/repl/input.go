@@ -136,6 +136,9 @@ func (c *Console) Lines(ctx context.Context, text string) (more bool, err error)
 	lines := strings.Split(text, "\n")
 	c.left = 0
 	if script := strings.TrimSuffix(text, "\n"+deployLine); len(lines) > 1 && len(c.pending) == 0 && deploy.DefinesObjects(script) {
+		if hasDeployArguments(lines[len(lines)-1]) {
+			return false, errDeployArguments
+		}
 		return false, c.deployTyped(ctx, script)
 	}
 	c.ahead = &script{lines: lines, err: io.EOF}

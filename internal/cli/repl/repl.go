@@ -299,6 +299,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			t.forget()
 			continue
 		case err != nil: // io.EOF: Ctrl-D, or the terminal is gone
+			t.abandon()
 			return nil
 		}
 		var more bool
@@ -361,6 +362,19 @@ func (t *terminal) forget() {
 	t.remember()
 	t.console.reset()
 	t.more.Store(false)
+}
+
+// abandon reports an incomplete input at the end of the session.
+func (t *terminal) abandon() {
+	switch {
+	case t.console.script:
+		fmt.Fprintln(t.err, command.Warning+"the script was not deployed; it is in the history")
+	case len(t.console.pending) > 0:
+		fmt.Fprintln(t.err, command.Warning+"the incomplete input has not run; it is in the history")
+	default:
+		return
+	}
+	t.forget()
 }
 
 // interrupted consumes a pending interrupt and reports whether there was one.

@@ -61,6 +61,28 @@ func (c *Console) scriptName(source string) string {
 	return m[1] + ".lua"
 }
 
+var errDeployArguments = &shell.UsageError{Text: ".deploy takes no arguments, so nothing was deployed; 'syncsh deploy --dry-run FILE' tries a script"}
+
+// hasDeployArguments reports whether a line is deployLine followed by something. Lua would take
+// ".deploy --dry-run" for a field and a comment.
+func hasDeployArguments(line string) bool {
+	words := strings.Fields(line)
+	return len(words) > 1 && words[0] == deployLine
+}
+
+// checkScriptLine looks for a command in a line of the script being typed. Any command but .deploy
+// only gets a warning, since it may be a field that continues the previous line.
+func (c *Console) checkScriptLine(line string) error {
+	if hasDeployArguments(line) {
+		return errDeployArguments
+	}
+	word, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+	if _, isCommand := dotNamed(c.dots, word); isCommand {
+		fmt.Fprintf(c.err, "%s%s is now a line of the script, and has not run: press Ctrl-O to edit the script, Ctrl-C to cancel it\n", command.Warning, word)
+	}
+	return nil
+}
+
 // deployTyped deploys a script that was typed or pasted, replacing any script of the same
 // name. On a terminal, it asks for confirmation if this would remove methods or objects.
 func (c *Console) deployTyped(ctx context.Context, source string) error {
