@@ -80,6 +80,12 @@ func TestClientAdvice(t *testing.T) {
 	must(c.Call(ctx, "lock", "try_acquire", "b", "me", time.Millisecond/100))
 	log.expect(t, "ttl is a time.Duration")
 
+	must(c.Mirror(ctx, client.MirrorOptions{Object: "counter", Path: []any{"value"}}))
+	must(c.Mirror(ctx, client.MirrorOptions{Object: "counter", Path: []any{"inc"}}))
+	log.expect(t, "counter.inc is a method")
+	c.Watch(ctx, client.WatchOptions{Object: "counter", Path: []any{"get"}})
+	log.expect(t, "counter.get is a method")
+
 	// A parameter that a deploy has added is known at once.
 	_, _, err = c.Deploy(ctx, []client.Script{{Name: "user.lua", Source: user + "\nfunction U.query:two(a, b) end"}})
 	must(nil, err)

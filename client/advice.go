@@ -215,6 +215,36 @@ func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string
 	})
 }
 
+// checkPath warns if the path of a watch or a mirror names a method. All paths count as one form
+// of call, so that a program with many of them leaves room for the checks of its calls.
+func (c *Client) checkPath(ctx context.Context, object string, path []any) {
+	if runtime.GOOS == "js" { // see checkCall
+		return
+	}
+	if c.cfg.OneShot || c.cfg.SkipChecks || len(path) == 0 {
+		return
+	}
+	field, ok := path[0].(string)
+	form, name := callForm{}, object+"."+field
+	if !ok || !c.advice.isFirstCall(form, name) {
+		return
+	}
+	c.advise(ctx, callAdviceWait, func() []string {
+		catalog, err := c.readCatalog(c.cfg.Mode, object)
+		if err != nil {
+			if c.advice.retryLater(form, name) {
+				return nil
+			}
+			return c.unchecked("the path "+name, err)
+		}
+		o, _ := catalog.Object(object)
+		if text := api.MethodPathWarning(o, []any{field}); text != "" {
+			return []string{text}
+		}
+		return nil
+	})
+}
+
 // isDuration reports whether v is a time.Duration whose unit matters.
 func isDuration(v any) bool {
 	d, _ := v.(time.Duration)

@@ -147,7 +147,14 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent
 	c.warnOfWatch(o)
 	if o.Method != "" {
 		c.checkCall(ctx, c.cfg.Mode, o.Object, o.Method, o.Args)
+	} else if o.Topic == "" {
+		c.checkPath(ctx, o.Object, o.Path)
 	}
+	return c.updates(ctx, o)
+}
+
+// updates is Watch without the warnings, for the client's own watches.
+func (c *Client) updates(ctx context.Context, o WatchOptions) iter.Seq2[WatchEvent, error] {
 	var start *Progress
 	var failed error
 	if o.Topic != "" && !o.Resume && o.AfterEvent == 0 {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/watch"
@@ -112,11 +113,36 @@ func (st *stream) setPath(r *http.Request) error {
 		return err
 	}
 	st.spec.Object, st.spec.MustExist, st.spec.Paged = r.PathValue("object"), true, true
+	st.checkPath(r.Context(), path)
 	st.spec.Keys, err = client.EncodeArgs(path...)
 	keys := codec.NewReader(st.spec.Keys)
 	st.path = codec.List(&keys, (*codec.Reader).Raw)
 	return err
 }
+
+// checkPath warns of a path that names a method. It reads only the local replica, and gives up
+// soon: the watch itself reports an outage.
+func (st *stream) checkPath(ctx context.Context, path []any) {
+	if len(path) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pathCheckTimeout)
+	defer cancel()
+	text := ""
+	for _, fresh := range []bool{false, true} { // a deploy may have replaced a cached method with a field
+		d, err := st.a.describe(ctx, &options{mode: localMode(st.o.mode)}, st.spec.Object, fresh)
+		if err != nil {
+			return
+		}
+		if text = api.MethodPathWarning(d.object, path); text == "" {
+			return
+		}
+	}
+	st.o.warn("%s", text)
+}
+
+// pathCheckTimeout limits how long checkPath may delay a stream.
+const pathCheckTimeout = time.Second
 
 func (st *stream) setTopic(topic, from, last string) (err error) {
 	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
