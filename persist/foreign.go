@@ -14,6 +14,10 @@ import (
 // checksum. Its configuration gives it away: it lists the current and the removed members, so two
 // configurations of one cluster have an ID in common, and those of different clusters have none.
 // Only several thousand removals between the two could evict every common ID.
+//
+// The exception is a log that Recover has kept, as it did in release 0.1. Its entries up to the
+// recovery list the members of the old cluster, and so does a snapshot taken while they were
+// replayed. Snapshots from before a recovery are therefore never foreign.
 
 // ForeignError describes a snapshot that belongs to another cluster than the data directory that
 // holds it. It matches ErrIdentity.
@@ -64,7 +68,10 @@ func (p *Past) Foreign() (foreign []*ForeignError, known bool) {
 	}
 	// The log's checksums include the node ID, so its configurations are ours. Corruption is
 	// reported elsewhere, and here only ends the search.
+	var term raft.Term
 	_ = p.Entries(0, func(e raft.Entry, _ bool) error {
+		beginsTerm := e.Term > term
+		term = e.Term
 		if e.Kind != raft.EntryConfig {
 			return nil
 		}
@@ -73,6 +80,9 @@ func (p *Past) Foreign() (foreign []*ForeignError, known bool) {
 			return err
 		}
 		ours.add(c)
+		if beginsTerm && len(c.Members) == 1 && len(c.Removed) == 0 { // see lastResort; a leader begins its term with another kind of entry
+			suspects = slices.DeleteFunc(suspects, func(s raft.SnapshotMeta) bool { return s.Index < e.Index })
+		}
 		if suspects = slices.DeleteFunc(suspects, isOurs); len(suspects) == 0 {
 			return errAllOurs
 		}
