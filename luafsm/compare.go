@@ -22,8 +22,13 @@ func Compare(before, after *Version, objects []string) (changes []command.Change
 	if len(objects) == 0 {
 		objects = slices.Concat(before.roots.names(), after.roots.names())
 		slices.Sort(objects)
-		objects = slices.Compact(objects)
 	}
+	named := map[string]bool{}
+	objects = slices.DeleteFunc(slices.Clone(objects), func(name string) bool {
+		repeated := named[name]
+		named[name] = true
+		return repeated
+	})
 	var e command.Explanation
 	seen := explained{before: before, view: after.state, e: &e}
 	compareObjects(before, after, objects, seen.add)
@@ -107,9 +112,14 @@ func (d *differ) values(old, now lua.LValue) {
 	b, both := state.TableOf(now)
 	if isTable && both {
 		d.tables(a, b)
-	} else if old != now {
+	} else if old != now && !(isNaN(old) && isNaN(now)) {
 		d.found(d.path, old, now)
 	}
+}
+
+func isNaN(v lua.LValue) bool {
+	n, ok := v.(lua.LNumber)
+	return ok && math.IsNaN(float64(n))
 }
 
 // tables compares the entries of two tables. A nil table counts as empty.
