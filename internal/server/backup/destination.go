@@ -14,6 +14,10 @@ import (
 var (
 	// remotePath matches HOST:PATH, as scp and rsync take it. A single letter is a drive.
 	remotePath = regexp.MustCompile(`^[^/\\:]{2,}:`)
+	// mistypedS3 matches s3// without its colon, and a host name of Amazon S3 without a scheme.
+	mistypedS3 = regexp.MustCompile(`(?i)^(s3//|[a-z0-9.-]+\.amazonaws\.com(/|$))`)
+	// locationList matches names, paths or URLs that are separated by commas, as in --join.
+	locationList = regexp.MustCompile(`^[^/\\]+,[^/\\ ]+$|, ?(\.?/|s3:)`)
 	// timedName matches a file name whose first colon is part of a time of day.
 	timedName = regexp.MustCompile(`^[^:]*\d\d:\d\d`)
 	// shellSyntax matches a variable, and quotes or spaces around a path. They remain in a value
@@ -64,6 +68,9 @@ func destinationWarning(location, data string) string {
 	if text := unexpanded("the backup destination", location); text != "" {
 		return text
 	}
+	if locationList.MatchString(location) {
+		return fmt.Sprintf("the backup destination %s is one location, not a list", location)
+	}
 	if strings.Contains(location, "://") {
 		return urlWarning(location)
 	}
@@ -71,6 +78,8 @@ func destinationWarning(location, data string) string {
 	switch {
 	case err != nil:
 		return ""
+	case mistypedS3.MatchString(location):
+		return fmt.Sprintf("the backup destination %s is the local path %s, but looks like a mistyped S3 URL; write s3://BUCKET/PREFIX", location, path)
 	case remotePath.MatchString(location) && !timedName.MatchString(location):
 		return fmt.Sprintf("the backup destination %s is the local path %s; to reach another host, use a mounted directory or s3://BUCKET/PREFIX", location, path)
 	case namesArchive(location):
