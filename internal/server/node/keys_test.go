@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -266,6 +267,33 @@ func TestUnreadableKeyFile(t *testing.T) {
 	}
 	if got := strings.Count(log.all.String(), "failed to read the key file"); got != 2 || !slices.Equal(n.keys(), secure.Keys{key}) {
 		t.Errorf("%d lines, keys %v", got, n.keys().Marks())
+	}
+}
+
+// A key file that all users can read gets a warning when it is reloaded, because a rotation needs
+// no restart.
+func TestReloadedKeyFileIsExposed(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("skipped: Windows has no file modes")
+	}
+	for mode, want := range map[os.FileMode]int{0o640: 0, 0o644: 1} {
+		var log logLines
+		key := secure.NewKey()
+		file := keyFile(t, "", key)
+		n, err := Start(Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 1, KeyFile: file, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(n.Kill)
+		next := keyFile(t, "", key, secure.NewKey())
+		if err := errors.Join(os.Chmod(next, mode), os.Rename(next, file)); err != nil {
+			t.Fatal(err)
+		}
+		awaitCondition(t, "the keys are reloaded", func() bool { return len(n.keys()) == 2 })
+		n.Kill()
+		if got := strings.Count(log.all.String(), "chmod o= "+file); got != want {
+			t.Errorf("mode %v: %d warnings, want %d", mode, got, want)
+		}
 	}
 }
 
