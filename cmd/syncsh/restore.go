@@ -115,7 +115,11 @@ stored are not changed.`,
 			if found.location != args[0] {
 				fmt.Fprintf(tty.Stdout, "restored %s\n", found.location)
 			}
-			fmt.Fprintf(tty.Stdout, "%s: the state after index %d, digest %s\n", data, r.Index, r.Digest)
+			digest := r.Digest
+			if leftOut > 0 { // it differs from the backup's, which verify prints
+				digest += " without the users"
+			}
+			fmt.Fprintf(tty.Stdout, "%s: the state after index %d, digest %s\n", data, r.Index, digest)
 			fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter\n", r.Cluster, r.Node, name)
 			fmt.Fprintf(tty.Stdout, "the log continues at index %d, beyond any that the old cluster issued\n", r.NextIndex)
 			fmt.Fprintln(tty.Stdout, addVotersAdvice)
