@@ -121,7 +121,8 @@ type StatusNode struct {
 
 	Backup *BackupStatus `json:"backup,omitempty"` // nil without a backup schedule
 
-	Memory []HolderUsage `json:"memory,omitempty"` // the parts of the node's memory budget
+	Memory        []HolderUsage `json:"memory,omitempty"`        // the parts of the node's memory budget
+	Overcommitted bool          `json:"overcommitted,omitempty"` // their limits add up to more than the node has
 
 	Calls *wire.Calls `json:"calls,omitempty"` // set only by StatusWithCalls
 }
@@ -415,7 +416,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
 		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
 		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
-		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate,
+		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate, Overcommitted: a.Overcommitted,
 	}
 	for _, peer := range a.Members {
 		if peer.RoundTripMs == 0 {

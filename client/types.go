@@ -240,6 +240,8 @@ type Migration = command.Migration
 //		ElectionTimeoutMs int64 // election timeout in effect
 //		LeaseReads        bool  // the node runs with --lease-reads
 //
+//		Overcommitted bool // the limits of the memory budget add up to more than the node has
+//
 //		LogWrites       uint64  // writes to the log since the node started
 //		LogWriteSeconds float64 // their total duration, including fsync
 //

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -64,6 +66,21 @@ func TestNodeWarnsAboutSettings(t *testing.T) {
 	p := startProcess(t, "--key-file", key)
 	p.AwaitLine(t, "the key file is accessible to all users on this host; run chmod o= "+key)
 	p.AwaitLine(t, "commands without -c connect to the saved login's cluster, not to this node")
+}
+
+// A setting that the node's memory can't honor gets a warning from settings and from doctor.
+func TestSettingBeyondMemory(t *testing.T) {
+	t.Parallel()
+	p := startProcess(t)
+	addr := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(p.AwaitLine(t, "msg=ready"))
+	for value, want := range map[string]bool{"99999999999999": true, "1000000": false} {
+		for _, args := range [][]string{{"settings", "state_bytes", value}, {"doctor"}} {
+			out, _ := exec.Command("syncsh", append(args, "-c", addr)...).CombinedOutput()
+			if strings.Contains(string(out), "the limits add up to more than the memory of n1") != want {
+				t.Errorf("with a quota of %s, %s printed\n%s", value, args[0], out)
+			}
+		}
+	}
 }
 
 // A node that was bootstrapped alone doesn't wait for others when it restarts with a larger

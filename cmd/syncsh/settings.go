@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -37,6 +39,7 @@ node.`,
 			var err error
 			if len(args) == 2 {
 				err = c.SetSetting(ctx, args[0], value)
+				warnOfOvercommit(ctx, cmd, c, args[0])
 			}
 			if len(args) == 2 && err == nil {
 				warnOfIdleSetting(ctx, cmd, c, args[0], value)
@@ -86,6 +89,41 @@ func warnOfExceededQuota(ctx context.Context, cmd *cobra.Command, c *client.Clie
 	if s, err := c.NodeStatus(ctx); err == nil && s.State != nil && float64(s.State.Bytes) > value { // otherwise the alarm reports it
 		warn(cmd, fmt.Sprintf("the state already takes %s, more than the quota of %s, so calls that grow it now fail",
 			tty.Size(uint64(s.State.Bytes)), tty.Size(uint64(value))))
+	}
+}
+
+// After a change, warnOfOvercommit polls the nodes up to settingPolls times until they have applied it.
+const (
+	settingPolls     = 10
+	settingPollPause = 50 * time.Millisecond
+)
+
+// warnOfOvercommit warns if a setting that was just changed leaves a node with too little memory.
+// Doctor reports a node that is too slow for this check.
+func warnOfOvercommit(ctx context.Context, cmd *cobra.Command, c *client.Client, name string) {
+	if !slices.Contains([]string{"state_bytes", "call_bytes", "message_bytes"}, name) {
+		return
+	}
+	var commit uint64
+	var nodes []client.StatusNode
+	for range settingPolls {
+		s, err := c.Status(ctx)
+		if err != nil {
+			warn(cmd, "could not check whether the nodes have enough memory for "+name+": "+err.Error())
+			return
+		}
+		if nodes = s.Nodes; commit == 0 {
+			for _, n := range nodes {
+				commit = max(commit, n.Commit)
+			}
+		}
+		if !slices.ContainsFunc(nodes, func(n client.StatusNode) bool { return n.Alive && n.Applied < commit }) {
+			break
+		}
+		time.Sleep(settingPollPause)
+	}
+	for _, check := range doctor.Overcommitted(nodes) {
+		warn(cmd, check.Text())
 	}
 }
 

@@ -237,6 +237,8 @@ type NodeStatus struct {
 	ElectionTimeoutMs int64 `msgpack:"election_timeout_ms,omitempty" json:"election_timeout_ms,omitempty"` // election timeout in effect
 	LeaseReads        bool  `msgpack:"lease_reads,omitempty" json:"lease_reads,omitempty"`                 // the node runs with --lease-reads
 
+	Overcommitted bool `msgpack:"overcommitted,omitempty" json:"overcommitted,omitempty"` // the limits of the memory budget add up to more than the node has
+
 	LogWrites       uint64  `msgpack:"log_writes,omitempty" json:"log_writes,omitempty"`               // writes to the log since the node started
 	LogWriteSeconds float64 `msgpack:"log_write_seconds,omitempty" json:"log_write_seconds,omitempty"` // their total duration, including fsync
 

@@ -49,6 +49,27 @@ func expiringCertificates(nodes []client.StatusNode) (checks []Check) {
 	return checks
 }
 
+// missingCertificates warns if a voter or learner lacks --cert while another has it.
+// Observers are exempt, because they often run inside an application and serve no clients.
+func missingCertificates(nodes []client.StatusNode) []Check {
+	var with, without, versions []string
+	for _, n := range nodes {
+		if n.Alive && n.Certificate != nil && n.Role != "observer" {
+			with, versions = append(with, n.Name), append(versions, n.Version)
+		}
+	}
+	for _, n := range nodes {
+		if n.Alive && n.Certificate == nil && n.Role != "observer" && slices.Contains(versions, n.Version) { // another version may not report it
+			without = append(without, n.Name)
+		}
+	}
+	if len(without) == 0 {
+		return nil
+	}
+	return []Check{{"certificate", "", Warn, "--cert is set on " + strings.Join(with, " ") + ", but not on " + strings.Join(without, " "),
+		"HTTPS clients and Prometheus can't use a node without a certificate: give all nodes --cert and --cert-key"}}
+}
+
 func isCertificateAlarm(a client.Alarm) bool { return a.Name == wire.AlarmCertificate }
 
 func expiry(c *client.CertificateStatus) string {

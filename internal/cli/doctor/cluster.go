@@ -78,6 +78,8 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
 	checks = append(checks, certificates(s.Nodes, o.Client.Addrs)...)
+	checks = append(checks, missingCertificates(s.Nodes)...)
+	checks = append(checks, Overcommitted(s.Nodes)...)
 	checks = append(checks, unscheduledBackups(s.Nodes)...)
 	checks = append(checks, backups(s.Nodes)...)
 	checks = append(checks, clusterKeys(s.Nodes)...)
@@ -108,7 +110,8 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes), backups(s.Nodes))
+	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes),
+		missingCertificates(s.Nodes), backups(s.Nodes))
 }
 
 // WrongAddresses returns a check for each address in conf that doesn't lead to the cluster s,
@@ -415,6 +418,21 @@ func authentication(nodes []client.StatusNode) []Check {
 		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
 }
 
+// Overcommitted warns if the settings allow some nodes to use more memory than they have.
+func Overcommitted(nodes []client.StatusNode) []Check {
+	var names []string
+	for _, n := range nodes {
+		if n.Overcommitted {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []Check{{"memory", "", Warn, "the limits add up to more than the memory of " + strings.Join(names, " "),
+		"a node may be killed before a limit protects it: add memory, or lower state_bytes, call_bytes or message_bytes"}}
+}
+
 // unscheduledBackups says so if no member takes backups. That is not a warning, because another
 // program may run 'syncsh backup'.
 func unscheduledBackups(nodes []client.StatusNode) []Check {
@@ -489,7 +507,7 @@ func clusterKeys(nodes []client.StatusNode) []Check {
 func unreachable(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		if !n.Alive {
-			checks = append(checks, Check{"member", n.Name, Skip, "its alarms, lease reads, authentication, certificate, backups, keys and open files were not checked",
+			checks = append(checks, Check{"member", n.Name, Skip, "its alarms, lease reads, authentication, certificate, memory, backups, keys and open files were not checked",
 				"run 'syncsh doctor' again once it responds"})
 		}
 	}

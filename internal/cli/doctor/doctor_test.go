@@ -157,6 +157,32 @@ func TestLeaseReads(t *testing.T) {
 	}
 }
 
+// Members that differ in --cert, or whose limits exceed their memory, get a warning.
+func TestMemberSettings(t *testing.T) {
+	cert := &client.CertificateStatus{}
+	for _, c := range []struct {
+		second client.StatusNode
+		want   string
+	}{
+		{client.StatusNode{Alive: true, Certificate: cert}, ""},
+		{client.StatusNode{Alive: true}, "--cert is set on n1, but not on n2"},
+		{client.StatusNode{Alive: true, Version: "older"}, ""},
+		{client.StatusNode{Alive: true, Role: "observer"}, ""},
+		{client.StatusNode{}, ""},
+		{client.StatusNode{Alive: true, Certificate: cert, Overcommitted: true}, "the limits add up to more than the memory of n2"},
+	} {
+		c.second.Name = "n2"
+		s := &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Name: "n1", Alive: true, Certificate: cert}, c.second}}
+		got := ""
+		for _, check := range append(Mismatches(t.Context(), client.Config{}, s), Overcommitted(s.Nodes)...) {
+			got += check.Seen
+		}
+		if got != c.want {
+			t.Errorf("%+v: %q, want %q", c.second, got, c.want)
+		}
+	}
+}
+
 func TestBackups(t *testing.T) {
 	usual := client.BackupStatus{EverySeconds: 3600, Keep: 24}
 	for _, c := range []struct {

@@ -61,7 +61,7 @@ type holders struct {
 	entering  Holder                        // partially received peer messages
 
 	refusedClients atomic.Uint64 // see countClient
-	overcommitted  bool          // the limits exceed the node's memory, and a warning was logged
+	overcommitted  atomic.Bool   // the limits exceed the node's memory, and a warning was logged
 }
 
 // Requests returns the holder for partially received requests and HTTP request bodies.
@@ -119,10 +119,9 @@ func (n *Node) account(a *replica.Applier) {
 	}
 	// The limits are not final until the cluster has been upgraded and has a quota.
 	over := b.State > 0 && sum > n.cfg.Memory && state.Limit > 0 && a.State().Version == luafsm.MachineVersion
-	if over && !h.overcommitted {
+	if was := h.overcommitted.Swap(over); over && !was {
 		n.log.Warn("the configured limits add up to more than this node's memory; add memory, or lower call_bytes, message_bytes or state_bytes", "limits", sum, "memory", n.cfg.Memory)
 	}
-	h.overcommitted = over
 }
 
 // memory returns the usage of each holder, for the status.

@@ -183,6 +183,6 @@ func (l *loop) bootStatus() wire.NodeStatus {
 		Cluster: l.Cluster(), Name: l.cfg.Name, ID: l.id.String(), Addr: l.advertise, Role: "joining",
 		Version: l.cfg.Build, Durability: l.cfg.Durability, UptimeSeconds: time.Since(l.started).Seconds(),
 		Arch: runtime.GOOS + "/" + runtime.GOARCH, Waits: l.waits, ClockMs: l.cfg.Now().UnixMilli(), FilesMax: FilesMax(), Keys: l.keys().Marks(),
-		LeaseReads: l.cfg.LeaseReads, Insecure: l.cfg.Insecure, Certificate: l.certificateStatus(),
+		LeaseReads: l.cfg.LeaseReads, Insecure: l.cfg.Insecure, Certificate: l.certificateStatus(), Overcommitted: l.overcommitted.Load(),
 	}
 }

@@ -181,8 +181,8 @@ func (m *metrics) calls(c *wire.Calls) error {
 			err = wire.AddLatency(&buckets, n.Latency)
 		}
 	}
-	m.values("syncsh_calls_total", "counter", "Client calls and reads completed by this node.", calls)
-	m.values("syncsh_calls_failed_total", "counter", "Client calls and reads that returned an error.", failed)
+	m.values("syncsh_calls_total", "counter", "Client calls and reads completed by this node, including retries.", calls)
+	m.values("syncsh_calls_failed_total", "counter", "Client calls and reads that returned an error, including retries.", failed)
 	m.counter("syncsh_connections_interrupted_total", "Client connections that ended while a call was in flight.", float64(c.Interrupted))
 
 	const name = "syncsh_call_duration_seconds"
