@@ -233,7 +233,7 @@ func asInterrupted(ctx context.Context, err error) error {
 
 // session returns a non-interactive Lua session on c.
 func (f *clientFlags) session(c *client.Client) *shell.Session {
-	return shell.New(shell.Config{Cluster: c, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Out: tty.Stdout, Err: tty.Stderr})
+	return shell.New(shell.Config{Cluster: c, User: f.conf.User, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Out: tty.Stdout, Err: tty.Stderr})
 }
 
 func hostName() string {

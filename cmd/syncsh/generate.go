@@ -169,6 +169,8 @@ var languages = map[string]string{".py": "Python", ".ts": "TypeScript", ".go": "
 // subcommand takes object names or script files; the default is all deployed objects.
 func generator(name string, write func([]command.Object, *signature.Signatures) ([]byte, error)) *cobra.Command {
 	var file string
+	cmd := &cobra.Command{Use: name + " [OBJECT... | FILE...]"}
+	f := addClientFlags(cmd)
 	output := func(d command.Description, names []string) (err error) {
 		objects := d.Objects
 		if len(names) > 0 {
@@ -177,7 +179,7 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 			objects = generate.Classes(objects)
 		}
 		for i, name := range names {
-			if objects[i], err = api.FindObject(&d, name); err != nil {
+			if objects[i], err = api.FindObjectAs(f.conf.User, &d, name); err != nil {
 				return err
 			}
 		}
@@ -198,8 +200,6 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 		_, err = tty.Stdout.Write(text)
 		return err
 	}
-	cmd := &cobra.Command{Use: name + " [OBJECT... | FILE...]"}
-	f := addClientFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if strings.HasSuffix(file, ".lua") {
 			return usage("--output %s would overwrite a script; name the file to generate", file)

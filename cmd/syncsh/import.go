@@ -164,7 +164,7 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 	if err != nil {
 		return err
 	}
-	m, err := api.FindMethod(&d.Description, l.Object, l.Method)
+	m, err := api.FindMethodAs(f.conf.User, &d.Description, l.Object, l.Method)
 	if err != nil {
 		return err
 	}

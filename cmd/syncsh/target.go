@@ -27,7 +27,8 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringSliceVarP(&t.connect, "connect", "c", nil, `node addresses, or syncsh://USER@HOST:PORT,... (SYNCSH_CONNECT);
 default: the most recent 'syncsh login', or else `+localAddr)
-	fs.StringVar(&t.keyFile, "key-file", "", "cluster key file, to connect as an administrator (SYNCSH_KEY_FILE)")
+	fs.StringVar(&t.keyFile, "key-file", "", `cluster key file, to connect as an administrator (SYNCSH_KEY_FILE,
+unless the connection string names a user)`)
 }
 
 // config builds a client configuration from the flags, the environment and the saved

@@ -10,16 +10,36 @@ import (
 
 // FindObject looks up an object. If there is none, the error suggests an alternative.
 func FindObject(d *command.Description, name string) (command.Object, error) {
+	return FindObjectAs("", d, name)
+}
+
+// FindObjectAs is FindObject for a description that was read by a user, or with the cluster key
+// if user is "".
+func FindObjectAs(user string, d *command.Description, name string) (command.Object, error) {
 	o, ok := d.Object(name)
 	if !ok {
-		return o, NotFound("no object '%s'%s", name, SuggestObject(name, d.ObjectNames()))
+		return o, NotFound("no object '%s'%s%s", name, OrHiddenFrom(user), SuggestObject(name, d.ObjectNames()))
 	}
 	return o, nil
 }
 
+// OrHiddenFrom returns the clause that must follow "no object" for a user, whose descriptions
+// omit the objects that the user has no permission for. It returns "" if user is "".
+func OrHiddenFrom(user string) string {
+	if user == "" {
+		return ""
+	}
+	return ", or user " + user + " has no permission for it"
+}
+
 // FindMethod looks up a method. If there is none, the error suggests alternatives.
 func FindMethod(d *command.Description, name, method string) (command.Method, error) {
-	o, err := FindObject(d, name)
+	return FindMethodAs("", d, name, method)
+}
+
+// FindMethodAs is FindMethod for a description that was read by a user; see FindObjectAs.
+func FindMethodAs(user string, d *command.Description, name, method string) (command.Method, error) {
+	o, err := FindObjectAs(user, d, name)
 	if err != nil {
 		return command.Method{}, err
 	}

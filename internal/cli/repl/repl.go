@@ -24,6 +24,7 @@ import (
 // Config configures Run.
 type Config struct {
 	Node    Node
+	User    string // the login that Node uses, if any
 	As      string // the argument of an initial .as, if any
 	Timeout time.Duration
 	Mode    client.Mode // read consistency mode
@@ -56,7 +57,7 @@ func Run(ctx context.Context, conf Config) error {
 	if term.IsTerminal(int(os.Stdin.Fd())) {
 		return runTerminal(ctx, conf)
 	}
-	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
+	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
 	defer s.Close()
 	c := NewConsole(s, conf.Node, "stdin", conf.Extra)
 	return Interruptible(ctx, func(ctx context.Context) error {
@@ -117,7 +118,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		t.out = tty.Stdout
 	}
 	defer t.history.file.Close()
-	s := shell.New(shell.Config{Cluster: conf.Node, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
+	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
 		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours && !redirected}})
 	defer func() { // Close can block on a timer's external command; let a second signal force an exit
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })

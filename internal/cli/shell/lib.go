@@ -124,7 +124,8 @@ func (s *Session) globalIndex(l *lua.LState) int {
 			if s.leaderless.Load() {
 				s.Raise(l, notKnown(fmt.Sprintf("no object or variable '%s'", string(name))))
 			}
-			l.RaiseError("no object or variable '%s'%s", string(name), cmp.Or(luacode.NameHint(string(name)), s.methodsOnly(l, string(name)), api.SuggestObject(string(name), s.globalNames())))
+			l.RaiseError("no object or variable '%s'%s", string(name), cmp.Or(luacode.NameHint(string(name)), s.methodsOnly(l, string(name)),
+				api.OrHiddenFrom(s.conf.User)+api.SuggestObject(string(name), s.globalNames())))
 		}
 	}
 	return Return(l, s.proxyOf(string(name)))

@@ -36,7 +36,7 @@ func (s *Session) findMethod(object, method string) (command.Method, error) {
 	if err != nil {
 		return command.Method{}, err
 	}
-	m, err := api.FindMethod(d, object, method)
+	m, err := api.FindMethodAs(s.conf.User, d, object, method)
 	var failed *command.Error
 	if s.leaderless.Load() && errors.As(err, &failed) {
 		return m, notKnown(failed.Message)

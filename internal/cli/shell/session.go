@@ -27,6 +27,7 @@ import (
 // Config configures a Session.
 type Config struct {
 	Cluster Cluster
+	User    string        // the login that Cluster uses, if any
 	Timeout time.Duration // per call; 0 means the default
 	Mode    wire.Mode     // read consistency mode
 	JSON    bool          // results are printed as JSON

@@ -103,7 +103,7 @@ func TestChangedPermissions(t *testing.T) {
 	root.expect(404, `/no user`, "PUT /v1/users/ben/rights", `{"rights":["read"]}`)
 	root.expect(400, `/expected the user's permissions`, "PUT /v1/users/anna/rights", `{"rights":[]}`)
 	anna.expect(200, `/"a"`, "GET /v1/call/board/mine", "", "Syncsh-As: a")
-	anna.expect(404, `/no object`, "POST /v1/call/kv/set", `["a",1]`)
+	anna.expect(404, `/no object 'kv', or user anna has no permission for it`, "POST /v1/call/kv/set", `["a",1]`)
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -67,7 +67,7 @@ func (c *call) order(m command.Method) error {
 // prepare builds the job that executes the call. It fails if the method or its arguments
 // don't match d, which may be outdated.
 func (c *call) prepare(d *description, o *options) (*job, error) {
-	m, err := api.FindMethod(d.Description, c.object, c.method)
+	m, err := api.FindMethodAs(d.user, d.Description, c.object, c.method)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ const describedMax = 1 << 17
 
 // A deployed value caches an account's object descriptions for one set of deployed scripts.
 type deployed struct {
+	user       string // the login that read the catalog
 	catalog    *api.Catalog
 	signatures *signature.Signatures
 	described  map[string]*description // existing objects only; guarded by account.mu
@@ -25,7 +26,8 @@ type deployed struct {
 // A description holds one object's methods and signatures. When they change, the
 // description is replaced rather than modified.
 type description struct {
-	*command.Description // includes the object, if it exists
+	*command.Description        // includes the object, if it exists
+	user                 string // the login that it was read by
 	object               command.Object
 	signatures           *signature.Signatures
 	confirmed            atomic.Uint64 // highest index at which it is known to be current
@@ -50,7 +52,7 @@ func (a *account) cached(object string) *description {
 		return d
 	}
 	if _, listed := known.catalog.Object(object); !listed { // on a miss, the caller retries without the cache
-		return &description{Description: new(command.Description), signatures: known.signatures}
+		return &description{Description: new(command.Description), user: known.user, signatures: known.signatures}
 	}
 	return known.describe(object)
 }
@@ -83,7 +85,7 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 	known := a.deployed
 	a.mu.Unlock()
 	if known == nil {
-		known = &deployed{catalog: new(api.Catalog)}
+		known = &deployed{user: a.user.Name, catalog: new(api.Catalog)}
 	}
 	var index uint64
 	catalog, err := known.catalog.Update(func(query []byte) (client.Result, error) {
@@ -95,7 +97,7 @@ func (a *account) describe(ctx context.Context, o *options, object string, fresh
 		return nil, err
 	}
 	if catalog != known.catalog {
-		known = &deployed{catalog: catalog, signatures: signature.Read(&catalog.Description)}
+		known = &deployed{user: a.user.Name, catalog: catalog, signatures: signature.Read(&catalog.Description)}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -118,7 +120,7 @@ func (k *deployed) describe(name string) *description {
 	if d := k.described[name]; d != nil && exists && d.object.Prototype == object.Prototype {
 		return d
 	}
-	d := &description{Description: about, object: object, signatures: k.signatures}
+	d := &description{Description: about, user: k.user, object: object, signatures: k.signatures}
 	if k.described == nil || len(k.described) >= describedMax {
 		k.described = map[string]*description{}
 	}
