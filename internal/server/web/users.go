@@ -34,11 +34,17 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 	}
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
+	before, unknown := a.client.Users(ctx)
 	secret, err := a.client.AddUser(ctx, name, rights...)
 	if err != nil {
 		return err
 	}
 	warnings := slices.Concat(o.warnings, a.permissionWarnings(ctx, name, rights))
+	if unknown != nil {
+		warnings = append(warnings, "could not check whether the user already existed: "+unknown.Error())
+	} else if slices.ContainsFunc(before, func(u client.UserInfo) bool { return u.Name == name }) {
+		warnings = append(warnings, name+" already existed, so its old secret no longer works; PUT /v1/users/"+name+"/rights changes only the permissions")
+	}
 	if o.key != nil {
 		warnings = append(warnings, "Idempotency-Key has no effect here: each request issues a new secret, and revokes the previous one")
 	}

@@ -175,3 +175,13 @@ func TestLiveResultNeedsItsDescription(t *testing.T) {
 		t.Errorf("got the result %s", text)
 	}
 }
+
+// Repeating PUT /v1/users/NAME revokes the user's secret, so the response says so.
+func TestReplacedUserWarning(t *testing.T) {
+	s := newSite(t, node.Config{})
+	for _, existed := range []bool{false, true} {
+		if _, text := s.ask("PUT /v1/users/bob", `{"rights":["read"]}`); strings.Contains(text, "bob already existed") != existed {
+			t.Errorf("existed is %v: %s", existed, text)
+		}
+	}
+}
