@@ -2,6 +2,7 @@ package restore
 
 import (
 	"io"
+	"math"
 	"time"
 
 	"github.com/syncsh/syncsh/luafsm"
@@ -66,7 +67,7 @@ func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, 
 	r.result.Digest, r.result.Index = m.Digest().String(), m.Index()
 	skip := indexesToSkip(time.UnixMilli(m.Clock()), time.Now())
 	if r.AfterIndex > uint64(m.Index()) {
-		skip += r.AfterIndex - uint64(m.Index())
+		skip += min(r.AfterIndex-uint64(m.Index()), math.MaxUint64-skip) // saturate, so that Rebase rejects it
 	}
 	if err := m.Rebase(skip); err != nil {
 		return 0, nil, err
