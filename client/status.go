@@ -106,9 +106,10 @@ type StatusNode struct {
 	LeaseReads        bool               `json:"lease_reads,omitempty"`         // the node runs with --lease-reads
 	Insecure          bool               `json:"insecure,omitempty"`            // the node runs with --insecure
 
-	Arch     string `json:"arch,omitempty"`            // operating system and architecture
-	Machine  int    `json:"machine_version,omitempty"` // machine version in effect
-	FilesMax int    `json:"files_max,omitempty"`       // the process's limit on open files
+	Arch       string `json:"arch,omitempty"`                // operating system and architecture
+	Machine    int    `json:"machine_version,omitempty"`     // machine version in effect
+	MachineMax int    `json:"machine_version_max,omitempty"` // highest machine version that the binary supports; 0 means 1
+	FilesMax   int    `json:"files_max,omitempty"`           // the process's limit on open files
 	// RoundTripMs is how long the status request took. ClockOffsetMs is the node's wall
 	// clock minus the client's, accurate to half the round trip, or nil if the node
 	// reported no clock.
@@ -415,7 +416,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		Durability: a.Durability, SnapshotIndex: a.SnapshotIndex, LogFirst: a.LogFirst, LogBytes: a.LogBytes, UptimeSeconds: a.UptimeSeconds,
 		Leader: a.Leader, AgreedIndex: a.AgreedIndex, Undecided: a.Undecided, Divergence: a.Divergence, DiskFull: a.DiskFull, Alarms: a.Alarms,
 		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
-		Arch: a.Arch, Machine: a.Machine, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
+		Arch: a.Arch, Machine: a.Machine, MachineMax: a.MachineMax, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
 		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate, Overcommitted: a.Overcommitted,
 	}
 	for _, peer := range a.Members {

@@ -322,6 +322,7 @@ type Member = wire.MemberStatus
 //		Names       []string // host names and IP addresses
 //		ExpiresMs   int64    // in Unix time
 //		ExpiresSoon bool     // it is still valid, but overdue for renewal
+//		Doubt       string   // why some clients reject it
 //	}
 type CertificateStatus = wire.CertificateStatus
 

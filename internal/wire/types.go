@@ -266,6 +266,7 @@ type CertificateStatus struct {
 	Names       []string `msgpack:"names,omitempty" json:"names,omitempty"`               // host names and IP addresses
 	ExpiresMs   int64    `msgpack:"expires_ms" json:"expires_ms"`                         // in Unix time
 	ExpiresSoon bool     `msgpack:"expires_soon,omitempty" json:"expires_soon,omitempty"` // it is still valid, but overdue for renewal
+	Doubt       string   `msgpack:"doubt,omitempty" json:"doubt,omitempty"`               // why some clients reject it
 }
 
 // An Alarm is a current or recent condition that needs an operator's attention.

@@ -30,8 +30,11 @@ func certificates(nodes []client.StatusNode, connect []string) (checks []Check) 
 			c.Status, c.Seen = Warn, fmt.Sprintf("valid for %s, but not for %s", names, strings.Join(hosts, " or "))
 			c.Advice = "HTTPS clients must use a name that the certificate covers; if they don't, issue one for the name that they use"
 		}
-		expiring := expiringCertificates([]client.StatusNode{n})
-		if checks = append(checks, expiring...); c.Status != OK || len(expiring) == 0 {
+		others := expiringCertificates([]client.StatusNode{n})
+		if cert.Doubt != "" {
+			others = append(others, Check{"certificate", n.Name, Warn, cert.Doubt, "issue another one, which the node loads without a restart"})
+		}
+		if checks = append(checks, others...); c.Status != OK || len(others) == 0 {
 			checks = append(checks, c)
 		}
 	}

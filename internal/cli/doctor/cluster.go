@@ -83,7 +83,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, unscheduledBackups(s.Nodes)...)
 	checks = append(checks, backups(s.Nodes)...)
 	checks = append(checks, clusterKeys(s.Nodes)...)
-	checks = append(checks, unreachable(s.Nodes)...)
+	checks = append(checks, unchecked(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
@@ -502,13 +502,21 @@ func clusterKeys(nodes []client.StatusNode) []Check {
 	return []Check{{"keys", "", Warn, strings.Join(sets, ", "), "expected during a key rotation; copy the same key file to all nodes before you remove a key"}}
 }
 
-// unreachable names the members that are down. The checks that print only problems would
-// otherwise appear to have passed for them.
-func unreachable(nodes []client.StatusNode) (checks []Check) {
+// settingsReportedSince is the machine version of the first release whose status has a node's
+// --insecure, --lease-reads, certificate, backup schedule and overcommitted memory.
+const settingsReportedSince = 4
+
+// unchecked names the members that are down, or too old to report their settings. The checks that
+// print only problems would otherwise appear to have passed for them.
+func unchecked(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
-		if !n.Alive {
+		switch {
+		case !n.Alive:
 			checks = append(checks, Check{"member", n.Name, Skip, "its alarms, lease reads, authentication, certificate, memory, backups, keys and open files were not checked",
 				"run 'syncsh doctor' again once it responds"})
+		case n.MachineMax < settingsReportedSince:
+			checks = append(checks, Check{"member", n.Name, Skip, "its lease reads, authentication, certificate, memory, and backup schedule and destination were not checked",
+				"its release doesn't report them: check its flags yourself, or upgrade it"})
 		}
 	}
 	return checks

@@ -340,8 +340,25 @@ func TestComparisonsNameWhatTheyLeftOut(t *testing.T) {
 	}
 }
 
+// A member whose release doesn't report some settings must not appear to have passed their checks.
+func TestOlderMemberIsNotChecked(t *testing.T) {
+	nodes := []client.StatusNode{{Name: "n1", Alive: true, MachineMax: 4}, {Name: "n2", Alive: true, MachineMax: 3}, {Name: "n3", Alive: true}}
+	got := unchecked(nodes)
+	if len(got) != 2 || got[0].Of != "n2" || got[1].Of != "n3" || got[0].Status != Skip || !strings.Contains(got[0].Seen, "authentication") {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestCertificateThatSomeClientsReject(t *testing.T) {
+	cert := &client.CertificateStatus{Names: []string{"127.0.0.1"}, Doubt: "has an RSA key of only 1024 bits"}
+	got := certificates([]client.StatusNode{{Name: "n1", Addr: "127.0.0.1:7400", Certificate: cert}}, nil)
+	if len(got) != 1 || got[0].Status != Warn || got[0].Seen != cert.Doubt {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestKeysAndUnreachableMembers(t *testing.T) {
-	nodes := []client.StatusNode{{Name: "n1", Alive: true, Keys: []string{"aa", "bb"}}, {Name: "n2", Alive: true, Keys: []string{"bb", "aa"}}, {Name: "n3"}}
+	nodes := []client.StatusNode{{Name: "n1", Alive: true, MachineMax: 4, Keys: []string{"aa", "bb"}}, {Name: "n2", Alive: true, MachineMax: 4, Keys: []string{"bb", "aa"}}, {Name: "n3"}}
 	if got := clusterKeys(nodes); got != nil {
 		t.Errorf("the same keys in another order: %+v", got)
 	}
@@ -349,7 +366,7 @@ func TestKeysAndUnreachableMembers(t *testing.T) {
 	if got := clusterKeys(nodes); len(got) != 1 || got[0].Status != Warn || got[0].Seen != "aa on n2, aa+bb on n1" {
 		t.Errorf("n2 lacks the new key: %+v", got)
 	}
-	if got := unreachable(nodes); len(got) != 1 || got[0].Status != Skip || got[0].Of != "n3" {
+	if got := unchecked(nodes); len(got) != 1 || got[0].Status != Skip || got[0].Of != "n3" {
 		t.Errorf("n3 is down: %+v", got)
 	}
 }

@@ -3,6 +3,9 @@ package node
 import (
 	"bytes"
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -72,6 +75,9 @@ func (n *Node) rereadCertificate() {
 	}
 	loaded, err := tls.LoadX509KeyPair(n.cfg.Cert, n.cfg.CertKey)
 	if err == nil {
+		err = checkCertificateKey(n.cfg.Cert, loaded.Leaf)
+	}
+	if err == nil {
 		c.unread = ""
 		n.adoptCertificate(&loaded)
 		if fault := cmp.Or(certificateFault(&loaded, n.cfg.Now()), c.truncation(n.cfg.Cert)); fault != "" {
@@ -85,6 +91,32 @@ func (n *Node) rereadCertificate() {
 	} else { // the same error twice means that the files are not just being replaced
 		n.setAlarm(wire.AlarmCertificate, why)
 	}
+}
+
+// crypto/tls can't sign with an RSA key below rsaBitsMin. OpenSSL by default rejects one below
+// rsaBitsUsual.
+const (
+	rsaBitsMin   = 1024
+	rsaBitsUsual = 2048
+)
+
+// checkCertificateKey returns an error if crypto/tls loads a certificate, but can complete no
+// handshake with its key.
+func checkCertificateKey(file string, leaf *x509.Certificate) error {
+	if leaf == nil { // GODEBUG can turn the parsing off
+		return nil
+	}
+	switch key := leaf.PublicKey.(type) {
+	case *rsa.PublicKey:
+		if key.N.BitLen() < rsaBitsMin {
+			return fmt.Errorf("%s has an RSA key of only %d bits, with which no TLS handshake succeeds", file, key.N.BitLen())
+		}
+	case *ecdsa.PublicKey:
+		if key.Curve == elliptic.P224() {
+			return fmt.Errorf("%s has a P-224 key, with which no TLS handshake succeeds", file)
+		}
+	}
+	return nil
 }
 
 // truncation returns a fault if the file has a broken PEM block, which crypto/tls skips silently.
@@ -115,6 +147,9 @@ func (n *Node) adoptCertificate(c *tls.Certificate) {
 	if old == nil || !c.Leaf.Equal(old.Leaf) {
 		n.certificate.warned = false
 		n.log.Info("HTTPS certificate loaded", "names", status.Names, "expires", expires)
+		if status.Doubt != "" {
+			n.log.Warn("the HTTPS certificate "+status.Doubt, "file", n.cfg.Cert)
+		}
 		if len(status.Names) == 0 {
 			n.log.Warn("the HTTPS certificate has no subjectAltName with a host name or address, so browsers and Go clients reject it", "file", n.cfg.Cert)
 		}
@@ -131,7 +166,7 @@ func (n *Node) certificateStatus() *wire.CertificateStatus {
 	if c == nil || c.Leaf == nil {
 		return nil
 	}
-	names := slices.Clone(c.Leaf.DNSNames)
+	names := slices.DeleteFunc(slices.Clone(c.Leaf.DNSNames), isAddress) // clients look for an address only among the addresses
 	for _, ip := range c.Leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
@@ -141,7 +176,27 @@ func (n *Node) certificateStatus() *wire.CertificateStatus {
 	}
 	left := first.NotAfter.Sub(n.cfg.Now())
 	notice := min(first.NotAfter.Sub(first.NotBefore)/expiryNoticeShare, expiryNoticeMax)
-	return &wire.CertificateStatus{Names: names, ExpiresMs: first.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice}
+	return &wire.CertificateStatus{Names: names, ExpiresMs: first.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice,
+		Doubt: certificateDoubt(c.Leaf)}
+}
+
+func isAddress(name string) bool { return net.ParseIP(name) != nil }
+
+// certificateDoubt returns why some clients reject a certificate that others accept, or "".
+func certificateDoubt(leaf *x509.Certificate) string {
+	const forServers = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement
+	if leaf.KeyUsage != 0 && leaf.KeyUsage&forServers == 0 {
+		return "lacks digitalSignature in its keyUsage, as that of a CA does, so clients that use OpenSSL reject it"
+	}
+	if key, ok := leaf.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < rsaBitsUsual {
+		return fmt.Sprintf("has an RSA key of only %d bits, which many clients reject", key.N.BitLen())
+	}
+	for _, name := range leaf.DNSNames {
+		if isAddress(name) && leaf.VerifyHostname(name) != nil {
+			return fmt.Sprintf("has %s as a DNS name instead of an IP address, so clients that use this address reject it", name)
+		}
+	}
+	return ""
 }
 
 // issuerOf returns the certificate in the chain that issued the leaf, or nil. Of several, it

@@ -1,13 +1,16 @@
 package node
 
 import (
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,6 +33,10 @@ func TestUnusableCertificates(t *testing.T) {
 		{x509.Certificate{NotAfter: earlier, DNSNames: names}, "expired at"},
 		{x509.Certificate{NotBefore: later, NotAfter: later.Add(time.Hour), DNSNames: names}, "is not valid before"},
 		{x509.Certificate{NotAfter: later, DNSNames: names, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, "is not for servers"},
+		{x509.Certificate{NotAfter: later, DNSNames: []string{"localhost", "127.0.0.1"}}, "has 127.0.0.1 as a DNS name"},
+		{x509.Certificate{NotAfter: later, DNSNames: []string{"127.0.0.1"}, IPAddresses: []net.IP{{127, 0, 0, 1}}}, ""},
+		{x509.Certificate{NotAfter: later, DNSNames: names, KeyUsage: x509.KeyUsageCertSign}, "its keyUsage"},
+		{x509.Certificate{NotAfter: later, DNSNames: names, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}, ""},
 		{x509.Certificate{NotAfter: later}, "has no subjectAltName"},
 	} {
 		var log strings.Builder
@@ -44,6 +51,29 @@ func TestUnusableCertificates(t *testing.T) {
 		if got := log.String(); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
 			t.Errorf("logged %q, want %q", got, c.want)
 		}
+	}
+}
+
+// A renewal with a key that no handshake can use raises the alarm, and the old certificate stays.
+func TestCertificateWithUnusableKey(t *testing.T) {
+	var log strings.Builder
+	file := filepath.Join(t.TempDir(), "cert.pem")
+	template := &x509.Certificate{NotAfter: time.Now().AddDate(1, 0, 0), DNSNames: []string{"n1.example"}}
+	writeSelfSigned(t, file, template)
+	n := &Node{cfg: Config{Cert: file, CertKey: file, Now: time.Now}, log: slog.New(slog.NewTextHandler(&log, nil))}
+	loadErr := n.loadCertificate()
+	working := n.certificate.now.Load()
+	key, keyErr := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	keyDER, marshalErr := x509.MarshalPKCS8PrivateKey(key)
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})...)
+	if err := errors.Join(loadErr, keyErr, certErr, marshalErr, os.WriteFile(file, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	n.rereadCertificate()
+	n.rereadCertificate()
+	if n.certificate.now.Load() != working || strings.Count(log.String(), "P-224") != 2 { // a warning, then the alarm
+		t.Errorf("logged %s", log.String())
 	}
 }
 
