@@ -307,8 +307,8 @@ func (c *calls) keepFailed(s callSample, result []byte) {
 	c.addFailed(s)
 }
 
-// CountRejected counts a call as failed that the HTTP server has rejected without sending it, as
-// it does if the method doesn't exist. The call is not timed.
+// CountRejected counts a call as failed that was rejected before it was submitted, as the HTTP
+// server does if the method doesn't exist. The call is not timed.
 func (n *Node) CountRejected(object, method string, code command.Code, message string) {
 	c := n.calls
 	count := (*c.counts.Load())[string(codec.AppendString(codec.AppendString(nil, object), method))]

@@ -18,7 +18,8 @@ type denial struct {
 	name   string
 	acting string
 	need   access.Need
-	attrs  []any // describe the request in the log
+	attrs  []any  // describe the request in the log
+	names  []byte // see callNames; nil if the request is not a call
 }
 
 var errPermissionsChanged = &command.Error{Code: command.CodeOverloaded, Message: "the user's permissions have just changed; retry"}
@@ -38,7 +39,7 @@ func (d *denial) Reply(id uint64, result []byte) {
 	if res.Code == command.CodeTimeout { // the request itself has certainly had no effect
 		res.Code = command.CodeNoLeader
 	}
-	d.to.Reply(id, command.AppendError(nil, 0, res.Code, "can't confirm the user's permissions: "+res.Message, "", nil))
+	d.respond(id, command.AppendError(nil, 0, res.Code, "can't confirm the user's permissions: "+res.Message, "", nil))
 }
 
 // decide responds according to the permissions that the node has now.
@@ -46,7 +47,7 @@ func (d *denial) decide(id uint64) {
 	u := d.node.currentUser(d.login, d.name, d.acting)
 	err := u.Authorize(d.need)
 	if err == nil {
-		d.to.Reply(id, errPermissionsChanged.Result())
+		d.respond(id, errPermissionsChanged.Result())
 		return
 	}
 	lacks := d.need.Right.String()
@@ -54,7 +55,18 @@ func (d *denial) decide(id uint64) {
 		lacks = "as"
 	}
 	d.node.log.Warn("refused", append(d.attrs, "outcome", command.CodeDenied.String(), "needs", lacks)...)
-	d.to.Reply(id, err.(*command.Error).Result())
+	d.respond(id, err.(*command.Error).Result())
+}
+
+// respond sends an error, and counts it if the request is a call. The connection doesn't, because it
+// has seen only the confirmation.
+func (d *denial) respond(id uint64, result []byte) {
+	if d.names != nil {
+		object, method := splitNames(d.names)
+		res, _ := command.ParseResult(result) // the error only repeats res
+		d.node.CountRejected(object, method, res.Code, res.Message)
+	}
+	d.to.Reply(id, result)
 }
 
 // currentUser returns a login's user with its current permissions. It has none if the secret

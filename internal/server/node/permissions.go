@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
@@ -67,6 +68,9 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, submit bool
 // to a stale read, which must not depend on other nodes, and if no user may make the request.
 func (c *clientConn) deny(req *wire.Request, need access.Need) (from replica.Replier, submit bool) {
 	d := &denial{node: c.node, to: c, login: c.login, name: c.user.Name, acting: req.As, need: need, attrs: c.auditAttrs(req)}
+	if names := callNames(req); len(names) <= callNamesMax {
+		d.names = bytes.Clone(names) // names aliases the connection's read buffer
+	}
 	if req.Mode == wire.Stale || need.Right == access.Nobody {
 		d.decide(req.ID)
 		c.node.flushReplies()

@@ -58,13 +58,13 @@ func (s *Server) postCalls(w http.ResponseWriter, r *http.Request, a *account, o
 	}
 	leave, err := s.admit(min(n, linesMax))
 	if err != nil {
-		return err
+		return s.rejectedBatch(n, err)
 	}
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
 	if _, err := a.describe(ctx, o, "", false); err != nil { // no line can run without the catalog
 		leave()
-		return err
+		return s.rejectedBatch(n, err)
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	b := batch{request: r.Context(), ctx: ctx, cancel: cancel, a: a, o: o, rest: body, n: n, lines: make([]line, min(n, linesMax)), ended: make(chan *line, min(n, linesMax))}
@@ -116,6 +116,14 @@ type batch struct {
 
 	served      bool  // at least one line has reached the cluster
 	unavailable error // set while every line has failed to reach the cluster
+}
+
+// rejectedBatch is like rejected for a batch of n lines, which have not been parsed.
+func (s *Server) rejectedBatch(n int, err error) error {
+	for range min(n, linesMax) {
+		err = s.rejected(new(call), err)
+	}
+	return err
 }
 
 func (b *batch) run(w http.ResponseWriter, r *http.Request) {
@@ -292,7 +300,7 @@ func (b *batch) jobOf(line any) (*job, error) {
 		}
 		d, err := b.refresh(c.object)
 		if err != nil {
-			return nil, err
+			return nil, b.a.server.rejected(c, err)
 		}
 		j, err := c.prepare(d, b.o)
 		if err != nil {

@@ -135,6 +135,9 @@ func (a *account) run(ctx context.Context, j *job, done func(client.Result, erro
 		again := code.Retry() == command.Elsewhere && (j.keyed || j.op == wire.OpQuery || code.Outcome() == command.Nothing)
 		pause := j.backoff.Next()
 		if !again || j.op == wire.OpQuery && ctx.Err() != nil || time.Until(j.by) <= 2*pause {
+			if j.d != nil && err != nil && strings.Contains(err.Error(), "no session could be opened") { // the client never sent it
+				err = a.server.rejected(&call{object: j.object, method: j.method}, err)
+			}
 			if j.maybe && !code.Settles() {
 				err = command.Unsettled(err.Error()).Err()
 			}
@@ -163,6 +166,9 @@ func (s *Server) admit(n int) (leave func(), err error) {
 // wait runs a job and waits for its result.
 func (a *account) wait(ctx context.Context, j *job) (client.Result, error) {
 	leave, err := a.server.admit(1)
+	if err != nil && j.d != nil {
+		err = a.server.rejected(&call{object: j.object, method: j.method}, err)
+	}
 	if err != nil {
 		return client.Result{}, err
 	}
@@ -219,10 +225,17 @@ func (s *Server) getCall(w http.ResponseWriter, r *http.Request, a *account, o *
 func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *options) error {
 	ctx, by := r.Context(), time.Now().Add(o.timeout)
 	usesParams := c.named != nil || slices.ContainsFunc(c.segments, ambiguous)
+	var failedWith *description // if the first attempt failed, perhaps because this was outdated
+	var failure error
 	for fresh := false; ; fresh = true {
 		d, err := a.describeBy(ctx, by, o, c.object, fresh)
-		if err != nil {
+		switch {
+		case err != nil && failure != nil: // the call has been counted
 			return err
+		case err != nil:
+			return a.server.rejected(c, err)
+		case d == failedWith:
+			return o.problemOf(failure)
 		}
 		j, err := c.prepare(d, o)
 		if !fresh && (err != nil || (usesParams || o.queries) && j.op != wire.OpQuery) {
@@ -238,6 +251,9 @@ func (a *account) answer(w http.ResponseWriter, r *http.Request, c *call, o *opt
 		o.key.stamp(j, 0)
 		res, err := a.wait(ctx, j)
 		if !fresh && (maybeOutdated(err) || usesParams && a.describeJobAt(ctx, j, res.Index) != d) {
+			if err != nil {
+				failedWith, failure = d, err
+			}
 			continue
 		}
 		if err != nil {

@@ -76,6 +76,32 @@ func TestMetricsCountRejectedCalls(t *testing.T) {
 	}
 }
 
+// A denied call counts as one failure, whether the node denies the call itself, its session or the
+// lookup of its method.
+func TestMetricsCountDeniedCalls(t *testing.T) {
+	admin := boardSite(t)
+	root := admin.newUserSite("root", "admin")
+	reader, mixed := admin.newUserSite("reader", "read"), admin.newUserSite("mixed", "read", "call:counter")
+	root.expect(200, `/values`, "POST /v1/call/board/take", `[]`)
+	for i, deny := range []func(){
+		func() { reader.expect(403, `/denied`, "POST /v1/call/board/take", `[]`) },
+		func() { mixed.expect(403, `/denied`, "POST /v1/call/board/take", `[]`) },
+		func() { mixed.expect(403, `/denied`, "POST /v1/call/board/take", `[]`, "Syncsh-As: x") },
+		func() {
+			admin.newUserSite("new", "call").expect(403, `/denied`, "POST /v1/call/board/take", `[]`, "Syncsh-As: x")
+		},
+		func() { reader.expect(200, `/denied`, "POST /v1/calls", `["board","take"]`) },
+		func() { mixed.expect(200, `/denied`, "POST /v1/calls", `["board","take"]`) },
+	} {
+		deny()
+		_, text := root.ask("GET /metrics", "")
+		want := fmt.Sprintf(`syncsh_calls_failed_total{object="board",method="take"} %d`, i+1)
+		if !strings.Contains(text, "\n"+want+"\n") {
+			t.Fatalf("%s is not in\n%s", want, regexp.MustCompile(`syncsh_calls_failed.*`).FindAllString(text, -1))
+		}
+	}
+}
+
 // The metrics describe the calls of all users, so GET /metrics requires permission to read all
 // objects.
 func TestMetricsPermission(t *testing.T) {
