@@ -134,6 +134,10 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 		w.Flush()
 		return "", usage("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
 	}
+	if choice.Later != "" {
+		b.warn(fmt.Sprintf("using %s, which has the highest index, but %s was taken later; if the cluster's data was put back to an earlier copy, name that backup instead",
+			choice.File, choice.Later))
+	}
 	if choice.Undated {
 		b.warn(fmt.Sprintf("%s has backups of %d clusters; using %s, but only its modification time shows that it is the newest, and copying changes that time",
 			store.Location(""), len(choice.Latest), choice.File))

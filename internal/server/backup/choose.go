@@ -36,6 +36,7 @@ type Choice struct {
 	Ambiguous bool     // another cluster's backup may be the right one
 	Undated   bool     // File's cluster was preferred to others, but only modification times show that it is newer
 	Latest    []Backup // each cluster's backup with the highest index, newest first
+	Later     string   // the last backup of File's cluster by time, if it has a lower index
 	Others    int      // number of backups besides File
 	Ignored   []error  // why older files could not be ranked
 	Foreign   []string // files that have neither the name nor the header of a backup
@@ -68,6 +69,7 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 	if c.Latest = latestOfEachCluster(backups); len(c.Latest) > 0 {
 		newest = c.Latest[0]
 		c.File, c.Ambiguous = newest.File, !succeedsAll(backups, c.Latest)
+		c.Later = laterThan(newest, backups)
 		c.Undated = len(c.Latest) > 1 && strings.HasPrefix(newest.Cluster, unknownCluster)
 	}
 	for _, f := range custom {
@@ -80,6 +82,24 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 		}
 	}
 	return c
+}
+
+// laterThan returns the last of a cluster's backups that were taken after its highest one, or "".
+// There is one if the cluster was put back to an earlier state. Only generated names have a
+// reliable time, and a manual backup may overlap another.
+func laterThan(highest Backup, backups []Backup) (file string) {
+	if _, generated := parseName(highest.File); !generated {
+		return ""
+	}
+	last := highest.Time
+	for _, b := range backups {
+		_, generated := parseName(b.File)
+		overlaps := (b.Manual || highest.Manual) && b.Time.Sub(highest.Time) < clockTolerance
+		if generated && !overlaps && b.Cluster == highest.Cluster && b.Time.After(last) {
+			file, last = b.File, b.Time
+		}
+	}
+	return file
 }
 
 func hiddenOrTemporary(name string) bool {

@@ -86,3 +86,25 @@ func TestChoose(t *testing.T) {
 		}
 	}
 }
+
+// A backup that was taken after the chosen one, at a lower index, shows that the cluster went back.
+func TestChooseReportsLaterBackup(t *testing.T) {
+	highest, later := scheduledSample(ownCluster, 2, 400), scheduledSample(ownCluster, 4, 20)
+	for _, c := range []struct {
+		files []sampleFile
+		want  string
+	}{
+		{[]sampleFile{scheduledSample(ownCluster, 1, 300), highest}, ""},
+		{[]sampleFile{highest, {name: "copied.snap", modifiedHour: 5, index: 10, memberID: 1}}, ""},
+		{[]sampleFile{highest, scheduledSample(ownCluster, 3, 10), later}, later.name},
+	} {
+		dir := Dir(t.TempDir())
+		for _, f := range c.files {
+			f.write(t, dir)
+		}
+		files, err := dir.List(t.Context())
+		if got := Choose(t.Context(), dir, files); err != nil || got.File != highest.name || got.Later != c.want {
+			t.Errorf("%+v, %v; want the later backup %q", got, err, c.want)
+		}
+	}
+}

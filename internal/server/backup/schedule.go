@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -53,6 +54,7 @@ type Schedule struct {
 	replacedAt time.Time // when this node last replaced a backup that had disappeared
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
 	unreadable bool      // the latest attempt to read a backup again failed
+	rolledBack error     // set if the latest attempt found a backup that is ahead of the cluster
 }
 
 // Run follows the schedule until ctx ends.
@@ -85,8 +87,23 @@ func (s *Schedule) report() {
 	s.node.ReportBackup(status)
 }
 
+func dial(ctx context.Context, n *node.Node) (*client.Client, error) {
+	return client.Dial(ctx, client.Config{Addrs: []string{n.Name()}, Name: "backup schedule", Dial: n.DialMember})
+}
+
+// currentIndex returns an index that is at least that of every call acknowledged so far.
+func currentIndex(ctx context.Context, n *node.Node) (uint64, error) {
+	c, err := dial(ctx, n)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	_, index, err := c.DescribeSince(ctx, client.Linearizable, math.MaxInt64) // only the index is sent
+	return index, err
+}
+
 func clusterStatus(ctx context.Context, n *node.Node) (*client.Status, error) {
-	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Name()}, Name: "backup schedule", Dial: n.DialMember})
+	c, err := dial(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +162,7 @@ func (s *Schedule) standBy(ctx context.Context, cluster string) {
 
 func (s *Schedule) succeeded() {
 	s.backoff, s.retryAt = 0, time.Time{}
-	s.node.BackupFailed(nil)
+	s.node.BackupFailed(s.rolledBack)
 }
 
 // checkedThisInterval reports whether a backup was taken or checked in the current
@@ -183,6 +200,9 @@ func responsible(status *client.Status) (chosen *client.StatusNode) {
 func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.StatusNode, now time.Time) error {
 	files, err := s.list(ctx, cluster)
 	if err != nil {
+		return err
+	}
+	if files, err = s.withoutAhead(ctx, files, cluster, self.Commit); err != nil {
 		return err
 	}
 	stored := scheduled(files, cluster)
@@ -232,6 +252,27 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 		return err
 	}
 	return s.renew(ctx, files, cluster, now, "") // it prunes again, and reports a failure to do so
+}
+
+// withoutAhead removes the backups whose index the cluster has not reached from a listing, and sets
+// s.rolledBack. They hold a state that the cluster has lost, so they are neither deleted nor counted.
+func (s *Schedule) withoutAhead(ctx context.Context, files []File, cluster string, index uint64) ([]File, error) {
+	isAhead := func(f File) bool {
+		n, generated := parseName(f.Name)
+		return generated && n.Cluster == cluster && n.Index > index
+	}
+	if slices.ContainsFunc(files, isAhead) { // the index is older than the listing, and this node may be lagging
+		var err error
+		if index, err = currentIndex(ctx, s.node); err != nil {
+			return nil, fmt.Errorf("compare the backups with the cluster's index: %w", err)
+		}
+	}
+	s.rolledBack = nil
+	if i := slices.IndexFunc(files, isAhead); i >= 0 {
+		s.rolledBack = fmt.Errorf("the cluster has not reached the index of its backup %s, so it has lost calls or was put back to an earlier copy; "+
+			"a restore prefers the highest index: move the backups that are ahead elsewhere", s.Store.Location(files[i].Name))
+	}
+	return slices.DeleteFunc(files, isAhead), nil
 }
 
 // wasHere reports whether this node has read the last backup in its own store, and no newer

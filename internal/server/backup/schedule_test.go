@@ -355,3 +355,24 @@ func TestResponsible(t *testing.T) {
 		t.Error("not the leader")
 	}
 }
+
+// After the data directories were put back to an earlier copy, the store holds backups that are
+// ahead of the cluster. They raise an alarm, and don't displace the current backups.
+func TestBackupsAheadOfTheCluster(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	abandoned := []sampleFile{scheduledSample(r.awaitSettled().Cluster, -2, 1000), scheduledSample(r.awaitSettled().Cluster, -1, 2000)}
+	for _, f := range abandoned {
+		f.memberID = 1
+		f.write(t, r.store.Dir)
+	}
+	const alarm = "backup_failed: the cluster has not reached the index of its backup"
+	r.advanceAndCheck(0, alarm, 0, -120, -60)
+	r.write()
+	r.advanceAndCheck(time.Hour, alarm, 0, 60, -120, -60)
+	r.write()
+	r.advanceAndCheck(time.Hour, alarm, 60, 120, -120, -60)
+	for _, f := range abandoned {
+		r.check(r.store.Delete(t.Context(), f.name))
+	}
+	r.advanceAndCheck(time.Minute, "", 60, 120)
+}
