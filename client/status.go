@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -39,6 +40,10 @@ type Status struct {
 	Nodes     []StatusNode `json:"nodes"`
 	Health    Health       `json:"health"`
 	Why       string       `json:"why,omitempty"` // why the cluster is not healthy
+
+	// ToleratesNow is Tolerates without a grace period. A missing connection between two voters
+	// lowers it at once, but Tolerates only once it has raised the alarm member_unreachable.
+	ToleratesNow int `json:"tolerates_now,omitempty"`
 
 	Backup *BackupStatus `json:"backup,omitempty"` // newest backup known to any member; nil if no member has a backup schedule
 	State  *Usage        `json:"state,omitempty"`  // from the most up-to-date node; nil if none reports it
@@ -100,6 +105,8 @@ type StatusNode struct {
 	LogMissing string `json:"log_missing,omitempty"` // the file that is missing from the data directory
 	Via        string `json:"via,omitempty"`         // the node that relayed this status, if the client can't reach the member
 
+	// Disconnected holds the IDs of the members that this node has no connection to at the moment.
+	Disconnected []string `json:"disconnected,omitempty"`
 	// PeerRoundTripsMs is the round-trip time from this node to each other member, by name.
 	PeerRoundTripsMs  map[string]float64 `json:"peer_round_trips_ms,omitempty"`
 	ElectionTimeoutMs int64              `json:"election_timeout_ms,omitempty"` // election timeout in effect
@@ -309,7 +316,8 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	}
 	s := &Status{Health: Healthy, Cluster: first.Cluster, Term: newest.Term, Nodes: []StatusNode{}}
 	s.Index = StatusIndex{first.Commit, first.Applied}
-	able, caughtUp, withData := 0, 0, 0
+	able, withData := 0, 0
+	var caughtUp, caughtUpNow []api.Voter
 	for i, m := range first.Members {
 		n := statusNode(m, answers[i])
 		s.Nodes = append(s.Nodes, n)
@@ -336,13 +344,19 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 			if n.Alive && !n.Diverged && n.LogMissing == "" && n.Leader != "" && n.Leader == newest.Leader && n.Term == newest.Term {
 				able++
 				if !n.CatchingUp && n.DiskFull == "" {
-					caughtUp++
+					v := api.Voter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected}
+					caughtUpNow = append(caughtUpNow, v)
+					if !slices.ContainsFunc(n.Alarms, func(a Alarm) bool { return a.Name == wire.AlarmMemberUnreachable }) {
+						v.Disconnected = nil // it may be reconnecting
+					}
+					caughtUp = append(caughtUp, v)
 				}
 			}
 		}
 	}
 	majority := s.Voters/2 + 1
-	s.Tolerates = max(caughtUp-majority, 0)
+	s.Tolerates = api.Tolerates(caughtUp, majority)
+	s.ToleratesNow = api.Tolerates(caughtUpNow, majority)
 	s.addMachine(first.Members, answers)
 	s.judge(able < majority, s.Voters > 0 && withData < majority, first.Waits)
 	slices.SortFunc(s.Nodes, func(x, y StatusNode) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID)) })
@@ -392,7 +406,7 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 	}
 	switch {
 	case len(worst) > 0:
-		s.Health, s.Tolerates = Unhealthy, 0
+		s.Health, s.Tolerates, s.ToleratesNow = Unhealthy, 0, 0
 	case len(bad) > 0:
 		s.Health = Degraded
 	}
@@ -420,6 +434,9 @@ func statusNode(m Member, a *timed) StatusNode {
 		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate, Overcommitted: a.Overcommitted,
 	}
 	for _, peer := range a.Members {
+		if peer.Disconnected {
+			n.Disconnected = append(n.Disconnected, peer.ID)
+		}
 		if peer.RoundTripMs == 0 {
 			continue
 		}

@@ -122,3 +122,36 @@ func TestStatusOfAQuorumWithoutData(t *testing.T) {
 		t.Errorf("%s: %s", s.Health, s.Why)
 	}
 }
+
+// Voters that reach the leader but not each other can't replace it.
+func TestToleratesNeedsConnections(t *testing.T) {
+	for name, k := range map[string]struct {
+		voters         int
+		broken         [][2]int // from, to
+		alarm          bool
+		tolerates, now int
+	}{
+		"connected":                   {3, nil, false, 1, 1},
+		"reconnecting":                {3, [][2]int{{1, 2}}, false, 1, 0},
+		"blocked in one direction":    {3, [][2]int{{1, 2}}, true, 0, 0},
+		"one link of five voters":     {5, [][2]int{{1, 2}}, true, 2, 2},
+		"one reaches only the leader": {5, [][2]int{{4, 1}, {4, 2}, {4, 3}}, true, 1, 1},
+	} {
+		answers := make([]*timed, k.voters)
+		for i := range answers {
+			answers[i] = &timed{NodeStatus: &NodeStatus{Cluster: "c1", Role: "follower", Term: 7, Leader: "0"}}
+			for _, id := range []string{"0", "1", "2", "3", "4"}[:k.voters] {
+				answers[i].Members = append(answers[i].Members, Member{Name: id, ID: id, Role: "voter"})
+			}
+		}
+		for _, link := range k.broken {
+			answers[link[0]].Members[link[1]].Disconnected = true
+			if k.alarm {
+				answers[link[0]].Alarms = []Alarm{{Name: "member_unreachable"}}
+			}
+		}
+		if s := aggregate(answers[0].NodeStatus, answers); s.Tolerates != k.tolerates || s.ToleratesNow != k.now {
+			t.Errorf("%s: tolerates %d, and now %d; want %d and %d", name, s.Tolerates, s.ToleratesNow, k.tolerates, k.now)
+		}
+	}
+}

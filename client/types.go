@@ -312,7 +312,8 @@ type NodeStatus = wire.NodeStatus
 //		Role  string // voter, learner, observer
 //		Alive bool   // according to gossip
 //
-//		RoundTripMs float64 // measured from the reporting node
+//		RoundTripMs  float64 // measured from the reporting node
+//		Disconnected bool    // the reporting node has no connection to it at the moment
 //	}
 type Member = wire.MemberStatus
 

@@ -236,6 +236,9 @@ func lacking(s *client.Status, tolerates int) string {
 			return n.Name + " is deploying its startup files"
 		}
 	}
+	if s.ToleratesNow < min(s.Tolerates, tolerates) {
+		return fmt.Sprintf("some voters are not connected to each other, so the cluster tolerates %d voter failures, but --tolerates is %d", s.ToleratesNow, tolerates)
+	}
 	if s.Tolerates < tolerates {
 		return fmt.Sprintf("the cluster tolerates %d voter failures, but --tolerates is %d", s.Tolerates, tolerates)
 	}

@@ -296,7 +296,8 @@ type MemberStatus struct {
 	Role  string `msgpack:"role" json:"role"`   // voter, learner, observer
 	Alive bool   `msgpack:"alive" json:"alive"` // according to gossip
 
-	RoundTripMs float64 `msgpack:"round_trip_ms,omitempty" json:"round_trip_ms,omitempty"` // measured from the reporting node
+	RoundTripMs  float64 `msgpack:"round_trip_ms,omitempty" json:"round_trip_ms,omitempty"` // measured from the reporting node
+	Disconnected bool    `msgpack:"disconnected,omitempty" json:"-"`                        // the reporting node has no connection to it at the moment
 }
 
 // Peer frames. A peer connection carries messages in one direction, from the dialer.

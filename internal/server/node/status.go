@@ -156,12 +156,14 @@ func (l *loop) status() (s wire.NodeStatus) {
 			addr = l.advertise
 		}
 		var roundTrip time.Duration
+		disconnected := false
 		if p := l.peers[m.ID]; p != nil {
 			roundTrip = p.roundTrip()
+			disconnected = !p.control.isOpen()
 		}
 		s.Members = append(s.Members, wire.MemberStatus{
 			Name: l.nameOf(m.ID), ID: m.ID.String(), Addr: addr, Role: m.Role.String(), Alive: alive,
-			RoundTripMs: float64(roundTrip.Microseconds()) / 1000,
+			RoundTripMs: float64(roundTrip.Microseconds()) / 1000, Disconnected: disconnected,
 		})
 	}
 	return s
