@@ -19,6 +19,12 @@ groups:
         annotations:
           summary: The state of {{ $labels.instance }} differs
           description: "It is not that of a majority of the voters. See docs/SAFETY.md, when a replica differs."
+      - alert: SyncshDivergedRecently # a repair can take less time than lies between two scrapes
+        expr: syncsh_divergences_total > 0 unless syncsh_divergences_total == syncsh_divergences_total offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The state of {{ $labels.instance }} diverged within the last hour
+          description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
       - alert: SyncshDiskFull
         expr: syncsh_disk_full == 1
         labels: {severity: critical}

@@ -60,6 +60,20 @@ tests:
               description: "It takes no calls into its log. See docs/TROUBLESHOOTING.md, a full disk."
       - {alertname: SyncshDiverged, eval_time: 1m, exp_alerts: []}
       - {alertname: SyncshDiskFull, eval_time: 1m, exp_alerts: []}
+  - name: a divergence that is repaired between two scrapes
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_divergences_total{job="shop",instance="n1"}', values: '0 0 1x70'}
+    alert_rule_test:
+      - {alertname: SyncshDivergedRecently, eval_time: 1m, exp_alerts: []}
+      - alertname: SyncshDivergedRecently
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: The state of n1 diverged within the last hour
+              description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
+      - {alertname: SyncshDivergedRecently, eval_time: 63m, exp_alerts: []}
   - name: n3 is cut off and says that all others are gone
     interval: 15s
     input_series:

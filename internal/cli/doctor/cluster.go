@@ -71,6 +71,7 @@ func cluster(ctx context.Context, o Options) []Check {
 		return []Check{{"cluster", at, Fail, s.Why, "start as many nodes as --expect specifies, each with --join pointing to another; a single node needs --expect 1"}}
 	}
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
+	checks = append(checks, divergences(s.Nodes)...)
 	checks = append(checks, voters(s)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
 	checks = append(checks, reach(ctx, o.Client, s, own, keys)...)
@@ -99,8 +100,8 @@ func cluster(ctx context.Context, o Options) []Check {
 }
 
 // Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
-// not reflect: addresses in conf that don't lead to the cluster s, too few voters, members
-// whose settings should agree but differ, and certificates that expire soon. conf.Timeout must
+// not reflect: addresses in conf that don't lead to the cluster s, past divergences, too few voters,
+// members whose settings should agree but differ, and certificates that expire soon. conf.Timeout must
 // be set.
 func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
 	if s.Cluster == "" {
@@ -110,7 +111,7 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
 	}
-	return slices.Concat(checks, voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes),
+	return slices.Concat(checks, divergences(s.Nodes), voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes),
 		missingCertificates(s.Nodes), backups(s.Nodes))
 }
 
@@ -177,6 +178,19 @@ func alarms(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		for _, a := range n.Alarms {
 			checks = append(checks, Check{"alarm", n.Name + " " + a.Name, Fail, a.Text, cmp.Or(wire.AlarmRemedies[a.Name], otherAdvice)})
+		}
+	}
+	return checks
+}
+
+// divergences warns of each member whose state has been repaired. That can take so little time
+// that nobody sees the alarm.
+func divergences(nodes []client.StatusNode) (checks []Check) {
+	for _, n := range nodes {
+		if d := n.Divergence; d != nil && !n.Diverged {
+			checks = append(checks, Check{"divergence", n.Name, Warn,
+				fmt.Sprintf("its state diverged and was repaired (count %d since its start, last at index %d)", d.Count, d.At),
+				"check the host's memory and disk, or report a bug (docs/SAFETY.md); restarting the node clears this warning"})
 		}
 	}
 	return checks

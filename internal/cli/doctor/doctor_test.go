@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -157,7 +158,7 @@ func TestLeaseReads(t *testing.T) {
 	}
 }
 
-// Members that differ in --cert, or whose limits exceed their memory, get a warning.
+// Members that differ in --cert, have diverged, or whose limits exceed their memory get a warning.
 func TestMemberSettings(t *testing.T) {
 	cert := &client.CertificateStatus{}
 	for _, c := range []struct {
@@ -169,6 +170,9 @@ func TestMemberSettings(t *testing.T) {
 		{client.StatusNode{Alive: true, Version: "older"}, ""},
 		{client.StatusNode{Alive: true, Role: "observer"}, ""},
 		{client.StatusNode{}, ""},
+		{client.StatusNode{Alive: true, Certificate: cert, Divergence: &wire.Divergence{Count: 2, At: 9, HealedBy: 12}},
+			"its state diverged and was repaired (count 2 since its start, last at index 9)"},
+		{client.StatusNode{Alive: true, Certificate: cert, Diverged: true, Divergence: &wire.Divergence{Count: 1, At: 9}}, ""}, // an alarm
 		{client.StatusNode{Alive: true, Certificate: cert, Overcommitted: true}, "the limits add up to more than the memory of n2"},
 	} {
 		c.second.Name = "n2"

@@ -104,6 +104,11 @@ func (m *metrics) node(s *client.NodeStatus) {
 	m.gauge("syncsh_apply_lag_seconds", "How long the state machine has been lagging behind the log.", s.LagSeconds)
 	m.gauge("syncsh_is_leader", "1 if the node is the leader.", truth(s.Role == "leader"))
 	m.gauge("syncsh_diverged", "1 if the node's state does not match a majority of the voters.", truth(s.Diverged || s.Undecided))
+	var divergences uint64
+	if s.Divergence != nil {
+		divergences = s.Divergence.Count
+	}
+	m.counter("syncsh_divergences_total", "Number of times that the node's state has diverged, even if it was repaired at once.", float64(divergences))
 	m.gauge("syncsh_disk_full", "1 if the node rejects writes because its disk is full.", truth(s.DiskFull != ""))
 	m.gauge("syncsh_failed_timers", "Number of retained failed timers; see 'syncsh timers'.", float64(s.FailedTimers))
 	m.gauge("syncsh_machine_version", "Active machine version.", float64(s.Machine))

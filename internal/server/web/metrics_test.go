@@ -46,7 +46,7 @@ func TestMetrics(t *testing.T) {
 		`syncsh_calls_total{object="counter",method="inc"} 4`, `syncsh_calls_failed_total{object="counter",method="inc"} 1`,
 		`syncsh_calls_total{object="counter",method="(fields)"} 1`, `syncsh_calls_total{object="counter",method="get"} 1`,
 		`syncsh_call_duration_seconds_bucket{le="+Inf"} 6`, `syncsh_call_duration_seconds_count 6`,
-		`syncsh_has_leader 1`, `syncsh_is_leader 1`, `syncsh_diverged 0`, `syncsh_disk_full 0`, `syncsh_member_up{member="n1",role="voter"} 1`,
+		`syncsh_has_leader 1`, `syncsh_is_leader 1`, `syncsh_diverged 0`, `syncsh_divergences_total 0`, `syncsh_disk_full 0`, `syncsh_member_up{member="n1",role="voter"} 1`,
 	} {
 		if !strings.Contains("\n"+text+"\n", "\n"+want+"\n") {
 			t.Errorf("%s is not there", want)
