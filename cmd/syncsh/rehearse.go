@@ -367,6 +367,13 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	case g.Compared && !g.CreatesOnly:
 		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
 	}
+	if len(g.Untimed) > 0 {
+		names := g.Untimed[0]
+		if more := len(g.Untimed) - 1; more > 0 {
+			names += " and " + tty.Count(more, "more object")
+		}
+		fmt.Fprintf(w, "not compared: when the timers of %s are due, because init or migrate sets some\n", names)
+	}
 	culprit := "migrate"
 	if g.CreatesOnly {
 		culprit = "init"

@@ -30,7 +30,8 @@ type (
 		Compared    bool       `json:"compared"`
 		Differences []string   `json:"differences"` // from the replayed to the migrated state
 		Losses      []lossJSON `json:"losses"`
-		Forgotten   []string   `json:"fields_missing"` // set by init, but nil after the migration
+		Forgotten   []string   `json:"fields_missing"`           // set by init, but nil after the migration
+		Untimed     []string   `json:"timers_untimed,omitempty"` // objects whose timers' due times are not compared
 	}
 	pendingJSON struct {
 		Fired       int                `json:"fired"`
@@ -99,7 +100,7 @@ func rehearsedOf(r *past.Rehearsal) any {
 		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
 	}
 	if g := r.Migration; g != nil {
-		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...)}
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed}
 		for _, l := range g.Losses {
 			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -25,26 +26,52 @@ func (e effects) add(group, details string) {
 	e[group] = effect{e[group].count + 1, e[group].hash + maphash.String(effectSeed, details)}
 }
 
-// timerCounts returns the number of pending timers for each method of the given objects.
-func timerCounts(m *luafsm.Machine, objects []string) effects {
-	wanted, e := map[string]bool{}, effects{}
-	for _, name := range objects {
-		wanted[name] = true
-	}
+func timerGroup(t command.TimerSet) string { return "timers of " + t.Object + ":" + t.Method }
+
+func pendingTimers(m *luafsm.Machine) (timers []command.TimerSet) {
 	for _, id := range m.TimerIDs() {
-		if t, _ := m.Timer(id); wanted[t.Object] {
-			e.add("timers of "+t.Object+":"+t.Method, "")
+		t, _ := m.Timer(id)
+		timers = append(timers, t)
+	}
+	return timers
+}
+
+// timersOf summarises the timers of the objects that are keys of timed. Their due times count only
+// if the key's value is true.
+func timersOf(timers []command.TimerSet, timed map[string]bool) effects {
+	e := effects{}
+	for _, t := range timers {
+		withTime, wanted := timed[t.Object]
+		if !withTime {
+			t.Due = 0
+		}
+		if wanted {
+			e.add(timerGroup(t), fmt.Sprint(t.Due, t.Args))
 		}
 	}
 	return e
 }
 
+// timersSet counts, by object, the pending timers of m that are newer than the earlier ones.
+func timersSet(m *luafsm.Machine, earlier []int64) map[string]int {
+	last := int64(0) // ids only grow
+	if len(earlier) > 0 {
+		last = slices.Max(earlier)
+	}
+	set := map[string]int{}
+	for _, id := range m.TimerIDs() {
+		if t, _ := m.Timer(id); id > last {
+			set[t.Object]++
+		}
+	}
+	return set
+}
+
 // effectsOf returns the pending timers of m, and its events after a sequence number.
 func effectsOf(m *luafsm.Machine, lastEvent uint64) effects {
 	e := effects{}
-	for _, id := range m.TimerIDs() {
-		t, _ := m.Timer(id)
-		e.add("timers of "+t.Object+":"+t.Method, fmt.Sprint(t.Due, t.Args))
+	for _, t := range pendingTimers(m) {
+		e.add(timerGroup(t), fmt.Sprint(t.Due, t.Args))
 	}
 	v := m.Publish()
 	defer v.Release()

@@ -24,6 +24,9 @@ type Migration struct {
 	Compared    bool
 	Differences []string
 	Losses      []Loss
+	// Untimed lists the objects whose timers were compared without their due times. Their init or
+	// migrate sets a timer, and the replay runs it at another time.
+	Untimed []string
 	// Shrunk lists the objects that have fewer values afterwards although they are not migrated,
 	// and that are not among the Losses. Their data may have moved to another object.
 	Shrunk []Loss
@@ -51,8 +54,9 @@ type migrated struct {
 	before, after    *luafsm.Version
 	objects          []string // those whose version rose
 	oldInit, newInit luafsm.InitFields
-	cancelled        int     // timers
-	timers           effects // those of the existing objects, after the migration
+	cancelled        int                // timers
+	timersSet        map[string]int     // by object
+	timers           []command.TimerSet // pending after the migration
 }
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
@@ -74,7 +78,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 	}
 	after := m.Publish()
 	if objects := luafsm.Migrated(before, after); len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
-		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers), timerCounts(m, before.Objects())}, nil
+		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, timers), pendingTimers(m)}, nil
 	}
 	return nil, nil
 }
@@ -93,12 +97,23 @@ func (s *migrated) compare(r replay) *Migration {
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
+	set, timed := 0, map[string]bool{}
+	for _, name := range existing {
+		set += s.timersSet[name]
+		timed[name] = s.timersSet[name]+r.timersSet[name] == 0
+		if g.Compared && !timed[name] {
+			g.Untimed = append(g.Untimed, name)
+		}
+	}
+	if set > 0 {
+		g.Changes = append(g.Changes, fmt.Sprintf("  timers set: %d", set))
+	}
 	g.Forgotten, g.AlsoForgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
 	reference := after
 	if g.Compared {
 		reference = replayed.Publish()
 		defer reference.Release()
-		g.Differences = append(luafsm.Summarize(reference, after, existing), timerCounts(replayed, existing).differences(s.timers)...)
+		g.Differences = append(luafsm.Summarize(reference, after, existing), timersOf(pendingTimers(replayed), timed).differences(timersOf(s.timers, timed))...)
 	}
 	fewerInAll := countValues(after) < countValues(before)
 	for _, name := range existing {

@@ -256,8 +256,9 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 
 // A replay is a separate state that runs the rehearsed scripts.
 type replay struct {
-	machine *luafsm.Machine // nil if the scripts could not be deployed
-	shrunk  map[string]bool // the objects that lost values in that deploy
+	machine   *luafsm.Machine // nil if the scripts could not be deployed
+	shrunk    map[string]bool // the objects that lost values in that deploy
+	timersSet map[string]int  // by that deploy, for each object
 }
 
 // deployedCopy returns a copy of m with the scripts deployed, or none if they can't be
@@ -280,7 +281,7 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	before, after := m.Publish(), second.Publish()
 	defer before.Release()
 	defer after.Release()
-	r := replay{second, map[string]bool{}}
+	r := replay{second, map[string]bool{}, timersSet(second, m.TimerIDs())}
 	for _, name := range luafsm.Migrated(before, after) {
 		r.shrunk[name] = after.CountValues(name) < before.CountValues(name)
 	}
