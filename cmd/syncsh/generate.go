@@ -55,6 +55,9 @@ The output is deterministic. See docs/CLIENTS.md.` + fromFiles
 func newGenerateGo() *cobra.Command {
 	var pkg string
 	cmd := generator("go", func(objects []command.Object, s *signature.Signatures) ([]byte, error) {
+		for _, text := range generate.GoWarnings(objects, s) {
+			fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
+		}
 		text, err := generate.Go(objects, s, pkg)
 		if err != nil {
 			return nil, usage("generate go: %v", err)

@@ -43,7 +43,11 @@ func SchemaOf(t signature.Type, types signature.Types) Schema {
 	case signature.Map:
 		return mapSchema(t, types)
 	case signature.Record:
-		return record(t.Fields, types)
+		s := record(t.Fields, types)
+		if len(t.Of) == 2 && types.Resolve(t.Of[0]).Kind == signature.String {
+			s["additionalProperties"] = SchemaOf(t.Of[1], types)
+		}
+		return s
 	case signature.Union:
 		of := make([]Schema, len(t.Of))
 		for i, o := range t.Of {
