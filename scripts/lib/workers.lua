@@ -5,6 +5,10 @@ local workers = {keys = 0}
 
 local outages = {timeout = true, no_leader = true, overloaded = true, closed = true, diverged = true}
 
+local function is_seconds(n, least)
+  return type(n) == "number" and n >= least and n <= 86400
+end
+
 -- Calls f with a watch on the number of ready jobs.
 local function with_changes(queue, watch, f)
   local changes = watch({object = queue, path = {"ready_count"}, signals = {"ready"}})
@@ -95,6 +99,13 @@ function workers.run(queue, watch, work, seconds, delay)
     error("run(work, seconds, delay): work must be a function, not " .. type(work), 0)
   end
   seconds = seconds or 30
+  if not is_seconds(seconds, 0.001) then     -- no job could ever be reserved
+    error("run(work, seconds, delay): seconds must be a number from 0.001 to 86400", 0)
+  end
+  if delay and not is_seconds(delay, 0) then -- jobs that succeed are unaffected
+    io.stderr:write("warning: run(work, seconds, delay): delay must be a number from 0 to 86400; ",
+      "a failed job will stay reserved until its reservation expires\n")
+  end
   local worker = {done = 0, failed = 0, stopped = false}
   local taker, watching = {seconds = seconds}, nil
   function worker:stop()

@@ -171,7 +171,11 @@ end)
 test("a worker reports an invalid delay instead of the job's error", function(t)
   t:calm()
   queue:put(1)
+  local stderr, warning = io.stderr, nil
+  io.stderr = {write = function(_, text) warning = text end}
   local worker = queue:run(function() error("broken") end, 30, "5")
+  io.stderr = stderr
+  t:truthy(warning:find("delay must be a number"))
   t:eventually(function() return worker.failed == 1 end)
   worker:stop()
   t:truthy(tostring(worker.problem):find("delay must be a number"), tostring(worker.problem))

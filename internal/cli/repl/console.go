@@ -56,6 +56,8 @@ type Console struct {
 	returned bool    // the current line ended the script with a return statement
 	hadCode  bool    // see HadCode
 
+	transcript *transcript // nil unless the input is a script that will be checked as a whole
+
 	chunk  bool              // the pending lines are an incomplete .exec command
 	script bool              // the pending lines define objects, and continue until a .deploy line
 	drafts map[string]draft  // edits that could not be deployed, by script name
@@ -83,6 +85,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 		switch {
 		case isDot(trimmed):
 			c.line++
+			c.transcript = nil // the command may read any variable
 			err := c.dot(ctx, trimmed)
 			return c.chunk, err
 		case strings.HasPrefix(trimmed, "??"):
@@ -135,6 +138,7 @@ func (c *Console) Line(ctx context.Context, line string) (more bool, err error) 
 	if errors.Is(err, shell.ErrIncomplete) {
 		return c.goesOn(line)
 	}
+	c.transcript.add(c.source)
 	c.reset()
 	c.ranUntil = c.line
 	return false, err

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -89,6 +90,17 @@ func (s *Session) lostChanges(src string) []luafsm.Finding {
 		return slices.ContainsFunc(o.Methods, func(m command.Method) bool { return m.Name == method && m.Kind != command.Local })
 	}
 	return lint.LostChanges(src, isObject, isRemote)
+}
+
+// WarnOfLostChanges checks inputs that have run one by one, given as one chunk, for changes to a
+// copy of an object's state that have no effect.
+func (s *Session) WarnOfLostChanges(ctx context.Context, src string) {
+	_ = s.do(ctx, func(t *task) error { // it fails only if the session has ended
+		for _, f := range s.lostChanges(src) {
+			s.Warn(t.thread, f.Text)
+		}
+		return nil
+	})
 }
 
 // CompileScript compiles a script for use as client code.

@@ -410,6 +410,9 @@ func (p *testRun) eventually(l *lua.LState) int {
 		}
 		if len(values) > 0 && lua.LVAsBool(values[0]) {
 			p.checkResult(l, "t:eventually", values[0])
+			if p.world.Elapsed() > end+eventuallySlack { // only a warning, since the condition may have held in time
+				p.session.Warn(l, fmt.Sprintf("t:eventually: the function returned only after the limit of %v had passed, so that limit was not checked; don't wait inside it", within))
+			}
 			return shell.Return(l, values...)
 		}
 		if p.world.Elapsed() >= end {
@@ -421,6 +424,10 @@ func (p *testRun) eventually(l *lua.LState) int {
 		p.pause(l, eventuallyEvery)
 	}
 }
+
+// eventuallySlack is how late the last poll of t:eventually may return. It starts up to
+// eventuallyEvery after the deadline, and its calls take time.
+const eventuallySlack = 2 * time.Second
 
 // fail implements t:fail([why]).
 func (p *testRun) fail(l *lua.LState) int {

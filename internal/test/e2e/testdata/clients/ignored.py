@@ -34,6 +34,8 @@ with cluster:
         expect("counter:get: argument #1 has no parameter")
     with Kv(cluster).live.get("none", {"max_staleness": 5}):
         assert "argument #2 of kv:get looks like options" in logged.get_nowait()
+    with cluster.mirror("counter", "get"):  # as with live, the warning may arrive after the value
+        expect("counter.get is a method")
     with Lock(cluster, "door").hold("front"):
         pass
     expect("door:release failed")

@@ -28,6 +28,8 @@ expect('events has no option "signal"');
 // The first result may arrive before the response that has the warning.
 await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.live("counter", "get", [1])]);
 expect("counter:get: argument #1 has no parameter");
+await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.mirror("counter", "get")]);
+expect("counter.get is a method");
 
 // Options must not become an argument of the query, unless other options follow them.
 const kv = new Kv(cluster), limit = { maxStaleness: 5000 };
