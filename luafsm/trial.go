@@ -19,7 +19,8 @@ type Trial struct {
 	// Preview describes what a deploy's init and migrate methods changed, as lines for its
 	// report.
 	Preview []string
-	// Migrated lists the fields that the deploy's migrations add and remove, by object.
+	// Migrated lists the fields that the deploy's migrations add and remove, by object. That
+	// includes the objects that only another's migrate or init writes to.
 	Migrated map[string]FieldChanges
 	// Forgotten names the fields that a new init sets, but that are nil after the migration,
 	// as lines for the deploy's report.
@@ -32,10 +33,22 @@ type FieldChanges struct {
 	// Opaque lists the fields whose changes are not known: the tables that the object keeps, or
 	// all its fields if the migration continues in steps.
 	Opaque []string
+	// Kept lists the other fields that the object had.
+	Kept []string
+	// Raised is set if the object itself is migrated.
+	Raised bool
 }
 
+// writtenObjects collects the names of the objects that a dry run changed. It implements
+// state.Observer.
+type writtenObjects map[string]bool
+
+func (w writtenObjects) Wants(string) bool { return true }
+
+func (w writtenObjects) Changed(path []lua.LValue, _ lua.LValue) { w[path[0].String()] = true }
+
 // migrated compares the fields of the objects that scripts define and the open dry run has
-// begun to migrate.
+// changed or begun to migrate.
 func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 	each := func(t *state.Table, in *state.Version, f func(field string, value lua.LValue)) {
 		left := previewEntriesMax
@@ -47,20 +60,23 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 			return left > 0
 		})
 	}
-	changes := map[string]FieldChanges{}
+	changes, written := map[string]FieldChanges{}, writtenObjects{}
+	m.store.Report(written)
 	for name := range m.prog.defs {
 		was, is := before.roots.named(name), m.roots.named(name)
-		if was == nil || is == nil || was.version == is.version {
+		if was == nil || is == nil || was.version == is.version && !written[name] {
 			continue
 		}
-		var c FieldChanges
+		c := FieldChanges{Raised: was.version != is.version}
 		each(is.table, before.state, func(field string, value lua.LValue) {
 			_, isTable := state.TableOf(value)
 			switch {
 			case !is.migrating && is.table.GetString(nil, field) == lua.LNil:
 				c.Removed = append(c.Removed, field)
-			case is.migrating || isTable:
+			case is.migrating || isTable && c.Raised:
 				c.Opaque = append(c.Opaque, field)
+			default:
+				c.Kept = append(c.Kept, field)
 			}
 		})
 		each(is.table, nil, func(field string, _ lua.LValue) {
@@ -258,28 +274,81 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 }
 
 // Export returns the type of the value at a path in a module's table. The known result is false
-// if the path leads through a value that is no table, or whose metatable may supply the field.
+// if an __index function may supply the value, or if the path leads through a string or false.
 func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {
-	v := o.prog.modules.results[script]
-	for _, field := range path {
-		t, ok := state.TableOf(v)
-		if !ok {
-			return lua.LTNil, false
-		}
-		if v = t.GetString(nil, field); v == lua.LNil {
-			return lua.LTNil, t.Metatable() == nil
-		}
-	}
+	v := o.export(script, path)
 	if v == nil {
 		return lua.LTNil, false
 	}
+	if _, isTable := state.TableOf(v); isTable {
+		return lua.LTTable, true
+	}
 	return v.Type(), true
+}
+
+// Callable reports whether the value at a path in a module's table is known to be a function, or
+// a table with __call.
+func (o Outline) Callable(script string, path []string) bool {
+	v := o.export(script, path)
+	if v == nil {
+		return false
+	}
+	if t, ok := state.TableOf(v); ok {
+		return t.Metatable() != nil && t.Metatable().GetString(nil, "__call") != lua.LNil
+	}
+	return v.Type() == lua.LTFunction
+}
+
+// export returns the value at a path in a module's table, or Go's nil if it is unknown.
+func (o Outline) export(script string, path []string) lua.LValue {
+	v := o.prog.modules.results[script]
+	for _, field := range path {
+		t, isTable := state.TableOf(v)
+		switch {
+		case isTable:
+			v = inherited(t, field)
+		case v == nil || v == lua.LFalse || v.Type() == lua.LTString: // false often stands for an optional table
+			return nil
+		default:
+			return lua.LNil
+		}
+	}
+	return v
+}
+
+// inherited returns a field of t or of the tables that it inherits from. It returns Go's nil if
+// that would take running code.
+func inherited(t *state.Table, field string) lua.LValue {
+	const depthMax = 100 // __index may form a cycle
+	for range depthMax {
+		v := t.GetString(nil, field)
+		if v != lua.LNil || t.Metatable() == nil {
+			return v
+		}
+		index := t.Metatable().GetString(nil, "__index")
+		if index == lua.LNil {
+			return lua.LNil
+		}
+		var isTable bool
+		if t, isTable = state.TableOf(index); !isTable {
+			return nil
+		}
+	}
+	return nil
 }
 
 // Private reports whether an object has a private method of the given name.
 func (o Outline) Private(object, method string) bool {
 	m := o.method(object, method)
 	return m != nil && m.private()
+}
+
+// Position returns the script and line that define a method's function.
+func (o Outline) Position(object, method string) (script string, line int) {
+	if m := o.method(object, method); m != nil {
+		return m.script, m.line
+	}
+	return "", 0
 }
 
 // Required returns the number of arguments that a method's annotations require.

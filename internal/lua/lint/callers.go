@@ -29,7 +29,8 @@ func CallOf(warning string) string {
 // broken before are reported only if the deploy changes their script.
 //
 // The findings in ignored are about code that still runs: it passes an argument that its method no
-// longer takes, or reads nil from a module.
+// longer takes, or reads nil from a module. They also have the wrong calls
+// that only loading the script reveals.
 func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
 	var modules []string // the names under which the changed scripts would be required
 	for _, s := range t.After.Scripts() {
@@ -43,6 +44,8 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
 		found, failing, doubtful := brokenMethodCalls(t, s, changed)
+		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed)
+		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
 		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
 			broken, absent := brokenModuleCalls(t, s, changed)

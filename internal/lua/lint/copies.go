@@ -159,8 +159,28 @@ func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
 		if call, ok := s.Expr.(*ast.FuncCallExpr); ok && len(call.Args) > 0 && luacode.Writers[c.builtinName(call.Func)] {
 			return call.Args[:1]
 		}
+	case *ast.ReturnStmt:
+		return c.popped(s.Exprs)
+	case *ast.LocalAssignStmt:
+		return c.popped(s.Exprs)
 	}
 	return tables
+}
+
+// popped returns t if values is table.remove(t), and that is a method's first change to the copy in
+// t. After another change, or in a loop, the call may be a way to read the copy.
+func (c *checker) popped(values []ast.Expr) []ast.Expr {
+	if len(values) != 1 || c.fn.client {
+		return nil
+	}
+	call, ok := values[0].(*ast.FuncCallExpr)
+	if !ok || len(call.Args) == 0 || c.builtinName(call.Func) != "table.remove" {
+		return nil
+	}
+	if l := c.variableOf(call.Args[0]); l == nil || l.copy.written != nil || c.fn.loops > l.loops {
+		return nil
+	}
+	return call.Args[:1]
 }
 
 // stmtWithCopies walks a statement, and records the changes that it makes to copies.
@@ -185,8 +205,10 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 	}) {
 		tables = nil
 	}
+	var changed []*stateCopy // the statement may declare a variable that hides one of the tables
 	for _, e := range tables {
 		l := c.variableOf(e)
+		changed = append(changed, l.copy)
 		_, direct := e.(*ast.IdentExpr)
 		l.copy.quiet = true
 		l.copy.used = l.copy.used || l.copy.shared && (!direct || l != l.copy.owner)
@@ -199,8 +221,8 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 		}
 	}
 	c.stmt(s)
-	for _, e := range tables {
-		c.variableOf(e).copy.quiet = false
+	for _, held := range changed {
+		held.quiet = false
 	}
 }
 

@@ -64,7 +64,13 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			variables[name] = export{e.module, e.path, e.certain && bare[name] == 1}
 		}
 		script, called := e.module+".lua", tokens.beginsArguments(end)
-		if now, known := t.After.Export(script, e.path); !known || now != lua.LTNil {
+		operand := !called && (tokens.is(i-1, operators...) || tokens.is(end, operators...))
+		if now, known := t.After.Export(script, e.path); !known {
+			continue
+		} else if now != lua.LTNil {
+			if text := e.wrongType(t, now, called, operand, changed); text != "" {
+				found = append(found, luafsm.Finding{File: s.Name, Line: tokens[end-1].Pos.Line, Col: tokens[end-1].Pos.Column, Text: text})
+			}
 			continue
 		}
 		was, _ := t.Before.Export(script, e.path)
@@ -78,7 +84,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		}
 		f := luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
 			Text: fmt.Sprintf("module %s has no %s '%s'", e.module, what, strings.Join(e.path, "."))}
-		needed := called || tokens.is(i-1, operators...) || tokens.is(end, operators...) || tokens.is(end, '[')
+		needed := called || operand || tokens.is(end, '[')
 		switch {
 		case !declares && (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain):
 			found, explained[key] = append(found, f), true
@@ -94,6 +100,24 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		}
 	}
 	return found, absent
+}
+
+// wrongType explains why e, which has the type now after the deploy, can't be called or be an
+// operand any more. It returns "" if it can, or if the use was wrong before and is not new.
+func (e export) wrongType(t *luafsm.Trial, now lua.LValueType, called, operand, changed bool) string {
+	script := e.module + ".lua"
+	name := strings.Join(append([]string{e.module}, e.path...), ".")
+	if len(e.path) == 0 {
+		name = "module " + name
+	}
+	was, _ := t.Before.Export(script, e.path)
+	switch isNew := changed && e.certain; {
+	case called && !t.After.Callable(script, e.path) && (isNew || t.Before.Callable(script, e.path)):
+		return fmt.Sprintf("%s is a %s, which can't be called", name, now)
+	case operand && now == lua.LTFunction && (isNew || was != lua.LTNil && was != lua.LTFunction):
+		return name + " is a function, which can't be an operand"
+	}
+	return ""
 }
 
 // key identifies e among the exports of all modules.

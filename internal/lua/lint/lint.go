@@ -134,6 +134,10 @@ type checker struct {
 	accessed   *ast.AttrGetExpr             // the innermost field access
 	looked     map[string]bool              // unavailable names that the script has tested for, keyed by their hint
 
+	// forms is nil except in findingsAsLoaded. It has the functions that become methods other than
+	// by "function X.kind:m()". Check has always accepted their bodies.
+	forms map[*ast.FunctionExpr]*checkedFunc
+
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
 

@@ -14,13 +14,14 @@ import (
 // This file finds the uses of fields that a deploy's migrations remove.
 
 // removedFields finds the uses in s of fields that a migration removes from another script's
-// object. A script that also uses an added field is taken to be ready for both versions.
+// object. A script that also uses an added field, or calls a method that replaces the field, is
+// taken to be ready for both versions.
 func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	src, uses := migratedFields(t, s)
 	for _, r := range uses {
 		fields := t.Migrated[r.object]
 		added := func(other reference) bool {
-			return other.object == r.object && slices.Contains(fields.Added, other.member)
+			return other.object == r.object && (slices.Contains(fields.Added, other.member) || other.member == r.member && other.invokes(t))
 		}
 		if slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
 			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
@@ -29,14 +30,22 @@ func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	return found
 }
 
+// invokes reports whether r calls or watches a method that exists after the deploy.
+func (r reference) invokes(t *luafsm.Trial) bool {
+	methods, _ := t.After.Methods(r.object)
+	return methods[r.member] != 0 && (r.called || r.watched)
+}
+
 // opaqueFields returns a note for each script that uses fields of another script's object which
 // a migration may have changed in ways that removedFields can't see.
 func opaqueFields(t *luafsm.Trial) (notes []string) {
+	owners := map[string]*checker{} // by script
 	for _, s := range t.After.Scripts() {
 		var fields []string
 		_, uses := migratedFields(t, s)
 		for _, r := range uses {
-			if name := r.object + "." + r.member; slices.Contains(t.Migrated[r.object].Opaque, r.member) && !slices.Contains(fields, name) {
+			name := r.object + "." + r.member
+			if !slices.Contains(fields, name) && (slices.Contains(t.Migrated[r.object].Opaque, r.member) || mayBeRetired(t, r, owners)) {
 				fields = append(fields, name)
 			}
 		}
@@ -47,8 +56,24 @@ func opaqueFields(t *luafsm.Trial) (notes []string) {
 	return notes
 }
 
+// mayBeRetired reports whether r uses a field of a migrated object that is nil for now, so that the
+// trial can't show its removal, and that the object's new script doesn't set. owners caches the
+// checkers of those scripts.
+func mayBeRetired(t *luafsm.Trial, r reference, owners map[string]*checker) bool {
+	f := t.Migrated[r.object]
+	if !f.Raised || r.member == "" || r.called || r.member == "async" ||
+		slices.Contains(f.Kept, r.member) || slices.Contains(f.Added, r.member) || slices.Contains(f.Removed, r.member) {
+		return false
+	}
+	_, script := t.After.Methods(r.object)
+	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 && owners[script] == nil {
+		owners[script] = walked(t.After.Scripts()[at])
+	}
+	return owners[script] == nil || !owners[script].sets[r.member]
+}
+
 // migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
-// migrates.
+// migrates. It leaves out the code that may be doing the migration.
 func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses []reference) {
 	concerned := false
 	for object := range t.Migrated {
@@ -63,9 +88,16 @@ func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses
 		return nil, nil
 	}
 	foreign := foreignObjects(t.After, s)
-	return src, slices.DeleteFunc(checkAmong(src, foreign).reaching, func(r reference) bool {
+	c := checkAmong(src, foreign)
+	used := c.methodUse()
+	creates := slices.ContainsFunc(t.After.Defined(s.Name), func(object string) bool { return t.Before.Prototype(object) == "" })
+	return src, slices.DeleteFunc(c.reaching, func(r reference) bool {
+		if by := used[r.fn]; len(by) > 0 && by[command.Replicated]+by[command.QueryOnly]+by[command.Local] == "" && (by[kindMigrate] != "" || creates) {
+			return true
+		}
 		_, migrated := t.Migrated[r.object]
-		return !migrated || foreign[r.object] == nil || foreign[r.object][r.member] != 0
+		replacesField := slices.Contains(t.Migrated[r.object].Removed, r.member)
+		return !migrated || foreign[r.object] == nil || foreign[r.object][r.member] != 0 && !replacesField
 	})
 }
 
@@ -94,7 +126,7 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 		if method.method == 0 || migrating[method.name] || c.setsAny || c.sets[r.member] || c.objects[r.object] == nil {
 			continue
 		}
-		if c.objects[r.object].methods[r.member] == 0 && slices.Contains(t.Migrated[r.object].Removed, r.member) && len(found) < brokenCallsMax {
+		if !r.invokes(t) && slices.Contains(t.Migrated[r.object].Removed, r.member) && len(found) < brokenCallsMax {
 			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member+", and no method sets it again"))
 		}
 	}

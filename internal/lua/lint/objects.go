@@ -133,6 +133,7 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 		c.change(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}, nil)
 		o, kind = c.shorthand(s.Name.Receiver)
 		c.define(o, kind, s.Name.Method, s.Func, true)
+		c.noteForm(o, kind, s.Name.Method, s.Name.Receiver, s.Func)
 		c.function(s.Func, &checkedFunc{}, true)
 		return
 	}

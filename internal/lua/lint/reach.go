@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -24,30 +26,78 @@ func (m moduleField) field(name string) moduleField {
 	return moduleField{m.script, name}
 }
 
-// unavailableInModules reports calls such as os.time() in the functions of modules that
-// replicated code uses. Check accepts them, because a module may also serve clients. They are
-// only warnings, since the method may never take the branch that has the call.
-func unavailableInModules(scripts []command.Script) (out []luafsm.Finding) {
+// forbiddenInModules reports what the functions of modules may not do for the methods that use
+// them: calls such as os.time() for replicated code, emit for a query, and calls against the
+// calling rules. Check accepts them, because a module may also serve other methods and clients.
+// They are only warnings, since the method may never take the branch that has the call.
+//
+// If deployed is not nil, the calls of its objects are checked too.
+func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline) (out []luafsm.Finding) {
 	if !slices.ContainsFunc(scripts, IsModule) {
 		return nil
 	}
-	var all []*checker
-	exports := map[moduleField]*checkedFunc{}
-	refs := map[*checkedFunc]map[*local]bool{}
+	all := walkedTogether(scripts, deployed)
+	used := useThroughModules(all)
+	for _, c := range all {
+		own := c.methodUse() // Check reports what the script's own methods use
+		for _, p := range slices.Concat(c.pending, c.forClients) {
+			if user := used.inMachine(p.fn); p.runs && user != "" && own[p.fn] == nil {
+				p.f.Text += fmt.Sprintf(" (%s uses this function)", user)
+				out = append(out, p.f)
+			}
+		}
+		isOwn := func(call helperCall) bool { return own[call.fn] != nil }
+		c.calls, c.effects, c.findings = slices.DeleteFunc(c.calls, isOwn), slices.DeleteFunc(c.effects, isOwn), nil
+		c.checkHelpers(used)
+		out = append(out, c.findings...)
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// walkedTogether is like walked, for scripts that know each other's objects and the deployed ones.
+func walkedTogether(scripts []command.Script, deployed *luafsm.Outline) (all []*checker) {
+	objects := map[string]*checked{}
 	for _, s := range scripts {
-		if c := walked(s); c != nil {
+		if src, f := luafsm.Parse(s); f == nil {
+			c := &checker{src: src, objects: objects, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+			c.collect()
 			all = append(all, c)
-			c.addExports(exports)
-			maps.Copy(refs, c.refs)
 		}
 	}
-	user := map[*checkedFunc]string{} // the first method that reaches each function
-	var visit func(f *checkedFunc, method string)
-	visit = func(f *checkedFunc, method string) {
-		if f == nil || user[f] != "" {
+	for _, s := range scripts {
+		if deployed == nil {
+			break
+		}
+		for name, methods := range foreignObjects(*deployed, s) {
+			if objects[name] == nil {
+				objects[name] = &checked{name: name, methods: methods, fields: map[string]bool{}}
+			}
+		}
+	}
+	for _, c := range all {
+		c.walk()
+	}
+	return all
+}
+
+// useThroughModules is like checker.methodUse, but also follows the fields of modules.
+func useThroughModules(all []*checker) methodUse {
+	exports := map[moduleField]*checkedFunc{}
+	refs := map[*checkedFunc]map[*local]bool{}
+	for _, c := range all {
+		c.addExports(exports)
+		maps.Copy(refs, c.refs)
+	}
+	used := methodUse{}
+	var visit func(f, method *checkedFunc)
+	visit = func(f, method *checkedFunc) {
+		if f == nil || used[f][method.method] != "" {
 			return
 		}
-		user[f] = method
+		if used[f] == nil {
+			used[f] = map[command.MethodKind]string{}
+		}
+		used[f][method.method] = method.title()
 		for _, inner := range f.inner {
 			visit(inner, method)
 		}
@@ -60,21 +110,15 @@ func unavailableInModules(scripts []command.Script) (out []luafsm.Finding) {
 	}
 	for _, c := range all {
 		for _, m := range c.methods {
-			if m.method != command.Local {
-				visit(m, m.title())
-			}
+			visit(m, m)
 		}
 	}
-	for _, c := range all {
-		own := c.methodUse() // Check reports what the script's own methods use
-		for _, p := range slices.Concat(c.pending, c.forClients) {
-			if p.runs && user[p.fn] != "" && own[p.fn] == nil {
-				p.f.Text += fmt.Sprintf(" (%s uses this function)", user[p.fn])
-				out = append(out, p.f)
-			}
-		}
-	}
-	return out[:min(len(out), findingsMax)]
+	return used
+}
+
+// inMachine names a method that uses f in the state machine, or returns "" if none does.
+func (u methodUse) inMachine(f *checkedFunc) string {
+	return cmp.Or(u[f][command.Replicated], u[f][command.QueryOnly], u[f][kindInit], u[f][kindMigrate])
 }
 
 // walked returns a checker that has made both passes over s, or nil if s does not parse.
@@ -89,10 +133,14 @@ func walked(s command.Script) *checker {
 	return c
 }
 
-// returned returns the expression of the script's final return statement, or nil.
+// returned returns the expression of the script's final return statement, or nil. Of
+// setmetatable(M, ...), it returns M.
 func (c *checker) returned() ast.Expr {
 	if n := len(c.src.Chunk); n > 0 {
 		if last, ok := c.src.Chunk[n-1].(*ast.ReturnStmt); ok && len(last.Exprs) == 1 {
+			if call, ok := last.Exprs[0].(*ast.FuncCallExpr); ok && len(call.Args) == 2 && luacode.Path(call.Func) == "setmetatable" {
+				return call.Args[0]
+			}
 			return last.Exprs[0]
 		}
 	}
@@ -143,6 +191,7 @@ func (c *checker) addExports(exports map[moduleField]*checkedFunc) {
 		}
 	}
 	addTable(c.returned())
+	exports[moduleField{script: c.src.Name}] = c.bodies[c.returned()] // the module may be a function
 }
 
 // moduleFieldOf returns the module or the module's field that e denotes, or the zero value.
@@ -172,9 +221,9 @@ func (c *checker) moduleFieldOf(e ast.Expr) moduleField {
 	return moduleField{}
 }
 
-// useModuleField records that the current function refers to m, if m is a field.
+// useModuleField records that the current function refers to m, unless m is the zero value.
 func (c *checker) useModuleField(m moduleField) {
-	if m.name != "" {
+	if m.script != "" {
 		c.fn.uses = append(c.fn.uses, m)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // This file finds the objects that client code names in a string, or as a field of _G.
@@ -23,12 +25,52 @@ func (c *checker) referInArguments(e *ast.FuncCallExpr) {
 	case name == "watch":
 		c.referInString(e.Args[0], e)
 		if options, ok := e.Args[0].(*ast.TableExpr); ok {
-			for _, f := range options.Fields {
-				if k, ok := f.Key.(*ast.StringExpr); ok && (k.Value == "object" || k.Value == "path" || k.Value == "query") {
-					c.referInString(f.Value, e)
-				}
-			}
+			c.referInOptions(options, e)
 		}
+	}
+}
+
+// referInOptions records what the options of a watch refer to. If they have an object, the query
+// and the path are relative to it.
+func (c *checker) referInOptions(options *ast.TableExpr, call *ast.FuncCallExpr) {
+	given := map[string]ast.Expr{}
+	for _, f := range options.Fields {
+		if k, ok := f.Key.(*ast.StringExpr); ok {
+			given[k.Value] = f.Value
+		}
+	}
+	for _, option := range []string{"object", "path", "query"} {
+		c.referInString(given[option], call)
+	}
+	var object string
+	if name, ok := given["object"].(*ast.StringExpr); ok {
+		object = name.Value
+	} else if p := c.placeOf(given["object"]); p.root && p.object != nil {
+		object = p.object.name
+	} else {
+		return
+	}
+	if query, ok := given["query"].(*ast.StringExpr); ok && !strings.Contains(query.Value, ":") {
+		c.referInString(&ast.StringExpr{Value: object + ":" + query.Value + "()"}, call)
+	}
+	if path, ok := given["path"].(*ast.TableExpr); ok && len(path.Fields) > 0 {
+		if field, ok := path.Fields[0].Value.(*ast.StringExpr); ok {
+			c.referInString(&ast.StringExpr{Value: object + "." + field.Value}, call)
+		}
+	}
+}
+
+// checkOwnQuery warns if r watches something that is no query on one of the script's own objects.
+func (c *checker) checkOwnQuery(r reference) {
+	o := c.class(c.objects[r.object])
+	if o == nil || o.script != c.src.Name || !o.complete() {
+		return
+	}
+	kind, exists := o.methods[r.member]
+	if !exists {
+		c.ignored = append(c.ignored, r.finding(c.src, r.object+" has no method '"+r.member+"'"))
+	} else if kind != 0 && kind != command.QueryOnly {
+		c.ignored = append(c.ignored, r.finding(c.src, r.forbidden(kind, nil)))
 	}
 }
 
@@ -46,6 +88,9 @@ func (c *checker) referInString(e ast.Expr, call *ast.FuncCallExpr) {
 			return
 		}
 		r.member = ""
+	}
+	if r.watched {
+		c.checkOwnQuery(r)
 	}
 	c.reaching = append(c.reaching, r)
 }

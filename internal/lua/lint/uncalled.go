@@ -38,6 +38,9 @@ func uncalled(stmts []ast.Stmt, tokens []ast.Token, onlyMain bool) (name string,
 				recursive++
 			}
 		}
+		if returnsOnly(stmts, defined) { // that does not call it
+			mentions--
+		}
 		if mentions-recursive > 1 {
 			continue
 		}
@@ -46,6 +49,12 @@ func uncalled(stmts []ast.Stmt, tokens []ast.Token, onlyMain bool) (name string,
 		}
 	}
 	return name, line
+}
+
+// returnsOnly reports whether the script ends by returning just the variable with this name.
+func returnsOnly(stmts []ast.Stmt, name string) bool {
+	last, ok := stmts[len(stmts)-1].(*ast.ReturnStmt)
+	return ok && len(last.Exprs) == 1 && luacode.Path(last.Exprs[0]) == name
 }
 
 // isDefinition reports whether a top-level statement only gives something a name, or returns a

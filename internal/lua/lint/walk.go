@@ -27,6 +27,7 @@ func (c *checker) stmt(s ast.Stmt) {
 				v = s.Rhs[i]
 			}
 			c.assign(e, v)
+			c.noteAssignedMethod(e, v)
 		}
 		c.exprs(s.Rhs)
 	case *ast.LocalAssignStmt:
@@ -151,6 +152,10 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 // function checks the body of f and records its details in inner. The self argument is true
 // if f is defined with a colon.
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
+	method := c.forms[f]
+	if method != nil {
+		inner = method
+	}
 	inner.outer = c.fn
 	c.bodies[f] = inner
 	c.fn.inner = append(c.fn.inner, inner)
@@ -164,8 +169,10 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 			l.holds = statePlace{object: inner.object, root: true}
 		}
 	}
-	for _, p := range f.ParList.Names {
-		c.declare(p, f.Line())
+	for i, p := range f.ParList.Names {
+		if l := c.declare(p, f.Line()); i == 0 && method != nil && !self {
+			l.holds = statePlace{object: inner.object, root: true}
+		}
 	}
 	c.block(f.Stmts)
 	if len(inner.copies) > 0 {

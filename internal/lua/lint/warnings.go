@@ -12,13 +12,20 @@ import (
 // Warnings reports what scripts say to no effect, although they load. Unlike the findings of
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
-	return warningsAmong(scripts, func(string) bool { return false })
+	return warningsAmong(scripts, nil)
 }
 
-// warningsAmong is Warnings for a cluster that has the objects for which isObject is true.
-func warningsAmong(scripts []command.Script, isObject func(name string) bool) []luafsm.Finding {
+// warningsAmong is Warnings for a cluster that has the deployed code, if that is not nil.
+func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.Finding {
+	isObject := func(name string) bool {
+		if deployed == nil {
+			return false
+		}
+		methods, _ := deployed.Methods(name)
+		return methods != nil
+	}
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), unavailableInModules(scripts),
+	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), forbiddenInModules(scripts, deployed),
 		objectsAtLoad(scripts, isObject))
 }
 
@@ -26,10 +33,7 @@ func warningsAmong(scripts []command.Script, isObject func(name string) bool) []
 // the scripts that it carries: their warnings, the calls that it would break, what is left
 // unchecked, and modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
-	warnings := warningsAmong(withModules(scripts, t.After.Scripts()), func(name string) bool {
-		methods, _ := t.After.Methods(name)
-		return methods != nil
-	})
+	warnings := warningsAmong(withModules(withUsers(scripts, t.After.Scripts()), t.After.Scripts()), &t.After)
 	var notes []string
 	for _, s := range scripts {
 		warnings = append(warnings, retiredFields(t, s)...)
@@ -88,6 +92,22 @@ func withModules(scripts, deployed []command.Script) []command.Script {
 			module := named(r.Module + ".lua")
 			if at := slices.IndexFunc(deployed, module); at >= 0 && !slices.ContainsFunc(all, module) {
 				all = append(all, deployed[at])
+			}
+		}
+	}
+	return all
+}
+
+// withUsers adds the deployed scripts that require one of the scripts, directly or indirectly.
+func withUsers(scripts, deployed []command.Script) []command.Script {
+	all := slices.Clone(scripts)
+	for i := 0; i < len(all); i++ {
+		if !IsModule(all[i]) {
+			continue
+		}
+		for _, s := range deployed {
+			if !slices.ContainsFunc(all, named(s.Name)) && isRequired(all[i], []command.Script{s}) {
+				all = append(all, s)
 			}
 		}
 	}

@@ -1,0 +1,134 @@
+package lint
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// This file checks the objects that may get methods from a helper, a loop, an alias or an
+// assignment. Check can't tell what methods they have, but a trial has loaded them.
+
+// brokenOwnCalls finds the mistakes in s that concern such objects of its own. Those in failing are
+// calls that work before the deploy. Those in doubtful are reported only if s has changed.
+func brokenOwnCalls(t *luafsm.Trial, s command.Script, changed bool) (failing, doubtful []luafsm.Finding) {
+	differs := func(object string) bool {
+		was, _ := t.Before.Methods(object)
+		is, _ := t.After.Methods(object)
+		return !maps.Equal(was, is)
+	}
+	if !changed && !slices.ContainsFunc(t.After.Defined(s.Name), differs) {
+		return nil, nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil, nil
+	}
+	found := findingsAsLoaded(src, t.After, t.After)
+	if len(found) == 0 {
+		return nil, nil
+	}
+	static, before := checkAmong(src, nil).everything(), findingsAsLoaded(src, t.Before, t.After)
+	for _, f := range found {
+		switch {
+		case slices.Contains(static, f):
+		case !slices.Contains(before, f):
+			failing = append(failing, f)
+		case changed:
+			doubtful = append(doubtful, f)
+		}
+	}
+	return failing, doubtful
+}
+
+// findingsAsLoaded checks a script with the methods that its objects have in o, or in fallback
+// if o lacks them. It returns nil if the source alone shows all their methods.
+func findingsAsLoaded(src *luafsm.Source, o, fallback luafsm.Outline) []luafsm.Finding {
+	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+	c.forms = map[*ast.FunctionExpr]*checkedFunc{}
+	c.collect()
+	completed := false
+	for name, object := range c.objects {
+		methods, _ := o.Methods(name)
+		if methods == nil {
+			methods, _ = fallback.Methods(name)
+		}
+		if methods != nil && object.prototype == "" && !object.complete() {
+			object.methods, object.held, object.other = methods, object.made, 0
+			completed = true
+		}
+	}
+	if !completed {
+		return nil
+	}
+	c.run()
+	return c.everything()
+}
+
+// everything returns c's findings and warnings.
+func (c *checker) everything() []luafsm.Finding { return slices.Concat(c.findings, c.ignored) }
+
+// noteAssignedMethod calls noteForm for an assignment such as X.query.m = function(self) ... end.
+func (c *checker) noteAssignedMethod(target, value ast.Expr) {
+	field, isField := target.(*ast.AttrGetExpr)
+	fn, isFunction := value.(*ast.FunctionExpr)
+	if !isField || !isFunction {
+		return
+	}
+	o, kind := c.receiver(field.Object)
+	if o == nil {
+		o, kind = c.shorthand(field.Object)
+	}
+	if name, ok := field.Key.(*ast.StringExpr); ok {
+		c.noteForm(o, kind, name.Value, field.Object, fn)
+	}
+}
+
+// noteForm makes the walk treat fn as a method of o, if c checks such forms and o is not nil.
+func (c *checker) noteForm(o *checked, kind command.MethodKind, name string, receiver ast.Expr, fn *ast.FunctionExpr) {
+	if c.forms == nil || o == nil || kind == 0 || !c.fn.chunk {
+		return
+	}
+	switch {
+	case kind == command.Local && name == "init":
+		kind = kindInit
+	case kind == command.Local && name == "migrate":
+		kind = kindMigrate
+	}
+	c.forms[fn] = &checkedFunc{method: kind, object: o, name: name, of: rootName(receiver)}
+}
+
+// publicDespiteAnnotation finds the methods that a module marks as private, but gives to an object
+// of s that is not strict. It reports them if either script has changed.
+func publicDespiteAnnotation(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
+	modules := map[string]*luafsm.Source{} // nil for those that need no check
+	for _, object := range t.After.Defined(s.Name) {
+		if t.After.Prototype(object) != object {
+			continue
+		}
+		methods, _ := t.After.Methods(object)
+		for _, name := range slices.Sorted(maps.Keys(methods)) {
+			script, line := t.After.Position(object, name)
+			if script == s.Name || methods[name] == command.Local || t.After.Strict(object, name) {
+				continue
+			}
+			src, known := modules[script]
+			if at := slices.IndexFunc(t.After.Scripts(), named(script)); !known && at >= 0 {
+				if module := t.After.Scripts()[at]; changed || !slices.Contains(t.Before.Scripts(), module) {
+					src, _ = luafsm.Parse(module) // it has loaded
+				}
+				modules[script] = src
+			}
+			if src != nil && signature.IsPrivate(src.Doc(line)) {
+				text := "@private has no effect on " + object + ":" + name + ", because the object is not strict"
+				found = append(found, luafsm.Finding{File: script, Line: line, Col: 1, Text: text})
+			}
+		}
+	}
+	return found
+}
