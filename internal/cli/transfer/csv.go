@@ -41,6 +41,9 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	if f.columns, f.key, err = columnsOf(named, o); err != nil {
 		return nil, err
 	}
+	if l.padded {
+		o.notef("the header has a space after each delimiter, so leading spaces are removed from all cells, except inside quotes")
+	}
 	if o.NoKey {
 		o.notef("--no-key has no effect on CSV")
 	}
