@@ -20,9 +20,9 @@ var (
 	locationList = regexp.MustCompile(`^[^/\\]+,[^/\\ ]+$|, ?(\.?/|s3:)`)
 	// timedName matches a file name whose first colon is part of a time of day.
 	timedName = regexp.MustCompile(`^[^:]*\d\d:\d\d`)
-	// shellSyntax matches a variable, and quotes or spaces around a path. They remain in a value
+	// shellSyntax matches a variable, a comment, and quotes or spaces around a path. They remain in a value
 	// that comes from a service definition or an environment file.
-	shellSyntax = regexp.MustCompile(`(^|/)\$[{(A-Za-z_]|^["'\s]|["'\s]$`)
+	shellSyntax = regexp.MustCompile(`(^|/)\$[{(A-Za-z_]|^["'\s]|["'\s]$|\s#\s`)
 )
 
 // Warnings returns the reasons why backups to location probably won't end up where the user
@@ -58,7 +58,7 @@ func unexpanded(what, location string) string {
 	case strings.HasPrefix(location, "~") && err == nil:
 		return fmt.Sprintf("%s %s is %s, because only a shell expands ~; write the full path", what, location, path)
 	case shellSyntax.MatchString(location):
-		return fmt.Sprintf("%s %q is taken literally, because only a shell expands variables and removes quotes and spaces", what, location)
+		return fmt.Sprintf("%s %q is taken literally, because only a shell expands variables and removes quotes, spaces and comments", what, location)
 	}
 	return ""
 }

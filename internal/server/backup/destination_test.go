@@ -28,6 +28,8 @@ func TestDestinationWarning(t *testing.T) {
 		"s3://backups/${NAME}":          "only a shell expands variables",
 		`"/mnt/backups"`:                "removes quotes",
 		"/mnt/c$/ann's backups":         "",
+		"/mnt/backups # nightly":        "is taken literally",
+		"/mnt/shop #2":                  "",
 		"data-backups":                  "",
 		".":                             "",
 		"./host:x.snap":                 "",
