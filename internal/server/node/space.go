@@ -20,6 +20,7 @@ const (
 // disk state to the replica, and transfers leadership if that helps.
 func (l *loop) watchSpace() {
 	l.replica.Refuse(l.othersFull(l.replica.Configuration()))
+	l.replica.SetFullMembers(l.fullMembers())
 	if own := l.replica.Full(); (own != nil) != l.isFull {
 		l.isFull = own != nil
 		switch {
@@ -32,6 +33,19 @@ func (l *loop) watchSpace() {
 		l.publishMeta()
 	}
 	l.offerLead()
+}
+
+// fullMembers returns the other members that can't store entries, if this node is the leader.
+func (l *loop) fullMembers() (ids []raft.ID) {
+	if !l.replica.IsLeader() {
+		return nil
+	}
+	for _, m := range l.replica.Configuration().Members {
+		if m.ID != l.id && l.book.member(m.ID).Meta.Full {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // othersFull returns a reason to reject calls, or "" if there is none. The leader rejects

@@ -52,6 +52,10 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 		}
 		return
 	}
+	if err := r.checkSpaceFor(rest); err != nil {
+		r.fail(t, codeOf(err), err.Error())
+		return
+	}
 	index, term, err := r.raft.ProposeConfig(rest)
 	if err != nil {
 		r.fail(t, codeOf(err), err.Error())

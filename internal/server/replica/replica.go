@@ -209,8 +209,9 @@ type Replica struct {
 
 	out Output
 
-	full        error  // non-nil if the disk has no room for another log segment
-	othersFull  string // see Refuse
+	full        error     // non-nil if the disk has no room for another log segment
+	othersFull  string    // see Refuse
+	fullMembers []raft.ID // see SetFullMembers
 	consistency consistency
 	upgrades    upgrades
 	reports     reports

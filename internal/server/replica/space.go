@@ -24,6 +24,10 @@ func (r *Replica) Full() error { return r.full }
 // members' disks are full. An empty message lifts the restriction.
 func (r *Replica) Refuse(why string) { r.othersFull = why }
 
+// SetFullMembers sets the other members that can't store entries. The leader rejects a transfer or
+// membership change that relies on them.
+func (r *Replica) SetFullMembers(ids []raft.ID) { r.fullMembers = ids }
+
 // Refusal returns the reason why calls are rejected, or "" if they are accepted.
 func (r *Replica) Refusal() string {
 	if r.full == nil {
@@ -33,6 +37,58 @@ func (r *Replica) Refusal() string {
 		return fmt.Sprintf("the data directory of %s was deleted or is incomplete; nothing happened", r.cfg.Self.Name)
 	}
 	return fmt.Sprintf("the disk of %s has no space for the log; nothing happened; writes resume once space is freed", r.cfg.Self.Name)
+}
+
+// checkSpaceFor returns raft.ErrNotReady if an operator's change promotes a member that can't store
+// entries, or leaves too few voters that can. Raft counts such a member, because it responds.
+func (r *Replica) checkSpaceFor(change raft.ConfigChange) error {
+	isFull := func(id raft.ID) bool { return slices.Contains(r.fullMembers, id) }
+	if i := slices.IndexFunc(change.Promote, isFull); i >= 0 {
+		return errFullMember(change.Promote[i])
+	}
+	voters := slices.DeleteFunc(slices.Concat(r.Configuration().Voters(), change.Promote), func(id raft.ID) bool { return slices.Contains(change.Remove, id) })
+	able := 0
+	for _, id := range voters {
+		if id == r.cfg.Self.ID || r.canStore(id) {
+			able++
+		}
+	}
+	if able <= len(voters)/2 && slices.ContainsFunc(voters, isFull) {
+		return fmt.Errorf("%w: only %d of the %d resulting voters are reachable and can store entries; see 'syncsh status'", raft.ErrNotReady, able, len(voters))
+	}
+	return nil
+}
+
+// canStore reports whether a follower responds and has room for entries.
+func (r *Replica) canStore(id raft.ID) bool {
+	for _, f := range r.raft.Status().Followers {
+		if f.ID == id {
+			return f.Alive && !slices.Contains(r.fullMembers, id)
+		}
+	}
+	return false
+}
+
+// transferTarget returns the member to transfer leadership to, if an operator has asked for the
+// given one, or for any with 0. A leader that has space avoids a member that has none.
+func (r *Replica) transferTarget(to raft.ID) (raft.ID, error) {
+	switch {
+	case r.full != nil || len(r.fullMembers) == 0:
+		return to, nil
+	case slices.Contains(r.fullMembers, to):
+		return 0, errFullMember(to)
+	case to != 0:
+		return to, nil
+	}
+	voters := r.Configuration().Voters()
+	if i := slices.IndexFunc(voters, r.canStore); i >= 0 {
+		return voters[i], nil
+	}
+	return 0, fmt.Errorf("%w: no other voter is reachable and can store entries", raft.ErrNotReady)
+}
+
+func errFullMember(id raft.ID) error {
+	return fmt.Errorf("%w: %v has a full disk or has lost its log", raft.ErrNotReady, id)
 }
 
 // CheckFiles returns persist.ErrMissing while any file needed for a restart is missing. The

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -28,5 +30,31 @@ func TestFullFollowerTakesANewTerm(t *testing.T) {
 	send(raft.EntryNoop)
 	if got := o.r.Status().LastIndex; got != last+1 || len(o.messages) != 1 || o.messages[0].Kind != raft.MsgAppendReply {
 		t.Fatalf("the entry of a new term is not taken: the log ends at %d, was %d; %v", got, last, o.messages)
+	}
+}
+
+// The leader rejects an operator's request that relies on a member that can't store entries. It
+// still removes that member.
+func TestRequestsThatRelyOnAFullMember(t *testing.T) {
+	for name, c := range map[string]struct {
+		op      wire.Op
+		payload []byte
+		full    raft.ID
+		refused bool
+	}{
+		"remove the other follower": {wire.OpMember, wire.AppendMemberChange(nil, nil, []raft.ID{3}), 2, true},
+		"remove the full one":       {wire.OpMember, wire.AppendMemberChange(nil, nil, []raft.ID{3}), 3, false},
+		"transfer to it":            {wire.OpTransfer, wire.AppendTransfer(nil, 2), 2, true},
+		"transfer to another":       {wire.OpTransfer, wire.AppendTransfer(nil, 2), 3, false},
+	} {
+		o := newTestReplica(t, 3)
+		o.becomeLeader()
+		o.responses = nil
+		o.r.SetFullMembers([]raft.ID{c.full})
+		o.r.Submit(o, wire.Request{ID: 1, Op: c.op, Payload: c.payload})
+		o.processOutput()
+		if slices.Equal(o.responses, []string{"1 bad_argument"}) != c.refused {
+			t.Errorf("%s: %q", name, o.responses)
+		}
 	}
 }

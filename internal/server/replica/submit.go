@@ -272,7 +272,10 @@ func (r *Replica) submitTransfer(t Ticket, payload []byte) {
 		r.fail(t, command.CodeBadArgument, "transfer: "+err.Error())
 		return
 	}
-	if err := r.raft.Transfer(to); err != nil {
+	if to, err = r.transferTarget(to); err == nil {
+		err = r.raft.Transfer(to)
+	}
+	if err != nil {
 		r.fail(t, codeOf(err), err.Error())
 		return
 	}
