@@ -3,6 +3,8 @@ package client
 import (
 	"fmt"
 	"log/slog"
+	"os"
+	"runtime"
 	"sync"
 	"time"
 
@@ -42,8 +44,16 @@ func (w *warner) warn(format string, args ...any) {
 	case w.report != nil:
 		w.report(text)
 	default:
-		slog.Warn("syncsh: " + text)
+		logWarning("syncsh: " + text)
 	}
+}
+
+func logWarning(text string) {
+	if runtime.GOOS == "js" { // slog would take up room in the playground, whose size is limited
+		fmt.Fprintln(os.Stderr, text)
+		return
+	}
+	slog.Warn(text)
 }
 
 // warnOfConfig reports the fields of the client's Config that have no effect.

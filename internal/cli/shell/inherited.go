@@ -1,10 +1,7 @@
 package shell
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"syscall"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -18,12 +15,6 @@ func (s *Session) correctInherited(l *lua.LState) {
 	setFunctions(l, l.G.Global, luastd.Library{
 		"pairs": luaPairs, "rawset": luaRawSet,
 		"setmetatable": s.checkedSetMetatable(l.GetGlobal("setmetatable").(*lua.LFunction).GFunction),
-	})
-	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{
-		"remove": func(l *lua.LState) int { return fileResult(l, lua.LTrue, os.Remove(l.CheckString(1))) },
-		"rename": func(l *lua.LState) int {
-			return fileResult(l, lua.LTrue, os.Rename(l.CheckString(1), l.CheckString(2)))
-		},
 	})
 	traceback := l.GetField(l.GetGlobal("debug"), "traceback").(*lua.LFunction)
 	traceback.GFunction = s.withAnyMessage(traceback.GFunction)
@@ -98,18 +89,6 @@ func (s *Session) withAnyMessage(traceback lua.LGFunction) lua.LGFunction {
 		}
 		return Return(l, lua.LString(text+"\n"+luastd.Pop(l).String()))
 	}
-}
-
-// fileResult returns v to Lua. If err is not nil, it returns (nil, message, errno) instead.
-func fileResult(l *lua.LState, v lua.LValue, err error) int {
-	if err == nil {
-		return Return(l, v)
-	}
-	errno, ok := errors.AsType[syscall.Errno](err)
-	if !ok {
-		errno = 1
-	}
-	return Return(l, lua.LNil, lua.LString(err.Error()), lua.LNumber(errno))
 }
 
 // coroutineStatus returns the status of thread, as l sees it. gopher-lua calls a coroutine

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -67,7 +68,7 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	lib.RawSetString("stdin", b.input)
 	lib.RawSetString("stdout", b.output)
 	lib.RawSetString("stderr", b.value(b.standard(stderr)))
-	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"execute": b.execute})
+	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"execute": b.execute, "remove": osRemove, "rename": osRename})
 	return b
 }
 
@@ -132,6 +133,24 @@ func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 		b.Raise(l, ErrInterrupted)
 	}
 	return fileResult(l, v, err)
+}
+
+// fileResult returns v to Lua. If err is not nil, it returns (nil, message, errno) instead.
+func fileResult(l *lua.LState, v lua.LValue, err error) int {
+	if err == nil {
+		return Return(l, v)
+	}
+	errno, ok := errors.AsType[syscall.Errno](err)
+	if !ok {
+		errno = 1
+	}
+	return Return(l, lua.LNil, lua.LString(err.Error()), lua.LNumber(errno))
+}
+
+func osRemove(l *lua.LState) int { return fileResult(l, lua.LTrue, os.Remove(l.CheckString(1))) }
+
+func osRename(l *lua.LState) int {
+	return fileResult(l, lua.LTrue, os.Rename(l.CheckString(1), l.CheckString(2)))
 }
 
 func (b *ioLibrary) openFile(name, mode string) (*file, error) {
