@@ -74,6 +74,18 @@ tests:
               summary: The state of n1 diverged within the last hour
               description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
       - {alertname: SyncshDivergedRecently, eval_time: 63m, exp_alerts: []}
+  - name: a divergence before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_divergences_total{job="shop",instance="n1"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: SyncshDivergedRecently
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: The state of n1 diverged within the last hour
+              description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
   - name: n3 is cut off and says that all others are gone
     interval: 15s
     input_series:

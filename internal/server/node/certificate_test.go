@@ -5,11 +5,13 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"log/slog"
+	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -74,6 +76,20 @@ func TestCertificateWithUnusableKey(t *testing.T) {
 	n.rereadCertificate()
 	if n.certificate.now.Load() != working || strings.Count(log.String(), "P-224") != 2 { // a warning, then the alarm
 		t.Errorf("logged %s", log.String())
+	}
+}
+
+// An RSA key is unusable below 1024 bits, and gets a warning below 2048.
+func TestRSAKeySizes(t *testing.T) {
+	for _, c := range []struct {
+		bits               int
+		unusable, doubtful bool
+	}{{1023, true, true}, {1024, false, true}, {2047, false, true}, {2048, false, false}} {
+		leaf := &x509.Certificate{PublicKey: &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), uint(c.bits-1)), E: 65537}}
+		err, doubt := checkCertificateKey("cert.pem", leaf), certificateDoubt(leaf)
+		if (err != nil) != c.unusable || (doubt != "") != c.doubtful {
+			t.Errorf("%d bits: error %v, warning %q", c.bits, err, doubt)
+		}
 	}
 }
 

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/wire"
@@ -57,4 +59,57 @@ func TestRequestsThatRelyOnAFullMember(t *testing.T) {
 			t.Errorf("%s: %q", name, o.responses)
 		}
 	}
+}
+
+// A learner whose disk is full is promoted neither by an operator nor by the autopilot, until it
+// has space again.
+func TestFullLearnerIsNotPromoted(t *testing.T) {
+	c := newTestCluster(t, 1, 0)
+	c.join("b", 0)
+	learner := c.join("c", 0)
+	c.changeMembers([]raft.ID{2}, nil)
+	c.changeSetting("autopilot", 0)
+	c.changeSetting("voters", 3)
+	c.changeSetting("autopilot", 1)
+	c.tickN(1) // the learner stores every entry, so only its report shows that it is full
+	learner.r.full, learner.r.spaceIn = persist.ErrNoSpace, math.MaxInt32
+	c.leader().r.SetFullMembers([]raft.ID{learner.id})
+
+	for name, remove := range map[string][]raft.ID{"promotion": nil, "replacement": {2}} {
+		change := wire.AppendMemberChange(nil, []raft.ID{learner.id}, remove)
+		res, _ := c.request(c.leader().id, wire.Request{Op: wire.OpMember, Payload: change})
+		if !strings.Contains(res.Message, "has a full disk") {
+			t.Errorf("%s: %+v", name, res)
+		}
+	}
+	c.tickN(5 * ticksPerSecond)
+	if got := c.leader().r.Configuration().String(); got != "voters=1,2 learners=3" {
+		t.Fatalf("while the learner is full: %s", got)
+	}
+	learner.r.spaceIn = 0
+	c.leader().r.SetFullMembers(nil)
+	c.wantMembers(5, "voters=1,2,3", 3)
+}
+
+// A learner may replace the full one of three voters. Once a second voter is down, it may not
+// replace the leader, because it would be the only voter that can store entries.
+func TestReplacementBesideAFullVoter(t *testing.T) {
+	c := newTestCluster(t, 1, 0)
+	c.join("b", 3)
+	other := c.join("c", 3)
+	c.wantMembers(5, "voters=1,2,3", 3)
+	c.changeSetting("autopilot", 0)
+	c.join("d", 0)
+	c.leader().r.SetFullMembers([]raft.ID{2})
+
+	other.down = true
+	c.tickN(3 * ticksPerSecond)
+	change := wire.AppendMemberChange(nil, []raft.ID{4}, []raft.ID{1})
+	if res, _ := c.request(1, wire.Request{Op: wire.OpMember, Payload: change}); !strings.Contains(res.Message, "only 1 of the 3 resulting voters are reachable and can store entries") {
+		t.Fatalf("replacing the leader: %+v", res)
+	}
+	other.down = false
+	c.tickN(ticksPerSecond)
+	c.changeMembers([]raft.ID{4}, []raft.ID{2})
+	c.wantMembers(1, "voters=1,3,4 removed=2", 3)
 }
