@@ -106,3 +106,20 @@ function B:init() for _ = 1, 600000 do end end`
 		t.Errorf("%d steps were charged", steps)
 	}
 }
+
+// Version 3 also passes a new object to the migration, which must not report it as defined again.
+func TestNewObjectIsNotDefinedAgain(t *testing.T) {
+	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "s.lua", Source: usesLaterObject}})
+	for _, version := range []int{3, MachineVersion} {
+		r := rigAt(t, version)
+		report := func() string { return show(decodeResult(t, r.m.DryRun(deploy, r.clock, nil))) }
+		if got := report(); !strings.Contains(got, "late: new") || strings.Contains(got, "defined again") {
+			t.Errorf("version %d, new objects: %s", version, got)
+		}
+		r.mustDeploy("s.lua", usesLaterObject)
+		r.mustDeploy("s.lua", "")
+		if got := report(); !strings.Contains(got, "late: defined again") {
+			t.Errorf("version %d, objects without a definition: %s", version, got)
+		}
+	}
+}

@@ -13,7 +13,7 @@ import (
 func (u *upgrade) noteNotRun(o *object, d *definition) {
 	old := u.m.prog.class(o)
 	if old == nil {
-		if d.init != nil {
+		if existed := u.m.roots.named(o.name) != nil; existed && d.init != nil {
 			u.line("%s: defined again with the state that it had, so init does not run; to start over, drop %s and deploy again", o.name, o.name)
 		}
 		return
