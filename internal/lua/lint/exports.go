@@ -43,6 +43,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	variables := map[string]export{}
 	optional := map[string]bool{}  // the fields whose presence the script has tested
 	explained := map[string]bool{} // the fields that don't belong in absent
+	guarded := map[string]bool{}   // the fields that the script has set, or whose type it has tested
 	type read struct {
 		export
 		finding luafsm.Finding
@@ -54,7 +55,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			continue
 		}
 		if tokens.is(end, '=') {
-			explained[e.key()] = true
+			explained[e.key()], guarded[e.key()] = true, true
 			continue
 		}
 		declares := tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
@@ -68,7 +69,11 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		if now, known := t.After.Export(script, e.path); !known {
 			continue
 		} else if now != lua.LTNil {
-			if text := e.wrongType(t, now, called, operand, changed); text != "" {
+			// A module may have false in place of an optional function.
+			if tokens.asksType(i) || now == lua.LTBool && (tokens.tests(i, end) || tokens.is(i-1, syntax.TNot)) {
+				guarded[e.key()] = true
+			}
+			if text := e.wrongType(t, now, called, operand, changed); text != "" && !guarded[e.key()] {
 				found = append(found, luafsm.Finding{File: s.Name, Line: tokens[end-1].Pos.Line, Col: tokens[end-1].Pos.Column, Text: text})
 			}
 			continue
@@ -88,7 +93,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		switch {
 		case !declares && (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain):
 			found, explained[key] = append(found, f), true
-		case optional[key] || tokens.is(i-1, syntax.TNot) || i >= 2 && tokens[i-2].Str == "type":
+		case optional[key] || tokens.is(i-1, syntax.TNot) || tokens.asksType(i):
 			explained[key] = true
 		case changed && e.certain && len(reads) < findingsMax:
 			reads = append(reads, read{e, f})
@@ -156,6 +161,11 @@ func (l tokenList) tests(i, end int) bool {
 		return l.is(end+1, syntax.TNil)
 	}
 	return l.is(end, syntax.TAnd, syntax.TOr, syntax.TThen)
+}
+
+// asksType reports whether the expression at token i is the argument of type.
+func (l tokenList) asksType(i int) bool {
+	return i >= 2 && l[i-2].Str == "type" && l.is(i-1, '(')
 }
 
 // endsStatement reports whether the expression before token i is the end of its statement.
