@@ -10,12 +10,21 @@ import (
 
 // luaRandomSeed implements math.randomseed. gopher-lua's version seeds Go's global generator,
 // which ignores seeds.
+//
+// The current time is still ignored. Scripts pass it to get different numbers on each run, and
+// those that start together would get the same ones.
 func (s *Session) luaRandomSeed(l *lua.LState) int {
 	if l.Get(1) == lua.LNil {
 		s.random = nil
 		return 0
 	}
-	r := lualib.NewRand(math.Float64bits(float64(l.CheckNumber(1))))
+	seed := float64(l.CheckNumber(1))
+	if now := float64(s.now().Unix()); seed == now || seed == now-1 { // a second may have begun since os.time
+		s.Warn(l, "math.randomseed: the current time is ignored, because scripts that start together would get the same numbers; math.random needs no seed")
+		s.random = nil
+		return 0
+	}
+	r := lualib.NewRand(math.Float64bits(seed))
 	s.random = &r
 	return 0
 }

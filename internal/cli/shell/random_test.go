@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
@@ -27,5 +28,16 @@ func TestRandomSeed(t *testing.T) {
 	}
 	if unseeded[0] == unseeded[1] {
 		t.Errorf("two sessions drew %s", unseeded[0])
+	}
+}
+
+// Scripts that start in the same second must not draw the same numbers: they may use them as IDs.
+func TestRandomSeedFromTheTime(t *testing.T) {
+	s, _, out := newSessionInFakeWorld(t, Config{})
+	if err := s.Run(t.Context(), "a.lua", "math.randomseed(os.time()) print(math.random())", nil); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.Take(); !strings.Contains(got, "the current time is ignored") || !strings.HasSuffix(got, "\n0.25\n") {
+		t.Errorf("want a warning and the simulation's number, got %q", got)
 	}
 }
