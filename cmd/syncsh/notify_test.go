@@ -80,6 +80,9 @@ func TestSettingBeyondMemory(t *testing.T) {
 				t.Errorf("with a quota of %s, %s printed\n%s", value, args[0], out)
 			}
 		}
+		if out, _ := exec.Command("syncsh", "settings", "call_bytes", "1", "-c", addr).CombinedOutput(); strings.Contains(string(out), "warning") {
+			t.Errorf("a rejected setting got a warning:\n%s", out)
+		}
 	}
 }
 

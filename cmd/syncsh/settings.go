@@ -39,9 +39,9 @@ node.`,
 			var err error
 			if len(args) == 2 {
 				err = c.SetSetting(ctx, args[0], value)
-				warnOfOvercommit(ctx, cmd, c, args[0])
 			}
 			if len(args) == 2 && err == nil {
+				warnOfOvercommit(ctx, cmd, c, args[0])
 				warnOfIdleSetting(ctx, cmd, c, args[0], value)
 				warnOfExceededQuota(ctx, cmd, c, args[0], value)
 			}
