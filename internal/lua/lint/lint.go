@@ -107,6 +107,7 @@ type checker struct {
 	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
 	sets       map[string]bool // those that this script may create outside migrate
+	refills    map[string]bool // those of them that it also sets outside init
 	setsAny    bool            // it assigns to an object's field by a computed name
 	pending    []pending
 	calls      []helperCall
@@ -144,7 +145,7 @@ type checker struct {
 const findingsMax = 100
 
 func (c *checker) collect() {
-	c.replaced, c.sets = map[int]bool{}, map[string]bool{}
+	c.replaced, c.sets, c.refills = map[int]bool{}, map[string]bool{}, map[string]bool{}
 	c.library = map[*ast.FuncCallExpr]string{}
 	c.dry = true
 	c.walk()

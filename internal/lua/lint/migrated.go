@@ -18,12 +18,17 @@ import (
 // taken to be ready for both versions.
 func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	src, uses := migratedFields(t, s)
+	owners := ownerScripts{}
 	for _, r := range uses {
 		fields := t.Migrated[r.object]
 		added := func(other reference) bool {
 			return other.object == r.object && (slices.Contains(fields.Added, other.member) || other.member == r.member && other.invokes(t))
 		}
-		if slices.Contains(fields.Removed, r.member) && !slices.ContainsFunc(uses, added) {
+		if !slices.Contains(fields.Removed, r.member) || slices.ContainsFunc(uses, added) {
+			continue
+		}
+		// Another object may just have cleared the field, as by releasing a lock.
+		if owner := owners.of(t, r.object); fields.Raised || owner == nil || !owner.refills[r.member] {
 			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
 		}
 	}
@@ -39,7 +44,7 @@ func (r reference) invokes(t *luafsm.Trial) bool {
 // opaqueFields returns a note for each script that uses fields of another script's object which
 // a migration may have changed in ways that removedFields can't see.
 func opaqueFields(t *luafsm.Trial) (notes []string) {
-	owners := map[string]*checker{} // by script
+	owners := ownerScripts{}
 	for _, s := range t.After.Scripts() {
 		var fields []string
 		_, uses := migratedFields(t, s)
@@ -57,19 +62,27 @@ func opaqueFields(t *luafsm.Trial) (notes []string) {
 }
 
 // mayBeRetired reports whether r uses a field of a migrated object that is nil for now, so that the
-// trial can't show its removal, and that the object's new script doesn't set. owners caches the
-// checkers of those scripts.
-func mayBeRetired(t *luafsm.Trial, r reference, owners map[string]*checker) bool {
+// trial can't show its removal, and that the object's new script doesn't set.
+func mayBeRetired(t *luafsm.Trial, r reference, owners ownerScripts) bool {
 	f := t.Migrated[r.object]
 	if !f.Raised || r.member == "" || r.called || r.member == "async" ||
 		slices.Contains(f.Kept, r.member) || slices.Contains(f.Added, r.member) || slices.Contains(f.Removed, r.member) {
 		return false
 	}
-	_, script := t.After.Methods(r.object)
-	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 && owners[script] == nil {
-		owners[script] = walked(t.After.Scripts()[at])
+	owner := owners.of(t, r.object)
+	return owner == nil || !owner.sets[r.member]
+}
+
+// ownerScripts caches the checkers of scripts, by their names.
+type ownerScripts map[string]*checker
+
+// of returns the checker of the script that defines an object after the deploy, or nil.
+func (o ownerScripts) of(t *luafsm.Trial, object string) *checker {
+	_, script := t.After.Methods(object)
+	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 && o[script] == nil {
+		o[script] = walked(t.After.Scripts()[at])
 	}
-	return owners[script] == nil || !owners[script].sets[r.member]
+	return o[script]
 }
 
 // migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
@@ -149,6 +162,9 @@ func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
 	}
 	if name, ok := field.Key.(*ast.StringExpr); ok {
 		c.sets[name.Value] = true
+		if c.fn.within().method != kindInit {
+			c.refills[name.Value] = true
+		}
 	} else if c.placeOf(field.Object).root {
 		c.setsAny = true
 	}
