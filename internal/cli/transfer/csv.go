@@ -83,7 +83,7 @@ func (f *csvFile) next() (Row, error) {
 			f.options.noteOncef("line %d repeats the header, so it is skipped, like any later repetition", f.line)
 			continue
 		}
-		if err == nil && f.hasHeaderNames(cells, equal) {
+		if err == nil && len(cells) > 1 && f.hasHeaderNames(cells, equal) {
 			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
 		}
 		var args []byte
@@ -191,7 +191,8 @@ func isTotal(cell string) bool {
 	return slices.ContainsFunc([]string{"total", "total:", "totals", "grand total", "subtotal", "sum"}, func(word string) bool { return strings.EqualFold(cell, word) })
 }
 
-// repeatsHeader reports whether cells repeat the header, as in concatenated files.
+// repeatsHeader reports whether cells repeat the header, as in concatenated files. A single cell
+// does not count, because it may be a value that equals the name of its column.
 func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
 }
@@ -199,7 +200,7 @@ func (f *csvFile) repeatsHeader(cells []string) bool {
 // hasHeaderNames reports whether cells are the header's names in any order. The rows below
 // such a header would be imported with their columns swapped.
 func (f *csvFile) hasHeaderNames(cells []string, same func(a, b string) bool) bool {
-	if len(cells) < 2 || len(cells) != len(f.header) {
+	if len(cells) != len(f.header) {
 		return false
 	}
 	matches := func(cell string) func(string) bool {

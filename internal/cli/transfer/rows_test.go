@@ -146,6 +146,15 @@ func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 	})
 }
 
+// In a single column, the header's name may be a value, so the row is kept.
+func TestRepeatedHeaderOfOneColumn(t *testing.T) {
+	checkNotes(t, Options{}, map[string]string{
+		"email\nann@x.org\nemail\nbob@x.org\n": "line 3 looks like a header, and is imported",
+		"email\nann@x.org\nEmail\nbob@x.org\n": "line 3 looks like a header, and is imported",
+		"email\nann@x.org\nbob@x.org\n":        "",
+	})
+}
+
 // checkNotes reads each file, whose notes must start with the given text. If that is empty,
 // there must be none.
 func checkNotes(t *testing.T, o Options, files map[string]string) {
