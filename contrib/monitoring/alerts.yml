@@ -83,7 +83,7 @@ groups:
       - alert: SyncshLeaderChanges # compares the highest terms, because a new node starts at 0
         expr: |
           max by (job, namespace, cluster) (max_over_time(syncsh_term[15m]))
-            - max by (job, namespace, cluster) (min_over_time(syncsh_term[15m])) > 5
+            - min_over_time((max by (job, namespace, cluster) (syncsh_term) > 0)[15m:15s]) > 5
         labels: {severity: warning}
         annotations:
           summary: The leader keeps changing

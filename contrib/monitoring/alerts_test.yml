@@ -251,6 +251,17 @@ tests:
       - expr: count by (job) (ALERTS{alertname="SyncshLeaderChanges"})
         eval_time: 8m
         exp_samples: [{labels: '{job="shop"}', value: 1}]
+  - name: a node that returns neither hides earlier elections nor adds those that it missed
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_term{job="shop",instance="n1"}', values: '2x20 3+1x9'}
+      - {series: 'syncsh_term{job="shop",instance="n2"}', values: '_x25 7+1x5'}
+      - {series: 'syncsh_term{job="bank",instance="b1"}', values: '40x30'}
+      - {series: 'syncsh_term{job="bank",instance="b2"}', values: '_x25 3 40x4'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SyncshLeaderChanges"})
+        eval_time: 30m
+        exp_samples: [{labels: '{job="shop"}', value: 1}]
   - name: a distant member, a rolling restart and one interrupted call are normal
     interval: 1m
     input_series:

@@ -227,6 +227,49 @@ func TestMonitoring(t *testing.T) {
 	runPromtool(t, "", "check", "rules", file)
 }
 
+// Once no node is scraped, each status panel of the dashboard must yield -1, which it shows in red.
+// Without a value, Grafana would keep showing the last one.
+func TestDashboardWithoutMetrics(t *testing.T) {
+	needPromtool(t)
+	dashboard, err := os.ReadFile("../../../contrib/monitoring/dashboard.json")
+	var board struct {
+		Panels []struct {
+			Type, Title string
+			Targets     []struct{ Expr string }
+		}
+	}
+	if err == nil {
+		err = json.Unmarshal(dashboard, &board)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	test := "tests:\n- interval: 1m\n  input_series:\n"
+	for name, value := range map[string]int{"build_info": 1, "is_leader": 1, "member_up": 1, "diverged": 0, "disk_full": 0} {
+		test += fmt.Sprintf("  - {series: 'syncsh_%s{job=\"$job\"}', values: '%dx2 stale'}\n", name, value)
+	}
+	test += "  promql_expr_test:\n"
+	panels := 0
+	for _, p := range board.Panels {
+		if p.Type != "stat" {
+			continue
+		}
+		panels++
+		healthy := 0
+		if p.Title == "Leader" {
+			healthy = 1
+		}
+		for at, want := range map[string]int{"2m": healthy, "4m": -1} {
+			test += fmt.Sprintf("  - {expr: %q, eval_time: %s, exp_samples: [{labels: '{}', value: %d}]}\n", p.Targets[0].Expr, at, want)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "test.yml")
+	if err := os.WriteFile(file, []byte(test), 0o644); err != nil || panels == 0 {
+		t.Fatalf("%d status panels: %v", panels, err)
+	}
+	runPromtool(t, "", "test", "rules", file)
+}
+
 func BenchmarkMetrics(b *testing.B) {
 	c := &wire.Calls{}
 	for i := range 256 {
