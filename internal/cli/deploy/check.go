@@ -50,9 +50,10 @@ func Check(scripts []command.Script) (findings, warnings []luafsm.Finding) {
 }
 
 // Warnings returns the linter's warnings about scripts that are to be deployed. It fetches the
-// modules that they require but don't include, because those may declare their types.
+// modules that they require but don't include, and the users of modules, because those may declare
+// their types.
 func Warnings(ctx context.Context, c Describer, scripts []command.Script) ([]luafsm.Finding, error) {
-	if len(lint.MissingModules(scripts)) == 0 {
+	if len(lint.MissingModules(scripts)) == 0 && !slices.ContainsFunc(scripts, OnlyModule) {
 		return lint.Warnings(scripts), nil
 	}
 	d, err := c.Describe(ctx)
@@ -60,13 +61,7 @@ func Warnings(ctx context.Context, c Describer, scripts []command.Script) ([]lua
 		return nil, err
 	}
 	names := ScriptNames(scripts)
-	var all []command.Script
-	for _, s := range scripts {
-		all = WithRequired(all, s, func(name string) (command.Script, bool) {
-			module, deployed := Deployed(&d, name)
-			return module, deployed && !slices.Contains(names, name)
-		})
-	}
+	all := lint.WithRelated(scripts, d.Scripts)
 	return slices.DeleteFunc(lint.Warnings(all), func(f luafsm.Finding) bool { return !slices.Contains(names, f.File) }), nil
 }
 

@@ -33,7 +33,8 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.
 // the scripts that it carries: their warnings, the calls that it would break, what is left
 // unchecked, and modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
-	warnings := warningsAmong(withModules(withUsers(scripts, t.After.Scripts()), t.After.Scripts()), &t.After)
+	related := WithRelated(scripts, t.After.Scripts())
+	warnings := warningsAmong(related, &t.After)
 	var notes []string
 	for _, s := range scripts {
 		warnings = append(warnings, retiredFields(t, s)...)
@@ -61,12 +62,27 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	for _, f := range ignored {
+	for _, f := range append(ignored, brokenAnnotations(t, scripts, related)...) {
 		if line := command.LintWarning(f.File, f.Line, f.Col, f.Text); !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
 	}
 	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), untrackedCalls(t), notes)
+}
+
+// brokenAnnotations returns the new warnings about the annotations of related scripts that the
+// deploy does not carry, as when a module loses a class that its users name.
+func brokenAnnotations(t *luafsm.Trial, scripts, related []command.Script) []luafsm.Finding {
+	if len(related) == len(scripts) {
+		return nil
+	}
+	found := slices.DeleteFunc(Annotations(related), func(f luafsm.Finding) bool { return slices.ContainsFunc(scripts, named(f.File)) })
+	if len(found) == 0 {
+		return nil
+	}
+	before := slices.DeleteFunc(slices.Clone(t.Before.Scripts()), func(s command.Script) bool { return !slices.ContainsFunc(related, named(s.Name)) })
+	old := Annotations(WithRelated(before, t.Before.Scripts()))
+	return slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
 }
 
 // isRequired reports whether any of the scripts requires the module.
@@ -82,6 +98,12 @@ func isRequired(module command.Script, scripts []command.Script) bool {
 
 // NoObject is the text of the finding for a script that has no effect.
 const NoObject = "the script defines no object, and is not a module"
+
+// WithRelated adds the deployed scripts that may declare the types of the scripts: their users, and
+// the modules of both.
+func WithRelated(scripts, deployed []command.Script) []command.Script {
+	return withModules(withUsers(scripts, deployed), deployed)
+}
 
 // withModules adds the deployed modules that scripts require, directly or indirectly, because
 // those may declare their types.
