@@ -133,15 +133,29 @@ func describeFiles(ctx context.Context, files []string) (d command.Description, 
 	return catalog.Description, nil
 }
 
+// undefinedListedMax limits the objects that a warning names, since a prototype may have many instances.
+const undefinedListedMax = 10
+
 // warnOfObjects reports what makes the generated code differ from what the scripts seem to say:
-// annotations that have no effect, and methods that return more results than they declare.
+// objects without a script, annotations that have no effect, and methods that return more results
+// than they declare.
 func warnOfObjects(d command.Description, objects []command.Object) {
 	if len(objects) == 0 {
 		fmt.Fprintln(tty.Stderr, "syncsh: warning: there are no objects, so the output has no methods; deploy a script, or name its file")
 	}
-	var prototypes []string
+	var prototypes, undefined []string
 	for _, o := range objects {
 		prototypes = append(prototypes, cmp.Or(o.Prototype, o.Name))
+		if o.Script == "" {
+			undefined = append(undefined, o.Name)
+		}
+	}
+	if len(undefined) > 0 {
+		names := strings.Join(undefined[:min(len(undefined), undefinedListedMax)], ", ")
+		if len(undefined) > undefinedListedMax {
+			names += fmt.Sprintf(" and %d more", len(undefined)-undefinedListedMax)
+		}
+		fmt.Fprintf(tty.Stderr, "syncsh: warning: no deployed script defines %s, so the output has no methods for them; deploy their scripts, or drop them\n", names)
 	}
 	wanted := func(object string) bool { return slices.Contains(prototypes, object) }
 	var used []command.Script // the objects' scripts and their modules
@@ -159,8 +173,8 @@ func warnOfObjects(d command.Description, objects []command.Object) {
 // fromFiles is the last part of every generator's help text.
 const fromFiles = `
 
-Warns about annotations that have no effect, and about methods that return more
-results than their '---@return' lines declare.
+Warns about objects that no script defines any more, annotations that have no effect,
+and methods that return more results than their '---@return' lines declare.
 
 If any argument ends in .lua, all arguments are treated as scripts, as in
 'syncsh deploy', and no cluster is needed.`
