@@ -55,13 +55,14 @@
 // types.
 //
 // A struct is a table of its exported fields, as in encoding/json. The tag "syncsh", or
-// else "json", renames a field, skips it with "-", or has the option omitempty. A nil
-// pointer is absent; a nil slice or map is empty, or absent with omitempty. A struct that
-// marshals itself as text, such as time.Time, is a string.
+// else "json", renames a field, skips it with "-", or has the option omitempty. Other
+// options of "json", such as string, are ignored. A nil pointer is absent; a nil slice or
+// map is empty, or absent with omitempty. A struct that marshals itself as text, such as
+// time.Time, is a string.
 //
-// A time.Duration is sent as nanoseconds, but the built-in objects expect seconds. Pass
-// d.Seconds(), tag the field `syncsh:"ttl,seconds"`, or use the typed wrappers that "syncsh
-// generate go" writes.
+// A time.Duration is sent and scanned as nanoseconds, but the built-in objects use seconds.
+// Pass d.Seconds() and scan into a float64, tag the field `syncsh:"ttl,seconds"`, or use the
+// typed wrappers that "syncsh generate go" writes.
 //
 // # Locks and queues
 //

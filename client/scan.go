@@ -168,6 +168,10 @@ func scanMap(entries map[any]any, dst reflect.Value) error {
 
 func scanStruct(entries map[any]any, dst reflect.Value) error {
 	fields := layoutOf(dst.Type()).fields
+	if _, isText := dst.Addr().Interface().(encoding.TextUnmarshaler); isText && len(fields) == 0 && len(entries) > 0 {
+		typeWarner.warn("Scan: a table does not set a %v, which is read from a string", dst.Type())
+		return nil
+	}
 	for k, v := range entries {
 		key, _ := k.(string)
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == key })

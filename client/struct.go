@@ -42,9 +42,22 @@ func layoutOf(t reflect.Type) *layout {
 	slices.SortStableFunc(l.fields, func(a, b field) int {
 		return cmp.Or(strings.Compare(a.name, b.name), cmp.Compare(len(a.index), len(b.index)))
 	})
+	warnOfTies(t, l.fields)
 	l.fields = slices.CompactFunc(l.fields, func(a, b field) bool { return a.name == b.name })
 	layouts.Store(t, l)
 	return l
+}
+
+// warnOfTies reports the keys for which no field is the shallowest. The fields are sorted by name and depth.
+func warnOfTies(t reflect.Type, fields []field) {
+	first := 0 // the first field with the current name
+	for i, f := range fields {
+		if f.name != fields[first].name {
+			first = i
+		} else if i != first && len(f.index) == len(fields[first].index) {
+			typeWarner.warn("two fields have the key %q, so the second is ignored (in %v)", f.name, t)
+		}
+	}
 }
 
 // addFields adds the fields of t, flattening untagged embedded structs. The outer

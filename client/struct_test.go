@@ -30,7 +30,17 @@ func TestStructWarnings(t *testing.T) {
 		C *time.Duration `syncsh:"c,seconds,omitempty"`
 		D int            `json:"d,inline"`
 	}{})
-	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`}
+	scan(new(struct{}))
+	scan(new(time.Time))
+	type Base struct{ ID int }
+	EncodeArgs(struct {
+		Base
+		ID int
+		A  int `json:"x"`
+		B  int `syncsh:"x"`
+	}{})
+	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`,
+		"a table does not set a time.Time", `two fields have the key "x"`}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("got the warnings %q, want %q", got, want)
 	}
