@@ -16,7 +16,7 @@ var sources embed.FS
 
 // The runtimes' modules, in dependency order.
 const (
-	pythonModules     = "values notices process threads link call lane order dispatcher backlog follow watch tree listener copy content control shared stream mirror live sender cluster containers child localnode"
+	pythonModules     = "notices values process threads link call lane order dispatcher backlog follow watch tree listener copy content control shared stream mirror live sender cluster containers child localnode"
 	typescriptModules = "values warnings time nodes lane dispatcher messages link streams watch tree content mirror store pages cluster child localnode"
 )
 

@@ -531,6 +531,30 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 		want: "7 o.lua:3",
 	},
 	{
+		name: "ready waits for the subscription, and raises its error",
+		py: `
+import asyncio
+async def main():
+    try:
+        await cluster.events("secret").ready()
+    except SyncshError as e:
+        print(e.code)
+    events = cluster.events("t")
+    await events.ready()
+    await events.ready()
+    print((await events.__anext__())["number"])
+asyncio.run(main())`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Get("topic") == "secret" {
+				w.WriteHeader(http.StatusForbidden)
+				io.WriteString(w, refusal("denied", 403, "false"))
+				return
+			}
+			io.WriteString(w, "id: 7\ndata: [{\"number\":7}]\n\n")
+		},
+		want: "denied\n7",
+	},
+	{
 		name: "an error from another process",
 		py: `
 try:

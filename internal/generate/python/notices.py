@@ -7,8 +7,6 @@ import logging
 import re
 from urllib.parse import unquote
 
-from .values import SyncshError
-
 _WARNINGS_MAX, _WARNING_LENGTH = 100, 1000  # different warnings that a process logs; characters of each
 _WARNED: set[str] = set()
 _WARNING_HEADER = re.compile(rb"\nsyncsh-warning:[ \t]*([^\r]*)", re.IGNORECASE)
@@ -32,9 +30,3 @@ def _warn_of_generators(what: str, *callbacks: object) -> None:
     """Warns of a callback that contains `yield`, because calling it doesn't run its body."""
     if any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in callbacks):
         _warn_once(f"{what} never runs the body of a generator function: pass one without `yield`")
-
-
-def _warn_of_refusal(call: str, error: SyncshError, consequence: str) -> None:
-    """Reports a helper's call that the cluster rejected. Leases are designed for outages, so those are not reported."""
-    if error.code in ("denied", "not_found", "script", "bad_argument", "budget"):
-        _warn_once(f"{call} failed, so {consequence}: {error}")

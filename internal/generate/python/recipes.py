@@ -14,7 +14,7 @@ import typing
 from typing import Any
 
 from .cluster import Cluster
-from .notices import _warn_of_generators, _warn_of_refusal, _warn_once
+from .notices import _warn_of_generators, _warn_once
 from .process import _now
 from .threads import _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
@@ -117,18 +117,33 @@ class HeldLock(_Lease, _MustBeUsed):
         super().__init__(cluster, object, ttl)
         _warn_of_generators("on_lost", on_lost)
         self.name, self.token, self.on_lost = name, 0, on_lost
-        self.owner = owner = owner or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
+        self._owner_pid = None if owner else os.getpid()  # the process for which the owner's name was made
+        self._set_owner(owner)
         self._wait, self._holder = wait, None
-        self._waiter = _Waiter(cluster, [object, "held", name, "owner"], lambda holder: holder in (None, owner), "acquired")
+        self._in_use = threading.Lock()  # taken by the one block that waits for the lock, or has had it
         self._interrupt: typing.Callable[[], Any] = lambda: None
         self._interrupted = False
         self._claimed = False  # the cluster may have granted the lock or a place in line
         self._if_unused = "hold() took no lock: use it as `with lock.hold(name):`"
 
-    def __enter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+    def _set_owner(self, given: str | None) -> None:
+        self.owner = owner = given or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
+        self._waiter = _Waiter(self._cluster, [self._object, "held", self.name, "owner"], lambda holder: holder in (None, owner), "acquired")
+
+    def _begin(self) -> None:
+        """Ensures that no other block acquires the lock under the same owner, which would let both in."""
         self._if_unused = ""
-        if self.token:
+        if not self._in_use.acquire(blocking=False):
             raise RuntimeError("call hold() again for each `with` block")
+        if self._owner_pid not in (None, os.getpid()):
+            self._owner_pid = os.getpid()
+            self._set_owner(None)
+
+    def __enter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
+        self._begin()
+        return self._enter()
+
+    def _enter(self) -> HeldLock:
         try:
             self.token = self._waiter.until(self._acquire, self._wait, max(self._ttl, 5) / 3) or 0
             if not self.token:
@@ -137,6 +152,8 @@ class HeldLock(_Lease, _MustBeUsed):
         except BaseException:
             if self._claimed:
                 self._release()
+            if not self.token:  # it may be tried again
+                self._in_use.release()
             raise
         return self
 
@@ -167,8 +184,8 @@ class HeldLock(_Lease, _MustBeUsed):
             raise SyncshError("lock_lost", f"{self.name} could not be renewed in time", None, 409)
 
     async def __aenter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
-        self._if_unused = ""
-        await self._waiter.in_thread(self.__enter__, lambda _: self.__exit__(None))
+        self._begin()
+        await self._waiter.in_thread(self._enter, lambda _: self.__exit__(None))
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
 
         def cancel() -> None:
@@ -235,6 +252,8 @@ class ReservedJob(_Lease):
 
     def __enter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
         self._entered = self._wanted = True
+        if self._settled_by:
+            _warn_once("a second `with job:` has no effect, because the job has been acknowledged or has failed: retry inside one block")
         if not self._recent() and not self.lost:
             self._renew(self._renewal, True)
         if self.lost:
@@ -406,3 +425,9 @@ class _Taker:
         sent, call = _now(), ["reserve"] if self._older else ["reserve_once", self._key]
         job = self._cluster._run([self._object, *call, self._seconds], "write", 1, timeout)
         return ReservedJob(self._cluster, self._object, self._seconds, self._delay, sent, job) if job else None
+
+
+def _warn_of_refusal(call: str, error: SyncshError, consequence: str) -> None:
+    """Reports a helper's call that the cluster rejected. Leases are designed for outages, so those are not reported."""
+    if error.code in ("denied", "not_found", "script", "bad_argument", "budget"):
+        _warn_once(f"{call} failed, so {consequence}: {error}")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+from .values import _warn_of_merged_keys
+
 
 class _Tree:
     """Applies changes copy-on-write.
@@ -18,6 +20,8 @@ class _Tree:
         """depth: how many keys of a record's path lead to the value."""
         self._root, self._depth = {0: value}, depth
         self._private: set[int] = set()  # ids of tables that no reader has
+        # The maps that had the keys 1 to n, and so never become lists: their paths as nested dicts, each ending in the key None.
+        self._numbered: dict[Any, Any] = {}
 
     def share(self) -> Any:
         """Returns the value. It will not change while the caller refers to it."""
@@ -30,7 +34,10 @@ class _Tree:
         if set(map(type, values)) in ({int}, {str}):  # equal values share one object, which saves memory and cache misses
             values = map(dict(zip(values, values)).__getitem__, values)
         if "keys" in page:
+            size = len(table) + len(page["keys"])
             table.update(zip(page["keys"], values))
+            if len(table) < size:
+                _warn_of_merged_keys()
         else:
             table.extend(values)
 
@@ -39,6 +46,8 @@ class _Tree:
         were_lists: dict[tuple[Any, ...], bool] = {}  # by path, the dicts that may be lists after the call
         for change in changes:
             path, value = (0, *change["path"][self._depth :]), change.get("value")
+            if self._numbered:
+                self._numbered_under(path[:-1]).pop(path[-1], None)  # the tables at the path are replaced
             if len(path) == 1:
                 self._root[0] = value
             else:
@@ -55,12 +64,31 @@ class _Tree:
             if _set_in_list(table, key, value):
                 return
             table, were_lists[path] = self._replace(path, dict(enumerate(table, 1))), True
-        elif (key in table) == (value is None) and path not in were_lists and not _is_sequence(table):
-            were_lists[path] = False  # but a map that had the keys 1 to n keeps its form
+        elif (key in table) == (value is None) and path not in were_lists and None not in self._numbered_under(path):
+            if _is_sequence(table):
+                self._add_numbered(path)
+            else:
+                were_lists[path] = False
+        if key in (0, 1) and _KeyOfOtherType(key) in table:
+            _warn_of_merged_keys()
         if value is None:
             table.pop(key, None)
         else:
             table[key] = value
+
+    def _numbered_under(self, path: tuple[Any, ...]) -> dict[Any, Any]:
+        paths = self._numbered
+        for key in path:
+            if key not in paths:
+                return {}
+            paths = paths[key]
+        return paths
+
+    def _add_numbered(self, path: tuple[Any, ...]) -> None:
+        paths = self._numbered
+        for key in path:
+            paths = paths.setdefault(key, {})
+        paths[None] = {}
 
     def _reach(self, path: Any) -> Any:
         """Returns the table at a path, made private along with its ancestors; None if there is none."""
@@ -87,6 +115,19 @@ class _Tree:
         parent[path[-1] - 1 if type(parent) is list else path[-1]] = table
         self._private.add(id(table))
         return table
+
+
+class _KeyOfOtherType:
+    """Finds True in a dict if it is made from 1, and 1 if it is made from True. Likewise for False and 0."""
+
+    def __init__(self, key: Any):
+        self._key = key
+
+    def __hash__(self) -> int:
+        return hash(self._key)
+
+    def __eq__(self, other: object) -> bool:
+        return other == self._key and isinstance(other, bool) != isinstance(self._key, bool)
 
 
 def _set_in_list(table: list[Any], key: Any, value: Any) -> bool:

@@ -10,6 +10,8 @@ import re
 import typing
 from typing import Any
 
+from .notices import _warn_once
+
 
 class SyncshError(Exception):
     """The error from a failed call.
@@ -126,12 +128,23 @@ def _form(v: dict[str, Any]) -> Any:
     return v
 
 
+def _map(pairs: list[Any]) -> dict[Any, Any]:
+    table = dict(pairs)
+    if len(table) < len(pairs):
+        _warn_of_merged_keys()
+    return table
+
+
+def _warn_of_merged_keys() -> None:
+    _warn_once("a table has both true and 1, or false and 0, which are one key in a dict, so an entry is lost: use string keys")
+
+
 def _integer(text: str) -> int:
     return int(text) if len(text) < 16 else int(float(text))  # older nodes round the last digits of a large float
 
 
 # What JSON has no form for: docs/HTTP.md#values.
-_FORMS: dict[str, typing.Callable[[Any], Any]] = {"$number": float, "$bytes": base64.b64decode, "$map": dict}
+_FORMS: dict[str, typing.Callable[[Any], Any]] = {"$number": float, "$bytes": base64.b64decode, "$map": _map}
 _SCALARS: dict[type, typing.Callable[[Any], str]] = {str: json.encoder.encode_basestring, int: repr}
 _LONG_NUMBER = re.compile("[0-9]" * 16)
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_unsupported)

@@ -115,6 +115,13 @@ class _Watch(Iterator[dict[str, Any]]):
     def _read_ahead(self) -> _Reading:
         return self._own_feed().read()
 
+    async def ready(self) -> None:
+        """Waits until a node has started it, or it is closed. Raises the error if that has failed."""
+        while not self._closed and not (feed := self._own_feed()).position.begun:
+            if feed.error is not None:
+                raise feed.error
+            await asyncio.wrap_future(feed.read().future)
+
     def _arrived(self) -> typing.Iterable[dict[str, Any]]:
         """Returns an iterable whose first step takes the next update, if that has arrived.
 

@@ -261,6 +261,7 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
     const lease = keep(sent, seconds, lost, `job ${id}`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout));
     let settled: Promise<void> | undefined;
     let settledBy: { method: string; delay: number | undefined } | undefined;
+    let failing = false; // job.fail() was called, even if its delay was invalid
     /** Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered again. */
     const settle = (method: string, ...args: number[]) => {
       lease.stop();
@@ -270,6 +271,7 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
     };
     const fail = async (given?: number) => {
       const after = given === undefined ? delay : given;
+      failing = true;
       if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
       if (settledBy?.method === "ack") {
         _warnOnce("job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler");
@@ -288,7 +290,7 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
         await settle("fail", delay);
       }
     }
-    await settle("ack");
+    await (failing ? settle("fail", delay) : settle("ack"));
   }
 }
 

@@ -6,6 +6,7 @@ export class _Tree {
   #root: _Value[];
   #depth: number;
   #private = new globalThis.WeakSet<object>(); // tables that no reader has
+  #numbered = new globalThis.WeakSet<object>(); // tables that were Maps with the keys 1 to n, and so never become arrays
 
   /** depth: how many keys of a record's path lead to the value. */
   constructor(value: _Value, depth: number) {
@@ -29,7 +30,7 @@ export class _Tree {
   /** Applies the changes of whole calls. */
   apply(changes: { path: _Value[]; value?: _Value; more?: boolean }[]) {
     // The Maps that may take another form after the call. Within one, a list may have holes.
-    const reshaped = new Map<object, { path: _Value[]; was: "list" | "sequence" | "other" }>();
+    const reshaped = new Map<object, { path: _Value[]; wasList: boolean }>();
     for (const { path: whole, value = null, more } of changes) {
       const path = [1, ...whole.slice(this.#depth)], key = path.pop();
       let table = this.#reach(path);
@@ -37,21 +38,22 @@ export class _Tree {
         this.#root = [value];
       } else {
         if (!fits(table, key, value)) {
-          const was = Array.isArray(table) ? "list" : "other";
-          reshaped.set((table = this.#replace(path, mapOf(table))), { path, was });
+          const wasList = Array.isArray(table);
+          reshaped.set((table = this.#replace(path, mapOf(table))), { path, wasList });
         } else if (table instanceof Map && (get(table, key) === undefined) !== (value === null) && !reshaped.has(table)) {
-          reshaped.set(table, { path, was: isSequence(table) ? "sequence" : "other" });
+          if (!this.#numbered.has(table) && isSequence(table)) this.#numbered.add(table);
+          reshaped.set(table, { path, wasList: false });
         }
         put(table, key, value);
       }
       if (more) continue;
-      for (const [map, { path, was }] of reshaped) if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, was);
+      for (const [map, { path, wasList }] of reshaped) if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, wasList);
       reshaped.clear();
     }
   }
 
-  #reshape(path: _Value[], map: Map<_Value, _Value>, was: string) {
-    if (was !== "sequence" && (map.size > 0 ? isSequence(map) : was === "list")) { // a Map that had the keys 1 to n keeps its form
+  #reshape(path: _Value[], map: Map<_Value, _Value>, wasList: boolean) {
+    if (!this.#numbered.has(map) && (map.size > 0 ? isSequence(map) : wasList)) {
       this.#replace(path, Array.from({ length: map.size }, (_, i) => map.get(i + 1)));
       return;
     }
@@ -66,8 +68,10 @@ export class _Tree {
       let child = get(table, key);
       if (typeof child !== "object" || child === null || child instanceof Uint8Array) return undefined;
       if (!this.#private.has(child)) {
+        const numbered = this.#numbered.has(child);
         child = Array.isArray(child) ? child.slice() : child instanceof Map ? new Map(child) : { ...child };
         this.#private.add(child);
+        if (numbered) this.#numbered.add(child);
         put(table, key, child);
       }
       table = child;
@@ -76,7 +80,9 @@ export class _Tree {
   }
 
   #replace(path: _Value[], table: object): _Value {
-    put(this.#reach(path.slice(0, -1)), path.at(-1), table);
+    const parent = this.#reach(path.slice(0, -1)), key = path.at(-1);
+    if (this.#numbered.has(get(parent, key))) this.#numbered.add(table);
+    put(parent, key, table);
     this.#private.add(table);
     return table;
   }

@@ -15,10 +15,16 @@ export function _warnOnce(warning: string) {
 /** Checks a function's options for callers without types. An unknown one is no error: the object may serve other purposes too. */
 export function _checkOptions(what: string, options: unknown, known: string[]) {
   const takes = `it takes { ${known.join(", ")} }`;
-  if (typeof options !== "object" || Array.isArray(options)) return _warnOnce(`${what} ignores its last argument; ${takes}`);
+  if (options !== null && !mayBeOptions(options, known)) return _warnOnce(`${what} ignores its last argument; ${takes}`);
   for (const [name, value] of Object.entries(options ?? {})) {
     if (value !== undefined && !known.includes(name)) _warnOnce(`${what} has no option "${name}"; ${takes}`);
   }
+}
+
+/** Whether a value is an ordinary object, or has one of the options. An AbortSignal or a Date is neither. */
+function mayBeOptions(value: unknown, known: string[]): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return Object.prototype.toString.call(value) === "[object Object]" || known.some((name) => name in value);
 }
 
 /** Whether a value is a generator function. Calling one doesn't run its body. */

@@ -24,6 +24,16 @@ func TestClientsReportIgnoredInput(t *testing.T) {
 	runLocalPrograms(t, "ignored", "../../../scripts/lock.lua", "queue", "kv")
 }
 
+// A mirror gives a table the form that a query gives it, however its keys change.
+func TestClientsMirrorsKeepForms(t *testing.T) {
+	runLocalPrograms(t, "forms", "../../../scripts/kv.lua")
+}
+
+// Threads, tasks and processes that share a hold are never inside its lock together.
+func TestClientsSharedHold(t *testing.T) {
+	runLocalPrograms(t, "sharedhold", "../../../scripts/lock.lua")
+}
+
 // runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients
 // generated from the given scripts. Each version starts its own node. It must print "ok" and leave
 // no temporary files behind.
@@ -31,7 +41,7 @@ func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 	needClients(t)
 	c := newCluster(t, 0)
 	dir, commands := c.writeClients(name, scripts...)
-	for _, script := range []string{"local.lua", "ignored.lua"} {
+	for _, script := range []string{"local.lua", "ignored.lua", "forms.lua"} {
 		copyFile(t, "testdata/clients/"+script, filepath.Join(dir, script))
 	}
 	for _, command := range commands {

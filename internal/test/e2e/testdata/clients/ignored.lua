@@ -7,7 +7,7 @@ function Jobs.query:peek() return 1 end
 function Jobs.replicated:reserve_once(key, seconds) return {id = 1, receipt = 1, tries = 1, value = 1} end
 function Jobs.replicated:reserve(seconds) end
 function Jobs.replicated:extend(receipt, seconds) return true end
-function Jobs.replicated:fail(receipt, delay) end
+function Jobs.replicated:fail(receipt, delay) return true end
 function Jobs.query:empty() return false end
 
 local Door = object "door"

@@ -51,6 +51,8 @@ with cluster:
     assert logged.empty()
     job.fail(60)
     assert "fail() ignores its delay" in logged.get_nowait()
+    with job:
+        assert "a second `with job:` has no effect" in logged.get_nowait()
 
     def generator(*_):
         yield

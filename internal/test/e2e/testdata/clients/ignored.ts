@@ -6,7 +6,7 @@ const logged: string[] = [];
 const cluster = await (async () => {
   const write = process.stderr.write;
   const warned = new Promise((resolve) => (process.stderr.write = (text) => (`${text}`.includes("@private has no effect") && resolve(null), true)));
-  const [node] = await Promise.all([LocalNode.start("ignored.lua", "counter", "kv"), warned]);
+  const [node] = await Promise.all([LocalNode.start("ignored.lua", "counter", "kv", "queue"), warned]);
   process.stderr.write = write;
   return node;
 })();
@@ -56,6 +56,18 @@ const jobs = new Queue(cluster, "jobs"), done = new AbortController();
 await assert.rejects(jobs.consume({} as never, (() => {}) as never), TypeError);
 await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never);
 expect('consume has no option "ttl"', "jobs:ack failed");
+
+// A signal is not an object of options, but its controller is.
+await new Lock(cluster, "door").hold("front", () => {}, new AbortController());
+expect();
+await new Lock(cluster, "door").hold("front", () => {}, done.signal as never);
+expect("hold ignores its last argument");
+
+// A job that is failed with an invalid delay is not acknowledged.
+const queue = new Queue(cluster), retried = new AbortController();
+await queue.put("a");
+await queue.consume((job) => (retried.abort(), assert.rejects(job.fail(NaN), RangeError)), { delay: 0, signal: retried.signal });
+assert.equal(await queue.empty(), false);
 
 // A job is settled once.
 for (const [work, warning] of [[() => {}, "fail() has no effect after"], [(job: ReservedJob) => job.fail(30), "fail() ignores its delay"]] as const) {
