@@ -16,6 +16,7 @@ local Registry = object "registry"
 ---@class registry.Handle
 ---@field token integer
 ---@field replaced boolean true while a successor has the id
+---@field problem any the last error of a renewal; nil once one succeeds
 ---@field update fun(self: registry.Handle, data: any): boolean
 ---@field stop fun(self: registry.Handle): boolean
 
@@ -308,12 +309,21 @@ function Registry.query:names(limit, after_service)
   return out
 end
 
+local refusals = {denied = true, not_found = true, script = true, bad_argument = true, budget = true}
+
+-- Whether a call's error would recur in a retry.
+local function is_refusal(problem)
+  return type(problem) ~= "table" or refusals[problem.code] == true
+end
+
 --- Registers an instance and renews it in the background, four times per `ttl` (default
 --- 10). If it was lost, registers it again and calls on_lost(handle). Returns a handle
 --- with `token`, `handle:update(data)` and `handle:stop()`, which removes the instance.
 --- While a later `announce` has the id, `replaced` is true and the handle changes nothing;
 --- if that one ends first, this one registers again with its latest data.
---- `update` returns false if the handle is stopped or replaced.
+--- `update` returns false if the handle is stopped or replaced; if it is rejected, the
+--- handle keeps its previous data, which is your table and not a copy. While renewals
+--- fail, `problem` is the last error, and a refusal gets a warning.
 ---@param service string
 ---@param id string
 ---@param data any
@@ -335,24 +345,44 @@ function Registry:announce(service, id, data, ttl, on_lost)
     return token
   end
   guards.obtain(ttl, register)
-  local returning = false
+  local returning, warned = false, false
+  local function attempt(request)
+    local responded, result = pcall(request)
+    if responded then
+      handle.problem = not result and handle.problem or nil
+    else
+      handle.problem = result
+      if is_refusal(result) and not warned and not over then
+        warned = true
+        io.stderr:write("warning: registry:announce: ", service, "/", id, " can't be renewed: ", tostring(result), "\n")
+      end
+    end
+    return responded, result
+  end
   local function come_back()
-    local responded, token = pcall(function() return not over and register() end)
+    local responded, token = attempt(function() return not over and register() end)
     returning = false
     if responded and token and not over and on_lost then
       on_lost(handle)
     end
   end
   local beat = every(ttl / 4, function()
-    local responded, kept = pcall(function() return not handle.replaced and registry:refresh(service, id, ttl, claim) end)
+    local responded, kept = attempt(function() return not handle.replaced and registry:refresh(service, id, ttl, claim) end)
     if responded and not kept and not returning then
       returning = true
       after(0, come_back)                    -- its calls are not renewals
     end
   end, {renewal = true})
   function handle:update(new)
+    local before = data
     data = new
-    return not over and register() ~= nil
+    local responded, result = pcall(function() return not over and register() ~= nil end)
+    if responded then
+      return result
+    elseif is_refusal(result) and data == new then
+      data = before
+    end
+    error(result, 0)
   end
   function handle:stop()
     over = true

@@ -77,7 +77,7 @@ end
 --- interval in seconds (1 or more) or five cron fields, such as "*/15 8-18 * * 1-5".
 --- Those are in UTC, or in a `zone` such as "Europe/Berlin". `data` is passed to the
 --- worker. An unchanged schedule keeps the due time, and an unclaimed run is kept either
---- way.
+--- way. A job made by `once` is replaced, along with its run.
 ---@param name string
 ---@param spec number|string
 ---@param data? any

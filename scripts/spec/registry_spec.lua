@@ -67,3 +67,13 @@ end)
 test("announce requires a function for on_lost", function(t)
   t:fails("on_lost must be a function", function() registry:announce("web", "a", {}, 30, 60) end)
 end)
+
+test("an announcement returns with the data that was last accepted", function(t)
+  local returned = false
+  local handle = registry:announce("web", "w1", {port = 80}, 30, function() returned = true end)
+  t:fails("4096 bytes", function() handle:update({notes = ("x"):rep(5000)}) end)
+  registry:remove("web", "w1")
+  t:eventually(function() return returned end)
+  t:equal(registry:get("web", "w1"), {port = 80})
+  handle:stop()
+end)

@@ -9,6 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -55,6 +56,15 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 		if args[i] != lua.LNil {
 			s.warnOfSurplus(l, object, m, i)
 			return
+		}
+	}
+}
+
+// checkLimit warns if a call asks a built-in object for a page with a negative limit.
+func (s *Session) checkLimit(l *lua.LState, object string, m command.Method, args []lua.LValue) {
+	if i := api.LimitIndex(m); i >= 0 && i < len(args) {
+		if n, _ := args[i].(lua.LNumber); n < 0 {
+			s.Warn(l, api.NegativeLimitWarning(s.catalog.Load().About(object), object, m))
 		}
 	}
 }

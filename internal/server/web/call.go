@@ -64,6 +64,11 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
+func isNegative(v any) bool {
+	n, _ := v.(float64)
+	return n < 0
+}
+
 // prepare builds the job that executes the call. It fails if the method or its arguments
 // don't match d, which may be outdated.
 func (c *call) prepare(d *description, o *options) (*job, error) {
@@ -91,6 +96,11 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	j.warnOfHoles(c.args)
 	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
 		j.warn(text)
+	}
+	if i := api.LimitIndex(m); i >= 0 && i < len(c.args) && isNegative(c.args[i]) {
+		if text := api.NegativeLimitWarning(d.Description, c.object, m); text != "" {
+			j.warn(text)
+		}
 	}
 	switch m.Kind {
 	case command.QueryOnly:
