@@ -45,7 +45,8 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		if err != nil {
 			return err
 		}
-		result := withWarnings(cmd, map[string]any{}, backup.Warnings(store, location, ""))
+		warnings := backup.Warnings(store, location, "")
+		result := withWarnings(cmd, map[string]any{}, warnings)
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			var info client.BackupInfo
 			if store == nil {
@@ -55,6 +56,12 @@ automatic backups, see 'syncsh node --backup-to'.`,
 			}
 			if err != nil {
 				return err
+			}
+			// The backup exists, so a failure of this lookup must not fail the command.
+			if status, err := c.NodeStatus(ctx); err == nil && status.Undecided {
+				text := undecidedWarning(info.Node, "backup")
+				warn(cmd, text)
+				result["warnings"] = append(warnings, text)
 			}
 			maps.Copy(result, map[string]any{"file": location, "index": info.Index, "bytes": info.Bytes, "sum": fmt.Sprintf("%x", info.Sum), "node": info.Node})
 			return f.print(result, "%s: the state after index %d, %d bytes, from %s", location, info.Index, info.Bytes, info.Node)

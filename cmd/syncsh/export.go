@@ -64,6 +64,11 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 				fmt.Fprintf(tty.Stderr, "syncsh: added a leading apostrophe to %s that a spreadsheet would run as a formula; 'syncsh import --apostrophes strip' removes it\n",
 					tty.Count(x.Apostrophes, "cell"))
 			}
+			if err == nil {
+				if status, err := c.NodeStatus(ctx); err == nil && status.Undecided {
+					warn(cmd, undecidedWarning(status.Name, "export"))
+				}
+			}
 			switch {
 			case errors.Is(err, transfer.ErrNoTable):
 				return fmt.Errorf("%s %w; use 'syncsh eval' to print other values", args[0], err)

@@ -32,7 +32,16 @@ half of --timeout, or with --stale, the snapshot has what the node has applied.`
 		if err == nil && f.conf.Mode != client.Stale && (status.Leader == "" || status.CatchingUp) {
 			warnings = append(warnings, status.Name+" has no leader or is catching up, so the snapshot may lack acknowledged calls")
 		}
+		if err == nil && status.Undecided {
+			warnings = append(warnings, undecidedWarning(status.Name, "snapshot"))
+		}
 		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
 	})
 	return cmd
+}
+
+// undecidedWarning is the warning about a copy of the state that a node made while it had the
+// alarm undecided.
+func undecidedWarning(node, what string) string {
+	return "the voters' states differ and none has a majority, so this " + what + " from " + node + " may hold a wrong state; see 'syncsh status'"
 }

@@ -55,6 +55,7 @@ type Schedule struct {
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
 	unreadable bool      // the latest attempt to read a backup again failed
 	rolledBack error     // set if the latest attempt found a backup that is ahead of the cluster
+	undecided  bool      // at the latest attempt, the voters' states differed and none had a majority
 }
 
 // Run follows the schedule until ctx ends.
@@ -198,6 +199,7 @@ func responsible(status *client.Status) (chosen *client.StatusNode) {
 // attempt checks the last backup, and takes a new one if that is due or the last one is
 // unusable.
 func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.StatusNode, now time.Time) error {
+	s.undecided = self.Undecided
 	files, err := s.list(ctx, cluster)
 	if err != nil {
 		return err
@@ -368,8 +370,11 @@ func (s *Schedule) take(ctx context.Context, cluster string, now time.Time) (Nam
 	return name, nil
 }
 
-// delete deletes expired backups.
+// delete deletes expired backups, unless the newer ones may hold a state that has diverged.
 func (s *Schedule) delete(ctx context.Context, expired []string) error {
+	if s.undecided {
+		return nil
+	}
 	for _, name := range expired {
 		if err := s.Store.Delete(ctx, name); err != nil {
 			return fmt.Errorf("delete expired backup %s: %w", s.Store.Location(name), err)

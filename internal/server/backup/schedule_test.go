@@ -376,3 +376,20 @@ func TestBackupsAheadOfTheCluster(t *testing.T) {
 	}
 	r.advanceAndCheck(time.Minute, "", 60, 120)
 }
+
+// While the voters' states differ, a new backup may hold the wrong one, so none expires.
+func TestNoBackupExpiresWhileUndecided(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	for range 2 {
+		r.write()
+		status := r.awaitSettled()
+		status.Nodes[0].Undecided = true
+		r.now = r.now.Add(time.Hour)
+		r.schedules[0].step(r.Context(), status, r.now)
+	}
+	if files, err := r.store.List(r.Context()); len(files) != 3 {
+		t.Fatalf("%v, %v", files, err)
+	}
+	r.advanceAndCheck(time.Minute, "", 60, 120)
+}
