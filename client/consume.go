@@ -170,7 +170,7 @@ func (q *consumer) giveBack(ctx context.Context) {
 func (q *consumer) process(ctx context.Context, work func(context.Context, Job) error) {
 	job := *q.job
 	extend, _ := EncodeCall(q.object, "extend", job.Receipt, q.ttl.Seconds()) // cannot fail: the receipt came from the cluster
-	q.keep(ctx, extend, true, func(held, valid context.Context) {
+	q.keep(ctx, renewal{q.object, "extend", extend, true}, func(held, valid context.Context) {
 		method, args := "ack", []any{job.Receipt}
 		if err := work(held, job); err != nil {
 			delay := q.delay

@@ -59,7 +59,7 @@ func (c *Client) Hold(ctx context.Context, object, name string, o HoldOptions, w
 	}()
 	prolong, err := EncodeCall(object, "prolong", name, o.Owner, o.TTL.Seconds())
 	if err == nil {
-		lost = l.keep(ctx, prolong, token, func(held, _ context.Context) { err = work(held, token) })
+		lost = l.keep(ctx, renewal{object, "prolong", prolong, token}, func(held, _ context.Context) { err = work(held, token) })
 	}
 	return err
 }

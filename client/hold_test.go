@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,4 +92,31 @@ func TestCallToMigratingObjectDelaysNoOther(t *testing.T) {
 		t.Errorf("the other calls have waited for the end of this one: %v", <-ended)
 	}
 	cancel()
+}
+
+// A renewal that the cluster refuses is reported, or it would look like an outage.
+func TestRefusedRenewalIsReported(t *testing.T) {
+	c, stop := connect("lock")
+	defer stop()
+	status, err := c.NodeStatus(t.Context())
+	check(err)
+	var warned atomic.Bool
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	holder, err := client.Dial(ctx, client.Config{Addrs: []string{status.Addr}, OnWarning: func(text string) {
+		if strings.HasPrefix(text, "lock:prolong failed") {
+			warned.Store(true)
+			cancel()
+		}
+	}})
+	check(err)
+	defer holder.Close()
+	err = holder.Hold(ctx, "lock", "a", client.HoldOptions{TTL: 4 * time.Second}, func(held context.Context, _ int64) error {
+		check(c.Drop(t.Context(), "lock"))
+		<-held.Done()
+		return nil
+	})
+	if !warned.Load() {
+		t.Errorf("got no warning, and the error %v", err)
+	}
 }

@@ -44,18 +44,24 @@ func (l *lease) obtain(request func() (granted bool, err error)) (bool, error) {
 	return false, nil
 }
 
-// keep runs work while it renews the lease in the background. The call argument is the
-// encoded renewal, and kept is the result of a successful renewal.
+// A renewal is the call that renews a lease.
+type renewal struct {
+	object, method string
+	call           []byte // encoded
+	kept           any    // the result if it succeeds
+}
+
+// keep runs work while it renews the lease in the background.
 //
 // work receives two contexts, held and valid. If the lease is lost, both are cancelled, and
 // the cause of the first is ErrLost. Cancelling ctx cancels only the first; renewal
 // continues until work returns.
-func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held, valid context.Context)) (lost bool) {
+func (l *lease) keep(ctx context.Context, how renewal, work func(held, valid context.Context)) (lost bool) {
 	held, lose := context.WithCancelCause(ctx)
 	valid, end := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
 	running.Go(func() {
-		if lost = l.renew(valid, &running, call, kept); lost {
+		if lost = l.renew(valid, &running, how); lost {
 			lose(ErrLost)
 			end()
 		}
@@ -70,7 +76,7 @@ func (l *lease) keep(ctx context.Context, call []byte, kept any, work func(held,
 // renew keeps renewing the lease until ctx is done or the lease is lost, and reports
 // whether the lease was lost. If an attempt gets no response, the client switches nodes and
 // the next attempt starts on schedule.
-func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte, kept any) (lost bool) {
+func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, how renewal) (lost bool) {
 	type response struct {
 		sent   time.Time
 		values []any
@@ -98,7 +104,7 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 			sent, left := time.Now(), time.Until(l.expires())
 			unanswered = sent
 			attempts.Go(func() {
-				values, err := l.c.values(l.c.once(ctx, request{op: OpPropose, payload: call, renews: true}, max(left, time.Millisecond)))
+				values, err := l.c.values(l.c.once(ctx, request{op: OpPropose, payload: how.call, renews: true}, max(left, time.Millisecond)))
 				select {
 				case responses <- response{sent, values, err}:
 				case <-ctx.Done():
@@ -107,11 +113,12 @@ func (l *lease) renew(ctx context.Context, attempts *sync.WaitGroup, call []byte
 		case r := <-responses:
 			switch {
 			case r.err != nil: // retry; the lease stays valid until it expires
+				l.c.warnOfRefusal(how.object, how.method, r.err, "the lease will expire")
 				if r.sent.Equal(unanswered) {
 					unanswered = time.Time{}
 					due.Reset(l.ttl / 20)
 				}
-			case len(r.values) == 0 || r.values[0] != kept || !time.Now().Before(l.expires()):
+			case len(r.values) == 0 || r.values[0] != how.kept || !time.Now().Before(l.expires()):
 				return true
 			case r.sent.After(l.sent):
 				l.sent, unanswered = r.sent, time.Time{}

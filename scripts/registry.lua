@@ -309,13 +309,6 @@ function Registry.query:names(limit, after_service)
   return out
 end
 
-local refusals = {denied = true, not_found = true, script = true, bad_argument = true, budget = true}
-
--- Whether a call's error would recur in a retry.
-local function is_refusal(problem)
-  return type(problem) ~= "table" or refusals[problem.code] == true
-end
-
 --- Registers an instance and renews it in the background, four times per `ttl` (default
 --- 10). If it was lost, registers it again and calls on_lost(handle). Returns a handle
 --- with `token`, `handle:update(data)` and `handle:stop()`, which removes the instance.
@@ -352,7 +345,7 @@ function Registry:announce(service, id, data, ttl, on_lost)
       handle.problem = not result and handle.problem or nil
     else
       handle.problem = result
-      if is_refusal(result) and not warned and not over then
+      if guards.is_refusal(result) and not warned and not over then
         warned = true
         io.stderr:write("warning: registry:announce: ", service, "/", id, " can't be renewed: ", tostring(result), "\n")
       end
@@ -379,7 +372,7 @@ function Registry:announce(service, id, data, ttl, on_lost)
     local responded, result = pcall(function() return not over and register() ~= nil end)
     if responded then
       return result
-    elseif is_refusal(result) and data == new then
+    elseif guards.is_refusal(result) and data == new then
       data = before
     end
     error(result, 0)

@@ -6,6 +6,15 @@ local guards = {}
 
 local trusted, slow_most, renewal = 0.9, 3, {renewal = true}
 
+local refusals = {denied = true, not_found = true, script = true, bad_argument = true, budget = true}
+
+-- Returns whether a call's error would recur in a retry.
+---@param problem any
+---@return boolean
+function guards.is_refusal(problem)
+  return type(problem) ~= "table" or refusals[problem.code] == true
+end
+
 -- Calls request(), whose first result grants or renews a lease, until it is refused or
 -- responds within half the ttl. Returns when that request was sent, or nil if all were too
 -- slow, followed by its results.
@@ -36,6 +45,7 @@ end
 ---@return {lost: (fun(): boolean), stop: fun()} guard
 function guards.keep(ttl, sent, renew, on_lost)
   local guard, lost, stopped, attempts, confirmed = {}, false, false, 0, 0
+  local warned = false
   local deadline, beat ---@type syncsh.Timer, syncsh.Timer
 
   -- now() is a wall clock: the bounds keep a step from delaying the timer much.
@@ -65,6 +75,10 @@ function guards.keep(ttl, sent, renew, on_lost)
     beat = after(ttl / 4, attempt, renewal)
     local number, began = attempts, now()
     local responded, kept = pcall(function() return not guard.lost() and renew() end)
+    if not (responded or stopped or warned) and guards.is_refusal(kept) then
+      warned = true
+      io.stderr:write("warning: a renewal failed, so the lease will expire: ", tostring(kept), "\n")
+    end
     if stopped then
       return
     elseif guard.lost() or responded and not kept then

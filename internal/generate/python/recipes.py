@@ -52,7 +52,8 @@ class _Lease:
         sent = _now()
         try:
             valid = self._cluster._run([self._object, *renewal], "renewal", 1, self._left()) == kept
-        except SyncshError:
+        except SyncshError as e:
+            _warn_of_refusal(f"{self._object}:{renewal[0]}", e, "the lease will expire")
             return False
         if valid and not self.lost:
             self._sent = max(self._sent, sent)

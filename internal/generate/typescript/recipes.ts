@@ -70,9 +70,9 @@ interface _Lease {
 
 /**
  * Calls renew four times per ttl, counted from when the last successful request was sent: the cluster counts from later.
- * Aborts `lost` when it returns false, or has not succeeded in time.
+ * Aborts `lost` when it returns false, or has not succeeded in time. method names its call in warnings.
  */
-function keep(sent: number, ttl: number, lost: AbortController, name: string, renew: (timeout: number) => Promise<boolean>): _Lease {
+function keep(sent: number, ttl: number, lost: AbortController, name: string, method: string, renew: (timeout: number) => Promise<boolean>): _Lease {
   const ended = new AbortController(), ms = ttl * 1000;
   const stop = () => {
     ended.abort();
@@ -92,7 +92,7 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, re
     for (let due = sent + ms / 4; ; ) {
       await sleep(due - now(), ended.signal);
       if (check() <= 0 || ended.signal.aborted) return;
-      const began = now(), kept = await renew(left()).catch(() => null);
+      const began = now(), kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
       if (check() <= 0 || ended.signal.aborted) return;
       if (kept === false) return lose();
       due = kept ? began + ms / 4 : now() + ms / 20;
@@ -154,7 +154,7 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   }
 
   const lost = new AbortController(), abort = () => lost.abort(signal?.reason);
-  const lease = keep(sent, ttl, lost, name, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token);
+  const lease = keep(sent, ttl, lost, name, `${object}:prolong`, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token);
   signal?.addEventListener("abort", abort);
   let result: Awaited<T>;
   try {
@@ -258,7 +258,7 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
   const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
   for (let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved; (reserved = await reserver.take()); ) {
     const { sent, ...fields } = reserved, { id, receipt } = fields, lost = new AbortController();
-    const lease = keep(sent, seconds, lost, `job ${id}`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout));
+    const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout));
     let settled: Promise<void> | undefined;
     let settledBy: { method: string; delay: number | undefined } | undefined;
     let failing = false; // job.fail() was called, even if its delay was invalid

@@ -14,3 +14,9 @@ local Door = object "door"
 
 function Door.replicated:acquire(name, owner, ttl, patience) return 1 end
 function Door.replicated:prolong(name, owner, ttl) return 1 end
+
+-- A lock that can't be renewed.
+local Gate = object "gate"
+
+function Gate.replicated:acquire(name, owner, ttl, patience) return 1 end
+function Gate.replicated:release(name, owner, token) return true end

@@ -6,7 +6,7 @@ import logging
 import queue
 import threading
 
-from syncsh import Cluster, Kv, LocalNode, Lock, Queue
+from syncsh import Cluster, Kv, LocalNode, Lock, Queue, SyncshError
 
 logged = queue.SimpleQueue()
 logging.getLogger("syncsh").addFilter(lambda record: logged.put(record.getMessage()))
@@ -39,6 +39,8 @@ with cluster:
     with Lock(cluster, "door").hold("front"):
         pass
     expect("door:release failed")
+    with contextlib.suppress(SyncshError), Lock(cluster, "gate").hold("front", ttl=4):
+        expect("gate:prolong failed")
     with next(iter(Queue(cluster, "jobs").consume())) as job:
         pass
     expect("jobs:ack failed")

@@ -52,6 +52,8 @@ await assert.rejects(LocalNode.start({ program: "absent", observer: false, join:
 
 await new Lock(cluster, "door").hold("front", () => {}, { timeout: 1 } as never);
 expect('hold has no option "timeout"', "door:release failed");
+await new Lock(cluster, "gate").hold("front", () => new Promise<void>((resolve) => (onWarning = resolve)), { ttl: 4 }).catch(() => {});
+expect("gate:prolong failed");
 const jobs = new Queue(cluster, "jobs"), done = new AbortController();
 await assert.rejects(jobs.consume({} as never, (() => {}) as never), TypeError);
 await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never);
