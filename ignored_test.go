@@ -79,12 +79,12 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 // An embedded node logs the fields and files that it does not use.
 func TestIgnoredConfigIsLogged(t *testing.T) {
 	dir := t.TempDir()
-	for name, source := range map[string]string{"a.lua": `object "a"`, "B.LUA": `object "b"`} {
+	for name, source := range map[string]string{"a.lua": `object "a"`, "B.LUA": `object "b"`, "c.lua": "---@metadata x\nobject 'c'"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "Config.SnapshotInterval is 3.6µs"}
+	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "c.lua", "Config.SnapshotInterval is 3.6µs"}
 	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
 		want = append(want, "linked")
 	}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -68,8 +69,12 @@ func readScripts(files fs.FS, skipped func(name, why string)) (found []client.Sc
 			return nil
 		}
 		source, err := fs.ReadFile(files, name)
-		if err == nil && !strings.HasPrefix(string(source), "---@meta") {
+		switch rest, isStub := strings.CutPrefix(string(source), "---@meta"); {
+		case err != nil:
+		case !isStub:
 			found = append(found, client.Script{Name: name, Source: string(source)})
+		case rest != "" && !unicode.IsSpace(rune(rest[0])):
+			skipped(name, "it starts with ---@meta, like an editor stub")
 		}
 		return err
 	})

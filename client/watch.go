@@ -135,6 +135,9 @@ var errStop = errors.New("stopped")
 // current result, then each result that differs from the last. It may skip a result that
 // was soon replaced.
 //
+// Each loop over the iterator starts at the same point, so a second one repeats a topic's
+// events. To read them one at a time, use [iter.Pull2].
+//
 // If its node is lost, the watch resumes on another one. Events continue without gaps or
 // duplicates. A path watch yields the whole value again, never older than the last update.
 //

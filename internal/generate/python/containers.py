@@ -21,6 +21,8 @@ class _Pages:
 
     def __init__(self, cluster: Cluster, name: str, what: str, cursor: Any = None):
         """what: "keys", "values" or "items" of a dict, "members" of a set, or "positions" for a list's values"""
+        if what == "positions" and cursor == 0:  # it has no value, so the first page would look like the last
+            cursor = 1
         self._cluster, self._name, self._what, self._cursor = cluster, name, what, cursor
         self._method = {"values": "items", "positions": "values"}.get(what, what)
         self._limit = _PAGE  # 0 after the last page

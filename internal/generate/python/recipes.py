@@ -32,6 +32,7 @@ class _Lease:
         self._lost = False
         self._wanted = True  # otherwise it is left to expire
         self._ended = threading.Event()
+        self._entered_by = 0  # the process that entered the `with` block
 
     @property
     def lost(self) -> bool:
@@ -39,6 +40,10 @@ class _Lease:
         if self._left() <= 0 and not self._ended.is_set():
             self._lost = True
         return self._lost
+
+    def _inherited(self) -> bool:
+        """Whether this process was forked inside the `with` block, which remains its parent's."""
+        return self._entered_by not in (0, os.getpid())
 
     def _left(self) -> float:
         return self._sent + _VALID * self._ttl - _now()
@@ -136,6 +141,7 @@ class HeldLock(_Lease, _MustBeUsed):
         self._if_unused = ""
         if not self._in_use.acquire(blocking=False):
             raise RuntimeError("call hold() again for each `with` block")
+        self._entered_by = os.getpid()
         if self._owner_pid not in (None, os.getpid()):
             self._owner_pid = os.getpid()
             self._set_owner(None)
@@ -179,6 +185,8 @@ class HeldLock(_Lease, _MustBeUsed):
         return None
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if self._inherited():
+            return
         lost = self._end()
         self._lost = self._release() is False or lost
         if self._lost and (kind is None or self._interrupted):
@@ -253,6 +261,7 @@ class ReservedJob(_Lease):
 
     def __enter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
         self._entered = self._wanted = True
+        self._entered_by = os.getpid()
         if self._settled_by:
             _warn_once("a second `with job:` has no effect, because the job has been acknowledged or has failed: retry inside one block")
         if not self._recent() and not self.lost:
@@ -262,6 +271,8 @@ class ReservedJob(_Lease):
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if self._inherited():
+            return
         if kind is None:
             self._settle("ack", self.receipt)
         else:

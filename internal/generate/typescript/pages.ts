@@ -10,6 +10,7 @@ export type _Entries = "keys" | "values" | "items" | "members" | "positions";
 /** Returns all entries from a cursor on. Each page is a query of its own, so calls may run between two. */
 export function allPages(cluster: Cluster, object: string, what: _Entries, cursor: _Value): Promise<_Value> {
   const method = { values: "items", positions: "values" }[what as string] ?? what;
+  if (what === "positions" && cursor === 0) cursor = 1; // it has no value, so the first page would look like the last
   return (async () => {
     const all: _Value[] = [];
     for (let limit = _PAGE; ; ) {

@@ -31,7 +31,7 @@ func TestClientsMirrorsKeepForms(t *testing.T) {
 
 // Threads, tasks and processes that share a hold are never inside its lock together.
 func TestClientsSharedHold(t *testing.T) {
-	runLocalPrograms(t, "sharedhold", "../../../scripts/lock.lua")
+	runLocalPrograms(t, "sharedhold", "../../../scripts/lock.lua", "queue")
 }
 
 // runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients

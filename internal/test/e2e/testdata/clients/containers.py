@@ -70,7 +70,7 @@ with LocalNode("dict", "list", "set", timeout=120) as cluster:
     items.extend([-1, *values])
     items.pop(1)  # leaves a gap at the front
     items[3] = values[3] = False
-    assert list(items) == items.values() == values and len(items) == 2500 and 2499 in items and -1 not in items
+    assert list(items) == items.values() == items.values(from_=0) == values and len(items) == 2500 and 2499 in items and -1 not in items
     for index in 0, 3, -1, -2500, slice(None), slice(5, 1500, 7), slice(-3, None), slice(1200, 2, -5), slice(9, 9):
         assert items[index] == values[index], index
     assert raises(IndexError, items.__getitem__, 2500) and raises(IndexError, items.__getitem__, -2501)

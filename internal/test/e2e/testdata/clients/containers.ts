@@ -12,6 +12,7 @@ await Promise.all([dict.update(Object.fromEntries(entries)), list.extend(numbers
 assert.deepEqual(await dict.items(), entries);
 assert.deepEqual(await dict.keys(null, "k1499"), entries.slice(500).map(([key]) => key));
 assert.deepEqual([await dict.values(), await list.values(), await set.members()], [numbers, numbers, numbers]);
+assert.deepEqual(await list.values(undefined, 0), numbers);
 assert.deepEqual(await list.values(2, 5), [5, 6]);
 
 // Pages shrink if a thousand entries are more than one query may return.

@@ -5,7 +5,7 @@ import os
 import warnings
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
-from syncsh import LocalNode, Lock, SyncshError
+from syncsh import LocalNode, Lock, Queue, SyncshError
 
 
 def enter(guard):
@@ -27,7 +27,7 @@ async def share_among_tasks(lock):
     assert await waiting.pop()
 
 
-with LocalNode("lock") as cluster:
+with LocalNode("lock", "queue") as cluster:
     lock = Lock(cluster)
     guard = lock.hold("a", wait=5)
     with ThreadPoolExecutor() as pool:
@@ -56,4 +56,15 @@ with LocalNode("lock") as cluster:
     with guard:
         os.write(writer, b"x")
         assert os.waitpid(child, 0)[1] == 0
+
+    # A child that leaves its parent's blocks ends neither the lock nor the job.
+    queue = Queue(cluster)
+    queue.put(1)
+    with lock.hold("b") as held, next(iter(queue.consume())) as job:
+        if (child := os.fork()) != 0:
+            os.waitpid(child, 0)
+            assert lock.is_acquired("b")[0] == held.owner and queue.qsize()[1] == 1
+    if child == 0:
+        os._exit(0)
+    assert not job.lost and sum(queue.qsize()) == 0
 print("ok")
