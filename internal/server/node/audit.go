@@ -19,12 +19,20 @@ const auditTextMax = 256
 // audited is a Replier that logs the outcome of an administrative request.
 type audited struct {
 	replica.Replier
-	log   *slog.Logger
-	attrs []any
+	log        *slog.Logger
+	successLog *slog.Logger
+	attrs      []any
 }
 
+// audit returns a Replier that logs the request's outcome. A success bypasses the log's rate
+// limit, unless the request is of a kind that applications may send as often as calls.
 func (c *clientConn) audit(req *wire.Request) replica.Replier {
-	return &audited{c, c.node.log, c.auditAttrs(req)}
+	n := c.node
+	a := &audited{Replier: c, log: n.log, successLog: n.log, attrs: c.auditAttrs(req)}
+	if kind := what(req); kind != "create" && kind != "drop" && kind != "exec" {
+		a.successLog = n.cfg.Logger.With("node", n.cfg.Name)
+	}
+	return a
 }
 
 func (c *clientConn) auditAttrs(req *wire.Request) []any {
@@ -43,7 +51,7 @@ func appendSender(attrs []any, user, acting string) []any {
 func (a *audited) Reply(id uint64, result []byte) {
 	d := codec.NewDecoder(result)
 	if res, err := command.DecodeResult(&d); err == nil && res.Code == command.CodeOK {
-		a.log.Info("administration", append(a.attrs, "outcome", "ok", "index", res.Index)...)
+		a.successLog.Info("administration", append(a.attrs, "outcome", "ok", "index", res.Index)...)
 	} else if err == nil {
 		a.log.Info("administration", append(a.attrs, "outcome", res.Code.String(), "err", clipAudit(res.Message))...)
 	}

@@ -65,3 +65,21 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 		t.Errorf("audit lines:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
+
+// A burst of successful administration is logged in full.
+func TestAuditOfABurst(t *testing.T) {
+	t.Parallel()
+	addr := wiretest.Addrs(t, 1)[0]
+	var log logLines
+	n := startNode(t, Config{Name: "n1", Addr: addr, Expect: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	defer n.Kill()
+	await(t, n)
+	admin := dial(t, n)
+	defer admin.Close()
+	for range linesMax + 5 {
+		mustSucceed(t, admin.SetSetting(t.Context(), "autopilot", 0))
+	}
+	if got := strings.Count(log.String(), "node=n1 what=setting"); got != linesMax+5 {
+		t.Errorf("%d lines in\n%s", got, log.String())
+	}
+}

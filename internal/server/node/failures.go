@@ -26,7 +26,7 @@ func (n *Node) callFailed(f luafsm.Failure) {
 		return // replayed after a restart
 	}
 	at, _, _ := strings.Cut(f.Result.Traceback, ": in ")
-	leftOut, write := n.timers.count(f.Prototype+":"+f.Method+" "+at, time.Now())
+	leftOut, write, _ := n.timers.count(f.Prototype+":"+f.Method+" "+at, time.Now())
 	if !write {
 		return
 	}

@@ -8,7 +8,8 @@ import (
 )
 
 // Log lines are rate limited per message, because remote parties could otherwise fill the
-// disk. The next line that is written reports how many were suppressed.
+// disk. The line that reaches the limit says so, and the next one that is written reports how
+// many were suppressed.
 //
 // If a line's first attribute has the key "what", each value of that attribute has its own
 // limit. Flooding the log with other actions therefore can't suppress the audit line of a
@@ -47,7 +48,7 @@ func limitLines(l *slog.Logger) *slog.Logger {
 
 // timerFailed logs an error in a timer's call, since there is no caller to receive it.
 func (n *Node) timerFailed(object, method, message string) {
-	if leftOut, write := n.timers.count(object+":"+method, time.Now()); write {
+	if leftOut, write, _ := n.timers.count(object+":"+method, time.Now()); write {
 		n.log.Warn("timer failed", "object", object, "method", method, "err", message, "times", leftOut+1)
 	}
 }
@@ -69,19 +70,23 @@ func (f fewLines) Handle(ctx context.Context, r slog.Record) error {
 			}
 			return false
 		})
-		leftOut, write := f.seen.count(text, r.Time)
+		leftOut, write, last := f.seen.count(text, r.Time)
 		if !write {
 			return nil
 		}
 		if leftOut > 0 {
 			r.AddAttrs(slog.Int("left_out_before", leftOut))
 		}
+		if last {
+			r.AddAttrs(slog.Bool("limit_reached", true))
+		}
 	}
 	return f.Handler.Handle(ctx, r)
 }
 
-// count reports whether to write a line, and how many were suppressed since the last one.
-func (s *seenLines) count(text string, now time.Time) (leftOut int, write bool) {
+// count reports how many lines were suppressed since the previous one, whether to write this
+// one, and whether it is the last that its window allows.
+func (s *seenLines) count(text string, now time.Time) (leftOut int, write, last bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.by[text]
@@ -97,9 +102,9 @@ func (s *seenLines) count(text string, now time.Time) (leftOut int, write bool) 
 	}
 	if l.written == s.most {
 		l.leftOut++
-		return 0, false
+		return 0, false, false
 	}
 	l.written++
 	leftOut, l.leftOut = l.leftOut, 0
-	return leftOut, true
+	return leftOut, true, l.written == s.most
 }

@@ -19,6 +19,9 @@ func TestRepeatedLinesAreLimited(t *testing.T) {
 	for range 3 * linesMax {
 		logWarning("go away", 0)
 	}
+	if !strings.HasSuffix(b.String(), "limit_reached=true\n") || strings.Count(b.String(), "limit_reached") != 1 {
+		t.Errorf("only the last line must report the limit:\n%s", b.String())
+	}
 	logWarning("something else", 0)
 	if n := strings.Count(b.String(), "go away"); n != linesMax || !strings.Contains(b.String(), "something else") {
 		t.Errorf("%d lines of one text:\n%s", n, b.String())
