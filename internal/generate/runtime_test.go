@@ -214,11 +214,11 @@ print(len(logged), logged[0], logged[1], logged[-1])`,
 	{
 		name: "a batch without an answer, then without a session",
 		ts: `for (const { reason, value } of await Promise.allSettled([cluster.call("o", "m", []), cluster.call("o", "m", [])]))
-	console.log(reason?.code, reason?.happened ?? "unknown", value)`,
+	console.log(reason?.code, reason?.happened ?? "unknown", value, reason?.message.endsWith("; outcome unknown"))`,
 		py: `
 calls = together([], [])
 for e in [c.exception() or c.result() for c in calls]:
-    print(e.code, "unknown" if e.happened is None else e.happened, "undefined")`,
+    print(e.code, "unknown" if e.happened is None else e.happened, "undefined", str(str(e).endswith("; outcome unknown")).lower())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
 			switch c.calls.Load() {
 			case 1:
@@ -229,7 +229,7 @@ for e in [c.exception() or c.result() for c in calls]:
 				io.WriteString(w, "{\"values\":[\"twice\"]}\n")
 			}
 		},
-		want: "session unknown undefined\nno_leader unknown undefined",
+		want: "session unknown undefined false\nno_leader unknown undefined true",
 	},
 	{
 		name: "a large call",

@@ -42,7 +42,9 @@ class SyncshError(Exception):
             self.__notes__ = [f"at log index {index}: {traceback}" if index else traceback]  # Python 3.11 prints them
 
     def __str__(self) -> str:
-        return f"{self.code}: {self.detail}"
+        # These codes say that the last attempt had no effect, but an earlier one may have had.
+        doubtful = self.happened is None and self.code in ("no_leader", "overloaded", "closed")
+        return f"{self.code}: {self.detail}" + ("; outcome unknown" if doubtful else "")
 
 
 class _Results(tuple[Any, ...]):

@@ -24,7 +24,9 @@ export class SyncshError extends Error {
   traceback?: string;
 
   constructor(problem: _Problem) {
-    super(`${problem.code}: ${problem.detail}`);
+    // These codes say that the last attempt had no effect, but an earlier one may have had.
+    const doubtful = problem.happened === null && ["no_leader", "overloaded", "closed"].includes(problem.code);
+    super(`${problem.code}: ${problem.detail}${doubtful ? "; outcome unknown" : ""}`);
     Object.assign(this, problem);
   }
 }
