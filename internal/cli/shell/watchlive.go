@@ -71,11 +71,11 @@ func sameResult(a, b client.WatchEvent) bool {
 // value implements w.value.
 func (w *subscription) value(l *lua.LState) lua.LValue {
 	if w.live == nil {
-		return w.news.value
+		return w.news.read()
 	}
 	e := w.currentResult(l)
 	if e.Index == w.live.watched.Index && w.live.watched.Kind == client.WatchResult {
-		return w.news.value // already converted
+		return w.news.read() // already converted
 	}
 	return firstValue(e)
 }

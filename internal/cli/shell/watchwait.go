@@ -26,11 +26,17 @@ const signalWaitMax = 5 * time.Second
 // waitMax is the timeout that represents an unlimited wait, such as w:wait(math.huge).
 const waitMax = 100 * 365 * 24 * time.Hour
 
+// removalsPerCopy is how often a watched table is copied although nobody has read it, because
+// gopher-lua's tables never free a removed key.
+const removalsPerCopy = 4096
+
 // news is the notification state of a watch without a callback. It records whether anything
 // has changed since the last wait; multiple changes are coalesced.
 type news struct {
 	changed bool
 	value   lua.LValue    // the value at the watched path, or a query's first result; nil if absent or unknown
+	unread  unreadTables  // the tables of value that may be changed in place
+	removed int           // how many entries have been removed from value
 	waiting []waiter      // woken in FIFO order
 	blind   bool          // the watch has failed and delivers no more changes
 	over    bool          // client code has stopped the watch
@@ -71,12 +77,60 @@ func (n *news) tell(e client.WatchEvent) {
 		n.value = firstValue(e)
 	}
 	for _, c := range EventChanges(e) {
-		if len(c.Path) == 0 {
-			n.value, _ = luaValue(c.Value) // nil on error
+		if c.Removed {
+			if n.removed++; n.removed%removalsPerCopy == 0 {
+				n.unread = nil
+			}
+		}
+		value, _ := luaValue(c.Value) // nil on error
+		if path, err := luaValues(c.Path); err == nil {
+			n.value, n.unread = withValue(n.value, n.unread, path, value)
 		}
 	}
 	n.changed = true
 	n.wake()
+}
+
+// read returns the value, which later changes leave as it is.
+func (n *news) read() lua.LValue {
+	n.unread = nil
+	return n.value
+}
+
+// unreadTables records the tables of a value that client code has never seen, and that may be
+// changed in place. Each has a non-nil map, with an entry for each such table inside it.
+type unreadTables map[lua.LValue]unreadTables
+
+// withValue returns v with the value at a path replaced. It copies the tables on the path that
+// client code may have.
+func withValue(v lua.LValue, unread unreadTables, path []lua.LValue, value lua.LValue) (lua.LValue, unreadTables) {
+	if len(path) == 0 {
+		return value, nil
+	}
+	t, isTable := v.(*lua.LTable)
+	if !isTable {
+		return v, unread
+	}
+	if unread == nil {
+		t, unread = shallowCopy(t), unreadTables{}
+	}
+	key := path[0]
+	if value, unread[key] = withValue(t.RawGet(key), unread[key], path[1:], value); unread[key] == nil {
+		delete(unread, key)
+	}
+	t.RawSet(key, value)
+	return t, unread
+}
+
+func shallowCopy(t *lua.LTable) *lua.LTable {
+	c := sizedTable(0, 0)
+	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
+		c.RawSet(k, v)
+	}
+	if isList(t) {
+		markList(c)
+	}
+	return c
 }
 
 func (n *news) wake() {
