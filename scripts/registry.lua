@@ -347,7 +347,7 @@ function Registry:announce(service, id, data, ttl, on_lost)
       handle.problem = result
       if guards.is_refusal(result) and not warned and not over then
         warned = true
-        io.stderr:write("warning: registry:announce: ", service, "/", id, " can't be renewed: ", tostring(result), "\n")
+        guards.warn("registry:announce: " .. service .. "/" .. id .. " can't be renewed: " .. tostring(result))
       end
     end
     return responded, result

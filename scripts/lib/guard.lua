@@ -8,6 +8,17 @@ local trusted, slow_most, renewal = 0.9, 3, {renewal = true}
 
 local refusals = {denied = true, not_found = true, script = true, bad_argument = true, budget = true}
 
+-- Writes a warning to standard error, or prints it in a web page, which has no io library.
+---@param text string
+function guards.warn(text)
+  local library = rawget(_G, "io")
+  if library then
+    library.stderr:write("warning: " .. text .. "\n")
+  else
+    print("warning: " .. text)
+  end
+end
+
 -- Returns whether a call's error would recur in a retry.
 ---@param problem any
 ---@return boolean
@@ -77,7 +88,7 @@ function guards.keep(ttl, sent, renew, on_lost)
     local responded, kept = pcall(function() return not guard.lost() and renew() end)
     if not (responded or stopped or warned) and guards.is_refusal(kept) then
       warned = true
-      io.stderr:write("warning: a renewal failed, so the lease will expire: ", tostring(kept), "\n")
+      guards.warn("a renewal failed, so the lease will expire: " .. tostring(kept))
     end
     if stopped then
       return

@@ -103,8 +103,8 @@ function workers.run(queue, watch, work, seconds, delay)
     error("run(work, seconds, delay): seconds must be a number from 0.001 to 86400", 0)
   end
   if delay and not is_seconds(delay, 0) then -- jobs that succeed are unaffected
-    io.stderr:write("warning: run(work, seconds, delay): delay must be a number from 0 to 86400; ",
-      "a failed job will stay reserved until its reservation expires\n")
+    guards.warn("run(work, seconds, delay): delay must be a number from 0 to 86400; " ..
+      "a failed job will stay reserved until its reservation expires")
   end
   local worker = {done = 0, failed = 0, stopped = false}
   local taker, watching = {seconds = seconds}, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/test/effort"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // collectFunctions walks every value that Lua code can reach from v, and records the names of
@@ -168,4 +169,15 @@ func TestLiveQuery(t *testing.T) {
 	g.run(`watch("counter:get()", function(n) print("now", n) end)`)
 	g.run(`counter:inc(41)`)
 	g.advanceUntil("the new result", func() bool { return strings.Contains(g.output.String(), "now\t41") })
+}
+
+// A page has no standard error, so the warnings of built-in objects appear in its output.
+func TestWarningOfABuiltInObject(t *testing.T) {
+	g := openPage(t, 1)
+	queue, _ := scripts.Get("queue.lua")
+	g.send(Request{Op: "deploy", Name: queue.Name, Text: queue.Source})
+	g.advanceUntil("deployed", func() bool { return strings.Contains(g.output.String(), "deployed ") })
+	if got := g.run(`queue:run(print, 30, -1):stop()`); !strings.HasPrefix(got, "out warning: run(work, seconds, delay)") {
+		t.Errorf("the output is %q", got)
+	}
 }
