@@ -152,12 +152,17 @@ class _Link:
             return
         self.close()
         self._nodes, self._at, self._node = weakref.ref(nodes), at, nodes.nodes[at % len(nodes.nodes)]
+        classes = ssl.SSLContext, ssl.SSLSocket
         try:
             if not self.stopped:
                 self._connect(nodes)
             if self.stopped:
                 raise OSError("stopped")
         except _LOST as e:
+            raise self.lost(e, False) from None
+        except (TypeError, RecursionError) as e:  # the ssl module raises these if gevent replaces its classes meanwhile
+            if classes == (ssl.SSLContext, ssl.SSLSocket):
+                raise
             raise self.lost(e, False) from None
 
     def _connect(self, nodes: _Nodes) -> None:

@@ -64,7 +64,19 @@ def _start_in_child(start: typing.Callable[[], object]) -> None:
     if _uses_greenlets():
         _thread.start_new_thread(start, ())  # waiting for a thread here would run all inherited greenlets, even before an exec
     else:
+        _finish_importing_gevent()
         start()  # at once, so that gevent can't patch the process halfway through
+
+
+def _finish_importing_gevent() -> None:
+    """Imports what gevent otherwise would at a thread's first connection, if it may be about to patch the process.
+
+    After the patch, a real thread and a greenlet that import one module together can wait for each other forever.
+    """
+    if config := getattr(sys.modules.get("gevent"), "config", None):
+        for setting in "loop", "resolver", "threadpool":
+            with contextlib.suppress(ImportError):  # gevent reports it when it needs the module
+                getattr(config, setting)
 
 
 # What the exit waits for: the process that it belongs to, and until when at most.

@@ -141,6 +141,7 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 	if https {
 		login, _, _ := strings.Cut(c.syncsh("user", "add", "app", "call", "as:ann", "-c", c.connect()), "@")
 		env = append(env, "LOGIN="+login+"@")
+		checkLatePatch(t, dir, env)
 	}
 
 	var servers []*appServer
@@ -353,4 +354,14 @@ func (s *appServer) checkStoredCalls(timesStored map[string]int) {
 		s.fail("the faults did not happen: %d workers, %d interruptions", workers, interrupted)
 	}
 	s.t.Logf("%s: %d requests, %d calls, %d workers, %d interruptions", s.name, s.served.Load(), len(timesStored), workers, interrupted)
+}
+
+// checkLatePatch forces a race that gunicorn leaves to chance: gevent patches a forked worker while
+// one of its mirrors is connecting.
+func checkLatePatch(t *testing.T, dir string, env []string) {
+	cmd := exec.Command("/usr/bin/python3", "latepatch.py")
+	cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), env)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("latepatch.py: %v\n%s", err, out)
+	}
 }
