@@ -9,7 +9,7 @@ import os
 import typing
 from typing import Any
 
-from .threads import _report_exception, _running_loop, _shielded, _Worker
+from .threads import _awaited, _running_loop, _shielded, _Worker
 from .values import SyncshError
 
 
@@ -101,10 +101,3 @@ class _Listener:
         else:
             _shielded(asyncio.run, _awaited(result))
             done()
-
-
-async def _awaited(result: typing.Awaitable[object]) -> None:
-    try:
-        await result
-    except Exception:  # noqa: BLE001 (reported like that of a plain callback)
-        _report_exception()

@@ -12,6 +12,7 @@ from typing import Any
 from .child import _Child
 from .cluster import Cluster
 from .notices import _warn_of_generators, _warn_once
+from .threads import _call_back, _running_loop
 
 _START = 60.0  # seconds for a child that waits for no other
 _SWITCHES = "insecure", "lease_reads", "observer"  # the options that take a bool
@@ -63,6 +64,7 @@ class _LocalNode(Cluster):
             on_exit = None
         _warn_of_generators("on_exit", on_exit)
         self._on_exit = on_exit or logging.getLogger("syncsh").error
+        self._loop = _running_loop()  # for an on_exit that is an `async def`
         self._children: list[_Child] = []
         self._members: list[str] = []  # its own address first
         self._proxy = ""  # the target, if there is one
@@ -96,7 +98,7 @@ class _LocalNode(Cluster):
         throwaway, what = command[1] == "dev", "the proxy of the node" if self._children else "the node"
 
         def report(reason: str) -> None:
-            self._on_exit(RuntimeError(f"{what} at {self._members[0]} has ended: {reason}"))
+            _call_back(self._loop, self._on_exit, RuntimeError(f"{what} at {self._members[0]} has ended: {reason}"))
 
         self._children.append(child := _Child(command, read, report, quiet=throwaway))
         if throwaway:

@@ -43,6 +43,19 @@ def _scheduler() -> tuple[int, int]:
 # Objects whose _after_fork() runs in a forked child. It must not block, or start a thread except through _start_in_child.
 _FORK_AWARE: weakref.WeakSet[Any] = weakref.WeakSet()
 
+_forks = 0  # of this process and its ancestors
+
+
+def _count_fork() -> None:
+    global _forks
+    _forks += 1
+
+
+def _fork_epoch() -> tuple[int, int]:
+    """Returns a value that a fork changes, in the parent and in the child."""
+    return os.getpid(), _forks
+
+
 # uWSGI skips Python's fork hooks, and the application may replace the one that it offers instead.
 _UWSGI: Any = sys.modules["uwsgi"] if hasattr(sys.modules.get("uwsgi"), "masterpid") else None
 
@@ -158,6 +171,6 @@ def _from_signal_handler(e: BaseException) -> bool:
 
 atexit.register(_await_unfinished)
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_announce_fork)
+    os.register_at_fork(before=_count_fork, after_in_child=_announce_fork)
 if _UWSGI is not None:
     _UWSGI.post_fork_hook = functools.partial(_announce_fork, getattr(_UWSGI, "post_fork_hook", None))

@@ -15,8 +15,8 @@ from typing import Any
 
 from .cluster import Cluster
 from .notices import _warn_of_generators, _warn_once
-from .process import _now
-from .threads import _finish_before_exit, _in_thread, _spawn
+from .process import _fork_epoch, _now
+from .threads import _call_back, _finish_before_exit, _in_thread, _spawn
 from .values import SyncshError
 from .waiter import _Waiter
 
@@ -97,8 +97,11 @@ class _MustBeUsed:
 
     _if_unused = ""  # the warning; empty once it has been used
 
+    def _expect_use(self, warning: str) -> None:
+        self._if_unused, self._epoch = warning, _fork_epoch()
+
     def __del__(self) -> None:
-        if self._if_unused:
+        if self._if_unused and self._epoch == _fork_epoch():  # after a fork, another process may have used it
             _warn_once(self._if_unused)
 
 
@@ -108,6 +111,7 @@ class HeldLock(_Lease, _MustBeUsed):
     token: the fencing token; pass it to what the lock protects
     lost: true once the lock could not be renewed. on_lost is then called on another thread, an
         `async with` block is cancelled, and leaving the block raises SyncshError "lock_lost".
+        If on_lost is an `async def`, it runs as a task of that block's event loop.
     """
 
     def __init__(
@@ -129,8 +133,9 @@ class HeldLock(_Lease, _MustBeUsed):
         self._in_use = threading.Lock()  # taken by the one block that waits for the lock, or has had it
         self._interrupt: typing.Callable[[], Any] = lambda: None
         self._interrupted = False
+        self._loop: asyncio.AbstractEventLoop | None = None  # that of the `async with` block
         self._claimed = False  # the cluster may have granted the lock or a place in line
-        self._if_unused = "hold() took no lock: use it as `with lock.hold(name):`"
+        self._expect_use("hold() took no lock: use it as `with lock.hold(name):`")
 
     def _set_owner(self, given: str | None) -> None:
         self.owner = owner = given or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
@@ -194,8 +199,9 @@ class HeldLock(_Lease, _MustBeUsed):
 
     async def __aenter__(self) -> HeldLock:  # noqa: PYI034 (Self needs Python 3.11)
         self._begin()
+        self._loop = loop = asyncio.get_running_loop()
         await self._waiter.in_thread(self._enter, lambda _: self.__exit__(None))
-        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        task = asyncio.current_task()
 
         def cancel() -> None:
             self._interrupted = task is not None and not self._ended.is_set() and task.cancel()
@@ -214,7 +220,7 @@ class HeldLock(_Lease, _MustBeUsed):
     def _report_loss(self) -> None:
         self._interrupt()
         if self.on_lost is not None:
-            self.on_lost()
+            _call_back(self._loop, self.on_lost)
 
     def _release(self) -> Any:
         """Returns whether we held the lock, None if that is unknown: then it expires by itself."""
@@ -331,7 +337,7 @@ class _Consumer(_MustBeUsed):
 
     def __init__(self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None):
         self._new_taker = functools.partial(_Taker, cluster, object, seconds, delay, timeout)
-        self._if_unused = "consume() took no jobs: use it as `for job in queue.consume():`"
+        self._expect_use("consume() took no jobs: use it as `for job in queue.consume():`")
 
     def __iter__(self) -> typing.Iterator[ReservedJob]:
         self._if_unused = ""

@@ -10,6 +10,7 @@ import asyncio
 import builtins
 import collections
 import concurrent.futures
+import inspect
 import math
 import os
 import sys
@@ -83,6 +84,24 @@ def _shielded(callback: typing.Callable[..., Any], *args: Any) -> Any:
     try:
         return callback(*args)
     except BaseException:  # noqa: BLE001 (reported like that of any thread)
+        _report_exception()
+
+
+def _call_back(loop: asyncio.AbstractEventLoop | None, callback: typing.Callable[..., Any], *args: Any) -> None:
+    """Calls the user's function. An `async def` runs as a task of the loop if that is running, and otherwise in one of its own."""
+    result = _shielded(callback, *args)
+    if not inspect.iscoroutine(result):
+        return
+    if loop is not None and loop.is_running():
+        asyncio.run_coroutine_threadsafe(_awaited(result), loop)
+    else:
+        _shielded(asyncio.run, _awaited(result))
+
+
+async def _awaited(result: typing.Awaitable[object]) -> None:
+    try:
+        await result
+    except Exception:  # noqa: BLE001 (reported like that of a plain callback)
         _report_exception()
 
 

@@ -1,12 +1,16 @@
 """Checks that calls without effect are reported, and prints "ok"."""
 
+import asyncio
 import contextlib
 import io
 import logging
+import os
 import queue
+import signal
 import threading
+import warnings
 
-from syncsh import Cluster, Kv, LocalNode, Lock, Queue, SyncshError
+from syncsh import AsyncLock, Cluster, Kv, LocalNode, Lock, Queue, SyncshError
 
 logged = queue.SimpleQueue()
 logging.getLogger("syncsh").addFilter(lambda record: logged.put(record.getMessage()))
@@ -20,13 +24,28 @@ class Stderr(io.StringIO):
         return len(text)
 
 
+async def lose_lock(cluster):
+    """Checks that an `async def` runs in the loop of the `async with` block."""
+    loop = asyncio.get_running_loop()
+    ran_in = loop.create_future()
+
+    async def on_lost():
+        ran_in.set_result(asyncio.get_running_loop())
+
+    with contextlib.suppress(SyncshError):
+        async with AsyncLock(cluster).hold("front", ttl=4, on_lost=on_lost) as held:
+            await AsyncLock(cluster).release("front", held.owner)
+            await loop.create_future()
+    assert await ran_in is loop
+
+
 def expect(want):
     got = logged.get()
     assert want in got and logged.empty(), (got, want)
 
 
 with contextlib.redirect_stderr(Stderr()):
-    cluster = LocalNode("ignored.lua", "counter", "kv")
+    cluster = LocalNode("ignored.lua", "counter", "kv", "lock")
     warned.wait()
 
 with cluster:
@@ -66,8 +85,16 @@ with cluster:
         assert "max_staleness has no effect" in logged.get_nowait()
     with Lock(cluster, "door").hold("front", on_lost=generator):
         assert "on_lost never runs" in logged.get_nowait()
+    guard = Lock(cluster, "door").hold("front")
+    warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+    if (child := os.fork()) == 0:
+        del guard
+        os._exit(0 if logged.empty() else 1)
+    del guard  # it may be meant for a child
+    assert os.waitpid(child, 0)[1] == 0 and logged.empty()
     Lock(cluster, "door").hold("front")
     expect("hold() took no lock")
+    asyncio.run(lose_lock(cluster))
     Queue(cluster, "jobs").consume(print)
     expect("consume() took no jobs")
 with contextlib.suppress(RuntimeError):  # there is no such program
@@ -78,6 +105,16 @@ with LocalNode("counter", on_exit="restart") as cluster:
     with Cluster(cluster.address, timeout="5") as other:
         expect("timeout is ignored")
         assert other.call("counter", "inc") == 1
+exits = queue.SimpleQueue()
+
+
+async def on_exit(error):
+    exits.put(error)
+
+
+with LocalNode("counter", on_exit=on_exit) as cluster:
+    os.kill(cluster.pid, signal.SIGTERM)
+    assert "has ended" in str(exits.get())
 for name, value in ("data", False), ("data", 0), ("data", ["a"]), ("data", b"a"), ("name", True), ("backup_to", False), ("start_timeout", "5s"):
     try:
         LocalNode(program="absent", **{name: value})
