@@ -43,6 +43,7 @@ var allowedImports = map[string][]string{
 	"internal/test/arch":      {},
 	"internal/server/memory":  {},
 	"internal/test/effort":    {},
+	"internal/test/uncached":  {},
 	"internal/test/gotest":    {},
 	"internal/test/model":     {},
 	"internal/test/mutant":    {},
@@ -136,7 +137,7 @@ var extraCoreImports = map[string][]string{
 
 // mayImportOSAndNet lists the packages that may import os and net. All other packages must receive
 // their files and connections from the caller.
-var mayImportOSAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
+var mayImportOSAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/uncached", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // fsImplementation matches the source files that implement package persist's file system interface.
 // The rest of that package must access the disk only through the interface, so that a simulator
@@ -160,7 +161,7 @@ func moduleRoot(t *testing.T) string {
 	}
 }
 
-// sourceFile is a parsed Go file of this module. Test files are not included.
+// sourceFile is a parsed Go file of this module.
 type sourceFile struct {
 	pkg  string // the file's directory relative to the module root, with slashes
 	name string // the file's path relative to the module root
@@ -178,7 +179,11 @@ func (s sourceFile) imports() []string {
 	return paths
 }
 
-func sources(t *testing.T) []sourceFile {
+// sources returns the Go files of this module, except its tests.
+func sources(t *testing.T) []sourceFile { return parseModule(t, false) }
+
+// parseModule returns either the test files of this module, or all its other Go files.
+func parseModule(t *testing.T, tests bool) []sourceFile {
 	var list []sourceFile
 	dir := moduleRoot(t)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -197,7 +202,7 @@ func sources(t *testing.T) []sourceFile {
 			}
 			return nil
 		}
-		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") != tests {
 			return nil
 		}
 		fset := token.NewFileSet()

@@ -1,0 +1,3 @@
+package main
+
+import _ "github.com/syncsh/syncsh/internal/test/uncached" // these tests start processes
