@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
-	"github.com/syncsh/syncsh/raft"
 )
 
 // DefaultTimeout is the timeout of a call if Config.Timeout is zero.
@@ -601,81 +599,4 @@ func (c *Client) SetSetting(ctx context.Context, setting string, value float64) 
 // can't catch up with a leader within half of Config.Timeout.
 func (c *Client) Snapshot(ctx context.Context) (index uint64, err error) {
 	return execOne(ctx, c, wire.OpSnapshot, c.cfg.Mode, nil, (*codec.Decoder).Uint)
-}
-
-// PromoteMember makes a learner a voter, and returns once the change is committed. id is a
-// Member.ID.
-func (c *Client) PromoteMember(ctx context.Context, id string) error {
-	return c.members(ctx, []string{id}, nil)
-}
-
-// RemoveMember permanently removes a member, and returns once the change is committed.
-func (c *Client) RemoveMember(ctx context.Context, id string) error {
-	return c.members(ctx, nil, []string{id})
-}
-
-// ReplaceMember removes a member and promotes a learner in one atomic change, so replacing a
-// voter never changes the number of voters. If learner already votes and old is down and does
-// not, it assumes that the autopilot has done that part, and only removes old.
-func (c *Client) ReplaceMember(ctx context.Context, old, learner string) error {
-	members, err := c.Members(ctx)
-	if err != nil {
-		return err
-	}
-	leaves, joins := memberByID(members, old), memberByID(members, learner)
-	if leaves.Alive && leaves.Role != "voter" && joins.Role == "voter" { // the leader would only remove old
-		return badArgument("%s is already a voter and %s is not; name the member to remove first, or use 'syncsh member remove'", joins.Name, leaves.Name)
-	}
-	if leaves.ID != "" && leaves.Role != "voter" && joins.Role == "learner" && leaves.ID != joins.ID {
-		c.warn("%s is not a voter (its role is %s), so promoting %s adds a voter", leaves.Name, leaves.Role, joins.Name)
-	}
-	return c.members(ctx, []string{learner}, []string{old})
-}
-
-// memberByID returns the zero Member if there is none with that id.
-func memberByID(members []Member, id string) Member {
-	want, err := memberID(id)
-	for _, m := range members {
-		if have, _ := memberID(m.ID); err == nil && have == want {
-			return m
-		}
-	}
-	return Member{}
-}
-
-func (c *Client) members(ctx context.Context, promote, remove []string) error {
-	var ids [2][]raft.ID
-	for i, texts := range [][]string{promote, remove} {
-		for _, text := range texts {
-			id, err := memberID(text)
-			if err != nil {
-				return err
-			}
-			ids[i] = append(ids[i], id)
-		}
-	}
-	_, err := c.Exec(ctx, wire.OpMember, c.cfg.Mode, wire.AppendMemberChange(nil, ids[0], ids[1]))
-	return err
-}
-
-// TransferLeadership transfers leadership to the given member, or to any voter if id is
-// empty. It returns once the transfer has started.
-func (c *Client) TransferLeadership(ctx context.Context, id string) error {
-	n := raft.ID(0)
-	if id != "" {
-		var err error
-		if n, err = memberID(id); err != nil {
-			return err
-		}
-	}
-	_, err := c.Exec(ctx, wire.OpTransfer, c.cfg.Mode, wire.AppendTransfer(nil, n))
-	return err
-}
-
-func memberID(id string) (raft.ID, error) {
-	n, err := strconv.ParseUint(id, 16, 64)
-	if err != nil || n == 0 {
-		return 0, badArgument("invalid member id %q: expected 16 hex digits", id)
-	}
-	return raft.ID(n), nil
 }

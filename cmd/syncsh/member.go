@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 )
 
 func newMemberCommand() *cobra.Command {
@@ -67,12 +65,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 			if name == "promote" && m.Role == "voter" {
 				already = "is already a voter"
 			}
-			if name == "remove" {
-				err = checkSuccession(ctx, c, m, "")
-			}
-			if err == nil {
-				err = memberError(do(c, ctx, m.ID), m)
-			}
+			err = memberError(do(c, ctx, m.ID), m)
 		}
 		if err != nil {
 			return err
@@ -118,9 +111,6 @@ empty disk.`,
 		if old.Role != "voter" && learner.Role == "learner" && old.ID != learner.ID {
 			warn(cmd, fmt.Sprintf("%s is not a voter (its role is %s), so promoting %s adds a voter", old.Name, old.Role, learner.Name))
 		}
-		if err := checkSuccession(ctx, c, old, learner.ID); err != nil {
-			return err
-		}
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
 			return memberError(memberError(err, learner), old)
 		}
@@ -129,54 +119,6 @@ empty disk.`,
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
-}
-
-// A node redials at least once a second, so checkSuccession allows a connection that long and more.
-const (
-	successionPolls     = 12
-	successionPollPause = 250 * time.Millisecond
-)
-
-// checkSuccession returns an error if old is the leader, and the voters that remain, with the
-// learner whose ID is promoted, lack the connections to elect another. The leader's own check
-// covers only its connections to them.
-func checkSuccession(ctx context.Context, c *client.Client, old client.Member, promoted string) error {
-	own, err := c.NodeStatus(ctx)
-	if err != nil || own.Leader != old.Name {
-		return err
-	}
-	broken := ""
-	for range successionPolls {
-		s, err := c.Status(ctx)
-		if err != nil {
-			return err
-		}
-		if broken = blocksSuccession(s, old.ID, promoted); broken == "" {
-			return nil
-		}
-		time.Sleep(successionPollPause)
-	}
-	return &client.Error{Code: client.CodeBadArgument,
-		Message: fmt.Sprintf("without %s, no leader could be elected, because there is no TCP connection between %s; nothing was changed", old.Name, broken)}
-}
-
-// blocksSuccession returns the broken links that would prevent an election after a change of
-// members, or "".
-func blocksSuccession(s *client.Status, removed, promoted string) string {
-	var running []api.Voter
-	voters := 0
-	for _, n := range s.Nodes {
-		if n.ID == removed || n.ID != promoted && !slices.Contains([]string{"leader", "follower", "candidate"}, n.Role) {
-			continue
-		}
-		if voters++; n.Alive {
-			running = append(running, api.Voter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected})
-		}
-	}
-	if api.CanElect(running, voters/2+1) {
-		return ""
-	}
-	return api.BrokenLinks(running)
 }
 
 // wasRemoved reports whether the leader confirms that id, which is not a current member, was

@@ -26,20 +26,13 @@ func TestMemberErrorNamesTheMember(t *testing.T) {
 	}
 }
 
-// Two followers reach the leader, but not each other. The leader must be neither removed nor
-// stopped, unless a learner that they reach takes its place.
+// Two followers reach the leader, but not each other. The leader must not be stopped.
 func TestFollowersThatCannotElect(t *testing.T) {
 	s := &client.Status{Health: client.Healthy, Leader: "n1", Tolerates: 1, Nodes: []client.StatusNode{
 		{Name: "n1", ID: "1", Role: "leader", Alive: true},
 		{Name: "n2", ID: "2", Role: "follower", Alive: true, Disconnected: []string{"3"}},
 		{Name: "n3", ID: "3", Role: "follower", Alive: true},
-		{Name: "n4", ID: "4", Role: "learner", Alive: true},
 	}}
-	for _, c := range []struct{ removed, promoted, want string }{{"1", "", "n2 and n3"}, {"1", "4", ""}, {"2", "", ""}} {
-		if got := blocksSuccession(s, c.removed, c.promoted); got != c.want {
-			t.Errorf("%+v: %q", c, got)
-		}
-	}
 	if lacking(s, 1) == "" || lacking(s, 0) != "" {
 		t.Errorf("--tolerates 1: %q; without it: %q", lacking(s, 1), lacking(s, 0))
 	}
