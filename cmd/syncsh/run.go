@@ -52,8 +52,8 @@ script's return value is printed only with --json, as one JSON value.`,
 		if !shell.HasCode(deploy.PlainSource(string(source))) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s has no statements, so it does nothing\n", command.Warning, args[0])
 		}
-		if name, line := shell.UncalledEntry(string(source)); name != "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s:%d: the function %s is never called; call it at the end of the script\n", command.Warning, args[0], line, name)
+		if text, line := shell.UncalledEntry(string(source)); text != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s%s:%d: %s\n", command.Warning, args[0], line, text)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
 			s := f.session(c)

@@ -240,7 +240,7 @@ func Continues(input, next string) bool {
 }
 
 // UncalledEntry is like lint.UncalledEntry, for the source of a client script.
-func UncalledEntry(source string) (name string, line int) {
+func UncalledEntry(source string) (warning string, line int) {
 	stmts, err := parseChunk(source, "")
 	if err != nil {
 		return "", 0

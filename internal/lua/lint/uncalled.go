@@ -9,12 +9,41 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
-// UncalledEntry returns the name and line of a top-level function that looks like the entry point
-// of a script, but that the script never calls. That is a function named main or, if the script
-// consists of definitions, its last unused one. The name is "" if there is none.
-func UncalledEntry(stmts []ast.Stmt, source string) (name string, line int) {
+// UncalledEntry returns a warning, and its line, about a function that looks like the entry point
+// of a script, but that the script never calls. That is a function named main, the last unused one
+// in a script that consists of definitions, or one that is written in the script's return
+// statement. The warning is "" if there is none.
+func UncalledEntry(stmts []ast.Stmt, source string) (warning string, line int) {
+	if len(stmts) == 0 {
+		return "", 0
+	}
 	acts := slices.ContainsFunc(stmts, func(s ast.Stmt) bool { return !isDefinition(s) })
-	return uncalled(stmts, luacode.Tokens(source), acts)
+	if name, line := uncalled(stmts, luacode.Tokens(source), acts); name != "" {
+		return "the function " + name + " is never called; call it at the end of the script", line
+	}
+	if last, ok := stmts[len(stmts)-1].(*ast.ReturnStmt); ok {
+		if fn := writtenFunction(last.Exprs...); fn != nil {
+			return "the script returns this function, but nothing calls it; put its body at the top level", fn.Line()
+		}
+	}
+	return "", 0
+}
+
+// writtenFunction returns the first function expression among values, or in their table constructors.
+func writtenFunction(values ...ast.Expr) *ast.FunctionExpr {
+	for _, value := range values {
+		switch value := value.(type) {
+		case *ast.FunctionExpr:
+			return value
+		case *ast.TableExpr:
+			for _, field := range value.Fields {
+				if fn := writtenFunction(field.Value); fn != nil {
+					return fn
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // uncalled returns a top-level function that nothing else mentions: main, or else the last one.
