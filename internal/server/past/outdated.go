@@ -44,10 +44,10 @@ type Cost struct {
 const (
 	settingPrefix      = "setting "
 	instructionSetting = "instructions"
+	quotaSetting       = "state_bytes"
 )
 
-// callLimits are the settings that limit a logged call. The quota is none: it limits the state, and the
-// deploy is tried against it.
+// callLimits are the settings that limit a logged call. The quota is none: it limits the state.
 var callLimits = []string{"call_bytes", instructionSetting, "message_bytes", "nesting", "string_bytes"}
 
 // setups records the scripts and settings under which the calls of a rehearsal ran.
@@ -84,13 +84,25 @@ func (p *Past) newSetups(ctx context.Context, m *luafsm.Machine) (*setups, error
 	return &setups{today: today, budget: settingOf(today, instructionSetting), last: map[*Method]*period{}, most: map[*Method]uint64{}}, ctx.Err()
 }
 
-func settingOf(s luafsm.Setup, name string) uint64 {
+func settingOf(s luafsm.Setup, name string) uint64 { return uint64(settingInfo(s, name).Value) }
+
+func settingInfo(s luafsm.Setup, name string) command.SettingInfo {
 	for _, info := range s.Settings() {
 		if info.Name == name {
-			return uint64(info.Value)
+			return info
 		}
 	}
-	return 0
+	return command.SettingInfo{}
+}
+
+// quotaLowered reports whether today's quota is the lower one, where 0 means none. It ignores the
+// first default, which every new cluster gets only after it has started.
+func quotaLowered(then, today luafsm.Setup) bool {
+	was, is := settingInfo(then, quotaSetting), settingInfo(today, quotaSetting)
+	if was.Value == 0 {
+		return is.Value != is.Default
+	}
+	return is.Value != 0 && is.Value < was.Value
 }
 
 // add records a compared call of m.
@@ -129,6 +141,9 @@ func (s *setups) periodOf(then luafsm.Setup) *period {
 		if settingOf(s.today, name) < settingOf(then, name) {
 			p.changed = append(p.changed, settingPrefix+name)
 		}
+	}
+	if quotaLowered(then, s.today) {
+		p.changed = append(p.changed, settingPrefix+quotaSetting)
 	}
 	if then.Version() != s.today.Version() {
 		p.changed = append(p.changed, "machine version")
@@ -180,10 +195,10 @@ func (s *setups) outdated(d *command.Description, given, replaced []command.Scri
 	return o
 }
 
-// isUnmeasuredLimit reports whether a change lowers a limit whose use by a call is not known.
+// isUnmeasuredLimit reports whether a change lowers a limit on a call whose use of it is not known.
 func isUnmeasuredLimit(change string) bool {
 	name, isSetting := strings.CutPrefix(change, settingPrefix)
-	return isSetting && name != instructionSetting
+	return isSetting && name != instructionSetting && slices.Contains(callLimits, name)
 }
 
 // nilGlobal matches the name of the global in an error about a nil value.
