@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -47,7 +48,7 @@ func (w writtenObjects) Wants(string) bool { return true }
 
 func (w writtenObjects) Changed(path []lua.LValue, _ lua.LValue) { w[path[0].String()] = true }
 
-// migrated compares the fields of the objects that scripts define and the open dry run has
+// migrated compares the fields of the objects that scripts name and the open dry run has
 // changed or begun to migrate.
 func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 	each := func(t *state.Table, in *state.Version, f func(field string, value lua.LValue)) {
@@ -62,7 +63,7 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 	}
 	changes, written := map[string]FieldChanges{}, writtenObjects{}
 	m.store.Report(written)
-	for name := range m.prog.defs {
+	for name := range m.namedObjects() {
 		was, is := before.roots.named(name), m.roots.named(name)
 		if was == nil || is == nil || was.version == is.version && !written[name] {
 			continue
@@ -87,6 +88,23 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 		changes[name] = c
 	}
 	return changes
+}
+
+// namedObjects returns the objects that scripts define, and the created instances whose names
+// appear in them. There may be far more instances than that.
+func (m *Machine) namedObjects() map[string]bool {
+	names := map[string]bool{}
+	for name := range m.prog.defs {
+		names[name] = true
+	}
+	for _, s := range m.code.scripts {
+		for word := range luacode.Words(s.Source) {
+			if m.roots.named(word) != nil {
+				names[word] = true
+			}
+		}
+	}
+	return names
 }
 
 // Try is like DryRun, but reports more about a deploy. Trial.Preview is set only on request.

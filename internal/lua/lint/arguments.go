@@ -30,10 +30,11 @@ func Arguments(scripts []command.Script) (out []luafsm.Finding) {
 		if f != nil {
 			continue // Check reports scripts that fail to parse
 		}
-		c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
+		c := newChecker(src, map[string]*checked{}, anyObject)
 		c.callees = callees
 		c.collect()
 		c.walk()
+		c.noteLostChanges()
 		used := c.methodUse()
 		c.checkMethodCalls(used)
 		c.checkTopLevel(used)

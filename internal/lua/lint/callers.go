@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -74,11 +75,8 @@ type methodsByObject map[string]map[string]command.MethodKind
 // parse s, because it examines every deployed script.
 func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 	objects := methodsByObject{}
-	separates := func(r rune) bool {
-		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
-	}
 	seen := map[string]bool{}
-	for word := range strings.FieldsFuncSeq(s.Source, separates) {
+	for word := range luacode.Words(s.Source) {
 		if seen[word] {
 			continue
 		}
@@ -109,7 +107,10 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	found = c.findings
 	if len(found) > 0 {
 		old := checkAmong(src, before).findings
-		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
+		usual := newChecker(src, map[string]*checked{}, noObject)
+		usual.usualFormOnly = true // the calls in other methods have never prevented a rollback; see below
+		usual.runAmong(after)
+		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) || !slices.Contains(usual.findings, f) })
 	}
 	client, used := c.clientOnly(), c.methodUse()
 	for _, r := range c.reaching {
@@ -253,7 +254,12 @@ func (r reference) dependsOnCaller(t *luafsm.Trial, before, after methodsByObjec
 
 // checkAmong checks a script as if the given objects were defined along with it.
 func checkAmong(src *luafsm.Source, objects methodsByObject) *checker {
-	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+	c := newChecker(src, map[string]*checked{}, noObject)
+	c.runAmong(objects)
+	return c
+}
+
+func (c *checker) runAmong(objects methodsByObject) {
 	c.collect()
 	for name, methods := range objects {
 		if c.objects[name] == nil {
@@ -261,5 +267,4 @@ func checkAmong(src *luafsm.Source, objects methodsByObject) *checker {
 		}
 	}
 	c.run()
-	return c
 }

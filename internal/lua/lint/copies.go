@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A stateCopy is a value that client code has read from an object, and keeps in a variable.
+// A stateCopy is a value that client code has read from an object, or that a method has copied.
 // Changing it is legal, but a change that nothing reads was probably meant for the object.
 // The variables that hold parts of the value share its stateCopy.
 type stateCopy struct {
@@ -29,7 +29,7 @@ func LostChanges(source string, isObject func(name string) bool, isRemote func(o
 	if f != nil {
 		return nil
 	}
-	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: isObject, assigned: map[int]bool{}}
+	c := newChecker(src, map[string]*checked{}, isObject)
 	c.isRemote = isRemote
 	c.collect()
 	c.dry, c.declared, c.fn = false, 0, &checkedFunc{client: true}
@@ -37,32 +37,36 @@ func LostChanges(source string, isObject func(name string) bool, isRemote func(o
 	return c.fn.lostChanges("call a replicated method, or assign to the object's field in exec")
 }
 
-// remoteCall returns "object:method" if the path e starts at the result of a call that the
-// cluster runs, and otherwise "".
-func (c *checker) remoteCall(e ast.Expr) string {
+// copyingCall returns "object:method" if the path e starts at the result of a call that is
+// a copy, and otherwise "".
+func (c *checker) copyingCall(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.AttrGetExpr:
-		return c.remoteCall(e.Object)
+		return c.copyingCall(e.Object)
 	case *ast.FuncCallExpr:
-		if p := c.placeOf(e.Receiver); p.root && !c.dry && c.runsInCluster(p, e) {
+		if p := c.placeOf(e.Receiver); p.root && !c.dry && c.yieldsCopy(p, e) {
 			return rootName(e.Receiver) + ":" + e.Method
 		}
 	}
 	return ""
 }
 
-// runsInCluster reports whether e is a call by client code of a query or a replicated method of p.
-func (c *checker) runsInCluster(p statePlace, e *ast.FuncCallExpr) bool {
+// yieldsCopy reports whether e calls a query or a replicated method of p, and either is client
+// code, or the method makes a copy.
+func (c *checker) yieldsCopy(p statePlace, e *ast.FuncCallExpr) bool {
 	object := rootName(e.Receiver)
 	if c.isRemote != nil {
 		return c.find(object) == nil && c.isRemote(object, e.Method)
 	}
-	kind := c.callees[callee{object: object, name: e.Method}].kind
+	d := c.callees[callee{object: object, name: e.Method}]
+	kind := d.kind
 	if o := c.class(p.object); o != nil {
-		kind = o.methods[e.Method]
+		d, kind = c.callees[callee{object: o.name, name: e.Method}], o.methods[e.Method]
+	} else if c.find(object) != nil {
+		return false
 	}
 	from, _ := c.fn.context()
-	return from == command.Local && (kind == command.Replicated || kind == command.QueryOnly)
+	return (kind == command.Replicated || kind == command.QueryOnly) && (from == command.Local || c.returnsCopy(d, e.Args))
 }
 
 // variableOf returns the variable at which the path e starts, if it holds a copy.
@@ -82,10 +86,12 @@ func (c *checker) holdCopy(l, from *local, e ast.Expr) {
 		l.copy = from.copy
 		return
 	}
-	if kind, _ := c.fn.context(); c.dry || kind != command.Local && !c.fn.client {
+	if c.dry {
 		return
 	}
-	copied := l.holds.part || c.placeOf(e).part || c.remoteCall(e) != ""
+	kind, _ := c.fn.context()
+	atClient := kind == command.Local || c.fn.client
+	copied := atClient && (l.holds.part || c.placeOf(e).part) || c.copyingCall(e) != ""
 	// Arguments takes every global for an object, even one such as "package".
 	if name := rootName(e); copied && !luafsm.IsGlobal(name) && missing(name) == "" {
 		l.copy = &stateCopy{owner: l}
@@ -167,10 +173,10 @@ func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
 	return tables
 }
 
-// popped returns t if values is table.remove(t), and that is a method's first change to the copy in
+// popped returns t if values is table.remove(t), and that is a local method's first change to the copy in
 // t. After another change, or in a loop, the call may be a way to read the copy.
 func (c *checker) popped(values []ast.Expr) []ast.Expr {
-	if len(values) != 1 || c.fn.client {
+	if len(values) != 1 || c.fn.within().method != command.Local {
 		return nil
 	}
 	call, ok := values[0].(*ast.FuncCallExpr)
@@ -194,7 +200,7 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 	}
 	tables := c.changedTables(s)
 	for _, e := range tables {
-		if call := c.remoteCall(e); call != "" {
+		if call := c.copyingCall(e); call != "" {
 			text := "the result of " + call + " is a copy of the state, so this change does not reach the object; "
 			c.fn.copies = append(c.fn.copies, &stateCopy{written: &luafsm.Finding{File: c.src.Name, Line: s.Line(), Col: 1, Text: text}})
 		}
@@ -224,6 +230,18 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 	for _, held := range changed {
 		held.quiet = false
 	}
+}
+
+// noteLostChanges adds the warnings for the current function, whose walk has ended.
+func (c *checker) noteLostChanges() {
+	if len(c.fn.copies) == 0 {
+		return
+	}
+	hint := "assign to the object's field, or call a method that does"
+	if kind, _ := c.fn.context(); kind == command.Local {
+		hint = c.replicatedHint()
+	}
+	c.ignored = append(c.ignored, c.fn.lostChanges(hint)...)
 }
 
 // lostChanges returns a finding for each copy that f changes in vain.

@@ -12,31 +12,50 @@ import (
 
 // defined is a method, a local function, or a function that is defined with a colon.
 type defined struct {
-	src     *luafsm.Source
-	object  *checked           // nil unless it is a method
-	kind    command.MethodKind // Local for init and migrate, too
-	name    string
-	colon   bool
-	value   ast.Expr
-	fn      *ast.FunctionExpr            // nil if the value is computed
-	library map[*ast.FuncCallExpr]string // of its script; see checker.library
+	src      *luafsm.Source
+	object   *checked           // nil unless it is a method
+	kind     command.MethodKind // Local for init and migrate, too
+	name     string
+	variable string // the one that it is defined on
+	colon    bool
+	value    ast.Expr
+	fn       *ast.FunctionExpr            // nil if the value is computed
+	body     *checkedFunc                 // that of fn; set by definitions
+	library  map[*ast.FuncCallExpr]string // of its script; see checker.library
 }
 
-// define records a definition, in the first pass.
-func (c *checker) define(o *checked, kind command.MethodKind, name string, value ast.Expr, colon bool) {
+// define records a definition, in the first pass. It is a method if the table that receives it
+// belongs to an object's definition. The table is nil for a local function.
+func (c *checker) define(table ast.Expr, name string, value ast.Expr, colon bool) {
 	if !c.dry || value == nil {
 		return
 	}
-	d := defined{src: c.src, object: o, kind: kind, name: name, colon: colon, value: value, library: c.library}
+	d := defined{src: c.src, name: name, variable: rootName(table), colon: colon, value: value, library: c.library}
+	if d.object, d.kind = c.receiver(table); d.object == nil {
+		d.object, d.kind = c.shorthand(table)
+	}
 	d.fn, _ = value.(*ast.FunctionExpr)
-	if id, ok := value.(*ast.IdentExpr); ok && c.find(id.Value) != nil { // X.replicated.m = f
-		for _, helper := range c.defined {
-			if helper.object == nil && !helper.colon && helper.name == id.Value {
-				d.fn = helper.fn
-			}
+	if id, ok := value.(*ast.IdentExpr); ok { // X.replicated.m = f
+		if l := c.find(id.Value); l != nil && !c.assigned[l.n] {
+			d.fn = l.function
 		}
 	}
 	c.defined = append(c.defined, d)
+	// A function that becomes several methods is checked as the first.
+	if _, taken := c.asMethod[d.fn]; !taken && d.fn != nil && d.kind != 0 && c.fn.chunk && !c.usualFormOnly {
+		c.asMethod[d.fn] = d
+	}
+}
+
+// runsAs returns d's kind, but tells init and migrate from local methods.
+func (d defined) runsAs() command.MethodKind {
+	switch {
+	case !d.special():
+		return d.kind
+	case d.name == "init":
+		return kindInit
+	}
+	return kindMigrate
 }
 
 // shorthand returns the object and method kind that R denotes after "local R = X.replicated".
@@ -55,8 +74,12 @@ func definitions(scripts []command.Script) (all []defined, parsed []command.Scri
 	objects := map[string]*checked{}
 	for _, s := range scripts {
 		if src, f := luafsm.Parse(s); f == nil {
-			c := &checker{src: src, objects: objects, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
+			c := newChecker(src, objects, anyObject)
 			c.collect()
+			c.walk() // the first pass does not yet know which variables are reassigned
+			for i, d := range c.defined {
+				c.defined[i].body = c.bodies[d.fn]
+			}
 			for _, o := range objects {
 				if o.script == s.Name && !o.complete() { // stands for the methods that can't be tracked
 					c.defined = append(c.defined, defined{src: src, object: o, kind: command.Replicated})

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/yuin/gopher-lua/ast"
-
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
@@ -49,8 +47,7 @@ func brokenOwnCalls(t *luafsm.Trial, s command.Script, changed bool) (failing, d
 // findingsAsLoaded checks a script with the methods that its objects have in o, or in fallback
 // if o lacks them. It returns nil if the source alone shows all their methods.
 func findingsAsLoaded(src *luafsm.Source, o, fallback luafsm.Outline) []luafsm.Finding {
-	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
-	c.forms = map[*ast.FunctionExpr]*checkedFunc{}
+	c := newChecker(src, map[string]*checked{}, noObject)
 	c.collect()
 	completed := false
 	for name, object := range c.objects {
@@ -72,36 +69,6 @@ func findingsAsLoaded(src *luafsm.Source, o, fallback luafsm.Outline) []luafsm.F
 
 // everything returns c's findings and warnings.
 func (c *checker) everything() []luafsm.Finding { return slices.Concat(c.findings, c.ignored) }
-
-// noteAssignedMethod calls noteForm for an assignment such as X.query.m = function(self) ... end.
-func (c *checker) noteAssignedMethod(target, value ast.Expr) {
-	field, isField := target.(*ast.AttrGetExpr)
-	fn, isFunction := value.(*ast.FunctionExpr)
-	if !isField || !isFunction {
-		return
-	}
-	o, kind := c.receiver(field.Object)
-	if o == nil {
-		o, kind = c.shorthand(field.Object)
-	}
-	if name, ok := field.Key.(*ast.StringExpr); ok {
-		c.noteForm(o, kind, name.Value, field.Object, fn)
-	}
-}
-
-// noteForm makes the walk treat fn as a method of o, if c checks such forms and o is not nil.
-func (c *checker) noteForm(o *checked, kind command.MethodKind, name string, receiver ast.Expr, fn *ast.FunctionExpr) {
-	if c.forms == nil || o == nil || kind == 0 || !c.fn.chunk {
-		return
-	}
-	switch {
-	case kind == command.Local && name == "init":
-		kind = kindInit
-	case kind == command.Local && name == "migrate":
-		kind = kindMigrate
-	}
-	c.forms[fn] = &checkedFunc{method: kind, object: o, name: name, of: rootName(receiver)}
-}
 
 // publicDespiteAnnotation finds the methods that a module marks as private, but gives to an object
 // of s that is not strict. It reports them if either script has changed.

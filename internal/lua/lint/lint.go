@@ -28,8 +28,24 @@ import (
 // has it. The known function may be nil.
 func Check(scripts []command.Script, known func(object string) bool) (out []luafsm.Finding) {
 	if known == nil {
-		known = func(string) bool { return false }
+		known = noObject
 	}
+	return findErrors(scripts, known, true)
+}
+
+// acceptedErrors returns what Check would report if all methods were defined in the usual form.
+func acceptedErrors(scripts []command.Script) []luafsm.Finding {
+	found := findErrors(scripts, anyObject, false)
+	if len(found) == 0 {
+		return nil
+	}
+	rejected := Check(scripts, anyObject)
+	return slices.DeleteFunc(found, func(f luafsm.Finding) bool {
+		return slices.ContainsFunc(rejected, func(r luafsm.Finding) bool { return r.File == f.File && r.Line == f.Line && r.Col == f.Col })
+	})
+}
+
+func findErrors(scripts []command.Script, known func(object string) bool, usualFormOnly bool) (out []luafsm.Finding) {
 	var all []*checker
 	objects, fields := map[string]*checked{}, map[string]bool{}
 	for _, s := range scripts {
@@ -38,7 +54,8 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 			out = append(out, *f)
 			continue
 		}
-		c := &checker{src: src, objects: objects, fields: fields, known: known, assigned: map[int]bool{}}
+		c := newChecker(src, objects, known)
+		c.fields, c.usualFormOnly = fields, usualFormOnly
 		c.collect()
 		all = append(all, c)
 	}
@@ -135,14 +152,23 @@ type checker struct {
 	accessed   *ast.AttrGetExpr             // the innermost field access
 	looked     map[string]bool              // unavailable names that the script has tested for, keyed by their hint
 
-	// forms is nil except in findingsAsLoaded. It has the functions that become methods other than
-	// by "function X.kind:m()". Check has always accepted their bodies.
-	forms map[*ast.FunctionExpr]*checkedFunc
+	// asMethod has the method that each function becomes, in whatever form.
+	asMethod map[*ast.FunctionExpr]defined
+	// usualFormOnly limits that to "function X.kind:m()". It is set for Check, which has always
+	// accepted the bodies of other methods.
+	usualFormOnly bool
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
 
 const findingsMax = 100
+
+func newChecker(src *luafsm.Source, objects map[string]*checked, known func(object string) bool) *checker {
+	return &checker{src: src, objects: objects, known: known, fields: map[string]bool{}, assigned: map[int]bool{}, asMethod: map[*ast.FunctionExpr]defined{}}
+}
+
+func anyObject(string) bool { return true }
+func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
 	c.replaced, c.sets, c.refills = map[int]bool{}, map[string]bool{}, map[string]bool{}

@@ -117,14 +117,20 @@ func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses
 // retiredFields finds the uses in s of fields that a migration removes from an object of s itself.
 // It accepts a field that other code may set again, and the methods that migrate calls.
 func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
-	if !slices.ContainsFunc(t.After.Defined(s.Name), func(object string) bool { return len(t.Migrated[object].Removed) > 0 }) {
+	own := methodsByObject{} // the objects that lose fields, and get their methods from s
+	for object, fields := range t.Migrated {
+		if methods, script := t.After.Methods(object); len(fields.Removed) > 0 && (script == s.Name || slices.Contains(t.After.Defined(s.Name), object)) {
+			own[object] = methods
+		}
+	}
+	if len(own) == 0 {
 		return nil
 	}
 	src, f := luafsm.Parse(s)
 	if f != nil {
 		return nil
 	}
-	c := checkAmong(src, nil)
+	c := checkAmong(src, own)
 	migrating := map[string]bool{"migrate": true} // by the name of the method
 	for grew := true; grew; {
 		grew = false

@@ -24,7 +24,7 @@ func Requires(s command.Script) []Require {
 	if f != nil {
 		return nil
 	}
-	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return true }, assigned: map[int]bool{}}
+	c := newChecker(src, map[string]*checked{}, anyObject)
 	c.collect()
 	return c.requires
 }

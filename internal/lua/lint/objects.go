@@ -131,15 +131,13 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 		key := &ast.StringExpr{Value: s.Name.Method}
 		key.SetLine(s.Line())
 		c.change(&ast.AttrGetExpr{Object: s.Name.Receiver, Key: key}, nil)
-		o, kind = c.shorthand(s.Name.Receiver)
-		c.define(o, kind, s.Name.Method, s.Func, true)
-		c.noteForm(o, kind, s.Name.Method, s.Name.Receiver, s.Func)
+		c.define(s.Name.Receiver, s.Name.Method, s.Func, true)
 		c.function(s.Func, &checkedFunc{}, true)
 		return
 	}
 	c.understood(o)
 	name, of := s.Name.Method, rootName(s.Name.Receiver)
-	c.define(o, kind, name, s.Func, true)
+	c.define(s.Name.Receiver, name, s.Func, true)
 	switch {
 	case kind == 0:
 		c.report(name, s.Line(), "a method must be defined as %s:m, %s.replicated:m or %s.query:m", of, of, of)

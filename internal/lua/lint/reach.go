@@ -59,7 +59,7 @@ func walkedTogether(scripts []command.Script, deployed *luafsm.Outline) (all []*
 	objects := map[string]*checked{}
 	for _, s := range scripts {
 		if src, f := luafsm.Parse(s); f == nil {
-			c := &checker{src: src, objects: objects, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+			c := newChecker(src, objects, noObject)
 			c.collect()
 			all = append(all, c)
 		}
@@ -127,7 +127,7 @@ func walked(s command.Script) *checker {
 	if f != nil {
 		return nil
 	}
-	c := &checker{src: src, objects: map[string]*checked{}, fields: map[string]bool{}, known: func(string) bool { return false }, assigned: map[int]bool{}}
+	c := newChecker(src, map[string]*checked{}, noObject)
 	c.collect()
 	c.walk()
 	return c

@@ -17,6 +17,8 @@ type local struct {
 	holds  statePlace   // set if the variable is self or is derived from the state
 	copy   *stateCopy   // set if the variable holds what client code read from an object
 	loops  int          // for a copy: the number of loops around the declaration
+	// function is set if the variable is declared with a function, in either form.
+	function *ast.FunctionExpr
 	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.
@@ -43,6 +45,8 @@ type checkedFunc struct {
 	uses    []moduleField  // the fields of modules that it refers to
 
 	// For finding lost changes:
+	params  []*local // without the one that receives the object
+	results firstResults
 	client  bool // it is a chunk of client code
 	copies  []*stateCopy
 	loops   int      // the number of loops around the current statement

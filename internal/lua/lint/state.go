@@ -116,13 +116,13 @@ func (c *checker) change(e, value ast.Expr) {
 			}
 		case c.dry:
 			o.methods[k.Value] = kind
-			c.define(o, kind, k.Value, value, false)
+			c.define(a.Object, k.Value, value, false)
 		}
 		return
 	}
 	if isField && c.dry {
-		if o, kind := c.shorthand(a.Object); o != nil {
-			c.define(o, kind, k.Value, value, false)
+		if o, _ := c.shorthand(a.Object); o != nil {
+			c.define(a.Object, k.Value, value, false)
 		}
 		c.fields[k.Value] = true
 	}

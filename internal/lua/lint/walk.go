@@ -27,7 +27,6 @@ func (c *checker) stmt(s ast.Stmt) {
 				v = s.Rhs[i]
 			}
 			c.assign(e, v)
-			c.noteAssignedMethod(e, v)
 		}
 		c.exprs(s.Rhs)
 	case *ast.LocalAssignStmt:
@@ -92,6 +91,7 @@ func (c *checker) stmt(s ast.Stmt) {
 		c.funcDef(s)
 	case *ast.ReturnStmt:
 		c.discardedResult(s)
+		c.noteReturn(s)
 		c.exprs(s.Exprs)
 	}
 }
@@ -100,8 +100,9 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	if luacode.IsLocalFunction(s) {
 		l := c.declare(s.Names[0], s.Line())
 		l.body = &checkedFunc{}
-		c.define(nil, 0, s.Names[0], s.Exprs[0], false)
-		c.function(s.Exprs[0].(*ast.FunctionExpr), l.body, false)
+		l.function = s.Exprs[0].(*ast.FunctionExpr)
+		c.define(nil, s.Names[0], s.Exprs[0], false)
+		c.function(l.function, l.body, false)
 		c.helpers = append(c.helpers, l.body)
 		return
 	}
@@ -133,6 +134,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		l.builtin = builtins[i]
 		l.imported = imported[i]
 		if i < len(s.Exprs) {
+			l.function, _ = s.Exprs[i].(*ast.FunctionExpr)
 			c.holdCopy(l, from[i], s.Exprs[i])
 			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
@@ -152,9 +154,8 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 // function checks the body of f and records its details in inner. The self argument is true
 // if f is defined with a colon.
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
-	method := c.forms[f]
-	if method != nil {
-		inner = method
+	if d, ok := c.asMethod[f]; ok && inner.method == 0 {
+		*inner = checkedFunc{method: d.runsAs(), object: d.object, name: d.name, of: d.variable}
 	}
 	inner.outer = c.fn
 	c.bodies[f] = inner
@@ -170,14 +171,14 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 		}
 	}
 	for i, p := range f.ParList.Names {
-		if l := c.declare(p, f.Line()); i == 0 && method != nil && !self {
+		if l := c.declare(p, f.Line()); i == 0 && c.asMethod[f].fn != nil && !self {
 			l.holds = statePlace{object: inner.object, root: true}
+		} else {
+			inner.params = append(inner.params, l)
 		}
 	}
 	c.block(f.Stmts)
-	if len(inner.copies) > 0 {
-		c.ignored = append(c.ignored, inner.lostChanges(c.replicatedHint())...)
-	}
+	c.noteLostChanges()
 	c.vars = c.vars[:n]
 	c.fn = inner.outer
 }

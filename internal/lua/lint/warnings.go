@@ -26,7 +26,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.
 	}
 	all, parsed := definitions(scripts)
 	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), forbiddenInModules(scripts, deployed),
-		objectsAtLoad(scripts, isObject))
+		objectsAtLoad(scripts, isObject), acceptedErrors(scripts))
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -72,6 +73,64 @@ func TestDiscardedValues(t *testing.T) {
 		timer + `after(1, "m", 1) end`:                          "",
 	})
 	expectFindings(t, Warnings, "version = 2, stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
+}
+
+// A method gets the same warnings however it is defined. What Check rejects in the usual form is
+// a warning in the others.
+func TestFormsOfMethods(t *testing.T) {
+	for _, form := range []string{
+		"S%s.%s = function(self) %s end",
+		"S%s['%s'] = function(self) %s end",
+		"local T = S%s function T:%s() %s end",
+		"local T = S%s function T.%s(self) %s end",
+		"local function f(self) %[3]s end S%[1]s.%[2]s = f",
+		"local f = function(self) %[3]s end S%[1]s.%[2]s = f",
+	} {
+		for _, c := range []struct{ table, name, body, want string }{
+			{"", "migrate", "return false", "does not make migrate fail"},
+			{"", "init", "return {}", "the result of init is ignored"},
+			{".replicated", "m", "self = {}", "assigning to self"},
+			{".query", "m", "self.n = 1", "query methods can't change state"},
+			{"", "m", "local t = self.t t.n = 1", "is a copy of the state"},
+			{".replicated", "m", "self.n = 1 return false", ""},
+			{"", "m", "sleep(1) return os.time()", ""},
+		} {
+			source := "local S = object('s', {version = 2})\n" + fmt.Sprintf(form, c.table, c.name, c.body)
+			given := []command.Script{{Name: "s.lua", Source: source}}
+			if got := formatFindings(Warnings(given)); !strings.Contains(got, c.want) || c.want == "" && got != "" || strings.Contains(got, "\n") {
+				t.Errorf("%s\n got %s\nwant %s", source, got, c.want)
+			}
+			if got := formatFindings(Check(given, nil)); got != "" && !strings.Contains(c.body, "sleep") {
+				t.Errorf("%s\nis rejected: %s", source, got)
+			}
+		}
+	}
+}
+
+// In the cluster, a result is a copy only if the method makes one.
+func TestChangedResultsInTheCluster(t *testing.T) {
+	deployed := []command.Script{{Name: "s.lua", Source: `local S = object "s"
+		function S.query:get(k, default) if not self[k] then return default end return copy(self[k]) end
+		function S.query:live(k) if k then return self[k] end return copy(self.t) end
+		function S.query:reused(k) if not k then return copy(self.t) end k = self[k] return k end`}}
+	for source, warns := range map[string]bool{
+		`s:get("t").x = 7`:                             true,
+		`table.insert(s:get("t", {}).list, 7)`:         true,
+		`local t = s:get("t") t.x = 7`:                 true,
+		`local t = s:get("t") t.x = 7 s.t = t`:         false,
+		`s:get("t", s.other).x = 7`:                    false,
+		`s:get(...).x = 7`:                             false,
+		`s:live("t").x = 7`:                            false,
+		`s:reused().x = 7`:                             false,
+		`local t = s.t t.x = 7`:                        false,
+		`local s = {get = rawget} s:get("t").x = 7`:    false,
+		`local t = s:get("t") t = s.t t.x = 7`:         false,
+		`for _, r in pairs(s:get("t")) do r.x = 7 end`: true,
+	} {
+		if got := strings.Join(ChunkWarnings(source, 0, deployed), "\n"); strings.Contains(got, "is a copy of the state") != warns {
+			t.Errorf("%s: got %q", source, got)
+		}
+	}
 }
 
 func TestBuiltInModuleCalls(t *testing.T) {
