@@ -41,16 +41,9 @@ func TestUnusableCertificates(t *testing.T) {
 		{x509.Certificate{NotAfter: later, DNSNames: names, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}, ""},
 		{x509.Certificate{NotAfter: later}, "has no subjectAltName"},
 	} {
-		var log strings.Builder
 		file := filepath.Join(t.TempDir(), "cert.pem")
 		writeSelfSigned(t, file, &c.template)
-		n := &Node{cfg: Config{Cert: file, CertKey: file, Now: time.Now}, log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-		if err := n.loadCertificate(); err != nil {
-			t.Fatal(err)
-		}
-		n.rereadCertificate()
-		n.rereadCertificate()
-		if got := log.String(); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
+		if got := certificateWarnings(t, file); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
 			t.Errorf("logged %q, want %q", got, c.want)
 		}
 	}
@@ -125,21 +118,27 @@ func TestUnusableCertificateChains(t *testing.T) {
 		"truncated":                {issuer(later)[:200], "is truncated or malformed"},
 		"truncated in its heading": {issuer(later)[:15], "is truncated or malformed"},
 	} {
-		var log strings.Builder
 		file := filepath.Join(t.TempDir(), "cert.pem")
 		if err := os.WriteFile(file, []byte(start+c.rest), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		n := &Node{cfg: Config{Cert: file, CertKey: file, Now: time.Now}, log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-		if err := n.loadCertificate(); err != nil {
-			t.Fatal(err)
-		}
-		n.rereadCertificate()
-		n.rereadCertificate()
-		if got := log.String(); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
+		if got := certificateWarnings(t, file); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
 			t.Errorf("%s: logged %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+// certificateWarnings returns what a node logs if it loads a certificate and rereads it twice.
+func certificateWarnings(t *testing.T, file string) string {
+	t.Helper()
+	var log strings.Builder
+	n := &Node{cfg: Config{Cert: file, CertKey: file, Now: time.Now}, log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	if err := n.loadCertificate(); err != nil {
+		t.Fatal(err)
+	}
+	n.rereadCertificate()
+	n.rereadCertificate()
+	return log.String()
 }
 
 // writeSelfSigned writes a certificate and its private key to one file.
