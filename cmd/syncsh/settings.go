@@ -99,7 +99,7 @@ const (
 )
 
 // warnOfOvercommit warns if a setting that was just changed leaves a node with too little memory.
-// Doctor reports a node that is too slow for this check.
+// It also names the nodes that it can't check, because they are down or have not applied the change.
 func warnOfOvercommit(ctx context.Context, cmd *cobra.Command, c *client.Client, name string) {
 	if !slices.Contains([]string{"state_bytes", "call_bytes", "message_bytes"}, name) {
 		return
@@ -122,8 +122,23 @@ func warnOfOvercommit(ctx context.Context, cmd *cobra.Command, c *client.Client,
 		}
 		time.Sleep(settingPollPause)
 	}
-	for _, check := range doctor.Overcommitted(nodes) {
+	var current []client.StatusNode
+	var unchecked []string
+	for _, n := range nodes {
+		switch {
+		case !n.Alive:
+			unchecked = append(unchecked, n.Name+" (no response)")
+		case n.Applied < commit:
+			unchecked = append(unchecked, n.Name+" (lagging)")
+		default:
+			current = append(current, n)
+		}
+	}
+	for _, check := range doctor.Overcommitted(current) {
 		warn(cmd, check.Text())
+	}
+	if len(unchecked) > 0 {
+		warn(cmd, fmt.Sprintf("could not check the memory of %s against the new %s; run 'syncsh doctor' later", strings.Join(unchecked, ", "), name))
 	}
 }
 
