@@ -17,6 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/cli/wholefile"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/generate"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -212,7 +213,7 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 			if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 				return err
 			}
-			return os.WriteFile(file, text, 0o666)
+			return wholefile.Write(file, text, 0o666)
 		}
 		_, err = tty.Stdout.Write(text)
 		return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/syncsh/syncsh/internal/cli/wholefile"
 )
 
 // project holds the files that `syncsh init` writes verbatim.
@@ -81,18 +83,10 @@ func writeProject(dir string) (files []string, err error) {
 	return files, nil
 }
 
-// writeNew creates a file that must not already exist, and removes it if writing fails.
+// writeNew creates a file that must not already exist, and its directory.
 func writeNew(file string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Close()); err != nil {
-		err = errors.Join(err, os.Remove(file))
-	}
-	return err
+	return wholefile.Create(file, content, 0o644)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/wholefile"
 	"github.com/syncsh/syncsh/internal/secure"
 )
 
@@ -52,15 +53,11 @@ To rotate the key without downtime:
 }
 
 func createKey(file string, key secure.Key) error {
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err := wholefile.Create(file, []byte(key.Line()+"\n"), 0o600)
 	if errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("%s already exists; choose another name, or use --add to add a key to it", file)
 	}
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(key.Line() + "\n")
-	return errors.Join(err, f.Sync(), f.Close())
+	return err
 }
 
 func addKey(file string, key secure.Key) error {

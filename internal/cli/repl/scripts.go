@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/cli/wholefile"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -277,7 +278,7 @@ func (c *Console) writeBack(script command.Script, edited []byte) error {
 		fmt.Fprintf(c.err, "%s was not updated because it differs from the previously deployed script\n", file)
 		return nil
 	}
-	if err := os.WriteFile(file, edited, 0o644); err != nil { // an existing file keeps its permissions
+	if err := wholefile.Write(file, edited, 0o644); err != nil { // an existing file keeps its permissions
 		return &shell.LuaError{Text: err.Error()}
 	}
 	fmt.Fprintln(c.out, "written to "+file)

@@ -65,7 +65,7 @@ var allowedImports = map[string][]string{
 	"internal/server/node":    {"internal/server/watch", "raft", "persist", "luafsm", "gossip", "scripts", "internal/access", "internal/codec", "internal/command", "internal/lua", "internal/secure", "internal/socket", "internal/wire", "internal/server/replica"},
 	"internal/cli/shell":      {"internal/api", "luafsm", "client", "internal/cli/scan", "internal/codec", "internal/command", "internal/jsonvalue", "internal/lua", "internal/wire", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy", "internal/lua/lint"},
 	"internal/server/web":     {"internal/server/watch", "scripts", "client", "internal/access", "internal/codec", "internal/command", "internal/generate", "internal/jsonvalue", "internal/server/node", "internal/secure", "internal/api", "internal/lua/signature", "internal/wire", "internal/textfile", "internal/lua/lint"},
-	"internal/cli/repl":       {"internal/api", "internal/server/service", "raft", "client", "internal/command", "internal/server/node", "internal/cli/shell", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy", "internal/cli/render", "internal/jsonvalue"},
+	"internal/cli/repl":       {"internal/cli/wholefile", "internal/api", "internal/server/service", "raft", "client", "internal/command", "internal/server/node", "internal/cli/shell", "internal/cli/tty", "internal/lua/signature", "internal/textfile", "internal/cli/deploy", "internal/cli/render", "internal/jsonvalue"},
 	"internal/sim/lab":        {"internal/access", "raft", "persist", "luafsm", "internal/codec", "internal/command", "internal/wire", "internal/server/replica", "internal/sim/virtual"},
 	"internal/sim/spec":       {"internal/access", "internal/api", "internal/lua", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/lua/lint", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/textfile", "internal/cli/deploy", "internal/cli/tty"},
 	"internal/webui/play":     {"internal/api", "raft", "persist", "luafsm", "client", "scripts", "internal/codec", "internal/command", "internal/wire", "internal/cli/shell", "internal/sim/lab", "internal/sim/spec", "internal/lua/signature", "internal/cli/tty", "internal/cli/deploy"},
@@ -80,6 +80,7 @@ var allowedImports = map[string][]string{
 	"internal/cli/render":     {"client", "internal/api", "internal/command", "internal/wire", "internal/cli/tty"},
 	"internal/cli/deploy":     {"client", "luafsm", "scripts", "internal/api", "internal/command", "internal/lua/lint", "raft", "internal/codec"},
 	"internal/cli/tty":        {},
+	"internal/cli/wholefile":  {},
 	"internal/cli/top":        {"client", "internal/wire", "internal/cli/tty"},
 	"internal/server/service": {"persist", "client", "internal/secure", "internal/command", "internal/wire", "internal/server/backup", "internal/server/node", "internal/server/web"},
 	"internal/server/restore": {"raft", "persist", "luafsm"},
@@ -137,7 +138,7 @@ var extraCoreImports = map[string][]string{
 
 // mayImportOSAndNet lists the packages that may import os and net. All other packages must receive
 // their files and connections from the caller.
-var mayImportOSAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/uncached", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
+var mayImportOSAndNet = []string{".", "persist", "gossip", "client", "cmd", "internal/socket", "internal/server/node", "internal/cli/shell", "internal/cli/deploy", "internal/cli/repl", "internal/sim/spec", "internal/server/backup", "internal/server/restore", "internal/server/service", "internal/cli/bench", "internal/cli/doctor", "internal/test/fault", "internal/server/memory", "internal/cli/tty", "internal/cli/wholefile", "internal/secure", "internal/server/web", "internal/webui/page", "internal/wire/wiretest", "internal/test/effort", "internal/test/uncached", "internal/test/gotest", "internal/test/nodetest", "internal/test/chromium", "internal/test/simulator", "examples", "scripts/genzones", "contrib/wheel"}
 
 // fsImplementation matches the source files that implement package persist's file system interface.
 // The rest of that package must access the disk only through the interface, so that a simulator
