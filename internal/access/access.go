@@ -59,7 +59,8 @@ func (g Grant) covers(n Need) bool {
 		if n.Any {
 			return !ofMethod || !n.Whole
 		}
-		return n.Object != "" && Matches(pattern, n.Object) || ofMethod && n.Method != "" && object == n.Object && Matches(method, n.Method)
+		// Only the pattern * matches the empty name, which stands for all objects.
+		return Matches(pattern, n.Object) || ofMethod && n.Method != "" && object == n.Object && Matches(method, n.Method)
 	})
 }
 

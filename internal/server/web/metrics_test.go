@@ -108,6 +108,8 @@ func TestMetricsPermission(t *testing.T) {
 	s := newSecuredSite(t)
 	s.expect(401, `/login`, "GET /metrics", "")
 	s.newUserSite("anna", "call:counter").expect(403, `/anna may not read all objects`, "GET /metrics", "")
+	s.newUserSite("ben", "read:c*").expect(403, `/ben may not read all objects`, "GET /metrics", "")
+	s.newUserSite("wildcard", "read:*").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
 	s.newUserSite("prometheus", "read").expect(200, `/syncsh_has_leader 1`, "GET /metrics", "")
 }
 
