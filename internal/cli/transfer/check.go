@@ -172,9 +172,16 @@ func (o *Options) checkArity(row Row) {
 		o.notef("%s has no parameters, so it ignores the rows' content", o.Method)
 	case args > len(o.Params):
 		o.notef("%s has only one parameter, so it receives only the column %q; omit --key to pass the whole row", o.Method, o.Key)
-	case len(o.Params) > 1 && isColumn(o.Params[0]) && isColumn(o.Params[1]):
+	case len(o.Params) > 1 && isColumn(o.Params[0]) && isColumn(o.Params[1]) && !o.isExportedRecord(names):
 		o.notef("%s receives the whole row as %q, not the column of that name; columns are not matched to parameters", o.Method, o.Params[args-1].Name)
 	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional && (o.Params[1].Type.Kind != signature.Any || o.Params[0].Name == "key" || o.Params[0].Name == "id"):
 		o.notef("%s receives the row as %q and nil as %q; --key passes a column first and the row second", o.Method, o.Params[0].Name, o.Params[1].Name)
 	}
+}
+
+// isExportedRecord reports whether a row with the given fields is a record that Export wrote, and
+// so is meant as one value. In CSV, only the header tells: the key, then several sorted fields.
+func (o *Options) isExportedRecord(names []string) bool {
+	return o.foundExport || o.Key == keyColumn && o.Params[1].Name == valueColumn &&
+		len(names) > 2 && names[0] == keyColumn && slices.IsSorted(names[1:])
 }

@@ -93,6 +93,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 		}
 		key = column
 	}
+	o.foundExport = exported
 	return typedArgs(o, key, row)
 }
 

@@ -58,6 +58,7 @@ type Options struct {
 
 	noted       map[string]bool // the formats that noteOncef has used
 	foundHeader int             // the line of the CSV header, or 0
+	foundExport bool            // the latest JSON row is an exported entry, whose key is passed too
 }
 
 func (o *Options) notef(format string, args ...any) {
