@@ -96,6 +96,7 @@ Exit codes:
 		return usage("%s; see '%s --help'", text, cmd.CommandPath())
 	})
 	usageArgs(root)
+	decimalFlags(root)
 	warnOfIgnoredInput(root)
 	root.SetHelpCommand(newHelp(root))
 	return root
