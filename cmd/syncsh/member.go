@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 func newMemberCommand() *cobra.Command {
@@ -93,7 +94,7 @@ empty disk.`,
 		Args:    cobra.RangeArgs(1, 2),
 	}
 	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
-		members, err := c.Members(ctx)
+		members, err := currentMembers(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -229,10 +230,20 @@ func memberError(err error, m client.Member) error {
 	return &client.Error{Code: failed.Code, Message: text}
 }
 
+// currentMembers returns the members as of now. A removed, partitioned or lagging node knows only
+// an earlier list, so a linearizable read first waits for that node, or moves c to another one.
+func currentMembers(ctx context.Context, c *client.Client) ([]client.Member, error) {
+	_, err := c.Exec(ctx, client.OpQuery, client.Linearizable, command.AppendSettings(nil))
+	if err != nil && client.CodeOf(err) != client.CodeDiverged { // a diverged node still changes members
+		return nil, err
+	}
+	return c.Members(ctx)
+}
+
 // findMember finds a member by name or id. It fails if several members share the name, as
 // can happen after a host is replaced.
 func findMember(ctx context.Context, c *client.Client, name string) (client.Member, error) {
-	members, err := c.Members(ctx)
+	members, err := currentMembers(ctx, c)
 	if err != nil {
 		return client.Member{}, err
 	}
