@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -118,6 +119,10 @@ func isFile(path string) bool {
 func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) {
 	if isFile(path) {
 		return nil, usage("%s is a file; specify the data directory that contains it", path)
+	}
+	if abs, err := filepath.Abs(path); err == nil && filepath.Base(abs) == persist.HistoryDir &&
+		isFile(filepath.Join(abs, "..", persist.IdentityFile)) && !isFile(filepath.Join(abs, persist.IdentityFile)) {
+		return nil, usage("%s is only the history of a data directory; specify %s", path, filepath.Dir(abs))
 	}
 	c, err := persist.Inspect(path, o)
 	switch {

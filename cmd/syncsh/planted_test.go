@@ -213,6 +213,8 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	// Retry, because a child process of another test may briefly hold the directory's lock.
 	c.eventually(func() error { return checkFaultReported(0, "", "verify", dir) })
 
+	c.check(checkFaultReported(2, `only the history of a data directory`, "verify", filepath.Join(dir, persist.HistoryDir)))
+
 	notChecked := []string{"async", "notes.txt", "history/notes.txt"}
 	var kinds []string
 	c.check(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
