@@ -127,6 +127,8 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	switch last, _ := p.Last(); {
 	case missing != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: earlier calls are unavailable: %v\n", missing)
+	case len(found) == 0 && p.Migrating:
+		fmt.Fprintf(tty.Stderr, "syncsh: no call changed %s before the migration\n", place)
 	case len(found) == 0 && upTo < last:
 		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s up to index %d\n", place, upTo)
 	case len(found) == 0:

@@ -54,6 +54,7 @@ func cmdReports(ts *testscript.TestScript, neg bool, args []string) {
 // remaining arguments name the faults to inject:
 //
 //	diverged   from index 15 on, the counter in the snapshots is 100 higher than the log implies
+//	repaired   with diverged: a further snapshot, at index 40, has the correct state
 //	corrupt    the snapshot at index 20 has a flipped bit
 //	lost       the newest snapshot, at index 30, has a flipped bit
 func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
@@ -65,7 +66,7 @@ func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
 	_, err = dir.Load()
 	ts.Check(err)
 	counter, _ := scripts.Get("counter.lua")
-	m := luafsm.New(luafsm.Options{})
+	m, correct := luafsm.New(luafsm.Options{}), luafsm.New(luafsm.Options{})
 	entry := func(index raft.Index, cmd []byte) raft.Entry {
 		head := command.BatchHead{Clock: 1_700_000_000_000 + int64(index)}
 		return raft.Entry{Index: index, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, head, cmd)}
@@ -76,15 +77,21 @@ func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
 			e = entry(index, command.AppendDeploy(nil, 0, 0, []command.Script{counter}))
 		}
 		ts.Check(dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: index}, Entries: []raft.Entry{e}}))
+		correct.Apply(e, &luafsm.Results{})
 		if index == 15 && strings.Contains(faults, "diverged") {
 			e = entry(index, command.AppendCall(nil, 0, 0, "counter", "inc", []byte{0x91, 101}))
 		}
 		m.Apply(e, &luafsm.Results{})
-		if index%10 == 0 && index <= 30 {
+		repair := index == 40 && strings.Contains(faults, "repaired")
+		if repair || index%10 == 0 && index <= 30 {
 			ts.Check(dir.Flush())
 			w, err := dir.CreateSnapshot(index, 1, raft.Configuration{})
 			ts.Check(err)
-			ts.Check(m.Publish().Dump(w))
+			if repair {
+				ts.Check(correct.Publish().Dump(w))
+			} else {
+				ts.Check(m.Publish().Dump(w))
+			}
 			_, err = w.Finish()
 			ts.Check(err)
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -152,6 +154,15 @@ func testDivergence(t *testing.T, role string) {
 		t.Error("no calls")
 	}
 	awaitStatus(t, cl, "equal nodes", converged(3))
+	awaitStatus(t, cl, "a record of the repair", func(s *client.Status) bool {
+		history, err := persist.OpenPast(nodes[corrupted].cfg.Data, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := s.Nodes[corrupted].Divergence
+		recorded, err := history.Divergences()
+		return err == nil && d != nil && slices.Contains(recorded, persist.Divergence{From: raft.Index(d.After), To: raft.Index(d.HealedBy)})
+	})
 	v, err := direct.Query(ctx, "counter", "get")
 	if got := mustSingleValue(t, v, err).(int64); got > int64(calls) || role == "follower" && got != int64(calls) {
 		t.Errorf("%d after %d calls", got, calls)

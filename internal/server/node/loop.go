@@ -37,6 +37,8 @@ type loop struct {
 	behindAt uint64 // tick of the last log line about catching up
 	ledAt    uint64 // last tick at which this node had a leader, was caught up and was in service
 
+	recorded replica.Divergence // the latest one passed to the data directory; see recordDivergence
+
 	refusals int                // see joinRefused
 	refusers map[raft.ID]uint64 // members that reject this node, with their reason codes
 	removed  bool               // other members report that this node was removed
@@ -345,6 +347,7 @@ func (l *loop) everyTick() error {
 	}
 	l.watchProgress()
 	l.checkConditions()
+	l.recordDivergence()
 	l.countPeers()
 	if full := l.replica.Full() != nil; full != l.isFull || l.ticks%spaceTicks == 0 {
 		l.watchSpace()

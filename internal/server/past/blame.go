@@ -78,13 +78,15 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		from, began := m.Index(), m.Digest()
 		var here []Changed
 		m.WatchPlace(object, path)
-		migrating := m.Migrating(object)
+		migrating, settled := m.Migrating(object), from // settled is the last index without a migration
 		err = p.play(ctx, m, to, func(e raft.Entry) error {
 			changes := changesIn(e, m)
 			if migrating && len(changes) > 0 {
 				changes[0].Migrated = true
 			}
-			migrating = m.Migrating(object)
+			if migrating = m.Migrating(object); !migrating {
+				settled = e.Index
+			}
 			if here = append(here, changes...); len(here) > 2*n { // only the last n are needed
 				here = slices.Delete(here, 0, len(here)-n)
 			}
@@ -95,6 +97,8 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		}
 		if next != nil {
 			p.compare(from, m, *next)
+		} else if p.Migrating = migrating; migrating {
+			p.doubt("the changes by the unfinished stepwise migration of %s are not listed; 'syncsh diff %d %d %[1]s' shows them", object, settled, to)
 		}
 		slices.Reverse(here)
 		found = append(found, here...)

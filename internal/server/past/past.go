@@ -25,6 +25,9 @@ type Past struct {
 	Inexact bool
 	// Unverified is set by Blame if no snapshot confirms the newest interval that it searched.
 	Unverified bool
+	// Migrating is set by Blame if the object's stepwise migration had not finished where the
+	// search began. Its changes are then left out.
+	Migrating bool
 	// LongMigration, if not nil, is called when the stepwise migration of a rehearsal has taken
 	// 1,000 steps, 10,000 and so on. Nothing limits their number.
 	LongMigration func(steps int)
@@ -37,6 +40,8 @@ type Past struct {
 	at    raft.SnapshotMeta // term and configuration of the latest replay
 	total uint64            // indexes to replay
 	done  uint64
+
+	diverged []persist.Divergence // where the node's own snapshots may be wrong
 }
 
 // MissingError is returned when the directory lacks the requested part of the history.
@@ -56,6 +61,9 @@ func Open(path string, f persist.FS) (*Past, error) {
 		return nil, err
 	}
 	p := &Past{files: files, memo: new(luafsm.Memo)}
+	if p.diverged, err = files.Divergences(); err != nil {
+		p.doubt("could not check whether the node's state had diverged: %v", err)
+	}
 	foreign, _ := files.Foreign()
 	for _, f := range foreign {
 		p.doubt("%s is ignored, because it belongs to another cluster", f.File)

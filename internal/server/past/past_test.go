@@ -497,8 +497,13 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 	if got := blameIndexes(t, p, "acc", "bob", 9); !slices.Equal(got, []uint64{created}) {
 		t.Errorf("the unchanged value: %v", got)
 	}
-	if found, err := p.Blame(context.Background(), "acc", nil, last, 9); err != nil || !found[0].Migrated || found[1].Migrated {
-		t.Errorf("%+v, %v", found, err)
+	if found, err := p.Blame(context.Background(), "acc", nil, last, 9); err != nil || !found[0].Migrated || found[1].Migrated || len(p.Doubts) > 0 {
+		t.Errorf("%+v, %v, %q", found, err, p.Doubts)
+	}
+	// Before its last step the migration is not listed, so Blame must say where to find its changes.
+	want := fmt.Sprintf("'syncsh diff %d %d acc'", created, last-1)
+	if _, err := p.Blame(context.Background(), "acc", nil, last-1, 9); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], want) {
+		t.Errorf("during the migration: %v, %q", err, p.Doubts)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -13,18 +14,45 @@ import (
 // to it, continued to the next readable snapshot, has that snapshot's digest. If not, Doubts
 // has the reason, except for the usual one that no later snapshot exists yet. The only error
 // is that of ctx.
+//
+// A snapshot that the node took while it may have diverged confirms nothing, so the replay
+// continues to the one that repaired it.
 func (p *Past) Check(ctx context.Context, index uint64) (verified bool, err error) {
 	at := raft.Index(index)
 	if at == 0 {
 		return true, nil // nothing was replayed
 	}
+	verified, err = p.checkAgainstNext(ctx, at)
+	if v, ok := p.divergenceAt(at); ok && !verified {
+		p.doubt("this node's state diverged between index %d and %d, so the state at index %d may be wrong; use another node's directory", v.From, v.To, at)
+	}
+	return verified, err
+}
+
+// divergenceAt returns the latest recorded divergence that covers index.
+func (p *Past) divergenceAt(index raft.Index) (persist.Divergence, bool) {
+	for _, v := range slices.Backward(p.diverged) {
+		if v.Covers(index) {
+			return v, true
+		}
+	}
+	return persist.Divergence{}, false
+}
+
+// checkAgainstNext finds the snapshot that can confirm the state at the given index.
+func (p *Past) checkAgainstNext(ctx context.Context, at raft.Index) (verified bool, err error) {
 	for _, next := range p.files.Snapshots {
-		if next.Index < at {
+		if _, suspect := p.divergenceAt(next.Index); suspect || next.Index < at {
 			continue
 		}
-		if snapshot, err := p.restore(next); err == nil {
-			return p.checkAgainst(ctx, at, next.Index, snapshot.Digest())
+		snapshot, err := p.restore(next)
+		if err != nil {
+			continue
 		}
+		if _, repair := p.divergenceAt(at - 1); repair && next.Index == at {
+			return true, nil // the state is the majority's snapshot itself
+		}
+		return p.checkAgainst(ctx, at, next.Index, snapshot.Digest())
 	}
 	return false, nil
 }
