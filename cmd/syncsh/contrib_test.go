@@ -72,3 +72,25 @@ func TestRolloutRequiresBudget(t *testing.T) {
 		}
 	}
 }
+
+// While the StatefulSet scales down, a surplus pod must not make up for one that is not ready.
+func TestRolloutWaitsForEveryPod(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("rollout.sh is a shell script")
+	}
+	cmd := exec.Command("/bin/sh", "-c", `
+kubectl() {
+	case "$*" in
+	*poddisruptionbudget*) printf %s '1,{"app.kubernetes.io/name":"syncsh"},' ;;
+	*statefulset*) echo 1,1,new,1,default ;;
+	*) echo "$PODS" ;;
+	esac
+}
+sleep() { echo waited; PODS='syncsh-0 1 new True'; }
+. ../../contrib/kubernetes/rollout.sh`)
+	cmd.Env = []string{"PATH=/nonexistent", "PODS=syncsh-0 1 new False\nsyncsh-1 2 new True"}
+	out, err := cmd.CombinedOutput()
+	if want := "0 of 1 pods are up to date and ready\nwaited\n1 of 1 pods are up to date and ready\n"; err != nil || string(out) != want {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -26,6 +26,11 @@ while :; do
 	list=$(kubectl "$@" get pods -l app.kubernetes.io/name=syncsh -o jsonpath="$pods")
 	updated=0 refusal=
 	while read -r name uid revision ready && [ -n "$name" ] && [ "$generation" = "$observed" ]; do
+		# A pod beyond the last ordinal is left over from scaling down, and is deleted anyway.
+		case ${name#syncsh-} in
+		*[!0-9]*) ;;
+		*) [ "${name#syncsh-}" -lt "$replicas" ] || continue ;;
+		esac
 		if [ "$revision" = "$wanted" ]; then
 			[ "$ready" != True ] || updated=$((updated + 1))
 			continue
