@@ -25,6 +25,13 @@ type Past struct {
 	dir       *Dir
 	heads     map[string]head // cached file headers by name
 	newest    uint64          // highest segment number when p was opened, even if that segment is unreadable
+	unread    []unreadHead
+}
+
+// unreadHead is a file whose header could not be read. segment is 0 for a snapshot.
+type unreadHead struct {
+	segment uint64
+	err     error
 }
 
 // head is the immutable header of a segment or, if segment.number is 0, of a snapshot.
@@ -88,6 +95,24 @@ func (p *Past) CheckEnd() error {
 	return err
 }
 
+// CheckHeaders returns an error if p omits a segment or snapshot because its header is corrupt or
+// can't be read. It leaves the newest segment to CheckEnd, since a node may be creating it.
+func (p *Past) CheckHeaders() error {
+	var failed []error
+	for _, u := range p.unread {
+		if u.segment == 0 || u.segment != p.newest {
+			failed = append(failed, u.err)
+		}
+	}
+	switch len(failed) {
+	case 0:
+		return nil
+	case 1:
+		return fmt.Errorf("part of the history is unreadable: %w", failed[0])
+	}
+	return fmt.Errorf("part of the history is unreadable: %w (%d files in all)", failed[0], len(failed))
+}
+
 // read loads the headers of the named files, skipping any that are unreadable or have
 // disappeared.
 func (p *Past) read(names []string) {
@@ -98,7 +123,12 @@ func (p *Past) read(names []string) {
 		}
 		h, ok := p.heads[name]
 		if !ok {
-			if h, ok = p.dir.headOf(name); !ok {
+			var err error
+			if h, ok, err = p.dir.headOf(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				number, _ := parseNumber(name, segmentSuffix)
+				p.unread = append(p.unread, unreadHead{number, err})
+			}
+			if !ok || err != nil {
 				continue
 			}
 		}
@@ -115,15 +145,14 @@ func (p *Past) read(names []string) {
 	slices.SortFunc(p.Snapshots, func(a, b raft.SnapshotMeta) int { return cmp.Compare(a.Index, b.Index) })
 }
 
-// headOf reads the header of a segment or snapshot. ok is false for any other file, or on
-// error.
-func (d *Dir) headOf(name string) (h head, ok bool) {
+// headOf reads the header of a segment or snapshot. ok is false for any other file.
+func (d *Dir) headOf(name string) (h head, ok bool, err error) {
 	if n, is := parseNumber(name, segmentSuffix); is {
 		s, err := d.begunAt(n)
-		return head{segment: s}, err == nil
+		return head{segment: s}, true, err
 	}
 	info, is := d.lookAt(name, checkHeader)
-	return head{snapshot: info.Meta}, is && info.Err == nil
+	return head{snapshot: info.Meta}, is, info.Err
 }
 
 // begunAt reads a segment's header and first record.

@@ -35,8 +35,8 @@ entries.
 
 ` + besideNode + `
 
-Exits with 1 if it finds corruption. The log, or a file given as PATH, is read in
-full. For snapshots inside a directory, only the headers are checked; use 'syncsh
+Exits with 1 if it finds corruption. It reads the log and the newest snapshot, or a
+file given as PATH. Of older snapshots, only the headers are checked; use 'syncsh
 verify' to check their contents too.`,
 		Example: `  syncsh inspect ./n1
   syncsh inspect ./n1 --json
@@ -54,8 +54,14 @@ verify' to check their contents too.`,
 			for _, f := range foreign {
 				c.Damage = append(c.Damage, f)
 			}
+			state, err := measureNewest(c)
+			if errors.Is(err, persist.ErrDamage) {
+				c.Damage = append(c.Damage, err)
+			} else if err != nil { // for example, a running node has just deleted it
+				c.Notes = append(c.Notes, "could not read the state in the newest snapshot: "+oneLine(err))
+			}
 			s := summaryOf(c)
-			s.State = measureNewest(c)
+			s.State = state
 			if json {
 				return failUnless(len(c.Damage) == 0, printJSON(s))
 			}
@@ -359,7 +365,9 @@ func inspectFile(path string, asJSON bool) error {
 	}
 	v := snapshotOf(path, meta, err)
 	if err == nil {
-		v.State = measure(persist.OpenSnapshotFile(path, nil))
+		if v.State, err = measure(persist.OpenSnapshotFile(path, nil)); err != nil {
+			fmt.Fprintln(tty.Stderr, "syncsh: could not read the state in the snapshot:", oneLine(err))
+		}
 	}
 	if asJSON {
 		return failUnless(v.Damage == "", printJSON(v))

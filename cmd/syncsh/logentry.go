@@ -214,8 +214,14 @@ func visitEarlier(c *persist.Contents, r logRange, visit func(e raft.Entry, comm
 	if r.to > 0 {
 		last = min(last, raft.Index(r.to))
 	}
+	var unreadable error // the missing entries may be in such a file
 	missingUpTo := func(index raft.Index) {
-		if next <= index {
+		if next > index {
+			return
+		}
+		if unreadable = past.CheckHeaders(); unreadable != nil {
+			fmt.Fprintf(tty.Stderr, "syncsh: the entries from %d to %d could not be read\n", next, index)
+		} else {
 			fmt.Fprintf(tty.Stderr, "syncsh: the entries from %d to %d are not in this directory or its history\n", next, index)
 		}
 	}
@@ -234,5 +240,5 @@ func visitEarlier(c *persist.Contents, r logRange, visit func(e raft.Entry, comm
 		return err
 	}
 	missingUpTo(last)
-	return nil
+	return unreadable
 }

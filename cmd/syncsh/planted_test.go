@@ -215,6 +215,15 @@ func TestPlantedFaultsVerify(t *testing.T) {
 
 	c.check(checkFaultReported(2, `only the history of a data directory`, "verify", filepath.Join(dir, persist.HistoryDir)))
 
+	oldest := filepath.Join(dir, persist.HistoryDir, "000001.wal")
+	intact, err := os.ReadFile(oldest)
+	c.check(err)
+	c.check(os.WriteFile(oldest, append([]byte("XXXXXXXX"), intact[8:]...), 0o600))
+	if out, err := exec.Command("syncsh", "log", "cat", dir, "--from", "1", "--to", "2").CombinedOutput(); err == nil || !strings.Contains(string(out), "unreadable: 000001.wal") {
+		t.Errorf("log cat of a segment with a corrupt header: %v\n%s", err, out)
+	}
+	c.check(os.WriteFile(oldest, intact, 0o600))
+
 	notChecked := []string{"async", "notes.txt", "history/notes.txt"}
 	var kinds []string
 	c.check(fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {

@@ -17,21 +17,20 @@ type usageView struct {
 }
 
 // measure returns the size of the state in a snapshot. It streams the snapshot, so it is
-// safe to run next to a node that is short of memory. It returns nil for an unreadable
-// snapshot; `syncsh verify` reports the cause.
-func measure(r *persist.SnapshotReader, err error) *usageView {
+// safe to run next to a node that is short of memory.
+func measure(r *persist.SnapshotReader, err error) (*usageView, error) {
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer r.Close()
 	bytes, objects, err := luafsm.Measure(r, wire.UsageObjectsMax)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return &usageView{uint64(r.Meta().Index), wire.Usage{Bytes: bytes, Objects: node.ObjectUsages(objects)}}
+	return &usageView{uint64(r.Meta().Index), wire.Usage{Bytes: bytes, Objects: node.ObjectUsages(objects)}}, nil
 }
 
-func measureNewest(c *persist.Contents) *usageView {
+func measureNewest(c *persist.Contents) (*usageView, error) {
 	var newest *persist.SnapshotInfo
 	for i, s := range c.Snapshots {
 		if s.Err == nil && (newest == nil || s.Meta.Index > newest.Meta.Index) {
@@ -39,7 +38,7 @@ func measureNewest(c *persist.Contents) *usageView {
 		}
 	}
 	if newest == nil {
-		return nil
+		return nil, nil
 	}
 	return measure(c.OpenSnapshot(newest.Meta))
 }

@@ -61,6 +61,9 @@ func Open(path string, f persist.FS) (*Past, error) {
 		return nil, err
 	}
 	p := &Past{files: files, memo: new(luafsm.Memo)}
+	if err := files.CheckHeaders(); err != nil {
+		p.doubt("%v", err)
+	}
 	if p.diverged, err = files.Divergences(); err != nil {
 		p.doubt("could not check whether the node's state had diverged: %v", err)
 	}
