@@ -22,6 +22,7 @@ local Scheduler = object "scheduler"
 ---@field stop fun(self: scheduler.Worker)
 
 local cron = require("lib.cron")
+local guards = require("lib.guard")
 local check_type = require("lib.ids")("scheduler")
 
 local jobs_most = 10000
@@ -226,6 +227,7 @@ function Scheduler:run(name, work)
     fail("run(name, work)", "work must be a function, not " .. type(work))
   end
   local scheduler, worker, stopped = self, {runs = 0}, false
+  local report = guards.reporter()
   local news ---@type syncsh.Watch
   function worker:stop()
     stopped = true
@@ -257,6 +259,7 @@ function Scheduler:run(name, work)
       end
       if not well then
         worker.problem = problem
+        report(problem)
         sleep(0.5)
       end
     end

@@ -26,6 +26,20 @@ function guards.is_refusal(problem)
   return type(problem) ~= "table" or refusals[problem.code] == true
 end
 
+-- Returns a function that takes a background worker's errors, and warns of the first refusal
+-- with each code.
+---@return fun(problem: any)
+function guards.reporter()
+  local warned = {}
+  return function(problem)
+    local code = type(problem) == "table" and problem.code or ""
+    if guards.is_refusal(problem) and not warned[code] then
+      warned[code] = true
+      guards.warn("the worker keeps trying after this error: " .. tostring(problem))
+    end
+  end
+end
+
 -- Calls request(), whose first result grants or renews a lease, until it is refused or
 -- responds within half the ttl. Returns when that request was sent, or nil if all were too
 -- slow, followed by its results.

@@ -107,7 +107,7 @@ function workers.run(queue, watch, work, seconds, delay)
       "a failed job will stay reserved until its reservation expires")
   end
   local worker = {done = 0, failed = 0, stopped = false}
-  local taker, watching = {seconds = seconds}, nil
+  local taker, report, watching = {seconds = seconds}, guards.reporter(), nil
   function worker:stop()
     self.stopped = true
     if watching then
@@ -143,6 +143,9 @@ function workers.run(queue, watch, work, seconds, delay)
     local ok, problem = pcall(work, job.value, job)
     local settled, trouble = pcall(function() return ok and job:ack() or not ok and job:fail(delay or 1) end)
     guard.stop()
+    if not settled then
+      report(trouble)
+    end
     if outcome == "ack" and valid then
       worker.done = worker.done + 1
     else
@@ -169,6 +172,7 @@ function workers.run(queue, watch, work, seconds, delay)
       local answered, problem = pcall(with_changes, queue, watch, work_on)
       if not answered then                   -- no leader, say: what was not acknowledged comes back
         worker.problem = problem
+        report(problem)
         sleep(0.5)
       end
     end
