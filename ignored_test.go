@@ -65,7 +65,7 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 		stop()
 		return client.RetryAfter(48*time.Hour, errors.New("later"))
 	})
-	want := []string{"Secret is ignored", "no pattern", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
+	want := []string{"Secret is ignored", "not a pattern", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
 	if len(got) != len(want) {
 		t.Fatalf("got the warnings %q, want %q", got, want)
 	}

@@ -88,8 +88,8 @@ func (c *Client) warnOfWatch(o WatchOptions) {
 	topic := o.Topic != ""
 	c.warnOfPath(o.Path)
 	c.warnOfUnit("WatchOptions.Heartbeat", o.Heartbeat)
-	if command.LooksLikePattern(o.Topic) {
-		c.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", o.Topic)
+	if text := command.TopicWarning(o.Topic); text != "" {
+		c.warn("%s", text)
 	}
 	for _, option := range []struct {
 		ignored      bool

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
 	lua "github.com/yuin/gopher-lua"
@@ -31,8 +32,8 @@ func emit(L *lua.LState) int {
 	if len(x.events) >= eventsCallMax {
 		x.raise(errEvents)
 	}
-	if len(topic) > nameBytesMax {
-		throwf(L, "emit: topic of more than %d bytes", nameBytesMax)
+	if len(topic) > command.TopicBytesMax {
+		throwf(L, "emit: topic of more than %d bytes", command.TopicBytesMax)
 	}
 	x.must(x.Steps(eventSteps))
 	b := x.arguments("emit", 2, eventBytesMax, "event")

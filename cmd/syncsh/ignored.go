@@ -196,8 +196,8 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	case name == "watch":
 		topics, _ := cmd.Flags().GetStringArray("topic")
 		for _, topic := range topics {
-			if command.LooksLikePattern(topic) {
-				warnings = append(warnings, fmt.Sprintf("--topic %s is one literal name, not a pattern or a list; repeat --topic, or pass '*' for all topics", topic))
+			if text := command.TopicWarning(topic); text != "" {
+				warnings = append(warnings, text)
 			}
 		}
 	case (name == "backup" || name == "snapshot") && flagValue(cmd, "read") != "stale" && flagValue(cmd, "read") != "linearizable":

@@ -451,7 +451,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	m, err := s.methodToCall(l, object, name)
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args)
-	s.checkLimit(l, object, m, args)
+	s.checkPage(l, object, m, args)
 	if s.open >= openCallsMax {
 		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("too many asynchronous calls in flight (%d)", s.open)})
 	}

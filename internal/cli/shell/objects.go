@@ -304,7 +304,7 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	}
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args) // only now, because a strict object rejects the call instead
-	s.checkLimit(l, object, m, args)
+	s.checkPage(l, object, m, args)
 	return Return(l, out...)
 }
 

@@ -60,12 +60,18 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 	}
 }
 
-// checkLimit warns if a call asks a built-in object for a page with a negative limit.
-func (s *Session) checkLimit(l *lua.LState, object string, m command.Method, args []lua.LValue) {
-	if i := api.LimitIndex(m); i >= 0 && i < len(args) {
-		if n, _ := args[i].(lua.LNumber); n < 0 {
-			s.Warn(l, api.NegativeLimitWarning(s.catalog.Load().About(object), object, m))
+// checkPage warns if a call asks a built-in object for a page that will be empty or short.
+func (s *Session) checkPage(l *lua.LState, object string, m command.Method, args []lua.LValue) {
+	number := func(i int) (float64, bool) {
+		if i >= len(args) {
+			return 0, false
 		}
+		n, ok := args[i].(lua.LNumber)
+		return float64(n), ok
+	}
+	describe := func() *command.Description { return s.catalog.Load().About(object) }
+	if text := api.PageWarning(describe, object, m, number); text != "" {
+		s.Warn(l, text)
 	}
 }
 

@@ -188,8 +188,8 @@ func (s *Session) checkWatchTarget(l *lua.LState) (t watchTarget) {
 	if err != nil {
 		l.ArgError(1, err.Error())
 	}
-	if command.LooksLikePattern(t.Topic) {
-		s.Warn(l, fmt.Sprintf(`watch: the topic %.64q is one literal name, not a pattern or a list; "*" means all topics`, t.Topic))
+	if text := command.TopicWarning(t.Topic); text != "" {
+		s.Warn(l, "watch: "+text)
 	}
 	return t
 }

@@ -64,9 +64,12 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
-func isNegative(v any) bool {
-	n, _ := v.(float64)
-	return n < 0
+// number returns the argument at position i, if it is a number.
+func (c *call) number(i int) (n float64, ok bool) {
+	if i < len(c.args) {
+		n, ok = c.args[i].(float64)
+	}
+	return n, ok
 }
 
 // prepare builds the job that executes the call. It fails if the method or its arguments
@@ -97,10 +100,8 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
 		j.warn(text)
 	}
-	if i := api.LimitIndex(m); i >= 0 && i < len(c.args) && isNegative(c.args[i]) {
-		if text := api.NegativeLimitWarning(d.Description, c.object, m); text != "" {
-			j.warn(text)
-		}
+	if text := api.PageWarning(func() *command.Description { return d.Description }, c.object, m, c.number); text != "" {
+		j.warn(text)
 	}
 	switch m.Kind {
 	case command.QueryOnly:

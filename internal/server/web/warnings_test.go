@@ -50,7 +50,7 @@ func TestWarningHeader(t *testing.T) {
 		{"counter.get is a method", "GET /v1/watch/counter/get", "", ""},
 		{"counter.inc is a method", "GET /v1/mirror/counter/inc", "", ""},
 		{"", "GET /v1/watch/counter/value", "", ""},
-		{"is no pattern", "GET /v1/watch?topic=order*", "", ""},
+		{"not a pattern", "GET /v1/watch?topic=order*", "", ""},
 		{"", "GET /v1/watch?topic=*", "", "Prefer: values=exact, heartbeat=1, order=any"},
 		{"option values=plain overrides it", "GET /v1/watch/kv?values=plain", "", "Prefer: values=exact"},
 		{"option values=exact overrides it", "GET /v1/watch/kv?values=exact", "", "Prefer: values=plain"},

@@ -147,8 +147,8 @@ const pathCheckTimeout = time.Second
 func (st *stream) setTopic(topic, from, last string) (err error) {
 	st.spec.Topic, st.spec.HeartbeatMs = topic, uint64(progressEvery.Milliseconds())
 	st.spec.Signals = st.o.signals
-	if command.LooksLikePattern(topic) {
-		st.o.warn("the topic %.64q is no pattern or list: it matches only a topic with exactly this name", topic)
+	if text := command.TopicWarning(topic); text != "" {
+		st.o.warn("%s", text)
 	}
 	if from != "" {
 		st.spec.Start = wire.WatchAfterIndex
