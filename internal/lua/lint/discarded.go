@@ -42,6 +42,9 @@ func (c *checker) discardedResult(s *ast.ReturnStmt) {
 	case isFalse:
 		c.ignore("return", s.Line(), "this result ends the migration as a success; call error to fail, or return nil to finish")
 	case f.method == kindMigrate && f.object.has("stepwise"): // it returns its cursor
+		if len(s.Exprs) > 1 {
+			c.ignore("return", s.Line(), "only the first result of migrate is kept as the cursor; return one table that holds the values")
+		}
 	case literalType(s.Exprs[0]) == "table", f.method == kindInit && variable != nil && variable.Value != "self":
 		c.ignore("return", s.Line(), fmt.Sprintf("the result of %s is ignored; assign to the fields of self", f.name))
 	}

@@ -82,6 +82,8 @@ func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 			out = append(out, d.finding("%s:migrate never runs, because the version is 1; raise it, as in {version = 2}", d.object.name))
 		case d.name == "migrate" && len(params) > 0 && strings.Contains(strings.ToLower(params[0]), "cursor"):
 			out = append(out, d.finding("%s:migrate: the first argument is the old version, not the cursor; write migrate(from, %s)", d.object.name, params[0]))
+		case d.name == "migrate" && len(params) > 2 && params[2] != "..." && d.object.has("stepwise"): // otherwise see Cursors
+			out = append(out, d.finding("%s:migrate gets only the old version and one cursor, so '%s' is always nil; the cursor may be a table", d.object.name, params[2]))
 		}
 	}
 	return out[:min(len(out), findingsMax)]

@@ -72,7 +72,12 @@ func TestDiscardedValues(t *testing.T) {
 		timer + `after(1, "m", 1, 2) end`:                       "3:27: after: argument #4 is ignored; the usage is s:m(a)",
 		timer + `after(1, "m", 1) end`:                          "",
 	})
-	expectFindings(t, Warnings, "version = 2, stepwise = true", map[string]string{"function S:migrate() return {at = 1} end": ""})
+	expectFindings(t, Warnings, "version = 2, stepwise = true", map[string]string{
+		"function S:migrate() return {at = 1} end":               "",
+		"function S:migrate(_, k) return next(self.rows, k) end": "",
+		"function S:migrate(_, k) return k, 'b' end":             "2:1: only the first result of migrate is kept",
+		"function S:migrate(_, k, name) end":                     "2:12: s:migrate gets only the old version and one cursor, so 'name' is always nil",
+	})
 }
 
 // A method gets the same warnings however it is defined. What Check rejects in the usual form is
