@@ -502,8 +502,8 @@ func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.L
 		s.writes.Add(-1)
 	}
 	delete(h.proc.changing, h)
-	if err != nil && callback == nil && !h.awaited {
-		s.noteUnawaited(h, err)
+	if err != nil && !h.awaited {
+		s.noteFailure(h, err, callback)
 	}
 	h.done, h.values, h.err = true, v, err
 	for _, wake := range h.waiters {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -25,17 +27,23 @@ type unawaited struct {
 	warned bool // a warning is scheduled, or the last one still applies
 }
 
+// noteFailure reports the error of a call that nothing awaits, unless its callback receives it.
+func (s *Session) noteFailure(h *handle, err error, callback *lua.LFunction) {
+	switch {
+	case callback == nil && s.conf.KeepGoing:
+		s.uncaught(h.proc.ctx, h.name, err)
+	case h.proc.ctx.Err() != nil:
+	case s.conf.World != nil && Unavailable(err): // specs cause outages on purpose
+	case callback == nil:
+		s.noteUnawaited(h, err)
+	case !callback.IsG && callback.Proto.IsVarArg == 0 && callback.Proto.NumParameters < 2:
+		// Only a warning, because a working script may take a nil result for failure.
+		s.warnOnce(fmt.Sprintf("%s%s failed, and its callback has no second parameter for the error: %s", h.place, h.name, ErrorText(err, false)))
+	}
+}
+
 func (s *Session) noteUnawaited(h *handle, err error) {
 	u := &s.unawaited
-	switch {
-	case s.conf.KeepGoing:
-		s.uncaught(h.proc.ctx, h.name, err)
-		return
-	case h.proc.ctx.Err() != nil:
-		return
-	case s.conf.World != nil && Unavailable(err): // specs cause outages on purpose
-		return
-	}
 	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {
 		u.first = append(u.first, h)
 	}
