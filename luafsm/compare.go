@@ -57,6 +57,17 @@ func Migrated(before, after *Version) (objects []string) {
 	return objects
 }
 
+// Resumed returns the names of the objects whose migration is running or has halted in before,
+// and has finished in after, at the same version.
+func Resumed(before, after *Version) (objects []string) {
+	for _, name := range after.roots.names() {
+		if was, is := before.roots.named(name), after.roots.named(name); was != nil && was.migrating && !is.migrating && was.version == is.version {
+			objects = append(objects, name)
+		}
+	}
+	return objects
+}
+
 // CountValues returns the number of strings, numbers and booleans in an object's state.
 func (v *Version) CountValues(object string) (n int) {
 	var count func(_, value lua.LValue) bool

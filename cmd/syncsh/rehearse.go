@@ -44,7 +44,7 @@ more or fewer steps, and names those that were never called.
 The other scripts and the settings are also those of the call's time. The report
 names those that have changed since, and warns if that leaves a method untested.
 
-Scripts that create an object, or migrate one by increasing its version, can't
+Scripts that create an object, increase its version or finish its migration can't
 run on the original state. They run on a separate copy, which evolves from the
 deploy onward, and only results, errors and events are compared call by call. Also,
 migrate runs on the final state. The report shows what it changes in any object,

@@ -1,6 +1,7 @@
 package past
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -52,7 +53,7 @@ type Loss struct {
 // A migrated holds the final state of a rehearsal before and after its migration.
 type migrated struct {
 	before, after    *luafsm.Version
-	objects          []string // those whose version rose
+	objects          []string // those whose version rose, or whose migration the scripts finished
 	oldInit, newInit luafsm.InitFields
 	cancelled        int                // timers
 	timersSet        map[string]int     // by object
@@ -77,10 +78,39 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 		return nil, err
 	}
 	after := m.Publish()
-	if objects := luafsm.Migrated(before, after); len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
+	resumed, err := resumedBy(ctx, scripts, before, after)
+	if err != nil {
+		return nil, err
+	}
+	objects := luafsm.Migrated(before, after)
+	for _, o := range resumed {
+		objects = append(objects, o.Name)
+		delete(oldInit, cmp.Or(o.Prototype, o.Name)) // it is already that of the new version
+	}
+	if len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
 		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, timers), pendingTimers(m)}, nil
 	}
 	return nil, nil
+}
+
+// resumedBy returns the objects whose unfinished migration was finished by code of the scripts.
+func resumedBy(ctx context.Context, scripts []command.Script, before, after *luafsm.Version) (objects []command.Object, err error) {
+	names := luafsm.Resumed(before, after)
+	if len(names) == 0 {
+		return nil, nil
+	}
+	d, err := NewNode("", after, nil).Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	given := withDependents(d.Scripts, scripts)
+	for _, name := range names {
+		o, _ := d.Object(name)
+		if prototype, _ := d.Object(cmp.Or(o.Prototype, name)); given[prototype.Script] {
+			objects = append(objects, o)
+		}
+	}
+	return objects, nil
 }
 
 // compare compares the two states with each other and with the replay.

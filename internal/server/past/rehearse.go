@@ -28,7 +28,7 @@ type Rehearsal struct {
 	Unsampled uint64
 	Pending   PendingTimers
 	Outdated  Outdated
-	// Migration is set if the scripts raise the version of an existing object, or create one.
+	// Migration is set if the scripts migrate an existing object, or create one.
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
 	Deployed command.Description
@@ -138,6 +138,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if err != nil {
 		return nil, err
 	}
+	r.Migrates = r.Migrates || final != nil
 	if r.Deployed, err = NewNode("", end.Publish(), nil).Describe(ctx); err != nil {
 		return nil, err
 	}
@@ -282,7 +283,7 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	defer before.Release()
 	defer after.Release()
 	r := replay{second, map[string]bool{}, timersSet(second, m.TimerIDs())}
-	for _, name := range luafsm.Migrated(before, after) {
+	for _, name := range slices.Concat(luafsm.Migrated(before, after), luafsm.Resumed(before, after)) {
 		r.shrunk[name] = after.CountValues(name) < before.CountValues(name)
 	}
 	return r, nil
