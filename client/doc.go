@@ -58,7 +58,8 @@
 // else "json", renames a field, skips it with "-", or has the option omitempty. Other
 // options of "json", such as string, are ignored. A nil pointer is absent; a nil slice or
 // map is empty, or absent with omitempty. A struct that marshals itself as text, such as
-// time.Time, is a string.
+// time.Time, is a string. MarshalJSON is never called, and a type that is no struct is sent
+// as its underlying type.
 //
 // A time.Duration is sent and scanned as nanoseconds, but the built-in objects use seconds.
 // Pass d.Seconds() and scan into a float64, tag the field `syncsh:"ttl,seconds"`, or use the

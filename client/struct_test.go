@@ -1,6 +1,7 @@
 package client
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -39,8 +40,9 @@ func TestStructWarnings(t *testing.T) {
 		A  int `json:"x"`
 		B  int `syncsh:"x"`
 	}{})
+	EncodeArgs(map[string]any{"n": json.Number("12")}, json.RawMessage("{}"), "12", []byte("{}"))
 	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`,
-		"a table does not set a time.Time", `two fields have the key "x"`}
+		"a table does not set a time.Time", `two fields have the key "x"`, "json.Number is sent as a string", "json.RawMessage is sent as a string"}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("got the warnings %q, want %q", got, want)
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -63,6 +64,12 @@ func appendCallArgs(b []byte, args []any) ([]byte, error) {
 
 var encodedNil = codec.AppendNil(nil)
 
+// These types are strings to Lua, although encoding/json writes them as the values that they spell.
+var (
+	jsonNumberType = reflect.TypeFor[json.Number]()
+	jsonRawType    = reflect.TypeFor[json.RawMessage]()
+)
+
 // appendValue appends the canonical encoding of v; see the package doc for the types.
 func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if depth > valueDepthMax {
@@ -86,6 +93,9 @@ func appendValue(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	case reflect.Float32, reflect.Float64:
 		return codec.AppendNumber(b, v.Float()), nil
 	case reflect.String:
+		if v.Type() == jsonNumberType {
+			typeWarner.warn("a json.Number is sent as a string; convert it with Int64, Float64 or String")
+		}
 		return codec.AppendString(b, v.String()), nil
 	case reflect.Interface:
 		return appendValue(b, v.Elem(), depth)
@@ -108,6 +118,9 @@ func inexact(n any) error {
 
 func appendSequence(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	if v.Type().Elem().Kind() == reflect.Uint8 {
+		if v.Type() == jsonRawType {
+			typeWarner.warn("a json.RawMessage is sent as a string; unmarshal it to send a table, or convert it to []byte")
+		}
 		if v.Kind() == reflect.Array { // Bytes requires an addressable array
 			p := reflect.New(v.Type()).Elem()
 			p.Set(v)
