@@ -121,6 +121,8 @@ func validationCases(t *testing.T) string {
 		{"rwlock/try_acquire", requestSchema, `["a","b","both",1]`, false},
 		{"paint/all", requestSchema, `[{"colour":"red","next":{"colour":"blue","sizes":{"3":1}},"sizes":[1,2]},"x",null]`, true},
 		{"paint/all", requestSchema, `[{"colour":"red","next":{"colour":"green","sizes":[]},"sizes":[1,2]}]`, false},
+		{"paint/all", requestSchema, `[{"colour":"red","sizes":{"$map":[[7,1.5]]}}]`, true},
+		{"paint/all", requestSchema, `[{"colour":"red","sizes":{"$map":[["7",1.5]]}}]`, false},
 		{"paint/all", responseSchema, `{"values":[[],1,2,3],"index":6}`, true},
 		{"paint/all", responseSchema, `{"values":[[],1,"2"],"index":6}`, false},
 		{"paint/raw", requestSchema, `[{"anything":1}]`, true},

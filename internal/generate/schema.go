@@ -72,16 +72,24 @@ var notInSchemaName = regexp.MustCompile(`[^\w.-]`)
 
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 
+// numberKeys describes a table whose keys are numbers.
+const numberKeys = "A table with numbers as keys. A response has an array if they are 1 to n, and otherwise an object. " +
+	"In a request, an object's keys are strings, so send an array or $map."
+
 // mapSchema returns the schema of a table with arbitrary keys. Such a table is written as
 // an array if its keys are 1..n, and as a $map object if two keys have the same string
-// form, like 1 and "1".
+// form, like 1 and "1". A request needs $map for any other table whose keys are not strings.
 func mapSchema(t signature.Type, types signature.Types) Schema {
 	value := SchemaOf(t.Of[1], types)
 	switch types.Resolve(t.Of[0]).Kind {
 	case signature.String:
 		return Schema{"type": "object", "additionalProperties": value}
 	case signature.Number, signature.Integer:
-		return Schema{"type": []string{"array", "object"}, "items": value, "additionalProperties": value}
+		pair := Schema{"type": "array", "prefixItems": []Schema{SchemaOf(t.Of[0], types), value}, "minItems": 2, "maxItems": 2}
+		return Schema{"description": numberKeys, "anyOf": []Schema{
+			{"type": []string{"array", "object"}, "items": value, "additionalProperties": value},
+			special("$map", Schema{"type": "array", "items": pair}),
+		}}
 	}
 	return Schema{"type": []string{"array", "object"}}
 }
