@@ -164,6 +164,7 @@ export class Cluster {
    * a watch. This client's later calls wait until "now" is fixed; await `ready` before calling through another client.
    */
   events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
+    if ((topic ?? null) === null) throw new globalThis.TypeError(`events requires a topic, or "*" for all, not ${topic}`);
     if (start && typeof start === "object") _checkOptions("events", start, ["fromIndex"]);
     const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();
     const request = this.#get(`watch?topic=${encodeURIComponent(topic)}&${from}`);
