@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import typing
 from typing import Any
 
@@ -29,11 +28,8 @@ class _LiveQuery(_Mirror, typing.Generic[_T]):
         return super().on_change(callback, on_error)
 
     def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object]:
-        report = self._log if on_error is None else on_error
+        report = super()._error_callback(on_error)
         return lambda error: None if error.code == "closed" else report(error)
-
-    def _log(self, error: SyncshError) -> None:
-        logging.getLogger("syncsh").warning("the %s has failed: %s", self._subject.title, error)
 
     if typing.TYPE_CHECKING:  # the inherited members, with the type of the result
 

@@ -6,6 +6,7 @@ import asyncio
 import builtins
 import contextlib
 import inspect
+import logging
 import math
 import os
 import typing
@@ -76,7 +77,8 @@ class _Mirror:
         """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) once the mirror has ended.
 
         They run on a thread of the mirror; after `async with`, in the event loop while that is open. Either may
-        be an `async def`, which runs in the caller's event loop if there is one. Returns an unsubscribe function.
+        be an `async def`, which runs in the caller's event loop if there is one. Without on_error, an end
+        other than close() is logged. Returns an unsubscribe function.
         """
         if not callable(callback) or not (on_error is None or callable(on_error)):
             raise TypeError("on_change requires functions: pass f, not f()")
@@ -86,8 +88,12 @@ class _Mirror:
             loop = _running_loop() or loop
         return self._listen(callback, self._error_callback(on_error), loop, distinct=True)
 
-    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object] | None:
-        return on_error
+    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object]:
+        return self._log if on_error is None else on_error
+
+    def _log(self, error: SyncshError) -> None:
+        if error.code != "closed":
+            logging.getLogger("syncsh").warning("the %s has failed: %s", self._subject.title, error)
 
     def close(self) -> None:
         self._stream().close()

@@ -114,7 +114,8 @@ export class _Mirror<T = _Value> {
 
   /**
    * Calls `callback` with each new value, and `onError` when it is or becomes stale or ended, or its query fails. After `onError`,
-   * `callback` reports the recovery. Returns an unsubscribe function.
+   * `callback` reports the recovery. Without `onError`, a failed query and an end other than close() are logged. Returns an
+   * unsubscribe function.
    */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
     if ([callback, onError].some(_isGenerator)) _warnOnce("onChange never runs the body of a generator function");
@@ -123,7 +124,8 @@ export class _Mirror<T = _Value> {
       const { value, error } = this.getSnapshot(), { text, failure } = this.#content;
       if (error) {
         if (onError || failure) known = undefined;
-        onError?.(error);
+        if (onError) onError(error);
+        else if (error.code !== "stale" && error.code !== "closed") _warnOnce(`${this.#content.title} has failed: ${error.message}`);
       } else if (text === undefined || text !== known) {
         known = text;
         callback(value);

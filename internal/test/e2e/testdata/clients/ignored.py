@@ -83,6 +83,11 @@ with cluster:
         assert "on_change never runs" in logged.get_nowait()
         mirror.max_staleness = 5
         assert "max_staleness has no effect" in logged.get_nowait()
+    cluster.create("gone", "kv")
+    with cluster.mirror("gone") as mirror:
+        mirror.on_change(print)
+        cluster.drop("gone")
+        expect("the mirror of gone has failed: not_found")
     with Lock(cluster, "door").hold("front", on_lost=generator):
         assert "on_lost never runs" in logged.get_nowait()
     guard = Lock(cluster, "door").hold("front")

@@ -86,6 +86,12 @@ await assert.rejects(new Lock(cluster, "door").hold("front", function* () {}), /
 (await cluster.mirror("counter")).onChange(function* () {})();
 expect("onChange never runs");
 
+// A program that only follows a callback must learn that the mirror has ended.
+await cluster.create("gone", "kv");
+(await cluster.mirror("gone")).onChange(() => {});
+await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.drop("gone")]);
+expect("the mirror of gone has failed");
+
 await cluster.close();
 
 const mistyped = await LocalNode.start("counter", { timeout: "5s", onExit: "restart" } as never);
