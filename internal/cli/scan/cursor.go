@@ -105,12 +105,18 @@ func (c *Cursor) explain(err error) error {
 	var failed *command.Error
 	switch unsupported := command.Unsupported(err); {
 	case c.index == 0 && unsupported:
-		return fmt.Errorf("%w: %w", ErrUnsupported, err)
+		return unsupportedError{err}
 	case c.index != 0 && (unsupported || errors.As(err, &failed) && failed.Code == command.CodeNotFound):
 		return ErrLost
 	}
 	return err
 }
+
+// unsupportedError matches ErrUnsupported, but has the node's message, since that may be a real
+// denial; see command.Unsupported.
+type unsupportedError struct{ error }
+
+func (e unsupportedError) Unwrap() []error { return []error{ErrUnsupported, e.error} }
 
 // Each calls yield for each entry of the table at path. page must be the first page
 // returned for All(path). An entry's value is nil if it is a table larger than a page.
