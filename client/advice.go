@@ -262,8 +262,14 @@ func (c *Client) checkChunk(ctx context.Context, mode Mode, source string, args 
 		if err = cmp.Or(err, luacode.Incompatible()); err != nil {
 			return c.unchecked("the Lua code", err)
 		}
-		called := slices.DeleteFunc(slices.Clone(catalog.Scripts), func(s Script) bool {
-			return !slices.ContainsFunc(catalog.Objects, func(o command.Object) bool { return o.Script == s.Name && strings.Contains(source, o.Name) })
+		called := lint.CalledByChunk(source, func(object string) *command.Description {
+			if _, known := catalog.Object(object); known {
+				return catalog.About(object)
+			}
+			if latest, err := c.readCatalog(mode, object); err == nil { // a catalog lists only some instances
+				return latest.About(object)
+			}
+			return nil
 		})
 		warnings := lint.ChunkWarnings(source, args, called)
 		if flag := lint.CommentedFlag(source); flag != "" && isWrite {

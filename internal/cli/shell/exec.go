@@ -145,11 +145,16 @@ func (s *Session) sendChunk(ctx context.Context, c Chunk, kind command.QueryKind
 // lintChunk warns of the parts of a chunk that had no effect. A user who can't fetch the scripts
 // gets no warnings about calls of their methods.
 func (s *Session) lintChunk(t *task, c Chunk) {
-	var deployed []command.Script
+	var called lint.Called
 	if strings.Contains(c.Source, ":") && s.refresh(t.thread) == nil {
-		deployed = s.Description().Scripts
+		called = lint.CalledByChunk(c.code(), func(object string) *command.Description {
+			if _, known := s.Object(object); !known && s.lookUp(t.thread, object) != nil {
+				return nil
+			}
+			return s.catalog.Load().About(object)
+		})
 	}
-	for _, text := range lint.ChunkWarnings(c.code(), len(c.Args), deployed) {
+	for _, text := range lint.ChunkWarnings(c.code(), len(c.Args), called) {
 		fmt.Fprintln(s.conf.Err, command.Warning+text)
 	}
 }

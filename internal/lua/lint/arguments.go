@@ -17,12 +17,24 @@ import (
 // Arguments reports surplus arguments and wrong options in calls to built-in functions. The
 // state machine ignores them, and must continue to for the scripts that are already deployed.
 // It also checks calls to the methods that the scripts define.
-func Arguments(scripts []command.Script) (out []luafsm.Finding) {
-	all, _ := definitions(scripts)
+func Arguments(scripts []command.Script) []luafsm.Finding { return argumentsAmong(scripts, Called{}) }
+
+// argumentsAmong is like Arguments, but also checks the calls of deployed objects.
+func argumentsAmong(scripts []command.Script, called Called) (out []luafsm.Finding) {
+	all, _ := definitions(slices.Concat(called.Scripts, scripts))
 	callees := map[callee]defined{}
 	for _, d := range all {
 		if d.object != nil && !d.special() {
 			callees[callee{object: d.object.name, name: d.name}] = d
+		}
+	}
+	methods := map[string][]defined{} // by prototype
+	for _, d := range callees {
+		methods[d.object.name] = append(methods[d.object.name], d)
+	}
+	for object, prototype := range called.prototypes {
+		for _, d := range methods[prototype] {
+			callees[callee{object: object, name: d.name}] = d
 		}
 	}
 	for _, s := range scripts {

@@ -20,8 +20,8 @@ func chunkScript(source string) command.Script {
 }
 
 // ChunkWarnings returns the warnings about a valid chunk that gets the given number of arguments
-// and calls the deployed scripts.
-func ChunkWarnings(source string, args int, deployed []command.Script) (warnings []string) {
+// and calls the given objects.
+func ChunkWarnings(source string, args int, called Called) (warnings []string) {
 	src, f := luafsm.Parse(chunkScript(source))
 	if f != nil {
 		return nil
@@ -49,10 +49,8 @@ func ChunkWarnings(source string, args int, deployed []command.Script) (warnings
 	for _, f := range EscapesIn(source) {
 		warn(f.Line, "%s", f.Text)
 	}
-	for _, f := range Arguments(append([]command.Script{chunkScript(source)}, deployed...)) {
-		if f.File == command.ChunkName {
-			warn(f.Line, "%s", f.Text)
-		}
+	for _, f := range argumentsAmong([]command.Script{chunkScript(source)}, called) {
+		warn(f.Line, "%s", f.Text)
 	}
 	return warnings
 }

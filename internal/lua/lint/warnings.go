@@ -25,7 +25,8 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.
 		return methods != nil
 	}
 	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), Arguments(scripts), strictComments(scripts), forbiddenInModules(scripts, deployed),
+	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), argumentsAmong(scripts, calledByScripts(scripts, deployed)),
+		strictComments(scripts), forbiddenInModules(scripts, deployed),
 		objectsAtLoad(scripts, isObject), acceptedErrors(scripts))
 }
 

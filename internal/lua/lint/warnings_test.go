@@ -132,7 +132,7 @@ func TestChangedResultsInTheCluster(t *testing.T) {
 		`local t = s:get("t") t = s.t t.x = 7`:         false,
 		`for _, r in pairs(s:get("t")) do r.x = 7 end`: true,
 	} {
-		if got := strings.Join(ChunkWarnings(source, 0, deployed), "\n"); strings.Contains(got, "is a copy of the state") != warns {
+		if got := strings.Join(ChunkWarnings(source, 0, Called{Scripts: deployed}), "\n"); strings.Contains(got, "is a copy of the state") != warns {
 			t.Errorf("%s: got %q", source, got)
 		}
 	}

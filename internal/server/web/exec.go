@@ -119,23 +119,29 @@ func (a *account) lintChunk(ctx context.Context, j *job, e execRequest) {
 		j.warn(fmt.Sprintf("the source is longer than %d bytes, so it was not checked for ignored arguments", lintedMax))
 		return
 	}
-	var called []command.Script
+	var called lint.Called
 	if strings.Contains(e.source, ":") {
-		d, err := a.deployedScripts(ctx, j.by)
-		if err != nil {
+		if _, err := a.deployedScripts(ctx, j.by); err != nil { // this brings the cache up to date
 			j.warn(fmt.Sprintf("the calls of methods were not checked for ignored arguments: %v", err))
-			d = &description{Description: new(command.Description)}
-		}
-		for _, s := range d.Scripts {
-			switch named := func(o command.Object) bool { return o.Script == s.Name && strings.Contains(e.source, o.Name) }; {
-			case !slices.ContainsFunc(d.Objects, named):
-			case len(s.Source) > room:
-				j.warn(fmt.Sprintf("the calls of methods in %s were not checked for ignored arguments: the scripts are too large", s.Name))
-			default:
-				called, room = append(called, s), room-len(s.Source)
-			}
+		} else {
+			called = lint.CalledByChunk(e.source, func(object string) *command.Description {
+				for _, fresh := range []bool{false, true} { // the cache lists only some instances
+					if d, err := a.describeBy(ctx, j.by, &options{mode: client.Stale}, object, fresh); err == nil && d.object.Name != "" {
+						return d.Description
+					}
+				}
+				return nil
+			})
 		}
 	}
+	called.Scripts = slices.DeleteFunc(called.Scripts, func(s command.Script) bool {
+		if len(s.Source) > room {
+			j.warn(fmt.Sprintf("the calls of methods in %s were not checked for ignored arguments: the scripts are too large", s.Name))
+			return true
+		}
+		room -= len(s.Source)
+		return false
+	})
 	j.warn(lint.ChunkWarnings(e.source, len(e.args), called)...)
 }
 
