@@ -43,7 +43,7 @@ func (f *File) chooseFor(helpers []string, given []command.Script, names []strin
 		stem, ok := strings.CutSuffix(filepath.Base(f.Path), ending)
 		for _, dir := range dirs {
 			path := filepath.Join(dir, stem+".lua")
-			if _, err := os.Stat(path); ok && err == nil && !f.has(stem+".lua") {
+			if _, err := os.Stat(path); ok && err == nil && !f.has(stem+".lua") && !isReplaced(path, given) {
 				if err := f.add(path); err != nil {
 					return err
 				}
@@ -83,6 +83,22 @@ func (f *File) chooseFor(helpers []string, given []command.Script, names []strin
 		f.Warnings = append(f.Warnings, warning.String())
 	}
 	return nil
+}
+
+// isReplaced reports whether one of the given scripts defines an object that the script at path
+// defines too.
+func isReplaced(path string, given []command.Script) bool {
+	source, _ := os.ReadFile(path) // add reports the error
+	_, objects := objectsOf(string(source))
+	for _, s := range given {
+		_, defines := objectsOf(s.Source)
+		for name := range defines {
+			if objects[name] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // warnOfHidden warns if the script at path was chosen over one in a farther directory, as an old
