@@ -22,12 +22,24 @@ func (u *upgrade) noteNotRun(o *object, d *definition) {
 		u.line("%s: a variable, function or module that init uses has changed, but init runs for new objects only", o.name)
 	}
 	switch {
-	case d.migrate == nil:
+	case d.migrate == nil || u.stillMigrates(d):
 	case !sameInit(old.migrate, d.migrate):
 		u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
 	case !sameHelpers(old.migrate, d.migrate):
 		u.line("%s: a variable, function or module that migrate uses has changed, but the version is still %d", o.name, d.version)
 	}
+}
+
+// stillMigrates reports whether an instance of d has yet to finish its migration.
+func (u *upgrade) stillMigrates(d *definition) (found bool) {
+	for _, section := range []string{sectionMigrating, sectionHalted} {
+		u.m.store.Section(section).Each(nil, func(name, _ lua.LValue) bool {
+			o := u.roots.named(name.String())
+			found = found || o != nil && u.p.class(o) == d
+			return !found
+		})
+	}
+	return found
 }
 
 // sameHelpers reports whether two methods with the same code use equal variables of their scripts.

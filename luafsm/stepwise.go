@@ -209,18 +209,27 @@ func (u *upgrade) resume(o *object, d *definition) error {
 	g, halted := readMigration(u.m.store.Section(sectionHalted), nil, o.name)
 	switch {
 	case !halted:
+		if u.m.current.dry && u.deploysCodeOf(d) { // a logged deploy's result is replicated, and must not change
+			u.lineAbout(o, "its migration is still running")
+			u.stepwise++
+		}
 	case u.deploys(d.script) && g.waits == "":
 		u.later = append(u.later, func() error { return u.beginSteps(o, g) })
 	case !u.m.limits.has(quirkHaltedStays):
 		u.m.retryMigration(o.name, g)
 		u.lineAbout(o, "retrying its halted migration")
-		code := map[string]bool{}
-		u.p.modules.addRequired(code, d.script)
-		if slices.ContainsFunc(u.scripts, func(s command.Script) bool { return code[s.Name] }) {
+		if u.deploysCodeOf(d) {
 			u.stepwise++
 		}
 	}
 	return nil
+}
+
+// deploysCodeOf reports whether the deploy includes a definition's script, or one of its modules.
+func (u *upgrade) deploysCodeOf(d *definition) bool {
+	code := map[string]bool{}
+	u.p.modules.addRequired(code, d.script)
+	return slices.ContainsFunc(u.scripts, func(s command.Script) bool { return code[s.Name] })
 }
 
 // retryMigration marks a halted migration as running, so that ticks resume it.

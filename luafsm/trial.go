@@ -36,7 +36,7 @@ type FieldChanges struct {
 	Opaque []string
 	// Kept lists the other fields that the object had.
 	Kept []string
-	// Raised is set if the object itself is migrated.
+	// Raised is set if the object itself is migrated, or its halted migration is resumed.
 	Raised bool
 }
 
@@ -65,10 +65,14 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 	m.store.Report(written)
 	for name := range m.namedObjects() {
 		was, is := before.roots.named(name), m.roots.named(name)
-		if was == nil || is == nil || was.version == is.version && !written[name] {
+		if was == nil || is == nil {
 			continue
 		}
-		c := FieldChanges{Raised: was.version != is.version}
+		_, resumed := readMigration(m.store.Section(sectionHalted), before.state, name)
+		c := FieldChanges{Raised: was.version != is.version || resumed}
+		if !c.Raised && !written[name] {
+			continue
+		}
 		each(is.table, before.state, func(field string, value lua.LValue) {
 			_, isTable := state.TableOf(value)
 			switch {
