@@ -386,8 +386,11 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	case o := <-ch:
 		return o.result, o.err
 	default:
-		return command.Result{}, errorf(CodeTimeout, "%v; outcome unknown", ctx.Err())
 	}
+	if r.repeatable() {
+		return command.Result{}, errorf(CodeTimeout, "%v", ctx.Err())
+	}
+	return command.Result{}, errorf(CodeTimeout, "%v; outcome unknown", ctx.Err())
 }
 
 // Call calls a replicated method of an object. As in Lua, the method ignores arguments for which

@@ -225,6 +225,10 @@ func asInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() == nil || err == nil {
 		return err
 	}
+	// A read has the same code, but no outcome.
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == client.CodeTimeout && strings.Contains(failed.Message, "outcome unknown") {
+		return shell.ErrInterruptedWrite
+	}
 	if errors.Is(err, context.Canceled) || client.CodeOf(err).Retry() == command.Elsewhere {
 		return shell.ErrInterrupted
 	}

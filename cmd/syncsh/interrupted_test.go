@@ -1,0 +1,26 @@
+package main
+
+import (
+	"context"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+)
+
+// A command that is interrupted after it has sent a write says so. A read, or a write that was
+// not sent, ends silently.
+func TestInterruptedWrite(t *testing.T) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	for err, want := range map[*client.Error]error{
+		{Code: client.CodeTimeout, Message: "context canceled; outcome unknown"}: shell.ErrInterruptedWrite,
+		{Code: client.CodeTimeout, Message: "context canceled"}:                  shell.ErrInterrupted,
+		{Code: client.CodeNoLeader, Message: "not sent: context canceled"}:       shell.ErrInterrupted,
+	} {
+		if got := asInterrupted(ctx, &deploy.Error{Err: err}); got != want {
+			t.Errorf("%v: got %v, want %v", err, got, want)
+		}
+	}
+}
