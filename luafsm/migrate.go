@@ -22,10 +22,11 @@ func (u *upgrade) noteNotRun(o *object, d *definition) {
 		u.line("%s: a variable, function or module that init uses has changed, but init runs for new objects only", o.name)
 	}
 	switch {
-	case d.migrate == nil || u.stillMigrates(d):
+	case d.migrate == nil || sameInit(old.migrate, d.migrate) && sameHelpers(old.migrate, d.migrate):
+	case u.stillMigrates(d): // tested only after a change, because it may visit every instance
 	case !sameInit(old.migrate, d.migrate):
 		u.line("%s: migrate has changed, but does not run because the version is still %d", o.name, d.version)
-	case !sameHelpers(old.migrate, d.migrate):
+	default:
 		u.line("%s: a variable, function or module that migrate uses has changed, but the version is still %d", o.name, d.version)
 	}
 }
