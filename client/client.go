@@ -272,6 +272,9 @@ func (c *Client) Exec(ctx context.Context, op Op, mode Mode, payload []byte) (Re
 	if err != nil { // execUntil gives up early if its next backoff would pass the deadline
 		err = withCause(ctx, err, time.Until(end) < 2*retryMax)
 	}
+	if e, ok := err.(*Error); ok && e.Code == CodeTimeout && !(&request{op: op}).repeatable() {
+		err = command.InDoubt(e)
+	}
 	return res, err
 }
 
@@ -386,11 +389,8 @@ func (c *Client) once(ctx context.Context, r request, timeout time.Duration) (co
 	case o := <-ch:
 		return o.result, o.err
 	default:
+		return command.Result{}, errorf(CodeTimeout, "%v; outcome unknown", ctx.Err())
 	}
-	if r.repeatable() {
-		return command.Result{}, errorf(CodeTimeout, "%v", ctx.Err())
-	}
-	return command.Result{}, errorf(CodeTimeout, "%v; outcome unknown", ctx.Err())
 }
 
 // Call calls a replicated method of an object. As in Lua, the method ignores arguments for which

@@ -340,19 +340,25 @@ func TestTimeout(t *testing.T) {
 	wantCode(t, err, CodeNoLeader, "not sent: context canceled")
 }
 
+// A cancelled request times out. Only a write is then in doubt.
 func TestCancel(t *testing.T) {
 	arrived := make(chan struct{})
 	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, _ wire.Request, b []byte) []byte {
-		close(arrived)
+		arrived <- struct{}{}
 		return b
 	})}})
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		<-arrived
-		cancel()
-	}()
-	_, err := c.Call(ctx, "o", "m")
-	wantCode(t, err, CodeTimeout, "context canceled; outcome unknown")
+	for isWrite, send := range map[bool]func(context.Context, string, string, ...any) ([]any, error){true: c.Call, false: c.Query} {
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			<-arrived
+			cancel()
+		}()
+		_, err := send(ctx, "o", "m")
+		wantCode(t, err, CodeTimeout, "context canceled; outcome unknown")
+		if got := command.IsInDoubt(err); got != isWrite {
+			t.Errorf("in doubt: got %v, want %v", got, isWrite)
+		}
+	}
 }
 
 // A caller gives up on a call, and the node's response arrives later. The client must not mistake

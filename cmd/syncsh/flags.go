@@ -225,8 +225,7 @@ func asInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() == nil || err == nil {
 		return err
 	}
-	// A read has the same code, but no outcome.
-	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == client.CodeTimeout && strings.Contains(failed.Message, "outcome unknown") {
+	if command.IsInDoubt(err) {
 		return shell.ErrInterruptedWrite
 	}
 	if errors.Is(err, context.Canceled) || client.CodeOf(err).Retry() == command.Elsewhere {

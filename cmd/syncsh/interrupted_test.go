@@ -7,6 +7,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A command that is interrupted after it has sent a write says so. A read, or a write that was
@@ -14,10 +15,11 @@ import (
 func TestInterruptedWrite(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
+	timeout := &client.Error{Code: client.CodeTimeout, Message: "context canceled; outcome unknown"}
 	for err, want := range map[*client.Error]error{
-		{Code: client.CodeTimeout, Message: "context canceled; outcome unknown"}: shell.ErrInterruptedWrite,
-		{Code: client.CodeTimeout, Message: "context canceled"}:                  shell.ErrInterrupted,
-		{Code: client.CodeNoLeader, Message: "not sent: context canceled"}:       shell.ErrInterrupted,
+		command.InDoubt(timeout): shell.ErrInterruptedWrite,
+		timeout:                  shell.ErrInterrupted,
+		{Code: client.CodeNoLeader, Message: "not sent: context canceled"}: shell.ErrInterrupted,
 	} {
 		if got := asInterrupted(ctx, &deploy.Error{Err: err}); got != want {
 			t.Errorf("%v: got %v, want %v", err, got, want)

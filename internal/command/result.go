@@ -1,6 +1,8 @@
 package command
 
 import (
+	"errors"
+
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
@@ -73,6 +75,22 @@ type Error struct {
 	Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 	Index     uint64
 	Cause     error // the context's error, if the client interrupted the call
+
+	inDoubt bool // see InDoubt
+}
+
+// InDoubt returns a copy of e for which IsInDoubt is true. The client uses it for the timeout of
+// a write, which has the same code as that of a read.
+func InDoubt(e *Error) *Error {
+	marked := *e
+	marked.inDoubt = true
+	return &marked
+}
+
+// IsInDoubt reports whether err is that of a write that may still take effect.
+func IsInDoubt(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.inDoubt
 }
 
 func (e *Error) Unwrap() error { return e.Cause }
