@@ -181,7 +181,11 @@ func differs(r *past.Rehearsal) bool {
 func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 	if g := r.Migration; g != nil {
 		for _, path := range g.Forgotten[:min(len(g.Forgotten), forgottenShown)] {
-			warnings = append(warnings, luafsm.ForgottenText(path, g.AlsoForgotten[path]))
+			text := luafsm.ForgottenText(path, g.AlsoForgotten[path])
+			if g.Resumed {
+				text += ", unless a method removed it before the migration began"
+			}
+			warnings = append(warnings, text)
 		}
 		if more := len(g.Forgotten) - forgottenShown; more > 0 {
 			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))

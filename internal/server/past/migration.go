@@ -39,6 +39,9 @@ type Migration struct {
 	Forgotten, InitFails []string
 	// AlsoForgotten counts the other instances that lack each path of Forgotten.
 	AlsoForgotten map[string]int
+	// Resumed is set if the scripts finish a migration that had begun. The previous version's init
+	// is then unknown, so Forgotten may list a field that it set and that a method removed.
+	Resumed bool
 }
 
 // A Loss describes an object whose migration appears to lose data. It has fewer values
@@ -54,6 +57,7 @@ type Loss struct {
 type migrated struct {
 	before, after    *luafsm.Version
 	objects          []string // those whose version rose, or whose migration the scripts finished
+	resumed          bool     // see Migration.Resumed
 	oldInit, newInit luafsm.InitFields
 	cancelled        int                // timers
 	timersSet        map[string]int     // by object
@@ -88,7 +92,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 		delete(oldInit, cmp.Or(o.Prototype, o.Name)) // it is already that of the new version
 	}
 	if len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
-		return &migrated{before, after, objects, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, timers), pendingTimers(m)}, nil
+		return &migrated{before, after, objects, len(resumed) > 0, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, timers), pendingTimers(m)}, nil
 	}
 	return nil, nil
 }
@@ -123,7 +127,7 @@ func (s *migrated) compare(r replay) *Migration {
 	}
 	// A migration can write to any object. The migrated ones come first, because a summary is short.
 	existing := slices.Concat(s.objects, slices.DeleteFunc(slices.Clone(before.Objects()), func(name string) bool { return rose[name] }))
-	g := &Migration{Changes: luafsm.Summarize(before, after, existing), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil}
+	g := &Migration{Changes: luafsm.Summarize(before, after, existing), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Resumed: s.resumed}
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
