@@ -97,6 +97,10 @@ func TestClientAdvice(t *testing.T) {
 	log.expect(t, "ignores args", "argument #2", "only a Lua comment")
 	must(c.ExecLuaDryRun(ctx, "counter:get(1) --dry-run"))
 	log.expect(t, "argument #1")
+	must(nil, c.Create(ctx, "visits", "counter")) // the client's catalog predates this instance
+	must(c.ExecLua(ctx, "visits:inc(1, 2)"))
+	log.expect(t, "visits:inc: argument #2")
+	must(nil, c.Drop(ctx, "visits"))
 	must(c.AddUser(ctx, "ann", "call:countr"))
 	log.expect(t, "call:countr allows nothing", "without a cluster key")
 	must(nil, c.SetPermissions(ctx, "ann", "call:kv.sett"))
