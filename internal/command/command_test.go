@@ -379,7 +379,7 @@ func TestResultAsError(t *testing.T) {
 	}
 	err := (Result{Index: 3, Code: CodeNotFound, Message: "no object x", Traceback: "t", Value: []byte{1}}).Err()
 	var e *Error
-	if !errors.As(err, &e) || !reflect.DeepEqual(*e, Error{CodeNotFound, "no object x", "t", []byte{1}, 3, nil}) {
+	if !errors.As(err, &e) || !reflect.DeepEqual(*e, Error{Code: CodeNotFound, Message: "no object x", Traceback: "t", Value: []byte{1}, Index: 3}) {
 		t.Errorf("%#v", err)
 	}
 	if got := err.Error(); got != "not_found: no object x" {
