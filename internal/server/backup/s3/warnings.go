@@ -10,7 +10,7 @@ import (
 var foreignEndpointVariables = []string{"AWS_ENDPOINT", "AWS_S3_ENDPOINT", "AWS_S3_ENDPOINT_URL", "S3_ENDPOINT", "S3_ENDPOINT_URL"}
 
 // Warnings returns the AWS settings that have no effect, although they are meant to change
-// where the backups go.
+// where the backups go, or how they get there.
 func (*Store) Warnings() []string { return ignoredSettings() }
 
 func ignoredSettings() (warnings []string) {
@@ -38,6 +38,22 @@ func ignoredSettings() (warnings []string) {
 	}
 	if endpoint == "" && p.enables("use_fips_endpoint") {
 		warnings = append(warnings, "the AWS setting use_fips_endpoint is not supported; set AWS_ENDPOINT_URL to the FIPS endpoint")
+	}
+	return append(warnings, ignoredDurations(shared, p)...)
+}
+
+// ignoredDurations warns of each invalid duration_seconds in the chain of roles that starts at p.
+func ignoredDurations(shared sharedConfig, p profile) (warnings []string) {
+	for seen := map[string]bool{}; p.settings["role_arn"] != "" && !seen[p.name]; {
+		seen[p.name] = true
+		if _, valid := p.roleSeconds(); !valid {
+			warnings = append(warnings, fmt.Sprintf("duration_seconds in the AWS profile %q is ignored: %q is not a number of seconds", p.name, p.settings["duration_seconds"]))
+		}
+		source, err := shared.profile(p.settings["source_profile"])
+		if err != nil { // the first request reports it
+			break
+		}
+		p = source
 	}
 	return warnings
 }
