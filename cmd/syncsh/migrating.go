@@ -2,24 +2,28 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
-	migrationsShown = 5           // maximum number listed by `syncsh status`
+	migrationsShown = 5           // maximum number listed by `syncsh status`, except in JSON
 	migrationsWait  = time.Second // timeout for listing them: status must work without a quorum
 )
 
-// writeMigrations writes the migrations section of `syncsh status`: the objects being
-// migrated, and the reason for any halt. It writes nothing if there is no quorum or the
-// user lacks permission.
-func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *client.Status) {
+// A migrationLister is Client.Migrations.
+type migrationLister func(context.Context) (client.MigrationList, error)
+
+// migrationsIn returns the unfinished migrations of the cluster s, or a warning if they can't be
+// listed. A user who lacks the permission gets neither, since the status itself counts them.
+func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister) (list client.MigrationList, warnings []string) {
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {
 		for _, a := range n.Alarms {
@@ -27,16 +31,56 @@ func writeMigrations(ctx context.Context, w io.Writer, c *client.Client, s *clie
 		}
 	}
 	if !some {
-		return
+		return list, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, migrationsWait)
 	defer cancel()
-	list, _ := c.Migrations(ctx)
-	for _, m := range list.Migrations[:min(len(list.Migrations), migrationsShown)] {
+	list, err := lister(ctx)
+	if err != nil && client.CodeOf(err) != client.CodeDenied {
+		warnings = []string{"could not list the migrations: " + oneLine(err)}
+	}
+	return list, warnings
+}
+
+// dialMigrations is a migrationLister for a command that has no connection.
+func (f *clientFlags) dialMigrations(ctx context.Context) (client.MigrationList, error) {
+	c, err := f.dial(ctx)
+	if err != nil {
+		return client.MigrationList{}, err
+	}
+	defer c.Close()
+	return c.Migrations(ctx)
+}
+
+// writeMigrations writes the migrations section of `syncsh status`: the objects being
+// migrated, and the reason for any halt.
+func writeMigrations(w io.Writer, list client.MigrationList) {
+	shown := list.Migrations[:min(len(list.Migrations), migrationsShown)]
+	for _, m := range shown {
 		if m.Error == "" {
 			fmt.Fprintln(w, repl.Progress(m))
 		} else {
 			fmt.Fprintf(w, "%s: %s\n", repl.Progress(m), oneCell(m.Error))
 		}
 	}
+	if more := int(list.Pending+list.Failed) - len(shown); more > 0 {
+		fmt.Fprintf(w, "and %s\n", tty.Count(more, "more migration"))
+	}
+}
+
+// migrationView is a migration as `syncsh status --json` prints it.
+type migrationView struct {
+	Object string          `json:"object"`
+	From   uint64          `json:"from"`
+	To     uint64          `json:"to"`
+	Steps  uint64          `json:"steps"`
+	Cursor json.RawMessage `json:"cursor,omitempty"`
+	Error  string          `json:"error,omitempty"`
+}
+
+func migrationViews(list client.MigrationList) (views []migrationView) {
+	for _, m := range list.Migrations {
+		views = append(views, migrationView{m.Object, m.From, m.To, m.Steps, json.RawMessage(repl.CursorText(m)), m.Error})
+	}
+	return views
 }

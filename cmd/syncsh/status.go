@@ -101,7 +101,7 @@ above about the others.`,
 				if err != nil {
 					return err
 				}
-				return f.showStatus(ctx, tty.Stdout, s)
+				return f.showStatus(ctx, tty.Stdout, s, f.dialMigrations)
 			})
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
@@ -110,26 +110,26 @@ above about the others.`,
 				if err != nil {
 					return err
 				}
-				if err = f.showStatus(ctx, w, s); err == nil && !f.json {
-					writeMigrations(ctx, w, c, s)
-				}
-				return failUnless(watch || s.Healthy, err)
+				return failUnless(watch || s.Healthy, f.showStatus(ctx, w, s, c.Migrations))
 			})
 		})
 	}
 	return cmd
 }
 
-// showStatus writes a status, followed by warnings about the setup.
-func (f *clientFlags) showStatus(ctx context.Context, w io.Writer, s *client.Status) error {
-	warnings := checkTexts(doctor.Mismatches(ctx, f.probeConfig(), s))
+// showStatus writes a status, followed by the unfinished migrations and warnings about the setup.
+func (f *clientFlags) showStatus(ctx context.Context, w io.Writer, s *client.Status, lister migrationLister) error {
+	migrations, warnings := migrationsIn(ctx, s, lister)
+	warnings = append(warnings, checkTexts(doctor.Mismatches(ctx, f.probeConfig(), s))...)
 	if f.json {
 		return api.WriteJSON(w, struct {
 			*client.Status
-			Warnings []string `json:"warnings,omitempty"`
-		}{s, warnings})
+			Migrations []migrationView `json:"migrations,omitempty"`
+			Warnings   []string        `json:"warnings,omitempty"`
+		}{s, migrationViews(migrations), warnings})
 	}
 	render.WriteStatus(w, s)
+	writeMigrations(w, migrations)
 	for _, text := range warnings {
 		fmt.Fprintln(w, command.Warning+text)
 	}

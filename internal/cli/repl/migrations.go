@@ -80,7 +80,7 @@ func (d *stallDetector) observe(migrations []client.Migration) {
 		}
 		d.since[m.Object] = first
 		// A migrate that keeps its position in the state returns true.
-		if d.warned || m.Steps < first.Steps+stalledSteps || cursorText(m) == "true" {
+		if d.warned || m.Steps < first.Steps+stalledSteps || CursorText(m) == "true" {
 			continue
 		}
 		d.warned = true
@@ -139,14 +139,14 @@ func Progress(m client.Migration) string {
 	if m.Error != "" {
 		verb = "halted"
 	}
-	if text := cursorText(m); text != "" {
+	if text := CursorText(m); text != "" {
 		at = fmt.Sprintf(", cursor %.80s", text)
 	}
 	return fmt.Sprintf("%s: %s after %s%s", m.Object, verb, tty.Count(int(m.Steps), "step"), at)
 }
 
-// cursorText returns a migration's cursor as JSON, or "" if it has none that JSON can express.
-func cursorText(m client.Migration) string {
+// CursorText returns a migration's cursor as JSON, or "" if it has none that JSON can express.
+func CursorText(m client.Migration) string {
 	text, err := jsonvalue.Append(nil, m.Cursor)
 	if err != nil || len(m.Cursor) == 0 {
 		return ""
