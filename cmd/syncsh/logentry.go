@@ -193,8 +193,10 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	case r.startsBefore(c.Snapshot): // visitEarlier has named what is missing
 	case n == 0 && c.Snapshot != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries after the newest snapshot, which is at index %d\n", c.Snapshot.Index)
-	case n > 0 && none:
-		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log covers %d to %d\n", c.Entries[0].First(), c.Entries[n-1].Index)
+	case n > 0 && r.from > uint64(c.LastIndex()):
+		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log ends at index %d\n", c.LastIndex())
+	case n > 0 && none: // the start of the log is lost
+		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the first readable entry is at index %d\n", c.Entries[0].First())
 	case n > 0 && c.Snapshot != nil && r.from == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown without --from\n", c.Snapshot.Index)
 	}
