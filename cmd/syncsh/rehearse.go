@@ -60,7 +60,8 @@ data, or if no call could be compared. Chunks of 'syncsh exec' never run again, 
 they are listed apart and may fail.
 
 Other differences may be the point of the new scripts, so they change the exit code
-only with --strict. So does a warning, such as for a script that no call went to.
+only with --strict. So does a warning, such as for a script that no call went to
+or an unreadable file in the history.
 
 ` + aboutPast,
 		Example: `  syncsh rehearse counter.lua --last 1h --data ./n1
@@ -109,16 +110,17 @@ only with --strict. So does a warning, such as for a script that no call went to
 				return err
 			}
 			p.bar.Clear()
+			warnings := slices.Concat(command.WarningsIn(r.Report), rehearsalWarnings(r), p.Doubts)
 			if f.json {
-				err = printJSON(rehearsedOf(r))
+				err = printJSON(rehearsedOf(r, warnings))
 			} else {
-				err = buffered(func(w io.Writer) error { return writeRehearsal(w, r) })
+				err = buffered(func(w io.Writer) error { return writeRehearsal(w, r, len(warnings)) })
 			}
 			if err == nil && r.Calls() == failedChunks(r) {
 				return errors.New("no call was compared, so the scripts are untested; choose a period that contains calls the scripts can run")
 			}
 			loses := r.Migration != nil && len(r.Migration.Losses) > 0
-			return failUnless(!failsNow(r) && !loses && !(strict && (differs(r) || len(allWarnings(r)) > 0)), err)
+			return failUnless(!failsNow(r) && !loses && !(strict && (differs(r) || len(warnings) > 0)), err)
 		})
 	}
 	return cmd
@@ -230,11 +232,6 @@ func outdatedWarnings(o past.Outdated) (warnings []string) {
 	return warnings
 }
 
-// allWarnings returns the warnings of the deploy and those of the rehearsal.
-func allWarnings(r *past.Rehearsal) []string {
-	return append(command.WarningsIn(r.Report), rehearsalWarnings(r)...)
-}
-
 // failedChunks returns the number of exec chunks that fail with the new scripts.
 func failedChunks(r *past.Rehearsal) uint64 {
 	if i := slices.IndexFunc(r.Methods, (*past.Method).OneOff); i >= 0 {
@@ -243,7 +240,9 @@ func failedChunks(r *past.Rehearsal) uint64 {
 	return 0
 }
 
-func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
+// writeRehearsal writes the report. The number of warnings includes the doubts about the history,
+// which go to standard error.
+func writeRehearsal(w io.Writer, r *past.Rehearsal, warnings int) error {
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
@@ -286,11 +285,11 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal) error {
 	for _, text := range rehearsalWarnings(r) {
 		fmt.Fprintln(w, command.Warning+text)
 	}
-	return writeRehearsalSummary(w, r, differ)
+	return writeRehearsalSummary(w, r, differ, warnings)
 }
 
 // writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
-func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool) error {
+func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings int) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
@@ -311,7 +310,7 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool) error {
 	if r.Unsampled > 0 {
 		fmt.Fprintf(w, "; %s did not run on the state that the old scripts wrote", tty.Count(int(r.Unsampled), "call"))
 	}
-	_, err := fmt.Fprintln(w, warningCount(len(allWarnings(r))))
+	_, err := fmt.Fprintln(w, warningCount(warnings))
 	return err
 }
 

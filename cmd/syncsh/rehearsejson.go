@@ -83,12 +83,12 @@ type (
 	}
 )
 
-func rehearsedOf(r *past.Rehearsal) any {
+func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
 		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
 		Outdated:  outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
-		Warnings:  append([]string{}, allWarnings(r)...),
+		Warnings:  append([]string{}, warnings...),
 		Report:    append([]string{}, r.Report...),
 		Methods:   []methodJSON{},
 		Uncalled:  append([]string{}, r.Uncalled...),
