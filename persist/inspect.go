@@ -18,6 +18,8 @@ type InspectOptions struct {
 	FS FS
 	// Deep verifies every snapshot in full. Otherwise only the headers are read.
 	Deep bool
+	// Seals adds the result of Contents.CheckSeals to Contents.Damage.
+	Seals bool
 	// Beside allows inspecting a directory that a node is using, instead of returning
 	// ErrLocked. Concurrent writes may appear torn or missing.
 	Beside bool
@@ -126,6 +128,9 @@ func Inspect(path string, o InspectOptions) (*Contents, error) {
 	for pass := 1; ; pass++ {
 		c := &Contents{Path: path, InUse: inUse, dir: &Dir{path: path, fs: ro, opt: Options{FS: ro}}}
 		err := c.read(o.Deep)
+		if err == nil && o.Seals {
+			err = c.found(c.CheckSeals())
+		}
 		if inUse && pass < livePasses && (errors.Is(err, fs.ErrNotExist) || len(c.Damage) > 0) {
 			continue
 		}
@@ -192,6 +197,9 @@ func (c *Contents) read(deep bool) error {
 			c.Snapshot = &info.Meta
 		}
 		c.Snapshots = append(c.Snapshots, info)
+	}
+	if slices.Contains(names, DivergedFile) {
+		c.noteDivergences()
 	}
 	numbers, old := segmentNumbers(names)
 	if c.Identity.NodeID == 0 {

@@ -163,16 +163,23 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 		return s, err
 	}
 	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return s, fmt.Errorf("%s: %w", name, err)
+	}
+	if size < segmentOverhead {
+		return s, damage(name, 0, "file has only %d bytes", size)
+	}
 	b := make([]byte, segmentOverhead)
 	if err := readFull(f, b, 0); err != nil {
-		return s, err
+		return s, fmt.Errorf("%s: %w", name, err)
 	}
 	h, _, err := parseSegmentHead(b, d.identity.NodeID, number)
 	if err != nil {
 		return s, err
 	}
-	if size, err := f.Size(); err != nil || size != h.size {
-		return s, damage(name, size, "truncated file: %v", err)
+	if size != h.size {
+		return s, damage(name, min(size, h.size), "file has %d bytes instead of %d", size, h.size)
 	}
 	rec, _, ok := parseRecordHead(b, place{node: h.node, segment: number, offset: segmentHeadBytes})
 	if !ok {
@@ -180,8 +187,11 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 	}
 	r := codec.NewReader(b[segmentHeadBytes+recordHeadBytes:][:rec.length])
 	it, err := readItem(&r)
-	if err != nil || it.kind != itemHead {
-		return s, damage(name, segmentHeadBytes, "the first record has no head item: %v", err)
+	if err != nil {
+		return s, damage(name, segmentHeadBytes, "%v", err)
+	}
+	if it.kind != itemHead {
+		return s, damage(name, segmentHeadBytes, "the first record has no head item")
 	}
 	return begun{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
 }

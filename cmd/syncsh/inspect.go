@@ -37,7 +37,7 @@ entries.
 
 Exits with 1 if it finds corruption. It reads the log and the newest snapshot, or a
 file given as PATH. Of older snapshots, only the headers are checked; use 'syncsh
-verify' to check their contents too.`,
+verify' to check their contents, the history and the other files too.`,
 		Example: `  syncsh inspect ./n1
   syncsh inspect ./n1 --json
   syncsh inspect backup.snap`,
@@ -46,7 +46,7 @@ verify' to check their contents too.`,
 			if isFile(args[0]) {
 				return inspectFile(args[0], json)
 			}
-			c, err := lookInto(args[0], persist.InspectOptions{Beside: true})
+			c, err := lookInto(args[0], persist.InspectOptions{Beside: true, Seals: true})
 			if err != nil {
 				return err
 			}
@@ -251,6 +251,7 @@ type snapshotView struct {
 	Damage string  `json:"damage,omitempty"`
 
 	State *usageView `json:"state,omitempty"` // set only when inspecting a single file
+	Notes []string   `json:"notes,omitempty"` // likewise
 }
 
 func snapshotOf(name string, m raft.SnapshotMeta, err error) snapshotView {
@@ -364,6 +365,7 @@ func inspectFile(path string, asJSON bool) error {
 		return err
 	}
 	v := snapshotOf(path, meta, err)
+	v.Notes = persist.SnapshotFileNotes(path, meta.Index)
 	if err == nil {
 		if v.State, err = measure(persist.OpenSnapshotFile(path, nil)); err != nil {
 			fmt.Fprintln(tty.Stderr, "syncsh: could not read the state in the snapshot:", oneLine(err))
@@ -377,6 +379,9 @@ func inspectFile(path string, asJSON bool) error {
 	v.Config.write(t)
 	t.Flush()
 	v.State.write(tty.Stdout)
+	for _, n := range v.Notes {
+		fmt.Fprintf(tty.Stdout, "note: %s\n", n)
+	}
 	if v.Damage != "" {
 		fmt.Fprintf(tty.Stdout, "damaged: %s\n", v.Damage)
 	}

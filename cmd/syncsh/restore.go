@@ -79,7 +79,7 @@ stored are not changed.`,
 			if !v.OK {
 				return fmt.Errorf("%s is corrupt: %s", found.location, v.Damage[0].Text)
 			}
-			for _, text := range found.misnamed(v) {
+			for _, text := range append(v.Notes, found.misnamed(v)...) {
 				found.warn(text)
 			}
 			if why := found.laterEntries(cmd.Context(), v.Snapshots[0].Index); why != "" {

@@ -64,11 +64,16 @@ func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []s
 	}
 }
 
+// damageFile implements "damage FROM OFFSET TO", which copies a file with one bit flipped. The
+// offset "last" is that of the last non-zero byte.
 func damageFile(ts *testscript.TestScript, _ bool, args []string) {
 	b, err := os.ReadFile(ts.MkAbs(args[0]))
 	ts.Check(err)
-	offset, err := strconv.Atoi(args[1])
-	ts.Check(err)
+	offset := len(bytes.TrimRight(b, "\x00")) - 1
+	if args[1] != "last" {
+		offset, err = strconv.Atoi(args[1])
+		ts.Check(err)
+	}
 	b[offset] ^= 0x40
 	ts.Check(os.WriteFile(ts.MkAbs(args[2]), b, 0o600))
 }

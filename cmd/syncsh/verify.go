@@ -103,7 +103,9 @@ func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 // verifyPath checks a file or a data directory. A nil fs means the OS file system.
 func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	if isFile(path) {
-		v, err = restore.VerifyFile(path, fs)
+		if v, err = restore.VerifyFile(path, fs); err == nil && v.OK {
+			v.Notes = persist.SnapshotFileNotes(path, raft.Index(v.Snapshots[0].Index))
+		}
 	} else if c, lookErr := lookInto(path, persist.InspectOptions{Deep: true, FS: fs}); lookErr != nil {
 		return nil, lookErr
 	} else {

@@ -58,8 +58,8 @@ func disk(data string) (checks []Check) {
 	return checks
 }
 
-// nodeFiles matches the files that a node opens for reading and writing when it starts.
-var nodeFiles = regexp.MustCompile(`^(identity|lock|bootstrap|async|\d+\.(wal|free)|snapshot-[\d-]+\.snap)$`)
+// nodeFiles matches the files that a node opens for reading and writing.
+var nodeFiles = regexp.MustCompile(`^(identity|lock|bootstrap|async|diverged|\d+\.(wal|free)|snapshot-[\d-]+\.snap)$`)
 
 // permissions fails if this user can't open the node's files, as after a run under sudo.
 func permissions(files persist.FS, data string) []Check {

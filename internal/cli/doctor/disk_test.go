@@ -37,10 +37,13 @@ func TestPermissions(t *testing.T) {
 	if _, err := dir.Load(); err != nil {
 		t.Fatal(err)
 	}
+	if err := dir.RecordDivergence(persist.Divergence{From: 1, To: 2}); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filepath.Join(data, "notes.txt"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for name, fails := range map[string]bool{persist.IdentityFile: true, "lock": true, "000001.wal": true, "notes.txt": false} {
+	for name, fails := range map[string]bool{persist.IdentityFile: true, "lock": true, "000001.wal": true, "diverged": true, "notes.txt": false} {
 		got := permissions(deniedFS{persist.OSFS(), []string{name}}, data)
 		if (len(got) == 1 && got[0].Status == Fail) != fails {
 			t.Errorf("%s: %v", name, got)

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -120,6 +122,11 @@ func testDivergence(t *testing.T, role string) {
 			healthyAddrs = append(healthyAddrs, n.cfg.Addr)
 		}
 	}
+	// Until after the repair, the node can't record the divergence, as on a full disk.
+	obstacle := filepath.Join(nodes[corrupted].cfg.Data, "diverged.tmp")
+	if err := os.MkdirAll(filepath.Join(obstacle, "full"), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	stop := keepCalling(t, healthyAddrs, role)
 	corrupters[corrupted].armed.Store(true)
 	select {
@@ -154,6 +161,9 @@ func testDivergence(t *testing.T, role string) {
 		t.Error("no calls")
 	}
 	awaitStatus(t, cl, "equal nodes", converged(3))
+	if err := os.RemoveAll(obstacle); err != nil {
+		t.Fatal(err)
+	}
 	awaitStatus(t, cl, "a record of the repair", func(s *client.Status) bool {
 		history, err := persist.OpenPast(nodes[corrupted].cfg.Data, nil)
 		if err != nil {
@@ -211,4 +221,27 @@ func statusOf(t *testing.T, cl *client.Client) *client.NodeStatus {
 		t.Fatal(err)
 	}
 	return s
+}
+
+// An undecided state is recorded until a majority has confirmed or rejected it, even across a restart.
+func TestRecordOfAnUndecidedState(t *testing.T) {
+	open := persist.Divergence{From: 5, To: persist.Undecided}
+	for name, c := range map[string]struct {
+		before persist.Divergence
+		now    replica.Consistency
+		want   persist.Divergence
+	}{
+		"healthy":   {now: replica.Consistency{Agreed: 5}},
+		"begins":    {now: replica.Consistency{Agreed: 5, Undecided: true}, want: open},
+		"lasts":     {open, replica.Consistency{Restored: 12, Undecided: true}, open},
+		"restarted": {open, replica.Consistency{Restored: 12}, open},
+		"confirmed": {open, replica.Consistency{Agreed: 15}, persist.Divergence{From: 5, To: 5}},
+		"replaced":  {open, replica.Consistency{Agreed: 15, Restored: 12}, persist.Divergence{From: 5, To: 12}},
+		"rejected":  {open, replica.Consistency{Agreed: 5, Last: replica.Divergence{After: 5, At: 15}}, persist.Divergence{From: 5, To: 17}},
+	} {
+		r := divergenceRecord{latest: c.before}
+		if changed := r.observe(c.now, 16); r.latest != c.want || changed != (c.want != c.before) {
+			t.Errorf("%s: %v, changed %v; want %v", name, r.latest, changed, c.want)
+		}
+	}
 }

@@ -37,7 +37,7 @@ type loop struct {
 	behindAt uint64 // tick of the last log line about catching up
 	ledAt    uint64 // last tick at which this node had a leader, was caught up and was in service
 
-	recorded replica.Divergence // the latest one passed to the data directory; see recordDivergence
+	divergences divergenceRecord
 
 	refusals int                // see joinRefused
 	refusers map[raft.ID]uint64 // members that reject this node, with their reason codes
@@ -54,7 +54,9 @@ type loop struct {
 }
 
 func newLoop(n *Node) *loop {
-	return &loop{Node: n, peers: map[raft.ID]*peer{}, refusers: map[raft.ID]uint64{}, direct: n.durability() == replica.Fsync}
+	l := &loop{Node: n, peers: map[raft.ID]*peer{}, refusers: map[raft.ID]uint64{}, direct: n.durability() == replica.Fsync}
+	l.loadDivergences()
+	return l
 }
 
 // drive is the main loop. Each iteration drains the inbox, steps the replica, sends

@@ -1,6 +1,9 @@
 package node
 
-import "github.com/syncsh/syncsh/gossip"
+import (
+	"github.com/syncsh/syncsh/gossip"
+	"github.com/syncsh/syncsh/persist"
+)
 
 // NoteChecks maps the name of each note that a node keeps in its data directory to a function
 // that checks the note for corruption. asyncFile has no check: any content is valid, and
@@ -12,5 +15,9 @@ var NoteChecks = map[string]func(content []byte) error{
 			return err
 		}
 		return state.Check()
+	},
+	persist.DivergedFile: func(content []byte) error {
+		_, err := persist.ParseDivergences(content)
+		return err
 	},
 }

@@ -23,10 +23,25 @@ func (p *Past) Check(ctx context.Context, index uint64) (verified bool, err erro
 		return true, nil // nothing was replayed
 	}
 	verified, err = p.checkAgainstNext(ctx, at)
-	if v, ok := p.divergenceAt(at); ok && !verified {
-		p.doubt("this node's state diverged between index %d and %d, so the state at index %d may be wrong; use another node's directory", v.From, v.To, at)
+	if v, ok := p.divergenceAffecting(at); ok && !verified {
+		p.doubt("%v, so the state at index %d may be wrong; use another node's directory", v, at)
 	}
 	return verified, err
+}
+
+// divergenceAffecting returns a divergence that covers index, or begins at the next snapshot. The
+// node may have started from that snapshot, and then it never compared the states that lead to it.
+func (p *Past) divergenceAffecting(index raft.Index) (persist.Divergence, bool) {
+	if v, ok := p.divergenceAt(index); ok {
+		return v, true
+	}
+	next, _ := slices.BinarySearchFunc(p.files.Snapshots, index, byIndex)
+	for _, v := range p.diverged {
+		if next < len(p.files.Snapshots) && p.files.Snapshots[next].Index == v.From {
+			return v, true
+		}
+	}
+	return persist.Divergence{}, false
 }
 
 // divergenceAt returns the latest recorded divergence that covers index.

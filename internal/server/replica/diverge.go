@@ -35,7 +35,8 @@ type Divergence struct {
 
 // Consistency describes how this member's state compares with the others'.
 type Consistency struct {
-	Agreed raft.Index // the last index at which a majority had the same digest
+	Agreed   raft.Index // the last index at which a majority had the same digest
+	Restored raft.Index // the index of the snapshot that the state was restored from
 	// Diverged means that this member is out of service; Last has the details.
 	Diverged bool
 	// Undecided means that the voters' digests differ and no digest has a majority. There
@@ -79,7 +80,7 @@ type consistency struct {
 // Consistency returns how this member's state compares with the others'.
 func (r *Replica) Consistency() Consistency {
 	c := &r.consistency
-	return Consistency{Agreed: c.agreed, Diverged: c.diverged, Undecided: c.split != 0, Count: c.count, Last: c.last}
+	return Consistency{Agreed: c.agreed, Restored: c.restored, Diverged: c.diverged, Undecided: c.split != 0, Count: c.count, Last: c.last}
 }
 
 // check finds or creates the comparison at index i. It returns nil if i is too old, or if
