@@ -295,6 +295,19 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 	return methods, script
 }
 
+// Lacks reports whether there is a definition with this name, and it does not have the method,
+// which may be init or migrate.
+func (o Outline) Lacks(definition, method string) bool {
+	switch d := o.prog.defs[definition]; {
+	case d == nil:
+		return false
+	case method == "init" && d.init != nil, method == "migrate" && d.migrate != nil:
+		return false
+	default:
+		return d.methods[method] == nil
+	}
+}
+
 // Export returns the type of the value at a path in a module's table. The known result is false
 // if an __index function may supply the value, or if the path leads through a string or false.
 func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {

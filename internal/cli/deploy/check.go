@@ -71,7 +71,8 @@ var raisedLimits = map[string]float64{
 }
 
 // tryAlone deploys scripts on an empty state machine with the given settings. It returns the
-// errors, or else the calls between the scripts that would fail, and the missing fields of modules.
+// errors, or else the calls between the scripts that would fail, the missing fields of modules, and
+// the methods that loading leaves undefined.
 func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, broken []luafsm.Finding) {
 	m := luafsm.NewCurrent(luafsm.Options{})
 	for name, value := range settings {
@@ -88,7 +89,7 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 	for _, line := range lines {
 		broken = append(broken, findingsIn(lint.CallOf(line), scripts)...)
 	}
-	return nil, broken
+	return nil, append(broken, lint.Undefined(scripts, trial.After)...)
 }
 
 var position = regexp.MustCompile(`^([^\s:]+):(\d+):(?:(\d+):)? (.*)`)

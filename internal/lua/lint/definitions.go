@@ -18,6 +18,7 @@ type defined struct {
 	name     string
 	variable string // the one that it is defined on
 	colon    bool
+	nested   bool // it is defined inside a function
 	value    ast.Expr
 	fn       *ast.FunctionExpr            // nil if the value is computed
 	body     *checkedFunc                 // that of fn; set by definitions
@@ -30,7 +31,7 @@ func (c *checker) define(table ast.Expr, name string, value ast.Expr, colon bool
 	if !c.dry || value == nil {
 		return
 	}
-	d := defined{src: c.src, name: name, variable: rootName(table), colon: colon, value: value, library: c.library}
+	d := defined{src: c.src, name: name, variable: rootName(table), colon: colon, nested: !c.fn.chunk, value: value, library: c.library}
 	if d.object, d.kind = c.receiver(table); d.object == nil {
 		d.object, d.kind = c.shorthand(table)
 	}

@@ -31,6 +31,19 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool) (o
 	return out[:min(len(out), findingsMax)]
 }
 
+// Undefined reports the methods that the scripts define inside a function, and that don't exist
+// once they are loaded. The usual cause is a misplaced "end". A definition that the top level
+// skips is taken to be deliberate.
+func Undefined(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Finding) {
+	all, _ := definitions(scripts)
+	for _, d := range all {
+		if d.nested && d.object != nil && d.kind != 0 && loaded.Lacks(d.object.name, d.name) {
+			out = append(out, d.finding("%s:%s is never defined: it is inside a function that does not run while the script is loaded; check for a misplaced 'end' above it", d.object.name, d.name))
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
 // calledAtLoad returns the chunk and the functions that it evidently calls. It leaves out those
 // that methods use too, since they may take other branches then. The walk must be complete.
 func (c *checker) calledAtLoad() map[*checkedFunc]bool {
