@@ -237,7 +237,8 @@ function List.replicated:pop(position)
 end
 
 --- Sorts the values, which must be all numbers or all strings. O(n log n): the default
---- budget covers about 20,000. It takes no key or options: a string or a table counts as true.
+--- budget covers about 20,000. It takes no key or options. A string or a table counts as true,
+--- but one that suggests ascending order, such as "asc" or {reverse = false}, is an error.
 ---@param descending? boolean
 ---@return nil
 function List.replicated:sort(descending)
