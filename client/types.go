@@ -18,6 +18,7 @@ import (
 //		Value     []byte // the value passed to error(), in msgpack; nil if it was just the message
 //		Index     uint64
 //		Cause     error // the context's error, if the client interrupted the call
+//		// contains filtered or unexported fields
 //	}
 //
 //	func (e *Error) Error() string

@@ -164,9 +164,29 @@ func (m *Machine) TimersGone(ids []int64) (n int) {
 // each receives a timer and its encoded error, which is nil if it succeeded. An error from each
 // stops the run. blocked counts the timers that could not run because a migration has halted.
 func (m *Machine) FireTimers(each func(t command.TimerSet, failure []byte) error) (blocked int, err error) {
-	pending := m.TimerIDs()
+	return m.fireUnlogged(m.TimerIDs(), each)
+}
+
+// Advance moves the clock forward, for a rehearsal. On the way it fires, as FireTimers does, the
+// pending timers that are due by then and before the given time.
+func (m *Machine) Advance(clock, before int64, each func(t command.TimerSet, failure []byte) error) error {
+	var due []int64
+	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, _ *state.Table) bool {
+		set, _ := m.timer(id)
+		if set.Due > clock || set.Due >= before {
+			return false
+		}
+		due = append(due, id)
+		return true
+	})
+	_, err := m.fireUnlogged(due, each)
+	m.clock = max(m.clock, clock)
+	return err
+}
+
+func (m *Machine) fireUnlogged(pending []int64, each func(t command.TimerSet, failure []byte) error) (blocked int, err error) {
+	defer func(r *rehearsal) { m.rehearsal = r }(m.rehearsal)
 	m.rehearsal, m.current.index = &rehearsal{}, uint64(m.index)
-	defer func() { m.rehearsal = nil }()
 	for _, id := range pending {
 		set, ok := m.timer(id)
 		if !ok {

@@ -25,8 +25,20 @@ const (
 // from different machines. For each object and each table directly in it, it counts the
 // added, changed and removed entries and gives a few examples. The lines are indented.
 func Summarize(before, after *Version, objects []string) []string {
+	return SummarizeRenumbered(before, after, objects, nil)
+}
+
+// SummarizeRenumbered is like Summarize, but leaves out the numbers that change as ids says.
+func SummarizeRenumbered(before, after *Version, objects []string, ids map[uint64]uint64) []string {
 	s := &summary{before: before.state, after: after.state}
-	compareObjects(before, after, objects, s.add)
+	compareObjects(before, after, objects, func(path []lua.LValue, old, now lua.LValue) {
+		if id, ok := old.(lua.LNumber); ok && id >= 1 && whole(float64(id)) {
+			if renumbered, ok := ids[uint64(id)]; ok && now == lua.LNumber(renumbered) {
+				return
+			}
+		}
+		s.add(path, old, now)
+	})
 	return s.lines()
 }
 

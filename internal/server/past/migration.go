@@ -147,7 +147,9 @@ func (s *migrated) compare(r replay) *Migration {
 	if g.Compared {
 		reference = replayed.Publish()
 		defer reference.Release()
-		g.Differences = append(luafsm.Summarize(reference, after, existing), timersOf(pendingTimers(replayed), timed).differences(timersOf(s.timers, timed))...)
+		timers := pendingTimers(replayed)
+		g.Differences = luafsm.SummarizeRenumbered(reference, after, existing, counterparts(timers, s.timers))
+		g.Differences = append(g.Differences, timersOf(timers, timed).differences(timersOf(s.timers, timed))...)
 	}
 	fewerInAll := countValues(after) < countValues(before)
 	for _, name := range existing {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -255,6 +256,17 @@ func (p *Past) entryEnd(index uint64) (end raft.Index) {
 	return end
 }
 
+// firstClock returns the earliest time in the log, or 0 if there is none.
+func (p *Past) firstClock() (clock int64) {
+	p.files.Entries(1, func(e raft.Entry, _ bool) error { // the replay reports any error
+		if clock = clockOf(e); clock == 0 {
+			return nil
+		}
+		return errEnough
+	})
+	return clock
+}
+
 // A replay is a separate state that runs the rehearsed scripts.
 type replay struct {
 	machine   *luafsm.Machine // nil if the scripts could not be deployed
@@ -275,6 +287,9 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	second, err := p.copyOf(m)
 	if err != nil {
 		return replay{}, err
+	}
+	if second.Clock() == 0 { // the timers that the deploy sets would be overdue at once
+		second.Advance(p.firstClock(), 0, nil) // no timer fires, so it can't fail
 	}
 	if deployWhole(ctx, second, scripts) != nil {
 		return replay{}, ctx.Err()
@@ -324,6 +339,17 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 			compare(index, cmd, nil, real[index])
 		}
 	}
+	// The log has ticks only for the original timers. Any others fire as soon as they are due before
+	// the original's next one, so that they don't use up those ticks.
+	next := nextTimer(m)
+	catchUp := func() error {
+		return second.machine.Advance(m.Clock(), next, func(_ command.TimerSet, failure []byte) error {
+			if failure != nil {
+				compare(uint64(m.Index()), tick, &luafsm.Outcome{Result: failure}, luafsm.Outcome{Result: noTimerFired, Setup: m.Setup()})
+			}
+			return ctx.Err()
+		})
+	}
 	check, results := p.checked(m), luafsm.Results{Each: nothing}
 	err = p.play(ctx, m, to, func(e raft.Entry) (err error) {
 		defer clear(real)
@@ -331,15 +357,34 @@ func (p *Past) beside(ctx context.Context, m *luafsm.Machine, scripts []command.
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
 		if second.machine != nil {
+			err = catchUp()
 			second.machine.Observe(compareSecond)
 			second.machine.Apply(redeployed(e, scripts, real), &results)
-			err = second.machine.Err()
+			err = cmp.Or(err, second.machine.Err())
 		} else if before > 0 && migrating == 0 || changesCode(e) {
 			second, err = p.deployedCopy(ctx, m, scripts)
 		}
+		next = nextTimer(m)
 		return cmp.Or(err, check(e))
 	})
+	if err == nil && second.machine != nil {
+		err = catchUp()
+	}
 	return second, err
+}
+
+// tick and noTimerFired stand for the original's side of a timer that only the replay has.
+var (
+	tick         = command.AppendTick(nil)
+	noTimerFired = codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(nil, 0), 1), 0)
+)
+
+// nextTimer returns when m's next timer is due, or the end of time if it has none.
+func nextTimer(m *luafsm.Machine) int64 {
+	if due, ok := m.NextTimer(); ok {
+		return due
+	}
+	return math.MaxInt64
 }
 
 // changesCode reports whether e contains a command that could let a rejected deploy

@@ -83,3 +83,21 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 	})
 	return r, err
 }
+
+// counterparts maps the ids of timers to those of the same calls among others. Both lists are in
+// the order in which they are due. One additional timer shifts all later ids, which objects store.
+func counterparts(timers, others []command.TimerSet) map[uint64]uint64 {
+	type call struct{ object, method, args string }
+	unmatched := map[call][]uint64{}
+	for _, t := range others {
+		c := call{t.Object, t.Method, string(t.Args)}
+		unmatched[c] = append(unmatched[c], t.ID)
+	}
+	ids := map[uint64]uint64{}
+	for _, t := range timers {
+		if c := (call{t.Object, t.Method, string(t.Args)}); len(unmatched[c]) > 0 {
+			ids[t.ID], unmatched[c] = unmatched[c][0], unmatched[c][1:]
+		}
+	}
+	return ids
+}
