@@ -135,6 +135,9 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 	return err
 }
 
+// Prototype is Outline.Prototype for the current state.
+func (m *Machine) Prototype(object string) string { return m.outline().Prototype(object) }
+
 // TimerIDs returns the ids of the pending timers, in the order in which they are due.
 func (m *Machine) TimerIDs() (pending []int64) {
 	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, _ *state.Table) bool {

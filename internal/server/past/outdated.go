@@ -231,7 +231,7 @@ func newUses(d *command.Description) uses { return uses{d, map[string][]string{}
 func (u uses) runBy(m *Method, given []command.Script) map[string]bool {
 	var todo []string
 	if object, _, isCall := strings.Cut(m.Name, ":"); isCall {
-		todo = u.scriptsOf(object)
+		todo = append(u.scriptsOf(object), u.scriptsOf(m.definition)...)
 	} else {
 		todo = slices.Collect(maps.Keys(withDependents(u.d.Scripts, given)))
 	}

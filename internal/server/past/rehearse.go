@@ -68,6 +68,9 @@ type Method struct {
 	Differences []*Difference
 
 	succeeded bool // some call did, with either scripts
+	// definition is the object that defines the method: the called one, or its prototype. It is
+	// empty for timers, creates and chunks.
+	definition string
 }
 
 // OneOff reports whether m stands for the chunks of exec, which will never run again.
@@ -163,9 +166,13 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			r.Untried++
 		default:
 			method := methodOf(methods, c)
+			if c.Kind == command.Call && method.definition == "" {
+				o, _ := r.Deployed.Object(c.Object) // missing if it was dropped later
+				method.definition = cmp.Or(o.Prototype, o.Name, m.Prototype(c.Object))
+			}
 			method.add(index, m.Clock(), cmd, *now, was, !r.Migrates)
 			setups.add(method, index, *now, was)
-			if r.Migrates && latest.add(&r.Deployed, method, c, index, *now, was) {
+			if r.Migrates && latest.add(method, c, index, *now, was) {
 				r.Unsampled++
 			}
 		}

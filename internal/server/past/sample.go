@@ -32,14 +32,12 @@ type sampled struct {
 	was    []byte // the original result
 }
 
-// add samples a call of method m, whose object is described in d. It reports whether the
-// call qualifies.
-func (s sample) add(d *command.Description, m *Method, c command.Command, index uint64, now, was luafsm.Outcome) bool {
+// add samples a call of method m. It reports whether the call qualifies.
+func (s sample) add(m *Method, c command.Command, index uint64, now, was luafsm.Outcome) bool {
 	if m.OneOff() || decode(was.Result).Code != command.CodeOK || decode(now.Result).Code != command.CodeOK {
 		return false
 	}
-	o, _ := d.Object(c.Object)
-	name := cmp.Or(o.Prototype, o.Name) + ":" + c.Method
+	name := m.definition + ":" + c.Method
 	calls := append(s[name], sampled{m, raft.Index(index), bytes.Clone(was.Result)})
 	s[name] = calls[max(len(calls)-sampledCallsMax, 0):]
 	return true

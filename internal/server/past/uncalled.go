@@ -1,7 +1,6 @@
 package past
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -54,13 +53,10 @@ func affected(d *command.Description, given []command.Script) map[string]bool {
 // at work, into Uncalled, Failing and Unlogged. A call to an instance counts for its prototype.
 func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method) {
 	succeeded := map[string]bool{} // has an entry if the method was called
-	for _, o := range r.Deployed.Objects {
-		for _, m := range o.Methods {
-			if calls := compared[o.Name+":"+m.Name]; calls != nil {
-				name := cmp.Or(o.Prototype, o.Name) + ":" + m.Name
-				succeeded[name] = succeeded[name] || calls.succeeded
-			}
-		}
+	for _, m := range compared {
+		_, method, _ := strings.Cut(m.Name, ":")
+		name := m.definition + ":" + method
+		succeeded[name] = succeeded[name] || m.succeeded
 	}
 	for _, o := range r.Deployed.Objects {
 		if o.Prototype != "" || !scripts[o.Script] {
@@ -85,10 +81,10 @@ func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*M
 // script defines, or that a script which requires it defines.
 func unreached(d *command.Description, given []command.Script, compared map[string]*Method) (names []string) {
 	called := map[string]bool{} // by script
-	for name := range compared {
-		object, _, isCall := strings.Cut(name, ":")
-		if o, ok := d.Object(object); ok && isCall {
-			prototype, _ := d.Object(o.Prototype)
+	for _, m := range compared {
+		if prototype, ok := d.Object(m.definition); ok {
+			object, _, _ := strings.Cut(m.Name, ":")
+			o, _ := d.Object(object)
 			called[o.Script], called[prototype.Script] = true, true
 		}
 	}
