@@ -46,6 +46,12 @@ func (n *Node) loadCertificate() error {
 		return badConfig("Cert", "certificate: %v", err)
 	}
 	n.adoptCertificate(&loaded)
+	if err := checkCertificateKey(n.cfg.Cert, loaded.Leaf); err != nil {
+		n.setAlarm(wire.AlarmCertificate, err.Error())
+	} else {
+		c.broken = true // nobody is replacing the file at startup, so one broken read suffices
+		n.judgeCertificate(&loaded)
+	}
 	c.config = &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", "http/1.0"},
 		SessionTicketsDisabled: true, // as in the initial TLS config, which has no ticket keys
@@ -80,16 +86,21 @@ func (n *Node) rereadCertificate() {
 	if err == nil {
 		c.unread = ""
 		n.adoptCertificate(&loaded)
-		if fault := cmp.Or(certificateFault(&loaded, n.cfg.Now()), c.truncation(n.cfg.Cert)); fault != "" {
-			n.setAlarm(wire.AlarmCertificate, n.cfg.Cert+" "+fault)
-		} else {
-			n.clearAlarm(wire.AlarmCertificate)
-		}
+		n.judgeCertificate(&loaded)
 	} else if why := err.Error(); why != c.unread {
 		c.unread = why
 		n.log.Warn("failed to read the certificate; keeping the current one", "err", err)
 	} else { // the same error twice means that the files are not just being replaced
 		n.setAlarm(wire.AlarmCertificate, why)
+	}
+}
+
+// judgeCertificate raises or clears the alarm for the certificate that was just read.
+func (n *Node) judgeCertificate(loaded *tls.Certificate) {
+	if fault := cmp.Or(certificateFault(loaded, n.cfg.Now()), n.certificate.truncation(n.cfg.Cert)); fault != "" {
+		n.setAlarm(wire.AlarmCertificate, n.cfg.Cert+" "+fault)
+	} else {
+		n.clearAlarm(wire.AlarmCertificate)
 	}
 }
 
@@ -170,14 +181,18 @@ func (n *Node) certificateStatus() *wire.CertificateStatus {
 	for _, ip := range c.Leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	first := c.Leaf // to expire
-	if issuer := issuerOf(c); issuer != nil && issuer.NotAfter.Before(first.NotAfter) {
-		first = issuer
+	first, doubt := c.Leaf, certificateDoubt(c.Leaf) // first is the first to expire
+	if issuer := issuerOf(c); issuer != nil {
+		if issuer.NotAfter.Before(first.NotAfter) {
+			first = issuer
+		}
+		if why := chainDoubt(issuer); doubt == "" && why != "" {
+			doubt = fmt.Sprintf("has an issuer, %s, that %s", issuer.Subject, why)
+		}
 	}
 	left := first.NotAfter.Sub(n.cfg.Now())
 	notice := min(first.NotAfter.Sub(first.NotBefore)/expiryNoticeShare, expiryNoticeMax)
-	return &wire.CertificateStatus{Names: names, ExpiresMs: first.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice,
-		Doubt: certificateDoubt(c.Leaf)}
+	return &wire.CertificateStatus{Names: names, ExpiresMs: first.NotAfter.UnixMilli(), ExpiresSoon: left >= 0 && left < notice, Doubt: doubt}
 }
 
 func isAddress(name string) bool { return net.ParseIP(name) != nil }
@@ -188,13 +203,28 @@ func certificateDoubt(leaf *x509.Certificate) string {
 	if leaf.KeyUsage != 0 && leaf.KeyUsage&forServers == 0 {
 		return "lacks digitalSignature in its keyUsage, as that of a CA does, so clients that use OpenSSL reject it"
 	}
-	if key, ok := leaf.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < rsaBitsUsual {
-		return fmt.Sprintf("has an RSA key of only %d bits, which many clients reject", key.N.BitLen())
-	}
 	for _, name := range leaf.DNSNames {
 		if isAddress(name) && leaf.VerifyHostname(name) != nil {
 			return fmt.Sprintf("has %s as a DNS name instead of an IP address, so clients that use this address reject it", name)
 		}
+	}
+	return chainDoubt(leaf)
+}
+
+// weakSignatures are the algorithms that OpenSSL and Go reject by default.
+var weakSignatures = []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.DSAWithSHA1, x509.ECDSAWithSHA1}
+
+// chainDoubt is the part of certificateDoubt that applies to an issuer too.
+func chainDoubt(c *x509.Certificate) string {
+	if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < rsaBitsUsual {
+		return fmt.Sprintf("has an RSA key of only %d bits, which many clients reject", key.N.BitLen())
+	}
+	selfSigned := bytes.Equal(c.RawIssuer, c.RawSubject) // clients don't check the signature of a root
+	if !selfSigned && slices.Contains(weakSignatures, c.SignatureAlgorithm) {
+		return fmt.Sprintf("is signed with %v, which most clients reject as too weak", c.SignatureAlgorithm)
+	}
+	if unknown := c.UnhandledCriticalExtensions; len(unknown) > 0 {
+		return fmt.Sprintf("has the critical extension %v, so clients that don't know it reject it", unknown[0])
 	}
 	return ""
 }

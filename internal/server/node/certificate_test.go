@@ -39,6 +39,7 @@ func TestUnusableCertificates(t *testing.T) {
 		{x509.Certificate{NotAfter: later, DNSNames: []string{"127.0.0.1"}, IPAddresses: []net.IP{{127, 0, 0, 1}}}, ""},
 		{x509.Certificate{NotAfter: later, DNSNames: names, KeyUsage: x509.KeyUsageCertSign}, "its keyUsage"},
 		{x509.Certificate{NotAfter: later, DNSNames: names, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}, ""},
+		{x509.Certificate{NotAfter: later, DNSNames: names, ExtraExtensions: []pkix.Extension{{Id: []int{1, 2, 3}, Critical: true}}}, "critical extension 1.2.3"},
 		{x509.Certificate{NotAfter: later}, "has no subjectAltName"},
 	} {
 		file := filepath.Join(t.TempDir(), "cert.pem")
@@ -82,6 +83,16 @@ func TestRSAKeySizes(t *testing.T) {
 		err, doubt := checkCertificateKey("cert.pem", leaf), certificateDoubt(leaf)
 		if (err != nil) != c.unusable || (doubt != "") != c.doubtful {
 			t.Errorf("%d bits: error %v, warning %q", c.bits, err, doubt)
+		}
+	}
+}
+
+// Clients reject a weak signature, except on a self-signed certificate, where they don't check it.
+func TestWeakSignatures(t *testing.T) {
+	for algorithm, weak := range map[x509.SignatureAlgorithm]bool{x509.SHA1WithRSA: true, x509.MD5WithRSA: true, x509.ECDSAWithSHA1: true, x509.SHA256WithRSA: false} {
+		issued := certificateDoubt(&x509.Certificate{SignatureAlgorithm: algorithm, RawIssuer: []byte("ca")})
+		if own := certificateDoubt(&x509.Certificate{SignatureAlgorithm: algorithm}); (issued != "") != weak || own != "" {
+			t.Errorf("%v: %q, and if self-signed %q", algorithm, issued, own)
 		}
 	}
 }
@@ -136,7 +147,11 @@ func certificateWarnings(t *testing.T, file string) string {
 	if err := n.loadCertificate(); err != nil {
 		t.Fatal(err)
 	}
+	atStart := strings.Contains(log.String(), "msg=alarm")
 	n.rereadCertificate()
+	if !atStart && strings.Contains(log.String(), "msg=alarm") && !strings.Contains(log.String(), "PEM block") {
+		t.Errorf("the alarm was not raised at the start: %s", log.String())
+	}
 	n.rereadCertificate()
 	return log.String()
 }
