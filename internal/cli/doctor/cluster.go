@@ -75,6 +75,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, voters(s)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
 	checks = append(checks, reach(ctx, o.Client, s, own, keys)...)
+	s.Nodes = withIDs(s.Nodes) // the remaining checks only display the names
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
@@ -253,8 +254,7 @@ func reach(ctx context.Context, conf client.Config, s *client.Status, own *clien
 	for _, n := range s.Nodes {
 		of := n.Name + " " + n.Addr
 		if !n.Alive {
-			checks = append(checks, Check{"reach", of + "/tcp", Fail, "no response",
-				"start the node, open that TCP port in the firewall, or remove it with 'syncsh member remove " + n.Name + "'"})
+			checks = append(checks, Check{"reach", of + "/tcp", Fail, "no response", unreachableAdvice(n, s.Nodes)})
 			continue
 		}
 		if n.Via != "" {
@@ -280,6 +280,35 @@ func reach(ctx context.Context, conf client.Config, s *client.Status, own *clien
 		checks = append(checks, tcp, ping(ctx, n, keys))
 	}
 	return checks
+}
+
+// unreachableAdvice returns the remedy for a member that does not respond. If it has lost its
+// data, it may be running under the same name with a new id.
+func unreachableAdvice(down client.StatusNode, nodes []client.StatusNode) string {
+	name := down.Name
+	for _, n := range nodes {
+		switch {
+		case n.Name != down.Name || n.ID == down.ID:
+		case n.Alive && n.Role == "learner":
+			return fmt.Sprintf("%s has rejoined with a new id, as after the loss of its data: run 'syncsh member replace %s %s'", n.Name, down.ID, n.ID)
+		case n.Alive:
+			return fmt.Sprintf("%s has rejoined with a new id: remove the old one with 'syncsh member remove %s'", n.Name, down.ID)
+		default:
+			name = down.ID
+		}
+	}
+	return "start the node, open that TCP port in the firewall, or remove it with 'syncsh member remove " + name + "'"
+}
+
+// withIDs adds the id to the name of each member that is down and has a namesake.
+func withIDs(nodes []client.StatusNode) []client.StatusNode {
+	named := slices.Clone(nodes)
+	for i, n := range nodes {
+		if !n.Alive && slices.ContainsFunc(nodes, func(other client.StatusNode) bool { return other.Name == n.Name && other.ID != n.ID }) {
+			named[i].Name += " " + n.ID
+		}
+	}
+	return named
 }
 
 func ping(ctx context.Context, n client.StatusNode, keys secure.Keys) Check {

@@ -361,6 +361,19 @@ func TestCertificateThatSomeClientsReject(t *testing.T) {
 	}
 }
 
+// A voter has come back with an empty disk, as a learner of the same name.
+func TestMemberThatLostItsData(t *testing.T) {
+	s := &client.Status{Nodes: []client.StatusNode{{Name: "n2", ID: "0a"}, {Name: "n2", ID: "0b", Role: "learner", Alive: true, Via: "n1"}}}
+	got := reach(t.Context(), client.Config{}, s, &client.NodeStatus{}, nil)[0]
+	if !strings.Contains(got.Advice, "'syncsh member replace 0a 0b'") {
+		t.Errorf("%+v", got)
+	}
+	s.Nodes[1].Role = "follower" // it has been promoted
+	if got := reach(t.Context(), client.Config{}, s, &client.NodeStatus{}, nil)[0]; !strings.Contains(got.Advice, "'syncsh member remove 0a'") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestKeysAndUnreachableMembers(t *testing.T) {
 	nodes := []client.StatusNode{{Name: "n1", Alive: true, MachineMax: 4, Keys: []string{"aa", "bb"}}, {Name: "n2", Alive: true, MachineMax: 4, Keys: []string{"bb", "aa"}}, {Name: "n3"}}
 	if got := clusterKeys(nodes); got != nil {
