@@ -55,7 +55,8 @@ type Schedule struct {
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
 	unreadable bool      // the latest attempt to read a backup again failed
 	rolledBack error     // set if the latest attempt found a backup that is ahead of the cluster
-	undecided  bool      // at the latest attempt, the voters' states differed and none had a majority
+	undecided  bool      // at the latest poll, the voters' states differed and none had a majority
+	doubtful   bool      // the voters' states have been undecided since this node last took a backup of a decided state
 }
 
 // Run follows the schedule until ctx ends.
@@ -122,6 +123,8 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 			s.last = *b
 		}
 	}
+	s.undecided = slices.ContainsFunc(status.Nodes, func(n client.StatusNode) bool { return n.Undecided })
+	s.doubtful = s.doubtful || s.undecided
 	self := responsible(status)
 	switch {
 	case self == nil:
@@ -199,13 +202,15 @@ func responsible(status *client.Status) (chosen *client.StatusNode) {
 // attempt checks the last backup, and takes a new one if that is due or the last one is
 // unusable.
 func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.StatusNode, now time.Time) error {
-	s.undecided = self.Undecided
 	files, err := s.list(ctx, cluster)
 	if err != nil {
 		return err
 	}
 	if files, err = s.withoutAhead(ctx, files, cluster, self.Commit); err != nil {
 		return err
+	}
+	if s.doubtful && !s.undecided { // the last backup may hold the state that was given up
+		return s.renew(ctx, files, cluster, now, "")
 	}
 	stored := scheduled(files, cluster)
 	if len(stored) > 0 && s.backoff == 0 && !s.checkedThisInterval(now) {
@@ -365,7 +370,7 @@ func (s *Schedule) take(ctx context.Context, cluster string, now time.Time) (Nam
 		return name, err
 	}
 	s.last = s.statusOf(name)
-	s.last.Verified = true
+	s.last.Verified, s.doubtful = true, s.undecided
 	s.Log.Info("backup verified", "location", s.last.Location, "index", name.Index, "bytes", snapshot.Meta.Bytes)
 	return name, nil
 }

@@ -378,6 +378,7 @@ func TestBackupsAheadOfTheCluster(t *testing.T) {
 }
 
 // While the voters' states differ, a new backup may hold the wrong one, so none expires.
+// Afterwards a new one is taken at once, although no call has changed the state.
 func TestNoBackupExpiresWhileUndecided(t *testing.T) {
 	r := newScheduleCluster(t, 1)
 	r.advanceAndCheck(0, "", 0)
@@ -391,5 +392,6 @@ func TestNoBackupExpiresWhileUndecided(t *testing.T) {
 	if files, err := r.store.List(r.Context()); len(files) != 3 {
 		t.Fatalf("%v, %v", files, err)
 	}
-	r.advanceAndCheck(time.Minute, "", 60, 120)
+	r.advanceAndCheck(time.Minute, "", 120, 121)
+	r.advanceAndCheck(time.Hour, "", 120, 121)
 }

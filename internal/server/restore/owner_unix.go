@@ -11,13 +11,14 @@ import (
 )
 
 // keepOwner records the owner of dir, or of its nearest existing ancestor. If the process
-// runs as root, the returned function gives that owner all root-owned files in dir. The
-// service can then still open them after a restore with sudo.
+// runs as root, the returned function gives that owner all root-owned files in dir, and the
+// directories that were created above it. The service can then still open them after a
+// restore with sudo.
 func keepOwner(dir string) func() error {
 	path, _ := filepath.Abs(dir)
 	info, err := os.Stat(path)
 	for errors.Is(err, fs.ErrNotExist) && path != filepath.Dir(path) {
-		path = filepath.Dir(path)
+		dir, path = path, filepath.Dir(path)
 		info, err = os.Stat(path)
 	}
 	return func() error {

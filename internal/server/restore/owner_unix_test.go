@@ -47,10 +47,10 @@ func TestRootKeepsTheOwner(t *testing.T) {
 	check(err)
 	backups, _ := filepath.Glob(filepath.Join(source, "*.snap"))
 
-	data := filepath.Join(home, "data")
+	data := filepath.Join(home, "missing", "data")
 	allOwned := func() {
 		t.Helper()
-		check(filepath.WalkDir(data, func(path string, _ fs.DirEntry, err error) error {
+		check(filepath.WalkDir(filepath.Dir(data), func(path string, _ fs.DirEntry, err error) error {
 			if owner(path) != service {
 				t.Errorf("%s belongs to user %d", path, owner(path))
 			}
