@@ -43,10 +43,12 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 // without rows, one whose arguments don't match the method's parameters, or one that repeats keys.
 func checked(rows Rows, input *lineCounter, o *Options) Rows {
 	first, keys := true, newKeyLines()
+	var shape rowShape
 	return func() (Row, error) {
 		row, err := rows()
 		if err == nil {
 			keys.check(row, o)
+			shape.check(row, o)
 			o.checkFields(row)
 			o.checkNulls(row)
 		}
@@ -66,6 +68,25 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 			o.notef("there are no rows")
 		}
 		return row, err
+	}
+}
+
+// rowShape remembers how many arguments the first row has, since only that row is compared with
+// the method's parameters.
+type rowShape struct {
+	line, args int
+	reported   bool
+}
+
+// check warns if row is the first with another number of arguments.
+func (s *rowShape) check(row Row, o *Options) {
+	r := codec.NewReader(row.Args)
+	switch args := r.Len(); {
+	case s.args == 0:
+		s.line, s.args = row.Line, args
+	case args != s.args && !s.reported:
+		s.reported = true
+		o.notef("the number of arguments is %d for line %d, but %d for line %d, because only a line of an export has a key; later cases are not listed", args, row.Line, s.args, s.line)
 	}
 }
 
@@ -174,7 +195,7 @@ func (o *Options) checkArity(row Row) {
 		o.notef("%s has only one parameter, so it receives only the column %q; omit --key to pass the whole row", o.Method, o.Key)
 	case len(o.Params) > 1 && isColumn(o.Params[0]) && isColumn(o.Params[1]) && !o.isExportedRecord(names):
 		o.notef("%s receives the whole row as %q, not the column of that name; columns are not matched to parameters", o.Method, o.Params[args-1].Name)
-	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional && (o.Params[1].Type.Kind != signature.Any || o.Params[0].Name == "key" || o.Params[0].Name == "id"):
+	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional && (o.Params[1].Type.Kind != signature.Any || isColumn(o.Params[0]) || o.Params[0].Name == "key" || o.Params[0].Name == "id"):
 		o.notef("%s receives the row as %q and nil as %q; --key passes a column first and the row second", o.Method, o.Params[0].Name, o.Params[1].Name)
 	}
 }
