@@ -109,7 +109,10 @@ empty disk.`,
 		if err != nil {
 			return err
 		}
-		if old.Role != "voter" && learner.Role == "learner" && old.ID != learner.ID {
+		if old.ID == learner.ID {
+			return &client.Error{Code: client.CodeBadArgument, Message: old.Name + " can't replace itself"}
+		}
+		if old.Role != "voter" && learner.Role == "learner" {
 			warn(cmd, fmt.Sprintf("%s is not a voter (its role is %s), so promoting %s adds a voter", old.Name, old.Role, learner.Name))
 		}
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
