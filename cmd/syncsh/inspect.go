@@ -356,7 +356,7 @@ func inspectFile(path string, asJSON bool) error {
 		return fmt.Errorf("%w; expected a data directory, a snapshot file or a backup", err)
 	}
 	if err != nil {
-		return err
+		return startError(err)
 	}
 	meta := r.Meta()
 	r.Close()

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -33,8 +32,9 @@ backups or an S3 prefix, it checks only the backup that 'syncsh restore' would
 choose, and exits with 2 if that choice is ambiguous.
 
 Exits with 0 if there is no corruption. Otherwise it prints a line 'damaged:
-FILE@OFFSET: why' for each problem and exits with 1. A torn write that a crash left
-at the end of the log is not corruption: the node truncates it on its next start.
+FILE@OFFSET: why' for each problem and exits with 1. A file that this user may not
+read gives exit code 2 instead. A torn write that a crash left at the end of the
+log is not corruption: the node truncates it on its next start.
 Entries that were erased from the end of the log leave no trace, unless the log
 now ends before a snapshot, which is noted. You can compare the printed last index
 and digest with a running node's in 'syncsh status'.`,
@@ -111,10 +111,7 @@ func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	} else {
 		v, err = restore.VerifyDir(path, c, restore.Checks{Entry: checkEntry, Notes: node.NoteChecks})
 	}
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, usage("%v", err)
-	}
-	return v, err
+	return v, startError(err)
 }
 
 // checkEntry returns the error that `syncsh log cat` would show for an entry.

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/syncsh/syncsh/persist"
+)
+
+// closedHistory is a file system on which the history may not be listed.
+type closedHistory struct{ persist.FS }
+
+func (f closedHistory) List(path string) ([]string, error) {
+	if filepath.Base(path) == persist.HistoryDir {
+		return nil, os.ErrPermission
+	}
+	return f.FS.List(path)
+}
+
+// A missing permission must not get the exit code of corruption.
+func TestVerifyWithoutPermission(t *testing.T) {
+	data := t.TempDir()
+	dir, err := persist.Open(data, persist.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = dir.SetIdentity(persist.Identity{NodeID: 7, Name: "n1"})
+	if dir.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := verifyPath(data, closedHistory{persist.OSFS()}); exitCode(err) != exitUsage {
+		t.Errorf("exit code %d: %v", exitCode(err), err)
+	}
+}
