@@ -53,8 +53,9 @@ type Machine struct {
 	rehearsal *rehearsal // nil unless observing or rehearsing
 
 	charged Charges
-	runs    int   // highest machine version that this build supports
-	err     error // see Err
+	stepped raft.Index // see LastStep
+	runs    int        // highest machine version that this build supports
+	err     error      // see Err
 
 	// The remaining fields are the working state of Apply.
 	batch   codec.Decoder

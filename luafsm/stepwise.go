@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
+	"github.com/syncsh/syncsh/raft"
 	lua "github.com/yuin/gopher-lua"
 	"github.com/zeebo/xxh3"
 )
@@ -243,6 +244,10 @@ func (m *Machine) precedesStep(key string) bool {
 	return key <= textOf(m.store.Section(sectionMachine), nil, keySteppedTimer)
 }
 
+// LastStep returns the index of the latest tick that ran a migration step instead of a timer, or 0
+// if this machine has applied none. A log entry has at most one such tick.
+func (m *Machine) LastStep() raft.Index { return m.stepped }
+
 // migrateTick runs the next migration step, if any. It runs at most once per log entry.
 func (m *Machine) migrateTick() bool {
 	machine, running := m.store.Section(sectionMachine), m.store.Section(sectionMigrating)
@@ -255,6 +260,7 @@ func (m *Machine) migrateTick() bool {
 			break
 		}
 	}
+	m.stepped = raft.Index(m.current.index)
 	m.begin()
 	sure(machine.SetString("stepped", lua.LNumber(m.index)))
 	if !m.limits.has(quirkStepsFirst) {

@@ -56,10 +56,11 @@ any part of it counts.
 
 // blamed is the JSON form of a call that changed a path.
 type blamed struct {
-	Index uint64 `json:"index"`
-	Clock int64  `json:"clock_ms"`
-	Path  string `json:"path,omitempty"`  // the path or its changed descendant; empty if several changed
-	Value *any   `json:"value,omitempty"` // the value after the call
+	Index     uint64 `json:"index"`
+	Clock     int64  `json:"clock_ms"`
+	Path      string `json:"path,omitempty"`      // the path or its changed descendant; empty if several changed
+	Value     *any   `json:"value,omitempty"`     // the value after the call
+	Migration bool   `json:"migration,omitempty"` // the tick ran a migration step, not a timer
 	shell.LogCommand
 }
 
@@ -109,9 +110,10 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 			}
 			b.Path, b.Value, what = where, &plain, "  "+where+" = "+text
 		}
+		b.Migration = c.Migrated && b.Kind == "tick"
 		list = append(list, b)
 		sender := who(b.LogCommand)
-		if c.Migrated && b.Kind == "tick" {
+		if b.Migration {
 			sender = "migration"
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", c.Index, logTime(c.Clock), sender, b.Text, what)

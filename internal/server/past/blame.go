@@ -24,8 +24,8 @@ type Changed struct {
 	// large to report.
 	Path, Value []byte
 	Many        bool
-	// Migrated is set if the command completed a stepwise migration. All changes of that
-	// migration are attributed to it.
+	// Migrated is set if the command completed the object's stepwise migration, all of whose
+	// changes are attributed to it, or ran a step of another object's.
 	Migrated bool
 
 	entry raft.Entry // log entry that contains the command
@@ -141,7 +141,7 @@ func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 			out[n-1].Path, out[n-1].Value, out[n-1].Many = nil, nil, true
 			continue
 		}
-		out = append(out, Changed{Index: uint64(c.Index), Clock: m.Clock(), entry: e, Path: c.Path, Value: c.Value, Many: c.TooLarge})
+		out = append(out, Changed{Index: uint64(c.Index), Clock: m.Clock(), entry: e, Path: c.Path, Value: c.Value, Many: c.TooLarge, Migrated: c.Index == m.LastStep()})
 	}
 	return out
 }

@@ -208,7 +208,30 @@ func (p *Past) gap(last raft.Index, e raft.Entry) error {
 	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
 		goesOn = fmt.Sprintf("; history resumes at index %d", p.files.Snapshots[i].Index)
 	}
-	return missing("indexes %d to %d are missing: history was disabled, a snapshot replaced them, or a file is corrupt%s", last+1, e.First()-1, goesOn)
+	return missing("indexes %d to %d are missing: history was disabled, a snapshot replaced them, or a file is corrupt%s", p.lastEntryUpTo(last)+1, e.First()-1, goesOn)
+}
+
+// lastEntryUpTo returns the last index in the log that is at most the given one, or 0. A replay
+// may have started from a snapshot within a gap, and then its index is not where the gap begins.
+func (p *Past) lastEntryUpTo(index raft.Index) (last raft.Index) {
+	var from raft.Index // the start of the last segment that begins before index
+	for _, start := range p.files.Starts() {
+		if start < index {
+			from = start
+		}
+	}
+	last = from
+	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
+		if e.Index > index {
+			return errEnough
+		}
+		last = e.Index
+		return nil
+	})
+	if ignore(err, errEnough) != nil { // the rest of that segment is unknown
+		return index
+	}
+	return last
 }
 
 func ignore(err, what error) error {

@@ -274,6 +274,10 @@ func TestGapInHistory(t *testing.T) {
 		if gone := index > from && index < first; gone && !errors.As(err, &missing) || !gone && (err != nil || m.Digest() != w.digests[index]) {
 			t.Fatalf("at %d, missing are %d to %d: %v", index, from+1, first-1, err)
 		}
+		// The error names the whole gap, even if the replay starts from a snapshot within it.
+		if want := fmt.Sprintf("indexes %d to %d are", from+1, to); index > from && index <= to && !strings.Contains(err.Error(), want) {
+			t.Errorf("at %d: %v; want %s missing", index, err, want)
+		}
 		// Past.Check verifies a state by replaying the log up to the next snapshot, and comparing
 		// the result with that snapshot. It can't do that for the last states before the gap, and
 		// must add a warning to Past.Doubts instead.
@@ -477,6 +481,22 @@ function A.replicated:add(n) self.data.bob = self.data.bob + n return self.data.
 func (w *fakeNode) finishMigrations() {
 	for running, _ := w.m.Migrations(); running > 0; running, _ = w.m.Migrations() {
 		w.commit(command.AppendTick(nil))
+	}
+}
+
+// A migration step that writes to another object is not taken for a timer.
+func TestBlameOfAnotherObjectsMigration(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(builtinScript(t, "counter"))
+	w.deploy(accountsScript(1, ""))
+	w.deploy(accountsScript(2, "if i == 2 then counter:inc() end"))
+	w.finishMigrations()
+	w.commit(call("counter", "inc"))
+	found, err := open(t, "n1", fs).Blame(context.Background(), "counter", nil, uint64(w.m.Index()), 2)
+	if err != nil || len(found) != 2 || found[0].Migrated || !found[1].Migrated {
+		t.Errorf("%+v, %v", found, err)
 	}
 }
 
