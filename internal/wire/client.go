@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/raft"
@@ -195,7 +193,7 @@ func DecodeTransfer(payload []byte) (raft.ID, error) {
 	return id, r.End()
 }
 
-func EncodeNodeStatus(s *NodeStatus) ([]byte, error) { return msgpack.Marshal(s) }
+func EncodeNodeStatus(s *NodeStatus) ([]byte, error) { return marshal(s) }
 
 // DecodeStatusValues decodes the response to an OpStatus. It skips unknown fields, so that
 // newer nodes can add fields.
@@ -209,7 +207,7 @@ func DecodeStatusValues(values []byte) (*NodeStatus, error) {
 		return nil, err
 	}
 	s := new(NodeStatus)
-	if err := msgpack.Unmarshal(b, s); err != nil {
+	if err := unmarshal(b, s); err != nil {
 		return nil, fmt.Errorf("node status: %w", err)
 	}
 	return s, nil

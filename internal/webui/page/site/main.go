@@ -65,7 +65,7 @@ func write(dir string) error {
 func build(dir string) ([]byte, error) {
 	file := filepath.Join(dir, "play.wasm")
 	defer os.Remove(file)
-	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-l", "-ldflags", "-s -w", "-o", file, "github.com/syncsh/syncsh/internal/webui/page/site")
+	cmd := exec.Command("go", "build", "-trimpath", "-tags=playground", "-gcflags=all=-l", "-ldflags", "-s -w", "-o", file, "github.com/syncsh/syncsh/internal/webui/page/site")
 	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm", "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
