@@ -75,6 +75,8 @@ func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 			}
 		}
 		switch {
+		case d.name == "async":
+			out = append(out, d.finding("%s", hiddenByAsync("method")))
 		case !d.special():
 		case d.name == "init" && len(params) > 0 && params[0] != "self":
 			out = append(out, d.finding("%s:init never gets arguments, so '%s' is always nil", d.object.name, params[0]))
@@ -87,6 +89,11 @@ func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 		}
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+// hiddenByAsync returns the warning about a field or method that is named async.
+func hiddenByAsync(what string) string {
+	return "client Lua and local methods can't use a " + what + " named async, because that name gives them the object's asynchronous methods; rename it"
 }
 
 // atFirstVersion reports whether o's version is certainly 1.

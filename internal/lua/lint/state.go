@@ -140,6 +140,9 @@ func (c *checker) change(e, value ast.Expr) {
 	kind, _ := c.fn.context()
 	d := c.class(p.object)
 	_, isNil := value.(*ast.NilExpr)
+	if p.root && isField && k.Value == "async" && !isNil {
+		c.ignore(at, line, hiddenByAsync("field"))
+	}
 	switch {
 	case kind == command.QueryOnly:
 		c.report(at, line, "query methods can't change state")

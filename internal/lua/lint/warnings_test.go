@@ -245,6 +245,17 @@ func TestDefinitionUsedAsState(t *testing.T) {
 	})
 }
 
+func TestNamedAsync(t *testing.T) {
+	expectFindings(t, Warnings, "", map[string]string{
+		"function S:init() self.async = false end":             "2:24: client Lua and local methods can't use a field named async",
+		"function S.replicated:async() end":                    "2:23: client Lua and local methods can't use a method named async",
+		"function S:init() self.options = {async = true} end":  "",
+		"function S.replicated:m() self.options.async = 1 end": "",
+		"function S.replicated:m() self.async = nil end":       "",
+		"function S:m() return self.async:m() end":             "",
+	})
+}
+
 func TestOverriddenTypes(t *testing.T) {
 	const m = "\nfunction S.replicated:m(x) end"
 	cases := map[string]string{}
