@@ -2,6 +2,7 @@ package repl
 
 import (
 	"context"
+	"regexp"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/shell"
@@ -12,6 +13,9 @@ import (
 // actingColumnsMax limits the width of the name in the prompt.
 const actingColumnsMax = 40
 
+// looksLikeLua matches a name that is quoted, or followed by a semicolon or a comment.
+var looksLikeLua = regexp.MustCompile(`^["']|^\[\[|;$|\s--`)
+
 // dotAs implements .as NAME, and .as without a name, which stops acting for a user.
 func dotAs(ctx context.Context, c *Console, name string) error {
 	login, ok := c.node.(*client.Client)
@@ -21,6 +25,9 @@ func dotAs(ctx context.Context, c *Console, name string) error {
 	if name == "" {
 		c.acting.Store(nil)
 		return c.Session.Use(ctx, c.node)
+	}
+	if looksLikeLua.MatchString(name) {
+		return &shell.UsageError{Text: ".as takes the rest of the line as the name, so write it without quotes, a semicolon or a comment; for a name that contains those, use acting_as"}
 	}
 	if err := command.CheckActing(name); err != nil {
 		return &shell.UsageError{Text: err.Error()}
