@@ -315,7 +315,7 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings
 }
 
 func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
-	if p.Fired == 0 {
+	if p.Fired+p.Replayed == 0 {
 		return
 	}
 	fmt.Fprintf(w, "%s fired with the new scripts", tty.Count(p.Fired, "pending timer"))
@@ -324,6 +324,9 @@ func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
 	}
 	if migrates {
 		fmt.Fprint(w, "; checked for failures only")
+	}
+	if p.Replayed > 0 {
+		fmt.Fprintf(w, ", like the %d that the replay leaves pending", p.Replayed)
 	}
 	fmt.Fprintln(w)
 	for _, f := range p.Failures {

@@ -193,6 +193,11 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if final != nil {
 		r.Migration = final.compare(replayed)
 	}
+	if replayed.machine != nil {
+		if err := r.Pending.fireReplayed(ctx, replayed.machine, &r.Deployed); err != nil {
+			return nil, err
+		}
+	}
 	for _, method := range methods {
 		slices.SortFunc(method.Differences, func(a, b *Difference) int {
 			return cmp.Or(cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)), cmp.Compare(a.Index, b.Index))

@@ -16,13 +16,20 @@ import (
 type PendingTimers struct {
 	Fired   int
 	Blocked int // not fired, because a migration has halted
+	// Replayed counts the timers that were pending in the replay's separate state. They fire too.
+	Replayed int
 	// Failing counts the timers that fail with the deployed scripts too. Failures has the others.
 	Failing  int
 	Failures []*TimerFailure
 	// Differences summarises how the objects, events and new timers differ from those with the deployed
 	// scripts. It is empty if the scripts migrate the state, because the two are not comparable.
 	Differences []string
+
+	failed map[timerMethod]bool // with the new scripts, whether or not with the deployed ones
 }
+
+// A timerMethod is a method that timers call. Instances share those of their prototype.
+type timerMethod struct{ prototype, method string }
 
 // A TimerFailure groups the timers of one method that fail with the same error.
 type TimerFailure struct {
@@ -36,23 +43,10 @@ type TimerFailure struct {
 // deployed, as d describes it. This leaves m unusable. If compare is true, it also compares the
 // resulting state with that of the deployed scripts.
 func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64, compare bool) (r PendingTimers, err error) {
-	type kind struct{ prototype, method, text string }
-	groups, failed := map[kind]*TimerFailure{}, map[uint64]*TimerFailure{}
 	start := m.Publish()
 	lastEvent := start.LastEvent()
 	start.Release()
-	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
-		if r.Fired++; failure != nil {
-			o, _ := d.Object(t.Object)
-			k := kind{cmp.Or(o.Prototype, t.Object), t.Method, common(decode(failure))}
-			if groups[k] == nil {
-				groups[k] = &TimerFailure{Method: t.Object + ":" + t.Method, Error: k.text, Result: bytes.Clone(failure)}
-			}
-			failed[t.ID] = groups[k]
-			groups[k].Timers++
-		}
-		return ctx.Err()
-	})
+	groups, failed, err := r.fire(ctx, m, d)
 	if err != nil || r.Fired == 0 || len(failed) == 0 && !compare {
 		return r, err
 	}
@@ -77,11 +71,54 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		defer is.Release()
 		r.Differences = append(luafsm.Summarize(was, is, was.Objects()), effectsOf(old, lastEvent).differences(effectsOf(m, lastEvent))...)
 	}
-	r.Failures = slices.DeleteFunc(slices.Collect(maps.Values(groups)), func(f *TimerFailure) bool { return f.Timers == 0 })
+	r.failed = map[timerMethod]bool{}
+	for kind := range groups {
+		r.failed[kind.timerMethod] = true
+	}
+	r.addFailures(groups)
+	return r, err
+}
+
+// fireReplayed also fires the timers that a replay on a separate state leaves pending. Unlike the
+// real ones, they were set by the new scripts. Methods whose real timers fail are already accounted for.
+func (r *PendingTimers) fireReplayed(ctx context.Context, m *luafsm.Machine, d *command.Description) error {
+	var replayed PendingTimers
+	groups, _, err := replayed.fire(ctx, m, d)
+	maps.DeleteFunc(groups, func(kind failureKind, _ *TimerFailure) bool { return r.failed[kind.timerMethod] })
+	r.Replayed = replayed.Fired
+	r.addFailures(groups)
+	return err
+}
+
+// A failureKind identifies a TimerFailure.
+type failureKind struct {
+	timerMethod
+	text string
+}
+
+// fire fires and counts m's pending timers. It returns their failures, by kind and by timer id.
+func (r *PendingTimers) fire(ctx context.Context, m *luafsm.Machine, d *command.Description) (groups map[failureKind]*TimerFailure, failed map[uint64]*TimerFailure, err error) {
+	groups, failed = map[failureKind]*TimerFailure{}, map[uint64]*TimerFailure{}
+	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
+		if r.Fired++; failure != nil {
+			o, _ := d.Object(t.Object)
+			k := failureKind{timerMethod{cmp.Or(o.Prototype, t.Object), t.Method}, common(decode(failure))}
+			if groups[k] == nil {
+				groups[k] = &TimerFailure{Method: t.Object + ":" + t.Method, Error: k.text, Result: bytes.Clone(failure)}
+			}
+			failed[t.ID] = groups[k]
+			groups[k].Timers++
+		}
+		return ctx.Err()
+	})
+	return groups, failed, err
+}
+
+func (r *PendingTimers) addFailures(groups map[failureKind]*TimerFailure) {
+	r.Failures = slices.DeleteFunc(slices.AppendSeq(r.Failures, maps.Values(groups)), func(f *TimerFailure) bool { return f.Timers == 0 })
 	slices.SortFunc(r.Failures, func(a, b *TimerFailure) int {
 		return cmp.Or(cmp.Compare(a.Method, b.Method), cmp.Compare(a.Error, b.Error))
 	})
-	return r, err
 }
 
 // counterparts maps the ids of timers to those of the same calls among others. Both lists are in
