@@ -79,6 +79,8 @@ func TestClientAdvice(t *testing.T) {
 	log.expect(t, "hits:get: argument #1 has no parameter")
 	must(c.Call(ctx, "lock", "try_acquire", "b", "me", time.Millisecond/100))
 	log.expect(t, "ttl is a time.Duration")
+	must(c.Call(ctx, "lock", "try_acquire", "c", "me", time.Duration(60).Seconds())) // as a generated method sends it
+	log.expect(t, "ttl is less than")
 
 	must(c.Mirror(ctx, client.MirrorOptions{Object: "counter", Path: []any{"value"}}))
 	must(c.Mirror(ctx, client.MirrorOptions{Object: "counter", Path: []any{"inc"}}))

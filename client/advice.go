@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -38,6 +39,7 @@ type callForm struct {
 	method      string
 	args        int
 	hasDuration bool
+	hasTiny     bool
 }
 
 // An adviser records what a client has checked.
@@ -166,7 +168,7 @@ func (c *Client) unchecked(what string, err error) []string {
 	return []string{fmt.Sprintf("%s could not be checked: %v", what, err)}
 }
 
-// checkCall warns of surplus arguments, and of a time.Duration where seconds are expected. Only
+// checkCall warns of surplus arguments, and of a wrong unit where seconds are expected. Only
 // the first call of each form is checked, so the others cost one lookup in a map.
 func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string, args []any) {
 	if runtime.GOOS == "js" { // the playground links Watch without using it, and its size is limited
@@ -179,16 +181,18 @@ func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string
 	for n > 0 && args[n-1] == nil {
 		n--
 	}
-	form := callForm{method, n, slices.ContainsFunc(args, isDuration)}
+	form := callForm{method, n, slices.ContainsFunc(args, isDuration), slices.ContainsFunc(args, isTiny)}
 	if n == 0 || !c.advice.isFirstCall(form, object) {
 		return
 	}
-	given, durations := make([]any, n), make([]bool, n) // the check may outlast the call, so it must not keep args
+	// The check may outlast the call, so it must not keep args.
+	given, durations, tiny := make([]any, n), make([]bool, n), make([]bool, n)
 	for i, arg := range args[:n] {
 		if arg != nil {
 			given[i] = true
 		}
 		durations[i] = isDuration(arg)
+		tiny[i] = isTiny(arg)
 	}
 	c.advise(ctx, callAdviceWait, func() (warnings []string) {
 		catalog, err := c.readCatalog(mode, object)
@@ -207,8 +211,12 @@ func (c *Client) checkCall(ctx context.Context, mode Mode, object, method string
 			warnings = append(warnings, text)
 		}
 		for i, name := range m.Params[:min(n, len(m.Params))] {
-			if durations[i] && command.NamesSeconds(name) {
+			switch {
+			case !command.NamesSeconds(name):
+			case durations[i]:
 				warnings = append(warnings, fmt.Sprintf("%s:%s: %s is a time.Duration, which is sent as nanoseconds; pass d.Seconds()", object, method, name))
+			case tiny[i]:
+				warnings = append(warnings, fmt.Sprintf("%s:%s: %s is less than %v; %s", object, method, name, unitlessMax, needsUnit))
 			}
 		}
 		return warnings
@@ -249,6 +257,13 @@ func (c *Client) checkPath(ctx context.Context, object string, path []any) {
 func isDuration(v any) bool {
 	d, _ := v.(time.Duration)
 	return d != 0
+}
+
+// isTiny reports whether v looks like the seconds of a time.Duration without a unit, which is
+// what a generated method sends for a bare 60.
+func isTiny(v any) bool {
+	seconds, _ := v.(float64)
+	return seconds > 0 && seconds < 1 && lacksUnit(time.Duration(math.Round(seconds*float64(time.Second))))
 }
 
 // checkChunk warns of the arguments and options that a chunk passes to no effect. isWrite says

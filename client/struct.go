@@ -121,7 +121,11 @@ func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 			continue
 		}
 		if f.seconds {
-			value = reflect.ValueOf(time.Duration(reflect.Indirect(value).Int()).Seconds())
+			d := time.Duration(reflect.Indirect(value).Int())
+			if lacksUnit(d) {
+				typeWarner.warn("the field %q is less than %v; %s (in %v)", f.name, unitlessMax, needsUnit, v.Type())
+			}
+			value = reflect.ValueOf(d.Seconds())
 		}
 		if entries, err = appendValue(codec.AppendString(entries, f.name), value, depth+1); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)

@@ -41,8 +41,13 @@ func TestStructWarnings(t *testing.T) {
 		B  int `syncsh:"x"`
 	}{})
 	EncodeArgs(map[string]any{"n": json.Number("12")}, json.RawMessage("{}"), "12", []byte("{}"))
+	EncodeArgs(struct {
+		TTL  time.Duration `syncsh:"ttl,seconds"`
+		Wait time.Duration `syncsh:"wait,seconds"`
+	}{60, time.Millisecond})
 	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`,
-		"a table does not set a time.Time", `two fields have the key "x"`, "json.Number is sent as a string", "json.RawMessage is sent as a string"}
+		"a table does not set a time.Time", `two fields have the key "x"`, "json.Number is sent as a string", "json.RawMessage is sent as a string",
+		`"ttl" is less than`}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("got the warnings %q, want %q", got, want)
 	}

@@ -66,11 +66,20 @@ func (c *Client) warnOfConfig() {
 	}
 }
 
-// warnOfUnit reports a duration so short that it was probably meant as seconds or milliseconds.
-// A single nanosecond is the usual way to avoid the default that zero selects.
+const (
+	unitlessMax = 100 * time.Microsecond
+	needsUnit   = "a time.Duration needs a unit, as in 5*time.Second"
+)
+
+// lacksUnit reports whether a duration is so short that it was probably meant as seconds or
+// milliseconds. A single nanosecond is the usual way to avoid the default that zero selects.
+func lacksUnit(d time.Duration) bool {
+	return d > time.Nanosecond && d < unitlessMax && d != time.Microsecond
+}
+
 func (c *Client) warnOfUnit(name string, d time.Duration) {
-	if d > time.Nanosecond && d < 100*time.Microsecond && d != time.Microsecond {
-		c.warn("%s is %v; a time.Duration needs a unit, as in 5*time.Second", name, d)
+	if lacksUnit(d) {
+		c.warn("%s is %v; %s", name, d, needsUnit)
 	}
 }
 
