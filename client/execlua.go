@@ -6,16 +6,19 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // ExecLua runs a chunk of Lua as one replicated call, atomically and at most once, and
 // returns its values. The chunk can read and write any object and call any method. It
-// receives args as "...", so data never has to be pasted into the source.
+// receives args as "...", so data never has to be pasted into the source. An expression
+// needs no "return".
 //
 // ExecLua and its variants require the deploy permission. They warn of arguments and options
 // that have no effect.
 func (c *Client) ExecLua(ctx context.Context, source string, args ...any) ([]any, error) {
+	source = lint.ChunkCode(source)
 	encoded, err := appendCallArgs(nil, args)
 	if err != nil {
 		return nil, err
@@ -54,6 +57,7 @@ func (c *Client) ExecLuaDryRun(ctx context.Context, source string, args ...any) 
 }
 
 func (c *Client) execLuaQuery(ctx context.Context, kind command.QueryKind, source string, args []any) (Result, error) {
+	source = lint.ChunkCode(source)
 	encoded, err := appendCallArgs(nil, args)
 	if err != nil {
 		return Result{}, err

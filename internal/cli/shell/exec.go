@@ -21,13 +21,7 @@ type Chunk struct {
 	Args   []lua.LValue
 }
 
-// code returns the source to send. As at the prompt, an expression stands for its value.
-func (c Chunk) code() string {
-	if IsExpression(c.Source) {
-		return "return " + c.Source
-	}
-	return c.Source
-}
+func (c Chunk) code() string { return lint.ChunkCode(c.Source) }
 
 // Incomplete reports whether the chunk's source ends in the middle of a statement.
 func (c Chunk) Incomplete() bool {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 	luaparse "github.com/yuin/gopher-lua/parse"
@@ -17,6 +18,18 @@ import (
 // chunkScript returns a chunk of exec as a script, under a name that no deployed script can have.
 func chunkScript(source string) command.Script {
 	return command.Script{Name: command.ChunkName, Source: source}
+}
+
+// ChunkCode returns the code to send for a chunk's source. As at the prompt, a list of expressions
+// stands for its values.
+func ChunkCode(source string) string {
+	code := "return " + source
+	if statements, err := luaparse.Parse(strings.NewReader(code+"\n"), command.ChunkName); err == nil && len(statements) == 1 {
+		if r, ok := statements[0].(*ast.ReturnStmt); ok && len(r.Exprs) > 0 {
+			return code
+		}
+	}
+	return source
 }
 
 // ChunkWarnings returns the warnings about a valid chunk that gets the given number of arguments

@@ -52,6 +52,9 @@ func parseExec(body any) (e execRequest, err error) {
 	if e.dryRun && e.readOnly {
 		return e, badArgument("dry_run and read_only are mutually exclusive")
 	}
+	if len(e.source) <= lintedMax {
+		e.source = lint.ChunkCode(e.source)
+	}
 	if !e.dryRun && !e.readOnly {
 		if flag := lint.CommentedFlag(e.source); flag != "" {
 			return e, badArgument("%s inside the source is only a Lua comment; set the field dry_run or read_only", flag)
@@ -116,7 +119,7 @@ const lintedMax = 64 << 10
 func (a *account) lintChunk(ctx context.Context, j *job, e execRequest) {
 	room := lintedMax - len(e.source)
 	if room < 0 {
-		j.warn(fmt.Sprintf("the source is longer than %d bytes, so it was not checked for ignored arguments", lintedMax))
+		j.warn(fmt.Sprintf("the source is longer than %d bytes, so it was not checked for ignored arguments, and an expression needs 'return'", lintedMax))
 		return
 	}
 	var called lint.Called

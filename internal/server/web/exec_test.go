@@ -19,6 +19,7 @@ func TestExecRoute(t *testing.T) {
 		s.expect(200, `/^{"values":\[5\]`, "POST /v1/exec", `{`+add+`}`, key)
 	}
 	s.expect(200, `/^{"values":\[5\]`, "POST /v1/exec?read=stale", `{"source":"return counter.value","read_only":true}`)
+	s.expect(200, `/^{"values":\[5\]`, "POST /v1/exec", `{"source":"counter:get()"}`)
 	s.expect(422, `/can't change state`, "POST /v1/exec", `{`+add+`,"read_only":true}`)
 	s.expect(422, `/exec:1: no`, "POST /v1/exec", `{"source":"error('no')","dry_run":true}`)
 	for _, body := range []string{``, `[]`, `{"source":1}`, `{` + add + `,"dryrun":true}`, `{` + add + `,"dry_run":"true"}`, `{` + add + `,"dry_run":true,"read_only":true}`} {
@@ -55,7 +56,7 @@ function Log.replicated:note(text) self.last = text emit("noted", text) after(60
 	if got, err := c.ExecLua(ctx, source, "b"); err != nil || got[0] != "b" {
 		t.Errorf("exec: %v, %v", got, err)
 	}
-	if got, err := c.ExecLuaReadOnly(ctx, `return log.last`); err != nil || got[0] != "b" {
+	if got, err := c.ExecLuaReadOnly(ctx, `log.last`); err != nil || got[0] != "b" {
 		t.Errorf("read-only: %v, %v", got, err)
 	}
 }
