@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"regexp"
@@ -17,7 +18,8 @@ import (
 )
 
 // Results reports the methods that return more results than they declare with @return.
-// Generated clients drop the rest, except that a method without @return gives its first.
+// Generated clients drop the rest, except that a method without @return gives its first. It
+// also reports a remark that has been read as a further result.
 func Results(scripts []command.Script) []luafsm.Finding {
 	return ResultsOf(scripts, func(string) bool { return true })
 }
@@ -25,7 +27,8 @@ func Results(scripts []command.Script) []luafsm.Finding {
 // ResultsOf is like Results, for the objects that are wanted.
 func ResultsOf(scripts []command.Script, wanted func(object string) bool) (out []luafsm.Finding) {
 	all, _ := definitions(scripts)
-	c := counter{functions: map[callee]defined{}, counts: map[*ast.FunctionExpr]int{}}
+	c := counter{functions: map[callee]defined{}, counts: map[*ast.FunctionExpr]int{}, unknown: 1}
+	upper := counter{functions: c.functions, counts: map[*ast.FunctionExpr]int{}, unknown: many}
 	for _, d := range all {
 		switch {
 		case d.object != nil:
@@ -42,7 +45,12 @@ func ResultsOf(scripts []command.Script, wanted func(object string) bool) (out [
 		if d.object.has("strict") && signature.IsPrivate(doc) {
 			continue
 		}
-		if text := undeclared(c.function(d), signature.Of(command.Method{Doc: doc}).Returns); text != "" {
+		declared := signature.Of(command.Method{Doc: doc}).Returns
+		text := undeclared(c.function(d), declared)
+		if hasComma := len(declared) > strings.Count(doc, "@return"); hasComma && neverReturned(upper.function(d), declared) {
+			text = fmt.Sprintf("returns fewer than the %d results that it declares, because ---@return reads a type after a comma; start a remark with #", len(declared))
+		}
+		if text != "" {
 			out = append(out, d.finding("%s:%s %s", d.object.name, d.name, text))
 		}
 	}
@@ -64,6 +72,14 @@ func undeclared(count int, declared []signature.Field) string {
 	return fmt.Sprintf("returns %d results but declares %d, so generated clients may drop the rest; write a ---@return line for each", count, len(declared))
 }
 
+// neverReturned reports whether a result after the first count is declared, and is not one like
+// "string? err", which a method may well omit.
+func neverReturned(count int, declared []signature.Field) bool {
+	return slices.ContainsFunc(declared[min(count, len(declared)):], func(f signature.Field) bool {
+		return !f.Optional || f.Type.Kind == signature.Nil
+	})
+}
+
 // many is the number of results of "return ..." or "return unpack(list)".
 const many = math.MaxInt32
 
@@ -81,10 +97,11 @@ type callee struct {
 }
 
 // A counter finds the most results that functions return. It follows calls to methods and
-// local functions, knows the library, and assumes that any other function returns one result.
+// local functions, and knows the library.
 type counter struct {
 	functions map[callee]defined
 	counts    map[*ast.FunctionExpr]int
+	unknown   int // the number of results that it assumes for any other function
 }
 
 func (c *counter) function(d defined) int {
@@ -198,7 +215,7 @@ func (c *counter) library(d defined, name string, args []ast.Expr) int {
 		}
 		return many
 	}
-	return max(resultCounts[name], 1)
+	return cmp.Or(resultCounts[name], c.unknown)
 }
 
 // selected counts the results of select, given its first argument and the number of the others.
