@@ -83,6 +83,15 @@ with cluster:
         assert "on_change never runs" in logged.get_nowait()
         mirror.max_staleness = 5
         assert "max_staleness has no effect" in logged.get_nowait()
+    with cluster.acting_as("ann") as view:
+        view.call("counter", "inc")
+        cluster.call("counter", "inc")
+    with cluster.acting_as("ann"):
+        pass
+    assert logged.empty()
+    with cluster.acting_as("ann"):
+        cluster.call("counter", "inc")
+    expect("does not affect calls on cluster")
     cluster.create("gone", "kv")
     with cluster.mirror("gone") as mirror:
         mirror.on_change(print)
