@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
@@ -86,7 +87,8 @@ the user that caller() returns. Administrators may act for anybody.`,
 				warnings = append(warnings, name+" already existed, so its old secret no longer works; 'syncsh user permit' changes only the permissions")
 			}
 			t := client.Target{User: name, Addrs: addrsForOthers(f.conf.Addrs, status.Members)}
-			if t.Secret, err = c.AddUser(ctx, name, rights...); err != nil {
+			t.Secret, err = c.AddUser(ctx, name, rights...)
+			if err != nil && (client.CodeOf(err).Outcome() != command.Unknown || !f.accepts(ctx, t)) {
 				return err
 			}
 			result := withWarnings(cmd, map[string]any{"name": name, "rights": rights, "connect": t.String()}, warnings)
@@ -97,6 +99,21 @@ the user that caller() returns. Administrators may act for anybody.`,
 		})
 	}
 	return cmd
+}
+
+// accepts reports whether the cluster accepts a login. That settles an AddUser whose response was
+// lost, as it often is when users replace their own secret, which closes their connections.
+func (f *clientFlags) accepts(ctx context.Context, login client.Target) bool {
+	conf := f.conf
+	conf.User, conf.Secret, conf.KeyFile = login.User, login.Secret, ""
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	c, err := dial(ctx, conf)
+	if err != nil {
+		return false
+	}
+	c.Close()
+	return true
 }
 
 func newUserPermit() *cobra.Command {
