@@ -42,9 +42,9 @@ func TestIgnoredArguments(t *testing.T) {
 		inMethod(`counter.async:inc(1)`):                               `a.lua:3:15: counter.async is nil here`,
 		inMethod(`pcall(self.async.m, self.async)`):                    `self.async is nil here`,
 		"local function f() kv.async:set(1, 2) end " + inMethod(`f()`): `kv.async is nil here`,
+		inMethod(`self.async = "yes" return self.async:upper()`):       `can't use a field named async`,
 
 		// The linter must not warn about any of the following calls.
-		inMethod(`self.async = "yes" return self.async:upper()`):                                               `[]`,
 		`local A = object "a" local function f() kv.async:set(1, 2) end function A:m() f() self.async:m() end`: `[]`,
 		inMethod(`self:m(1) other:m(1, 2) x:m(1, 2)`):                                                          `[]`,
 		`local A = object "a" function A.query:m(...) self:m(1, 2) end`:                                        `[]`,
