@@ -47,6 +47,9 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		found, failing, doubtful := brokenMethodCalls(t, s, changed)
 		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed)
 		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
+		if !changed {
+			failing = append(failing, fieldsTurnedMethods(t, s, found)...)
+		}
 		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
 		if strings.Contains(s.Source, "require") && (changed || mentioned) {
 			broken, absent := brokenModuleCalls(t, s, changed)
@@ -162,6 +165,42 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		}
 	}
 	return found, failing, ignored
+}
+
+// fieldsTurnedMethods finds the uses in s of a field of another script's object, where the deploy adds
+// a method of that name. A script that also calls the method is taken to be testing for it. The
+// positions in reported are left out.
+func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Finding) (found []luafsm.Finding) {
+	after, added := foreignObjects(t.After, s), map[callee]bool{}
+	for object, methods := range after {
+		before, _ := t.Before.Methods(object)
+		for name := range methods {
+			if before != nil && before[name] == 0 && strings.Contains(s.Source, name) {
+				added[callee{object: object, name: name}] = true
+			}
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	uses := checkAmong(src, after).reaching
+	for _, r := range uses {
+		if r.called || r.watched || r.passesSelf {
+			delete(added, callee{object: r.object, name: r.member})
+		}
+	}
+	for _, r := range uses {
+		if added[callee{object: r.object, name: r.member}] {
+			found = append(found, r.finding(src, r.object+"."+r.member+" is used as a field, but becomes a method"))
+		}
+	}
+	return slices.DeleteFunc(found, func(f luafsm.Finding) bool {
+		return slices.ContainsFunc(reported, func(r luafsm.Finding) bool { return r.Line == f.Line && r.Col == f.Col })
+	})
 }
 
 // exceeds reports whether r is a call with more arguments than its method takes in o.
