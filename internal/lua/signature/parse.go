@@ -28,6 +28,7 @@ type annotation struct {
 	used     []use   // type names that the annotation refers to
 	tails    []tail
 	moot     *use // a type such as string that already allows a choice below it
+	absorbs  *use // the last alternative of a union, if it allows all that the first does
 
 	visibility string // of a @field, such as "private"
 	nilable    bool   // the type of a parameter allows nil; "..." is optional even if it doesn't

@@ -82,6 +82,15 @@ func covering(t, choice Type) (wide Type, ok bool) {
 	return t, ok || t.Kind == Any && choice.Kind == Literal
 }
 
+// absorbs reports whether the last alternative of a union makes the first pointless, as when a
+// remark is set off with "|". A plain "integer|number" is just a common way to write number.
+func absorbs(last, first Type, textFollows bool) bool {
+	if last.Kind == Any {
+		return last.Unchecked == "" && first.Kind != Any && first.Kind != Nil
+	}
+	return textFollows && last.Kind == Number && first.Kind == Integer
+}
+
 // tails reports the remarks in a run that seem to be part of a type, and the choices that seem
 // to narrow one. As in LuaLS, choices only add to the type above them.
 func (c *checker) tails(s *script, r *run) {
@@ -91,6 +100,9 @@ func (c *checker) tails(s *script, r *run) {
 		}
 		if a.moot != nil {
 			c.report(s, a.moot.position, "@%s: these choices are not enforced, because they only add to the type %s; remove it, or write them on its line to allow any value", a.tag, a.moot.name)
+		}
+		if a.absorbs != nil {
+			c.report(s, a.absorbs.position, "@%s: '%s' after | is a type, so the type before it is not enforced; start a remark with #", a.tag, a.absorbs.name)
 		}
 		advice := "join alternatives with |"
 		if a.tag == "class" {
