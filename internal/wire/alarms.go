@@ -25,7 +25,7 @@ var (
 	AlarmKeyFile           = alarm("key_file", "restore the key file; the node cannot restart without it")
 	AlarmLogMissing        = alarm("log_missing", "if a majority of the voters still have their data, restart this node with an empty directory; otherwise run 'syncsh backup' before any node stops")
 	AlarmMemberUnreachable = alarm("member_unreachable", "open the member's TCP port in the firewall, and check its --advertise address")
-	AlarmMigrationHalted   = alarm("migration_halted", "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration")
+	AlarmMigrationHalted   = alarm("migration_halted", "'syncsh status' shows the object and the error; deploy a corrected script to resume the migration, or make room if it exceeded the state quota")
 	AlarmOldProtocol       = alarm("old_protocol", "upgrade the older nodes, one at a time")
 	AlarmRemoved           = alarm("removed", "stop the node; to rejoin, start it with an empty data directory")
 	AlarmSecondRun         = alarm("second_run", "stop one of the two processes; each node needs its own name and data directory")
