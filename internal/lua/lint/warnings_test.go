@@ -287,3 +287,13 @@ func TestOverriddenTypes(t *testing.T) {
 	}
 	expectFindings(t, Warnings, "strict = true", cases)
 }
+
+func TestPastedAnnotations(t *testing.T) {
+	const m = "\nfunction S.replicated:m(x) end"
+	expectFindings(t, Warnings, "strict = true", map[string]string{
+		"---\u00a0@private" + m:                       "2:4: @private: has no effect after the character U+00A0",
+		"---\u200b@param x integer" + m:               "2:4: @param: has no effect after the character U+200B",
+		"--\u2014@private" + m:                        "2:3: @private: has no effect after the character U+2014",
+		"--- \u201c@private\u201d hides a method" + m: "",
+	})
+}

@@ -1,8 +1,10 @@
 package signature
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // meaningful lists the tags that syncsh acts on.
@@ -57,6 +59,9 @@ func nearMiss(c comment) (a annotation, ok bool) {
 		return a, false
 	}
 	text := "has no effect in this form; write ---@" + tag + " at the start of a line of its own"
+	if first, _ := utf8.DecodeRuneInString(strings.TrimLeft(c.text, "- \t")); first >= utf8.RuneSelf && leadsIn(first) {
+		text = fmt.Sprintf("has no effect after the character U+%04X; retype it as ---@%s", first, tag)
+	}
 	if c.form == longForm || c.form == deadForm {
 		text = "has no effect in a block comment; write ---@" + tag + " on a line of its own outside it, or -- ---@" + tag + " to switch it off"
 	}
@@ -76,7 +81,7 @@ func missedTag(c comment) string {
 	if c.form == docForm && strings.HasPrefix(c.text, "--@") || c.form != docForm && (strings.HasPrefix(text, "---") || strings.HasPrefix(text, "-- ---")) {
 		return "" // an annotation that was commented out
 	}
-	bare := strings.TrimLeft(text, "@-*!: \t")
+	bare := strings.TrimLeftFunc(text, leadsIn)
 	word := firstWord(bare)
 	alone := len(word) == len(bare)
 	switch marked := strings.Contains(text[:len(text)-len(bare)], "@"); {
@@ -101,6 +106,16 @@ func missedTag(c comment) string {
 	}
 	return ""
 }
+
+// leadsIn reports whether r may stand between a comment's dashes and a tag by mistake. That includes
+// the spaces, dashes and invisible characters of pasted text. They are listed here, because the
+// unicode package depends on Go's version.
+func leadsIn(r rune) bool {
+	const generalPunctuationFirst, generalPunctuationLast = 0x2000, 0x206f
+	return strings.ContainsRune("@-*!: \t\u00a0\u00ad\u2212\u3000\ufeff", r) || generalPunctuationFirst <= r && r <= generalPunctuationLast && !isQuote(r)
+}
+
+func isQuote(r rune) bool { return '\u2018' <= r && r <= '\u201f' }
 
 // embeds reports whether text continues with a whole annotation, rather than mentioning its tag.
 func embeds(text, tag string) bool {
