@@ -325,6 +325,9 @@ func (c *program) function(l *lua.LState) (fn *lua.LFunction, args []lua.LValue)
 	if c.process.Dead() {
 		l.RaiseError("client %s has been killed", c.client.Name())
 	}
+	if c.testRun.session.Acting() {
+		c.testRun.session.Warn(l, "acting_as does not apply to another client; call it inside the function that "+c.client.Name()+" runs")
+	}
 	c.testRun.reached[call{c.userLine, userUsed}] = true
 	return fn, shell.Args(l, 3)
 }
