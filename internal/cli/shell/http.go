@@ -57,6 +57,9 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 			}
 			req.Header.Set(k.String(), v.String())
 		})
+		if host := req.Header.Get("Host"); host != "" { // net/http ignores it among the headers
+			req.Host = host
+		}
 	}
 	var resp *http.Response
 	var got []byte

@@ -17,6 +17,8 @@ func TestHTTP(t *testing.T) {
 			w.Header().Set("X-Method", r.Method)
 			w.WriteHeader(http.StatusCreated)
 			io.WriteString(w, r.Header.Get("X-Mine")+string(body))
+		case "/host":
+			io.WriteString(w, r.Host)
 		case "/long":
 			for range 17 { // send 17 MiB, which is 1 MiB over the response size limit
 				w.Write(make([]byte, 1<<20))
@@ -34,6 +36,7 @@ func TestHTTP(t *testing.T) {
 	defer close(gone)
 	for _, c := range []struct{ in, want string }{
 		{"local r = http.post(url .. '/echo', 'body', {headers = {['X-Mine'] = 'mine: '}})\nprint(r.status, r.ok, r.body, r.headers['x-method'])", "201\ttrue\tmine:body\tPOST"},
+		{"print(http.get(url .. '/host', {headers = {host = 'shop.example'}}).body)", "shop.example"},
 		{"local r = http.get(url .. '/nothing')\nprint(r.status, r.ok)", "404\tfalse"},
 		{"http.get(url .. '/long')", "! stdin:2: http: URL/long: response body exceeds 16777216 bytes"},
 		{"http.get(url .. '/never', {timeout = 0.01})", "! stdin:2: http: URL/never: no response within 10ms"},
