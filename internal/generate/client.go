@@ -17,6 +17,7 @@ type client struct {
 	strings.Builder
 	language *language
 	types    signature.Types
+	origins  map[string]signature.Origin
 	taken    map[string]bool   // class names in use, including the runtime's
 	records  map[string]string // generated name of each annotated class
 	order    []string          // records in order of first use
@@ -64,7 +65,7 @@ type param struct {
 }
 
 func (l *language) write(objects []command.Object, signatures *signature.Signatures) []byte {
-	c := &client{language: l, types: signatures.Types, taken: map[string]bool{}, records: map[string]string{}}
+	c := &client{language: l, types: signatures.Types, origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}
 	for _, name := range strings.Fields(l.reserved) {
 		c.taken[name] = true
 	}
@@ -264,9 +265,9 @@ func (c *client) typeOf(t signature.Type) string {
 // recordOf returns the generated name of an annotated class, and queues it for output.
 func (c *client) recordOf(name string) string {
 	if c.records[name] == "" {
-		class := c.types[name].Text
-		if name != class && slices.ContainsFunc(c.order, func(other string) bool { return c.types[other].Text == class }) {
-			class = name // another script's class has the plain name; this one starts with its script's
+		class := c.origins[name].Name
+		if slices.ContainsFunc(c.order, func(other string) bool { return c.origins[other].Name == class }) {
+			class = strings.TrimSuffix(c.origins[name].Script, ".lua") + "." + class // another script's class has the plain name
 		}
 		c.records[name] = c.class(class)
 		c.order = append(c.order, name)

@@ -203,3 +203,44 @@ func requirePrograms(t *testing.T, programs ...string) {
 		}
 	}
 }
+
+// Two scripts each declare Item. The clients must not depend on the order in which they were
+// deployed, even if their objects sort in the other order than their files.
+func TestClassesOfTheSameName(t *testing.T) {
+	script := func(name, object, field string) command.Script {
+		return command.Script{Name: name, Source: fmt.Sprintf(
+			"---@class Item\n---@field %s\nlocal T = object %q\n---@param item Item\nfunction T.query:check(item) end", field, object)}
+	}
+	goods, orders := script("goods.lua", "store", "zip string"), script("orders.lua", "orders", "id integer")
+	var outputs []string
+	for _, given := range [][]command.Script{{goods, orders}, {orders, goods}} {
+		d := describe(t, given...)
+		signatures := signature.Read(&d)
+		document, err := OpenAPI(d.Objects, signatures, "/", "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := string(TypeScript(d.Objects, signatures))
+		if !strings.Contains(client, "interface Item ") || !strings.Contains(client, "interface GoodsItem ") {
+			t.Errorf("with %s first, the classes are %q", given[0].Name, regexp.MustCompile(`interface \w*Item\w*`).FindAllString(client, -1))
+		}
+		outputs = append(outputs, client+string(document))
+	}
+	if outputs[0] != outputs[1] {
+		t.Error("the output depends on the order of the scripts")
+	}
+}
+
+// An alias of a record keeps its name, like a class.
+func TestAliasesOfRecordsKeepTheirNames(t *testing.T) {
+	d := describe(t, command.Script{Name: "shapes.lua", Source: `
+---@alias Point {x: integer}
+---@alias Size {width: integer}
+local S = object "shapes"
+---@param at Point
+---@param size Size
+function S.query:fits(at, size) end`})
+	if want := "fits(at: Point, size: Size)"; !strings.Contains(string(TypeScript(d.Objects, signature.Read(&d))), want) {
+		t.Errorf("missing: %s", want)
+	}
+}

@@ -11,12 +11,16 @@ import (
 // Signatures holds the signatures of a description's methods, and the types that they name.
 // It is safe for concurrent use.
 type Signatures struct {
-	Types Types
+	Types   Types
+	Origins map[string]Origin // by key of Types
 
 	scripts map[string]string // by object: the script that defines its methods
 	linked  map[place]typed
 	methods sync.Map // [2]string{object, method} -> Signature
 }
+
+// An Origin is the declaration of a class or alias.
+type Origin struct{ Script, Name string }
 
 // A place is a line in a script.
 type place struct {
@@ -24,14 +28,21 @@ type place struct {
 	line   int
 }
 
-// Read returns the Signatures for a description.
+// Read returns the Signatures for a description. They don't depend on the order of its scripts.
 func Read(d *command.Description) *Signatures {
-	l := newLinker(newResolver(readProject(d.Scripts)))
-	s := &Signatures{Types: l.types, scripts: map[string]string{}, linked: map[place]typed{}}
+	sorted := slices.Clone(d.Scripts)
+	slices.SortStableFunc(sorted, func(a, b command.Script) int { return cmp.Compare(a.Name, b.Name) })
+	l := newLinker(newResolver(readProject(sorted)))
+	s := &Signatures{Types: l.types, Origins: map[string]Origin{}, scripts: map[string]string{}, linked: map[place]typed{}}
 	for _, script := range l.scripts {
 		s.link(l, script)
 		for _, object := range script.arguments("object") { // a user may see an instance, but not its prototype
 			s.scripts[object] = script.name
+		}
+	}
+	for _, variants := range l.variants {
+		for _, v := range variants {
+			s.Origins[v.key] = Origin{v.home.script.name, v.name}
 		}
 	}
 	for _, o := range d.Objects {
@@ -48,7 +59,7 @@ func Read(d *command.Description) *Signatures {
 }
 
 // ReadTypes returns the types that the scripts declare. A name that they disagree about has
-// its first meaning, so use Read to find the types of a method.
+// its meaning in the first by name, so use Read to find the types of a method.
 func ReadTypes(scripts []command.Script) Types {
 	return Read(&command.Description{Scripts: scripts}).Types
 }
