@@ -18,8 +18,9 @@ const (
 	alarmLogged = time.Minute
 )
 
-// conditions lists the alarms that the loop checks on every tick. Each check returns a
-// description of the problem, or "" to clear the alarm.
+// conditions lists the alarms that the loop checks on every tick, and for every status, so that
+// they match its other fields. Each check returns a description of the problem, or "" to clear
+// the alarm.
 var conditions = []struct {
 	alarm string
 	check func(*loop) string

@@ -382,7 +382,7 @@ func (l *loop) announceReady() {
 		return
 	}
 	st := l.replica.Status()
-	if applied := l.replica.Applied().Index; !l.progress.caughtUp && (applied < st.Commit || l.replica.Full() == nil) { // a node with a full disk may never catch up
+	if applied := l.replica.Applied().Index; !l.caughtUp() && (applied < st.Commit || l.replica.Full() == nil) { // a node with a full disk may never catch up
 		l.isBehind("catching up", "applied", applied, "commit", st.Commit)
 		return
 	}

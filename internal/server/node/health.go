@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -30,8 +31,9 @@ const (
 // read, called the barrier. That read waits until the node has applied everything that the
 // cluster had committed.
 type progress struct {
-	caughtUp bool
-	reading  bool // the barrier read is in flight
+	served   bool       // the barrier read has succeeded, and the node has not lagged since
+	servedAt raft.Index // the index of the state that it read
+	reading  bool       // it is in flight
 
 	target    raft.Index    // commit index at sampledAt
 	sampledAt time.Duration // on the monotonic clock
@@ -48,7 +50,7 @@ func (l *loop) watchProgress() {
 	}
 	p.lag = now - p.sampledAt
 	if p.lag > lagMax || l.Lags() {
-		p.caughtUp = false
+		p.served = false
 	}
 	l.confirmCaughtUp()
 }
@@ -56,7 +58,7 @@ func (l *loop) watchProgress() {
 // confirmCaughtUp starts the barrier read, if one is needed and could succeed.
 func (l *loop) confirmCaughtUp() {
 	p := &l.progress
-	if p.caughtUp || p.reading || p.lag > lagMax || l.replica.Leader() == 0 {
+	if p.served || p.reading || p.lag > lagMax || l.replica.Leader() == 0 {
 		return
 	}
 	p.reading = true
@@ -67,8 +69,19 @@ func (l *loop) confirmCaughtUp() {
 type barrier struct{ n *Node }
 
 func (b barrier) Reply(_ uint64, result []byte) {
-	served := resultCode(result) == command.CodeOK
-	b.n.inbox.do(func(l *loop) { l.progress.reading, l.progress.caughtUp = false, served })
+	d := codec.NewDecoder(result)
+	res, err := command.DecodeResult(&d)
+	served, index := err == nil && res.Code == command.CodeOK, raft.Index(res.Index)
+	b.n.inbox.do(func(l *loop) {
+		l.progress.reading = false
+		l.progress.served, l.progress.servedAt = served, index
+	})
+}
+
+// caughtUp reports whether the node has served the barrier read, and the loop knows the state that
+// it read. The response may overtake the applier's report, on which the status and the alarms rest.
+func (l *loop) caughtUp() bool {
+	return l.progress.served && l.replica.Applied().Index >= l.progress.servedAt
 }
 
 // lagging returns the text of the apply_lag alarm, or "" if the node is keeping up.
@@ -137,7 +150,7 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 }
 
 func (l *loop) addHealth(s *wire.NodeStatus) {
-	s.CatchingUp = !l.progress.caughtUp
+	s.CatchingUp = !l.caughtUp()
 	s.Deploying = l.cfg.Deploying && !l.deployed.Load()
 	s.LagSeconds = l.progress.lag.Seconds()
 	if err := l.files.missing; err != nil {

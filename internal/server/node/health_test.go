@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
@@ -41,6 +42,32 @@ func TestAlarmLifetimes(t *testing.T) {
 	n.clearAlarm("condition")
 	if got := reportedAlarms(); len(got) != 0 {
 		t.Errorf("alarms after clearing: %+v", got)
+	}
+}
+
+// A node that has just replayed its log must not pass for healthy before its status reflects that
+// state: neither before the applier has reported it, nor before the next tick.
+func TestStatusRightAfterReplay(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, Config{Name: "n1", Single: true})
+	t.Cleanup(n.Kill)
+	await(t, n)
+	statuses := make(chan wire.NodeStatus, 1)
+	n.inbox.do(func(l *loop) {
+		applied := l.replica.Applied()
+		applied.Halted = 1
+		l.replica.Done(replica.Done{Applied: applied})
+		statuses <- l.status()
+	})
+	s := <-statuses
+	if s.CatchingUp || len(s.Alarms) != 1 || s.Alarms[0].Name != wire.AlarmMigrationHalted {
+		t.Errorf("before the next tick: catching up %v, alarms %v", s.CatchingUp, s.Alarms)
+	}
+
+	barrier{n}.Reply(0, command.AppendOK(nil, s.Applied+1000, nil))
+	n.inbox.do(func(l *loop) { statuses <- l.status() })
+	if s := <-statuses; !s.CatchingUp || s.NotReady == "" {
+		t.Errorf("before the applier's report: catching up %v, not ready %q", s.CatchingUp, s.NotReady)
 	}
 }
 

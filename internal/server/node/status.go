@@ -128,6 +128,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	if l.replica == nil {
 		return s
 	}
+	l.checkConditions()
 	st, applied := l.replica.Status(), l.replica.Applied()
 	s.Role = l.role()
 	s.Term = uint64(st.Term)
