@@ -209,7 +209,9 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 	if files, err = s.withoutAhead(ctx, files, cluster, self.Commit); err != nil {
 		return err
 	}
-	if s.doubtful && !s.undecided { // the last backup may hold the state that was given up
+	// The last backup may hold the state that was given up. Its digest can't be relied on to show
+	// that, because a busy or repaired node has forgotten its own at that index.
+	if s.doubtful && !s.undecided {
 		return s.renew(ctx, files, cluster, now, "")
 	}
 	stored := scheduled(files, cluster)
@@ -231,11 +233,18 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 		return nil
 	}
 	last := stored[at]
-	current := s.last.Verified && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp
+	own, err := s.node.DigestAt(ctx, last.Index)
+	if err != nil {
+		return fmt.Errorf("compare the last backup with the state: %w", err)
+	}
+	current := s.last.Verified && own != nil && s.node.ChangedAt() <= s.last.Index && !self.CatchingUp
 	if due && current { // it has to serve for another interval, and may have decayed without a trace in the listing
 		s.intact = File{}
 	}
-	switch err := s.check(ctx, fileOf(files, last)); {
+	switch err := s.check(ctx, fileOf(files, last), own); {
+	case errors.Is(err, errOtherState): // it is not deleted, because it may be the only copy of that state
+		s.node.BackupCorrupt(err)
+		return s.renew(ctx, files, cluster, now, "")
 	case errors.Is(err, persist.ErrDamage):
 		s.node.BackupCorrupt(err)
 		return s.renew(ctx, files, cluster, now, last.String())
@@ -322,13 +331,22 @@ func fileOf(files []File, n Name) File {
 	return File{}
 }
 
-// check reads a backup, unless its entry in the listing is the same as when it was last read.
-func (s *Schedule) check(ctx context.Context, f File) error {
+// errOtherState is returned for an intact backup whose digest is not the one that this node had at
+// its index. A diverged node or another cluster wrote it.
+var errOtherState = errors.New("holds another state than this node had at that index")
+
+// check reads a backup, unless its entry in the listing is the same as when it was last read, and
+// compares it with the node's own digest, if that is known.
+func (s *Schedule) check(ctx context.Context, f File, own *[16]byte) error {
 	if f.Name == s.intact.Name && f.Size == s.intact.Size && f.Modified.Equal(s.intact.Modified) {
 		return nil
 	}
-	if err := checkStored(ctx, s.Store, f.Name); err != nil {
+	digest, err := checkStored(ctx, s.Store, f.Name)
+	if err != nil {
 		return err
+	}
+	if own != nil && digest != *own {
+		return fmt.Errorf("%s %w: its digest is %x, not %x", s.Store.Location(f.Name), errOtherState, digest, *own)
 	}
 	s.intact, s.unreadable = f, false
 	return nil

@@ -328,6 +328,24 @@ func TestOverwrittenBackupIsRenewed(t *testing.T) {
 	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 0, 120)
 }
 
+// If the newest backup has the right index but another state, such as a diverged node's or another
+// cluster's, the node takes a new one. It keeps the file, which may be the only copy of that state.
+func TestBackupOfAnotherStateIsRenewed(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	location := r.awaitSettled().Backup.Location
+	meta, err := persist.CheckSnapshotFile(location, nil)
+	r.check(err)
+	r.check(os.Remove(location))
+	_, err = persist.WriteSnapshotFile(location, meta, func(w io.Writer) error {
+		_, err := io.WriteString(w, "a dump that ends with another digest")
+		return err
+	})
+	r.check(err)
+	r.advanceAndCheck(time.Hour, "backup_corrupt: "+location+" holds another state", 0, 60)
+	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 0, 60)
+}
+
 // One failure to read the newest backup may be a network error, so the node only replaces it. If
 // the replacement can't be read either, it raises an alarm.
 func TestUnreadableBackups(t *testing.T) {
@@ -341,6 +359,16 @@ func TestUnreadableBackups(t *testing.T) {
 	r.advanceAndCheck(time.Hour, "", 60, 180)
 	archiveNewest()
 	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 180, 240)
+}
+
+// A snapshot's last block may hold only a part of the digest.
+func TestTail(t *testing.T) {
+	last := make(tail, 4)
+	for _, step := range [][2]string{{"abcdef", "cdef"}, {"", "cdef"}, {"g", "defg"}, {"hij", "ghij"}} {
+		if n, _ := last.Write([]byte(step[0])); n != len(step[0]) || string(last) != step[1] {
+			t.Errorf("after %q: %d, %q", step[0], n, last)
+		}
+	}
 }
 
 func TestResponsible(t *testing.T) {

@@ -114,17 +114,27 @@ func readHeader(ctx context.Context, s Store, name string) (raft.SnapshotMeta, e
 	return r.Meta(), nil
 }
 
-// checkStored reads a stored backup in full. It returns persist.ErrDamage if it is corrupt,
-// or was overwritten with another state.
-func checkStored(ctx context.Context, s Store, name string) error {
+// checkStored reads a stored backup in full, and returns the digest of its state. It returns
+// persist.ErrDamage if it is corrupt, or was overwritten with a backup of another index.
+func checkStored(ctx context.Context, s Store, name string) (digest [16]byte, err error) {
 	r, err := openSnapshot(ctx, s, name)
 	if err != nil {
-		return err
+		return digest, err
 	}
 	defer r.Close()
 	if why := Misnamed(name, uint64(r.Meta().Index)); why != "" {
-		return &persist.DamageError{File: s.Location(name), Reason: "the file " + why}
+		return digest, &persist.DamageError{File: s.Location(name), Reason: "the file " + why}
 	}
-	_, err = io.Copy(io.Discard, r)
-	return err
+	_, err = io.Copy(tail(digest[:]), r) // a dump ends with its digest
+	return digest, err
+}
+
+// A tail is a Writer that keeps the last bytes written, as many as its length.
+type tail []byte
+
+func (t tail) Write(p []byte) (int, error) {
+	fresh := min(len(p), len(t))
+	kept := copy(t, t[fresh:])
+	copy(t[kept:], p[len(p)-fresh:])
+	return len(p), nil
 }

@@ -54,6 +54,29 @@ func (b *backups) noteChange(w *replica.Work) {
 	}
 }
 
+// A digestRequest is served by the applier, which remembers the digests.
+type digestRequest struct {
+	index    raft.Index
+	response chan replica.Digest // buffered
+}
+
+// DigestAt returns the digest that this node's state had at an index, or nil if the node does not
+// remember it.
+func (n *Node) DigestAt(ctx context.Context, index uint64) (*[16]byte, error) {
+	req := digestRequest{raft.Index(index), make(chan replica.Digest, 1)}
+	select {
+	case n.backups.digests <- req:
+		if digest := <-req.response; digest.Found {
+			return &digest.Sum, nil
+		}
+		return nil, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-n.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
 // ReportBackup sets the status of scheduled backups.
 func (n *Node) ReportBackup(b wire.BackupStatus) { n.backups.newest.Store(&b) }
 

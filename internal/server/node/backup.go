@@ -28,6 +28,7 @@ type backups struct {
 	asks      atomic.Int64                      // requests in flight; see backupAsksMax
 	newest    atomic.Pointer[wire.BackupStatus] // see ReportBackup
 	changedAt atomic.Uint64                     // see ChangedAt
+	digests   chan digestRequest                // to the applier; see DigestAt
 
 	mu   sync.Mutex // guards open, and serializes reads
 	open map[uint64]openBackup

@@ -105,7 +105,7 @@ func StartContext(starting context.Context, cfg Config) (*Node, error) {
 		works: queue[replica.Work]{wake: newSignal()}, reports: queue[reportAsk]{wake: newSignal()}, book: newBook(),
 		ctx: ctx, cancel: cancel,
 		ready: make(chan struct{}), done: make(chan struct{}), gossipChanged: newSignal(), gossipStarted: make(chan struct{}), web: webConns{conns: make(chan net.Conn)},
-		timers: seenLines{most: 1, window: timerWindow},
+		timers: seenLines{most: 1, window: timerWindow}, backups: backups{digests: make(chan digestRequest)},
 	}
 	n.setBudget(replica.NewBudget(cfg.Memory, n.durability()))
 	n.inbox = newInbox(&n.budget)

@@ -49,6 +49,9 @@ func (n *Node) apply(a *replica.Applier) {
 		case <-n.census.due:
 			n.census.take(a)
 			continue
+		case req := <-n.backups.digests:
+			req.response <- a.DigestAt(req.index)
+			continue
 		case <-sweep:
 			more := a.Sweep(sweepTables)
 			if n.boundVersions(a); !more && n.retained.Load() == 0 {

@@ -97,6 +97,9 @@ func (a *Applier) StopLiveSteps()                            { a.machine.StopLiv
 // Largest returns the largest objects in descending order of size, up to the given number.
 func (a *Applier) Largest(most int) []luafsm.ObjectSize { return a.machine.Largest(most) }
 
+// DigestAt returns the digest that the state had at a recent index.
+func (a *Applier) DigestAt(i raft.Index) Digest { return a.digests.find(i) }
+
 // State returns a summary of the state machine.
 func (a *Applier) State() Applied {
 	s := Applied{Index: a.machine.Index(), Clock: a.machine.Clock(), Digest: a.machine.Digest(), Version: a.machine.Version()}
