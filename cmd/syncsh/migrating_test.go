@@ -28,4 +28,17 @@ func TestStatusOfMigrations(t *testing.T) {
 	if out := show(client.MigrationList{Pending: 6, Failed: 1, Migrations: make([]client.Migration, 7)}, nil); !strings.HasSuffix(out, "and 2 more migrations\n") {
 		t.Error(out)
 	}
+
+	// A halted migration is not counted as running, so only its alarm shows that there is one.
+	halted := &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Alarms: []client.Alarm{{Name: "migration_halted"}}}}}
+	lister := func(context.Context) (client.MigrationList, error) {
+		return client.MigrationList{Failed: 1, Migrations: []client.Migration{{Object: "orders", Error: "a bad row"}}}, nil
+	}
+	for _, f := range []*clientFlags{{}, {json: true}} {
+		var out strings.Builder
+		err := f.showStatus(t.Context(), &out, halted, lister)
+		if err != nil || !strings.Contains(out.String(), "orders") || !strings.Contains(out.String(), "a bad row") {
+			t.Errorf("JSON %v: %v\n%s", f.json, err, &out)
+		}
+	}
 }

@@ -238,6 +238,11 @@ func TestRecordOfAnUndecidedState(t *testing.T) {
 		"confirmed": {open, replica.Consistency{Agreed: 15}, persist.Divergence{From: 5, To: 5}},
 		"replaced":  {open, replica.Consistency{Agreed: 15, Restored: 12}, persist.Divergence{From: 5, To: 12}},
 		"rejected":  {open, replica.Consistency{Agreed: 5, Last: replica.Divergence{After: 5, At: 15}}, persist.Divergence{From: 5, To: 17}},
+
+		"begins after a restart":          {now: replica.Consistency{Restored: 5, Undecided: true}, want: open},
+		"lasts despite an agreement":      {open, replica.Consistency{Agreed: 5, Undecided: true}, open},
+		"restarted without a snapshot":    {open, replica.Consistency{}, open},
+		"agreed only before the snapshot": {open, replica.Consistency{Agreed: 5, Restored: 12}, open},
 	} {
 		r := divergenceRecord{latest: c.before}
 		if changed := r.observe(c.now, 16); r.latest != c.want || changed != (c.want != c.before) {
