@@ -294,6 +294,8 @@ func TestPastedAnnotations(t *testing.T) {
 		"---\u00a0@private" + m:                       "2:4: @private: has no effect after the character U+00A0",
 		"---\u200b@param x integer" + m:               "2:4: @param: has no effect after the character U+200B",
 		"--\u2014@private" + m:                        "2:3: @private: has no effect after the character U+2014",
+		"---\uff20private" + m:                        "2:4: @private: has no effect after the character U+FF20",
+		"--- \ufe6bparam x integer" + m:               "2:4: @param: has no effect after the character U+FE6B",
 		"--- \u201c@private\u201d hides a method" + m: "",
 	})
 }

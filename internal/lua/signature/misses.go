@@ -84,7 +84,7 @@ func missedTag(c comment) string {
 	bare := strings.TrimLeftFunc(text, leadsIn)
 	word := firstWord(bare)
 	alone := len(word) == len(bare)
-	switch marked := strings.Contains(text[:len(text)-len(bare)], "@"); {
+	switch marked := strings.ContainsAny(text[:len(text)-len(bare)], atSigns); {
 	case isAnnotation(c):
 	case marked: // --@param, ----@param, --[[@param]], or an annotation after code
 		if tag := meant(word); alone || tag != "package" { // other tools have "@package NAME"
@@ -107,12 +107,15 @@ func missedTag(c comment) string {
 	return ""
 }
 
+// atSigns holds the at sign, and its full-width and small forms.
+const atSigns = "@\uff20\ufe6b"
+
 // leadsIn reports whether r may stand between a comment's dashes and a tag by mistake. That includes
 // the spaces, dashes and invisible characters of pasted text. They are listed here, because the
 // unicode package depends on Go's version.
 func leadsIn(r rune) bool {
 	const generalPunctuationFirst, generalPunctuationLast = 0x2000, 0x206f
-	return strings.ContainsRune("@-*!: \t\u00a0\u00ad\u2212\u3000\ufeff", r) || generalPunctuationFirst <= r && r <= generalPunctuationLast && !isQuote(r)
+	return strings.ContainsRune(atSigns+"-*!: \t\u00a0\u00ad\u2212\u3000\ufeff", r) || generalPunctuationFirst <= r && r <= generalPunctuationLast && !isQuote(r)
 }
 
 func isQuote(r rune) bool { return '\u2018' <= r && r <= '\u201f' }
