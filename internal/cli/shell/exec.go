@@ -33,13 +33,14 @@ func (c Chunk) Incomplete() bool {
 // are left for the cluster to report.
 func (c Chunk) check() error {
 	code := c.code()
-	if _, err := parseChunk(code, command.ChunkName); err != nil {
+	statements, err := parseChunk(code, command.ChunkName)
+	if err != nil {
 		return nil
 	}
 	if flag := lint.CommentedFlag(code); flag != "" {
 		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, flag)}
 	}
-	if statements, err := parseChunk(c.Source, command.ChunkName); err == nil && len(statements) == 0 {
+	if len(statements) == 0 {
 		return &UsageError{Text: "the code has no statements; a comment runs to the end of its line, so were line breaks lost?"}
 	}
 	switch taken := lint.ArgumentsTaken(code); {
