@@ -35,6 +35,7 @@ type (
 	}
 	pendingJSON struct {
 		Fired       int                `json:"fired"`
+		Replayed    int                `json:"fired_in_replay,omitempty"`
 		Blocked     int                `json:"blocked"`
 		Failing     int                `json:"failing_already"`
 		Failures    []timerFailureJSON `json:"failures"`
@@ -86,7 +87,7 @@ type (
 func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
-		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
+		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
 		Outdated:  outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
 		Warnings:  append([]string{}, warnings...),
 		Report:    append([]string{}, r.Report...),
