@@ -55,7 +55,7 @@ go to standard error, even with --json. In the JSON, a warning has
 				return err
 			}
 			findings = append(findings, unparsed...)
-			writeUnchecked(given)
+			writeUnchecked(given, warnings)
 			if json {
 				out := make([]map[string]any, 0, len(findings)+len(warnings))
 				for i, f := range slices.Concat(findings, warnings) {
@@ -81,12 +81,12 @@ go to standard error, even with --json. In the JSON, a warning has
 }
 
 // writeUnchecked names the code of the scripts that a check does not cover.
-func writeUnchecked(given []command.Script) {
+func writeUnchecked(given []command.Script, warnings []luafsm.Finding) {
 	for _, note := range lint.Unchecked(given) {
 		fmt.Fprintln(tty.Stderr, note)
 	}
 	own := slices.DeleteFunc(slices.Clone(given), func(s command.Script) bool { return slices.Contains(scripts.All(), s) })
-	if objects := lint.Migrating(own); len(objects) > 0 {
+	if objects := lint.Migrating(own, warnings); len(objects) > 0 {
 		fmt.Fprintln(tty.Stderr, "not run: migrate of "+strings.Join(objects, ", ")+"; 'syncsh deploy --dry-run' and 'syncsh rehearse' run it on the cluster's state")
 	}
 }

@@ -38,10 +38,14 @@ func Undefined(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Fi
 	all, _ := definitions(scripts)
 	for _, d := range all {
 		if d.nested && d.object != nil && d.kind != 0 && loaded.Lacks(d.object.name, d.name) {
-			out = append(out, d.finding("%s:%s is never defined: it is inside a function that does not run while the script is loaded; check for a misplaced 'end' above it", d.object.name, d.name))
+			out = append(out, d.neverDefined())
 		}
 	}
 	return out[:min(len(out), findingsMax)]
+}
+
+func (d defined) neverDefined() luafsm.Finding {
+	return d.finding("%s:%s is never defined: it is inside a function that does not run while the script is loaded; check for a misplaced 'end' above it", d.object.name, d.name)
 }
 
 // calledAtLoad returns the chunk and the functions that it evidently calls. It leaves out those

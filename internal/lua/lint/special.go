@@ -26,11 +26,12 @@ func Cursors(scripts []command.Script) (out []luafsm.Finding) {
 	return out[:min(len(out), findingsMax)]
 }
 
-// Migrating returns the objects that have a migrate method.
-func Migrating(scripts []command.Script) (objects []string) {
+// Migrating returns the objects that have a migrate method. It leaves out those whose method is
+// never defined, according to the warnings of Undefined.
+func Migrating(scripts []command.Script, warnings []luafsm.Finding) (objects []string) {
 	all, _ := definitions(scripts)
 	for _, d := range all {
-		if d.object != nil && d.special() && d.name == "migrate" && !slices.Contains(objects, d.object.name) {
+		if d.object != nil && d.special() && d.name == "migrate" && !slices.Contains(warnings, d.neverDefined()) && !slices.Contains(objects, d.object.name) {
 			objects = append(objects, d.object.name)
 		}
 	}
