@@ -61,6 +61,9 @@ func (v *Version) HasSince(object string, index raft.Index) bool {
 // Clock returns the log clock at v.
 func (v *Version) Clock() int64 { return v.clock }
 
+// QueryClock returns the time that now() returns to queries on v.
+func (v *Version) QueryClock() int64 { return max(v.clock, v.queryClock) }
+
 // Digest returns the digest of the state at v.
 func (v *Version) Digest() Digest { return v.state.Digest() }
 
@@ -353,7 +356,7 @@ func (q *Querier) begin(v *Version, object string) *exec {
 		q.confine(x)
 	}
 	// The seed depends only on the version, so random() is the same on every node.
-	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), max(v.clock, v.queryClock), uint64(v.clock), object, 0, q.User.Caller()
+	x.index, x.clock, x.seed, x.object, x.caller, x.user = uint64(v.index), v.QueryClock(), uint64(v.clock), object, 0, q.User.Caller()
 	return x
 }
 

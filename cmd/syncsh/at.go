@@ -27,6 +27,9 @@ func newAt() *cobra.Command {
 - to read the code from standard input, or omit the code to open a REPL. The state
 is read-only; '.explain CALL' shows what a call would have done.
 
+now() stands still, in queries and in your code alike. It returns WHEN if that is
+a time or an age. For an index or 'now', it returns the time of that log entry.
+
 ` + aboutMoments + `
 
 ` + aboutPast + `
@@ -55,7 +58,7 @@ new cluster.`,
 		var v *luafsm.Version
 		interactive := false
 		err := f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
-			index, err := p.moment(args[0])
+			index, ms, err := p.momentAndTime(args[0])
 			if err != nil {
 				return err
 			}
@@ -67,6 +70,7 @@ new cluster.`,
 				return err
 			}
 			p.bar.Clear()
+			m.SetQueryClock(ms)
 			v = m.Publish()
 			if !f.json {
 				fmt.Fprintln(tty.Stderr, aboutState(v, verified))
@@ -183,7 +187,7 @@ func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg
 		if text == "" {
 			return usage(".at requires a point in time and Lua code, such as '.at 10m counter.value'")
 		}
-		index, err := p.moment(strings.Trim(when, `'"`))
+		index, ms, err := p.momentAndTime(strings.Trim(when, `'"`))
 		if err != nil {
 			return err
 		}
@@ -191,6 +195,7 @@ func dotAt(data string) func(ctx context.Context, p *asked, c *repl.Console, arg
 		if err != nil {
 			return err
 		}
+		m.SetQueryClock(ms)
 		v := m.Publish()
 		fmt.Fprintln(c.Session, aboutState(v, verified))
 		f := &pastFlags{data: data, json: c.Session.JSON.Load()}

@@ -50,6 +50,9 @@ verify' to check their contents, the history and the other files too.`,
 			if err != nil {
 				return err
 			}
+			if err := c.Unfinished(); errors.Is(err, persist.ErrUnfinished) {
+				c.Notes = append(c.Notes, err.Error())
+			}
 			foreign, _ := c.Foreign()
 			for _, f := range foreign {
 				c.Damage = append(c.Damage, f)
@@ -85,7 +88,10 @@ also reach earlier entries, as far as the directory and its history have them.
 		Example: `  syncsh log cat ./n1
   syncsh log cat ./n1 --from 1000 --to 1010 --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("from") { // 0 is the start of the log, not the default
+				r.from = max(r.from, 1)
+			}
 			c, err := lookInto(args[0], persist.InspectOptions{Beside: true})
 			if err != nil {
 				return err
@@ -121,8 +127,19 @@ func isFile(path string) bool {
 	return err == nil && st.Mode().IsRegular()
 }
 
+// refuseURL returns an error if a local path is in fact a URL, which would be reported as missing.
+func refuseURL(path string) error {
+	if _, err := os.Stat(path); err != nil && isURL(path) {
+		return usage("%s is a URL, but this command reads only local files; 'syncsh verify' and 'syncsh restore' read a backup in S3", path)
+	}
+	return nil
+}
+
 // lookInto reads a data directory without changing it.
 func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) {
+	if err := refuseURL(path); err != nil {
+		return nil, err
+	}
 	if isFile(path) {
 		return nil, usage("%s is a file; specify the data directory that contains it", path)
 	}
@@ -139,9 +156,17 @@ func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) 
 	case err != nil:
 		return nil, startError(err)
 	case c.Identity.NodeID == 0 && len(c.Damage) == 0:
-		return nil, usage("%s is not a data directory", path)
+		return nil, notDataDirectory(path)
 	}
 	return c, nil
+}
+
+// notDataDirectory returns the error for a directory without an identity.
+func notDataDirectory(path string) error {
+	if begun, _ := persist.RecoveryBegun(path, nil); begun {
+		return usage("'syncsh recover' was interrupted in %s; run it again to complete it", path)
+	}
+	return usage("%s is not a data directory", path)
 }
 
 // buffered passes standard output to the print function, buffered unless it is a terminal.

@@ -74,6 +74,9 @@ func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *a
 }
 
 func openPast(data string, bar *tty.Bar) (*asked, error) {
+	if err := refuseURL(data); err != nil {
+		return nil, err
+	}
 	p, err := past.Open(data, nil)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -81,7 +84,7 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	case err != nil:
 		return nil, startError(err)
 	case !isFile(data + "/" + persist.IdentityFile):
-		return nil, usage("%s is not a data directory", data)
+		return nil, notDataDirectory(data)
 	}
 	if bar != nil {
 		p.Progress = func(done, total uint64) {
@@ -116,34 +119,42 @@ func pastError(err error) error {
 
 // moment resolves a point in time to a log index.
 func (p *asked) moment(text string) (uint64, error) {
+	index, _, err := p.momentAndTime(text)
+	return index, err
+}
+
+// momentAndTime is like moment. If text is a time or an age, it also returns that time in Unix
+// milliseconds, and otherwise 0.
+func (p *asked) momentAndTime(text string) (index uint64, ms int64, err error) {
 	last, _ := p.Last()
 	if text == "now" {
-		return p.now()
+		index, err = p.now()
+		return index, 0, err
 	}
 	if index, err := strconv.ParseUint(text, 10, 64); err == nil {
 		if index > last {
-			return 0, usage("index %d does not exist yet: the log ends at %d", index, last)
+			return 0, 0, usage("index %d does not exist yet: the log ends at %d", index, last)
 		}
-		return index, nil
+		return index, 0, nil
 	}
 	now := time.Now()
 	at, ok := parseTime(text, now)
 	if !ok {
-		return 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
+		return 0, 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
 	}
 	if doubt := localTimeDoubt(text, at, now, os.Getenv("TZ")); doubt != "" {
 		p.Doubts = append(p.Doubts, doubt)
 	}
 	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
-		return 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
+		return 0, 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
 	}
-	index, err := p.IndexAt(at.UnixMilli())
+	index, err = p.IndexAt(at.UnixMilli())
 	if err == nil && !p.HasAfter(index) {
 		if _, err := p.now(); err != nil { // the lost entries may precede that time too
-			return 0, err
+			return 0, 0, err
 		}
 	}
-	return index, pastError(err)
+	return index, at.UnixMilli(), pastError(err)
 }
 
 // now returns the last index of the log. It fails if later entries are lost, because an old

@@ -20,6 +20,12 @@ type Cluster interface {
 	Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (command.Result, error)
 }
 
+// Stopped is implemented by a Cluster that serves a past state. The session's now() returns that
+// state's time, so that client code and local methods agree with the queries.
+type Stopped interface {
+	StoppedAt() time.Time
+}
+
 // send is like c.Do, but retries failures that had no effect, such as those during an
 // election. (A simulated cluster does its own retries.) The first attempt is sent before
 // send returns, so consecutive requests arrive in order while there is a leader.

@@ -211,7 +211,11 @@ func (s *Session) luaSleep(l *lua.LState) int {
 }
 
 func (s *Session) luaNow(l *lua.LState) int {
-	return Return(l, lua.LNumber(float64(s.now().UnixMicro())/1e6))
+	now := s.now()
+	if past, ok := s.conf.Cluster.(Stopped); ok {
+		now = past.StoppedAt()
+	}
+	return Return(l, lua.LNumber(float64(now.UnixMicro())/1e6))
 }
 
 type timer struct {

@@ -25,7 +25,7 @@ type Node struct {
 // NewNode returns a Node that serves queries from v. The Node keeps a reference to v.
 func NewNode(name string, v *luafsm.Version, print func(object, text string)) *Node {
 	q := luafsm.NewQuerier()
-	q.Clock, q.Print = v.Clock(), print
+	q.Clock, q.Print = v.QueryClock(), print
 	return &Node{name: name, version: v, querier: q}
 }
 
@@ -55,6 +55,9 @@ func (n *Node) Do(op wire.Op, _ wire.Mode, _ time.Duration, payload []byte, done
 func (n *Node) Exec(_ context.Context, op wire.Op, _ wire.Mode, payload []byte) (command.Result, error) {
 	return n.answer(op, payload)
 }
+
+// StoppedAt implements shell.Stopped.
+func (n *Node) StoppedAt() time.Time { return time.UnixMilli(n.version.QueryClock()) }
 
 // Describe implements deploy.Deployer.
 func (n *Node) Describe(context.Context) (out command.Description, err error) {
