@@ -39,4 +39,4 @@ volumes: {n1: {}, n2: {}, n3: {}}
 
 secrets:
   cluster.key:
-    file: ./cluster.key
+    file: ./cluster.key # overwrite it in place: a file that replaces it would not arrive

@@ -85,6 +85,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, unscheduledBackups(s.Nodes)...)
 	checks = append(checks, backups(s.Nodes)...)
 	checks = append(checks, clusterKeys(s.Nodes)...)
+	checks = append(checks, unknownKeys(keys, s.Nodes)...)
 	checks = append(checks, unchecked(s.Nodes)...)
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
@@ -102,8 +103,8 @@ func cluster(ctx context.Context, o Options) []Check {
 
 // Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
 // not reflect: addresses in conf that don't lead to the cluster s, past divergences, too few voters,
-// members whose settings should agree but differ, and certificates that expire soon. conf.Timeout must
-// be set.
+// members whose settings should agree but differ, keys that no member has, and certificates that expire
+// soon. conf.Timeout must be set.
 func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
 	if s.Cluster == "" {
 		return nil
@@ -111,6 +112,9 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	checks = WrongAddresses(ctx, conf, s)
 	if len(durabilityModes(s.Nodes)) > 1 {
 		checks = append(checks, durability(s.Nodes))
+	}
+	if keys, err := secure.ReadKeys(conf.KeyFile); err == nil { // a login has no key file
+		checks = append(checks, unknownKeys(keys, s.Nodes)...)
 	}
 	return slices.Concat(checks, divergences(s.Nodes), voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes),
 		missingCertificates(s.Nodes), backups(s.Nodes))
@@ -543,6 +547,21 @@ func clusterKeys(nodes []client.StatusNode) []Check {
 		return nil
 	}
 	return []Check{{"keys", "", Warn, strings.Join(sets, ", "), "expected during a key rotation; copy the same key file to all nodes before you remove a key"}}
+}
+
+// unknownKeys warns about each of the client's keys that no reachable member has.
+func unknownKeys(keys secure.Keys, nodes []client.StatusNode) (checks []Check) {
+	var known []string
+	for _, n := range nodes {
+		known = append(known, n.Keys...)
+	}
+	for _, key := range keys {
+		if len(known) > 0 && !slices.Contains(known, key.Mark()) {
+			checks = append(checks, Check{"keys", "", Warn, "no reachable node knows the key " + key.Mark() + " in --key-file",
+				"if it is new, copy the file to the nodes before you remove a key; a file that is mounted into a container must be overwritten in place"})
+		}
+	}
+	return checks
 }
 
 // settingsReportedSince is the machine version of the first release whose status has a node's

@@ -4,11 +4,14 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 	"github.com/syncsh/syncsh/persist"
@@ -371,6 +374,25 @@ func TestMemberThatLostItsData(t *testing.T) {
 	s.Nodes[1].Role = "follower" // it has been promoted
 	if got := reach(t.Context(), client.Config{}, s, &client.NodeStatus{}, nil)[0]; !strings.Contains(got.Advice, "'syncsh member remove 0a'") {
 		t.Errorf("%+v", got)
+	}
+}
+
+// A node whose key file is a bind mount does not see a key that was added by replacing the file.
+func TestKeyThatNoMemberKnows(t *testing.T) {
+	old, added := secure.NewKey(), secure.NewKey()
+	conf := client.Config{KeyFile: filepath.Join(t.TempDir(), "key")}
+	if err := os.WriteFile(conf.KeyFile, []byte(old.Line()+"\n"+added.Line()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		known []string
+		warns bool
+	}{{[]string{old.Mark()}, true}, {[]string{old.Mark(), added.Mark()}, false}, {nil, false}} {
+		s := &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Name: "n1", Alive: true, Keys: c.known}, {Name: "n2"}}}
+		got := Mismatches(t.Context(), conf, s)
+		if c.warns != (len(got) > 0) || c.warns && !strings.Contains(got[0].Seen, added.Mark()) {
+			t.Errorf("the members know %v: %+v", c.known, got)
+		}
 	}
 }
 
