@@ -98,8 +98,8 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 // corruption that would make Load fail (see Contents.Stops). It returns the directory to
 // which it moved the old files.
 //
-// If Recover is interrupted, call it again to resume. Until then, Open rejects the
-// directory.
+// If Recover is interrupted, call it again to resume. Once it has begun to move the old
+// files, Open rejects the directory until then.
 func Recover(dir string, self raft.Member, cluster string, o Options) (replaced string, err error) {
 	o = o.withDefaults()
 	o.Sync = true

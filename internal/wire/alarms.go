@@ -15,7 +15,7 @@ func alarm(name, remedy string) string {
 // metrics, so they must never change. A new alarm also needs a row in docs/MONITORING.md.
 var (
 	AlarmApplyLag          = alarm("apply_lag", "check the node's CPU, disk and link to the leader; 'syncsh top' shows slow calls")
-	AlarmBackupFailed      = alarm("backup_failed", "check that --backup-to exists and that the node may list, write, read and delete files there; the node keeps retrying")
+	AlarmBackupFailed      = alarm("backup_failed", "check that the data directory has space for a snapshot, that --backup-to exists, and that the node may list, write, read and delete files there; the node keeps retrying")
 	AlarmBackupCorrupt     = alarm("backup_corrupt", "the node takes a new backup; check the storage behind --backup-to, and run 'syncsh verify' on each older backup")
 	AlarmCertificate       = alarm("certificate", "install a valid certificate; the node reloads it automatically")
 	AlarmClockSkew         = alarm("clock_skew", "run NTP on every node; if the log clock is far ahead, take a backup and run 'syncsh restore --reset-clock'; if it is behind, run 'syncsh transfer'")

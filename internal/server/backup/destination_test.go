@@ -50,3 +50,10 @@ func TestDestinationWarning(t *testing.T) {
 		}
 	}
 }
+
+// A stray space before a URL must be visible in the error.
+func TestSchemeIsQuoted(t *testing.T) {
+	if _, err := Open(" s3://b/x"); err == nil || !strings.Contains(err.Error(), `" s3://"`) {
+		t.Error(err)
+	}
+}

@@ -51,7 +51,7 @@ func Open(location string) (Store, error) {
 	case !isURL:
 		return Dir(location), nil
 	case scheme != "s3":
-		return nil, fmt.Errorf("%s:// is not supported: use a path or s3://BUCKET/PREFIX", scheme)
+		return nil, fmt.Errorf("%q is not supported: use a path or s3://BUCKET/PREFIX", scheme+"://")
 	}
 	return OpenS3(location)
 }
