@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+
+	"github.com/syncsh/syncsh/raft"
 )
 
 // This file covers the parts of a data directory that Inspect does not read, because Load
@@ -49,7 +51,7 @@ func (c *Contents) CheckSeals() error {
 type HistoryCheck struct {
 	Segments, Snapshots int      // number of files checked
 	Damage              []error  // at most one per file
-	Gaps                []string // descriptions of missing segments
+	Gaps                []string // descriptions of missing segments, and of a history that is ahead of the log
 	Unchecked           []string // other files
 }
 
@@ -69,11 +71,14 @@ func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 	}
 	history := &Dir{path: c.dir.file(HistoryDir), fs: c.dir.fs, identity: c.Identity}
 	both := &Dir{path: c.Path, fs: pastFS{c.dir.fs}, identity: c.Identity}
+	var newest raft.Index // of the history's snapshots
 	for _, name := range names {
 		var problem error
 		if info, ok := history.lookAt(name, checkContent); ok {
 			h.Snapshots++
-			problem = info.Err
+			if problem = info.Err; problem == nil {
+				newest = max(newest, info.Meta.Index)
+			}
 		} else if number, ok := parseNumber(name, segmentSuffix); ok && c.Identity.NodeID != 0 { // a segment's checksums include the node ID
 			h.Segments++
 			successor := &replay{d: both}
@@ -87,6 +92,10 @@ func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 		if err := h.add(name, problem); err != nil {
 			return h, err
 		}
+	}
+	if end := c.LastIndex(); newest > end && len(c.Damage) == 0 {
+		h.Gaps = append(h.Gaps, fmt.Sprintf("the log ends at index %d, before the history's snapshot at %d: its end was erased, "+
+			"or it was put back to an earlier copy; move %s/ elsewhere", end, newest, HistoryDir))
 	}
 	return h, nil
 }

@@ -72,27 +72,33 @@ func OpenPast(path string, f FS) (*Past, error) {
 // CheckEnd returns an error if the newest segment is missing or has an unreadable header.
 // Entries treats such a segment as a gap, so the log would seem to end earlier than it does.
 func (p *Past) CheckEnd() error {
+	_, err := p.LogEnd()
+	return err
+}
+
+// LogEnd returns the index at which the log ends, whatever the snapshots hold. It fails like CheckEnd.
+func (p *Past) LogEnd() (raft.Index, error) {
 	switch {
 	case p.newest == 0 && (p.dir.begun || len(p.Snapshots) > 0):
-		return damage(segmentName(1), 0, "the log is missing")
+		return 0, damage(segmentName(1), 0, "the log is missing")
 	case p.newest == 0:
-		return nil
+		return 0, nil
 	}
 	r := &replay{d: p.dir}
 	if err := r.readHead(p.newest); err != nil {
-		return err
+		return 0, err
 	}
 	if _, err := p.dir.begunAt(p.newest); err != nil {
-		return err
+		return 0, err
 	}
 	if err := r.walk(0, func() error { return r.give(r.last.end, r.last.hard.Commit, nil) }); err != nil || !r.sealed {
-		return err
+		return r.last.end, err
 	}
 	_, err := p.dir.begunAt(p.newest + 1) // a running node may have started it meanwhile
 	if errors.Is(err, fs.ErrNotExist) {
-		return damage(segmentName(p.newest+1), 0, "file is missing")
+		return 0, damage(segmentName(p.newest+1), 0, "file is missing")
 	}
-	return err
+	return r.last.end, err
 }
 
 // CheckHeaders returns an error if p omits a segment or snapshot because its header is corrupt or

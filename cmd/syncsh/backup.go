@@ -36,7 +36,7 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		Example: `  syncsh backup backup-2026-11-23.snap
   syncsh backup s3://backups/shop
   syncsh backup -c 10.0.0.2:7400 --json backup.snap`,
-		Args: cobra.ExactArgs(1),
+		Args: onePath,
 	}
 	f := addClientFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

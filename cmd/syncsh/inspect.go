@@ -41,7 +41,7 @@ verify' to check their contents, the history and the other files too.`,
 		Example: `  syncsh inspect ./n1
   syncsh inspect ./n1 --json
   syncsh inspect backup.snap`,
-		Args: cobra.ExactArgs(1),
+		Args: onePath,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if isFile(args[0]) {
 				return inspectFile(args[0], json)
@@ -87,7 +87,7 @@ also reach earlier entries, as far as the directory and its history have them.
 ` + besideNode,
 		Example: `  syncsh log cat ./n1
   syncsh log cat ./n1 --from 1000 --to 1010 --json`,
-		Args: cobra.ExactArgs(1),
+		Args: onePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("from") { // 0 is the start of the log, not the default
 				r.from = max(r.from, 1)
@@ -120,6 +120,14 @@ also reach earlier entries, as far as the directory and its history have them.
 	}
 	cmd.AddCommand(cat)
 	return cmd
+}
+
+// onePath accepts a single argument that is not empty, as an unset shell variable would be.
+func onePath(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 && args[0] == "" {
+		return errors.New("the argument is empty: specify a path")
+	}
+	return cobra.ExactArgs(1)(cmd, args)
 }
 
 func isFile(path string) bool {

@@ -30,7 +30,7 @@ To rotate the key without downtime:
   4. Remove the old key's line, and copy the file again.`,
 		Example: `  syncsh keygen cluster.key
   syncsh keygen --add cluster.key`,
-		Args: cobra.ExactArgs(1),
+		Args: onePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key := secure.NewKey()
 			write, next := createKey, "copy it to each node, and start the nodes with --key-file"

@@ -59,6 +59,8 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 		change := func(ctx context.Context, _ string) (client.Target, error) { return addLogin(ctx, timeout) }
 		done := "logged in as"
 		switch {
+		case forget && len(args) > 0 && args[0] == "": // an unset shell variable must not select the most recent login
+			return usage("--forget: the name is empty")
 		case forget:
 			change, done = forgetLogin, "forgot"
 		case len(args) > 0:

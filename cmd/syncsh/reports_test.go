@@ -55,6 +55,7 @@ func cmdReports(ts *testscript.TestScript, neg bool, args []string) {
 //
 //	diverged   from index 15 on, the counter in the snapshots is 100 higher than the log implies
 //	repaired   with diverged: a further snapshot, at index 40, has the correct state
+//	brief      the log ends at index 5
 //	corrupt    the snapshot at index 20 has a flipped bit
 //	lost       the newest snapshot, at index 30, has a flipped bit
 func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
@@ -71,7 +72,11 @@ func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
 		head := command.BatchHead{Clock: 1_700_000_000_000 + int64(index)}
 		return raft.Entry{Index: index, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, head, cmd)}
 	}
-	for index := raft.Index(1); index <= 41; index++ {
+	last := raft.Index(41)
+	if strings.Contains(faults, "brief") {
+		last = 5
+	}
+	for index := raft.Index(1); index <= last; index++ {
 		e := entry(index, command.AppendCall(nil, 0, 0, "counter", "inc", nil))
 		if index == 1 {
 			e = entry(index, command.AppendDeploy(nil, 0, 0, []command.Script{counter}))

@@ -50,7 +50,7 @@ stored are not changed.`,
 		Example: `  syncsh restore backup.snap --data ./n1 --name n1
   syncsh restore s3://backups/shop --data ./n1 --name n1
   syncsh node --name n1 --data ./n1`,
-		Args:    cobra.ExactArgs(1),
+		Args:    onePath,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "data", "name", "addr") },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if data == "" {

@@ -41,7 +41,7 @@ and digest with a running node's in 'syncsh status'.`,
 		Example: `  syncsh verify ./n1
   syncsh verify backup.snap --json
   syncsh verify s3://backups/shop`,
-		Args: cobra.ExactArgs(1),
+		Args: onePath,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bar := newBar(json)
 			defer bar.Clear()

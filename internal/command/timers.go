@@ -1,6 +1,10 @@
 package command
 
-import "github.com/syncsh/syncsh/internal/codec"
+import (
+	"strconv"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
 
 // TimerAction is what a Timers command does with failed timers.
 type TimerAction uint8
@@ -9,6 +13,15 @@ const (
 	RetryTimers   TimerAction = 1
 	DiscardTimers TimerAction = 2
 )
+
+// Text describes the action on the timer with the given id, such as "retry 7" or "discard all".
+func (a TimerAction) Text(id uint64) string {
+	verb := map[TimerAction]string{RetryTimers: "retry ", DiscardTimers: "discard "}[a]
+	if id == 0 {
+		return verb + "all"
+	}
+	return verb + strconv.FormatUint(id, 10)
+}
 
 // AppendTimers appends a command for one failed timer, or for all of them if id is 0.
 func AppendTimers(b []byte, action TimerAction, id uint64) []byte {

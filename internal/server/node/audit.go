@@ -107,7 +107,7 @@ func commandTarget(kind command.Kind, fields *codec.Reader) string {
 		return strings.Join(items, " ")
 	}
 	if kind == command.Timers {
-		return fmt.Sprint(map[command.TimerAction]string{command.RetryTimers: "retry ", command.DiscardTimers: "discard "}[command.TimerAction(fields.Uint())], fields.Uint())
+		return command.TimerAction(fields.Uint()).Text(fields.Uint())
 	}
 	if kind == command.Exec { // the source may contain data; 'syncsh log cat' shows it at the logged index
 		return fmt.Sprintf("%d bytes of Lua", len(fields.Bytes()))

@@ -40,6 +40,7 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 	_, _ = admin.Exec(ctx, wire.OpPropose, 0, command.AppendDrop(nil, 0, 0, long))
 	_, _ = admin.Exec(ctx, wire.OpPropose, 0, command.AppendSetting(nil, 0, 0, "typo", 5e6))
 	_, _ = admin.Exec(ctx, wire.OpMember, 0, wire.AppendMemberChange(nil, nil, []raft.ID{n.id}))
+	_, _ = admin.DiscardTimers(ctx, client.AllTimers)
 	mustSucceed(t, admin.RemoveUser(ctx, "anna"))
 	n.Kill()
 
@@ -59,6 +60,7 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 		"drop||" + long[:auditTextMax] + "...|not_found",
 		"setting||typo=5000000|bad_argument",
 		"member||remove n1 (" + n.id.String() + ")|bad_argument",
+		"timers||discard all|ok",
 		"user||remove anna|ok",
 	}
 	if !slices.Equal(got, want) {

@@ -35,6 +35,7 @@ type Past struct {
 	files *persist.Past
 	last  raft.Index // last index in the log
 	sure  raft.Index // highest index known to be committed
+	ended raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
 	whole bool       // the log starts at index 1
 	memo  *luafsm.Memo
 	at    raft.SnapshotMeta // term and configuration of the latest replay
@@ -91,7 +92,21 @@ func Open(path string, f persist.FS) (*Past, error) {
 		}
 		return nil
 	})
+	p.checkLogReachesSnapshot()
 	return p, err
+}
+
+// checkLogReachesSnapshot adds a warning to Doubts if the newest snapshot is ahead of the log.
+func (p *Past) checkLogReachesSnapshot() {
+	n := len(p.files.Snapshots)
+	if n == 0 || p.last > p.files.Snapshots[n-1].Index {
+		return
+	}
+	if end, err := p.files.LogEnd(); err == nil && end < p.last { // CheckEnd reports the error
+		p.ended = end
+		p.doubt("the log ends at index %d, before the snapshot at %d; unless the node crashed, the log was erased or put back to an earlier copy, "+
+			"so a later state may not be the node's", end, p.last)
+	}
 }
 
 // Last returns the last index in the log and the highest index known to be committed. The

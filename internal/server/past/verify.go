@@ -22,6 +22,9 @@ func (p *Past) Check(ctx context.Context, index uint64) (verified bool, err erro
 	if at == 0 {
 		return true, nil // nothing was replayed
 	}
+	if p.ended > 0 && at > p.ended {
+		return false, nil
+	}
 	verified, err = p.checkAgainstNext(ctx, at)
 	if v, ok := p.divergenceAffecting(at); ok && !verified {
 		p.doubt("%v, so the state at index %d may be wrong; use another node's directory", v, at)
