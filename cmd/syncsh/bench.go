@@ -88,7 +88,7 @@ to the cluster.`,
 	fs.StringArrayVar(&args, "arg", nil, "argument to pass to each call, parsed as in 'syncsh call'; repeatable")
 	fs.IntVar(&o.Clients, "clients", bench.ClientsDefault, "number of connections")
 	fs.IntVar(&o.Pipeline, "pipeline", bench.PipelineDefault, "calls in flight per connection")
-	fs.BoolVar(&o.HTTP, "http", false, "use HTTP, in batches of --pipeline calls; requires a cluster without a key")
+	fs.BoolVar(&o.HTTP, "http", false, "use HTTP, in batches of --pipeline calls, without failover; requires a cluster without a key")
 	fs.DurationVar(&o.Duration, "duration", bench.DurationDefault, "how long to run the benchmark")
 	fs.DurationVar(&o.Timeout, "timeout", client.DefaultTimeout, "timeout for each call (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&json, "json", false, "print JSON")

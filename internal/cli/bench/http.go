@@ -5,8 +5,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"time"
 
@@ -68,6 +70,9 @@ func postBatch(ctx context.Context, h *http.Client, addr string, body []byte) (a
 		return 0, err
 	}
 	answer, err := h.Do(r)
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
+		return 0, &client.Error{Code: client.CodeNoLeader, Message: "not sent: " + err.Error()}
+	}
 	if err != nil {
 		return 0, &client.Error{Code: client.CodeTimeout, Message: err.Error()}
 	}

@@ -1,11 +1,16 @@
 package bench
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/syncsh/syncsh/client"
 )
 
 // Every call of a batch is either acknowledged or counted as an error.
@@ -30,5 +35,16 @@ func TestEveryCallOfABatchIsCounted(t *testing.T) {
 		if acked != c.wantAcked || (err == nil) != (acked == 2) {
 			t.Errorf("%s: %d acknowledged, error %v", name, acked, err)
 		}
+	}
+}
+
+// Only a batch that may have been sent has an unknown outcome, which widens the final check.
+func TestRefusedBatchHadNoEffect(t *testing.T) {
+	refuse := func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	h := &http.Client{Transport: &http.Transport{DialContext: refuse}}
+	if _, err := postBatch(t.Context(), h, "n1", []byte("[]\n")); client.CodeOf(err) != client.CodeNoLeader {
+		t.Error(err)
 	}
 }
