@@ -14,25 +14,32 @@ type declared struct {
 // shapeOf returns the shape of t, or nil if t cannot be a table.
 func shapeOf(t signature.Type, types signature.Types) jsonvalue.Shape {
 	steps := stepsMax
-	return firstTable(t, types, &steps)
+	return tableShape(t, types, &steps)
 }
 
 // stepsMax limits the traversal of one type, because aliases may be cyclic.
 const stepsMax = 100
 
-// firstTable returns the shape of the first table type among t's alternatives, or nil.
-func firstTable(t signature.Type, types signature.Types, steps *int) jsonvalue.Shape {
+// tableShape returns the shape of the table types among t's alternatives, or nil.
+func tableShape(t signature.Type, types signature.Types, steps *int) jsonvalue.Shape {
 	if *steps--; *steps < 0 {
 		return nil
 	}
 	switch t.Kind {
 	case signature.Named:
-		return firstTable(types[t.Text], types, steps)
+		return tableShape(types[t.Text], types, steps)
 	case signature.Union:
+		var tables alternatives
 		for _, one := range t.Of {
-			if s := firstTable(one, types, steps); s != nil {
-				return s
+			if s := tableShape(one, types, steps); s != nil {
+				tables = append(tables, s)
 			}
+		}
+		if len(tables) > 1 {
+			return tables
+		}
+		if len(tables) == 1 {
+			return tables[0]
 		}
 	case signature.List, signature.Map, signature.Record:
 		return declared{t, types}
@@ -66,6 +73,21 @@ func (d declared) Under(key any) jsonvalue.Shape {
 	for _, f := range d.Fields {
 		if f.Name == key {
 			return shapeOf(f.Type, d.types)
+		}
+	}
+	return nil
+}
+
+// alternatives is the shape of a union of tables. The first decides the form, and the first that
+// declares a table under a key decides that one's.
+type alternatives []jsonvalue.Shape
+
+func (a alternatives) Form() jsonvalue.Form { return a[0].Form() }
+
+func (a alternatives) Under(key any) jsonvalue.Shape {
+	for _, one := range a {
+		if s := one.Under(key); s != nil {
+			return s
 		}
 	}
 	return nil

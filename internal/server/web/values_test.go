@@ -20,6 +20,8 @@ function E.query:whole(n) return n end
 ---@param t table<integer, string[]>
 ---@return table<integer, string[]>
 function E.query:keyed(t) return t end
+---@return {free: string[]}|{taken: table<integer, string>}
+function E.query:either(v) return v end
 function E.query:raise(v) error(v) end`
 
 // The test sends consecutive 17-digit integers. Those that a float64 represents exactly are
@@ -79,6 +81,7 @@ func TestExactForm(t *testing.T) {
 		{"any", `{"$map":[]}`, `[{}]`, `would come back as an object`},
 		{"keyed", `{"$map":[]}`, `[{}]`, `[{"$map":[]}]`},
 		{"keyed", `{"$map":[[1,[]]]}`, `[[[]]]`, `[{"$map":[[1,[]]]}]`},
+		{"either", `{"taken":["ann"]}`, `[{"taken":["ann"]}]`, `[{"taken":{"$map":[[1,"ann"]]}}]`},
 		{"raise", `{"$map":[[7,1]]}`, `"value":{"7":1}`, `"value":{"$map":[[7,1]]}`},
 	} {
 		what, body := "POST /v1/call/e/"+c.method, "["+c.arg+"]"
