@@ -25,7 +25,11 @@ type helperCall struct {
 func (c *checker) methodCall(e *ast.FuncCallExpr) {
 	if o, _ := c.receiver(e.Receiver); o != nil {
 		c.understood(o)
-		if !c.reaches(o, e.Method, e.Line()) && c.inMachine() {
+		switch {
+		case c.reaches(o, e.Method, e.Line()), !c.inMachine():
+		case c.callsSpecial(e.Method):
+			c.report(e.Method, e.Line(), "%s", notCallable(e.Method))
+		default:
 			c.report(e.Method, e.Line(), "the definition of %s has no state; write %s:%s(...)", o.name, o.name, e.Method)
 		}
 		return
@@ -82,6 +86,9 @@ func (c *checker) functionCall(e *ast.FuncCallExpr) {
 func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.StringExpr) {
 	p := c.placeOf(receiver)
 	o := c.class(p.object)
+	if !c.dry && p.root && o != nil && o.methods[method.Value] == 0 && c.callsSpecial(method.Value) {
+		c.ignore(method.Value, method.Line(), notCallable(method.Value))
+	}
 	if c.dry || !p.root || o == nil || o.methods[method.Value] == 0 || len(e.Args) > 0 && c.placeOf(e.Args[0]).root {
 		return
 	}

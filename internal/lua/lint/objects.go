@@ -115,7 +115,7 @@ func (c *checker) funcDef(s *ast.FuncDefStmt) {
 		k := a.Key.(*ast.StringExpr)
 		if o, kind := c.receiver(a.Object); o != nil {
 			c.report(k.Value, k.Line(), "write function %s:%s(...), with a colon, so that the method receives self", luacode.Path(a.Object), k.Value)
-			c.function(s.Func, &checkedFunc{method: kind, object: o, name: k.Value, of: rootName(a)}, false)
+			c.function(s.Func, &checkedFunc{method: defined{kind: kind, name: k.Value}.runsAs(), object: o, name: k.Value, of: rootName(a)}, false)
 			return
 		}
 		c.ofObject(a.Object, k.Value)

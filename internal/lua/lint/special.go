@@ -26,6 +26,15 @@ func Cursors(scripts []command.Script) (out []luafsm.Finding) {
 	return out[:min(len(out), findingsMax)]
 }
 
+// callsSpecial reports whether a member's name can only mean init or migrate.
+func (c *checker) callsSpecial(name string) bool {
+	return (name == "init" || name == "migrate") && !c.fields[name]
+}
+
+func notCallable(special string) string {
+	return special + " can't be called: only the cluster runs it; move the code to a local function that both use"
+}
+
 // Migrating returns the objects that have a migrate method. It leaves out those whose method is
 // never defined, according to the warnings of Undefined.
 func Migrating(scripts []command.Script, warnings []luafsm.Finding) (objects []string) {

@@ -175,7 +175,11 @@ func (c *checker) definitionField(e *ast.AttrGetExpr, o *checked, k *ast.StringE
 
 // definitionAsState warns that e uses the definition of o as if it were the object.
 func (c *checker) definitionAsState(e *ast.AttrGetExpr, o *checked, k *ast.StringExpr) {
-	c.ignore(k.Value, k.Line(), fmt.Sprintf("%s is the definition of %s, which has no state; write self.%s", rootName(e), o.name, k.Value))
+	text := fmt.Sprintf("%s is the definition of %s, which has no state; write self.%s", rootName(e), o.name, k.Value)
+	if c.callsSpecial(k.Value) {
+		text = notCallable(k.Value)
+	}
+	c.ignore(k.Value, k.Line(), text)
 	if n := len(c.ignored); n > 1 && c.ignored[n-1] == c.ignored[n-2] { // the target of an assignment is also checked as an expression
 		c.ignored = c.ignored[:n-1]
 	}

@@ -251,6 +251,23 @@ func TestDefinitionUsedAsState(t *testing.T) {
 	})
 }
 
+// Advice about init and migrate must not lead to other code that fails.
+func TestCallsOfSpecialMethods(t *testing.T) {
+	const init = "function S:init() self.n = 0 end\n"
+	expectFindings(t, Warnings, "", map[string]string{
+		init + "function S.replicated:m() S.init(self) end":               "3:29: init can't be called",
+		init + "function S.replicated:m() self.init(self) end":            "3:32: init can't be called",
+		"function S.replicated:m(f) self.init = f return self.init() end": "",
+	})
+	expectFindings(t, func(s []command.Script) []luafsm.Finding { return Check(s, nil) }, "", map[string]string{
+		init + "function S.replicated:m() S:init() end": "3:29: init can't be called",
+	})
+	source := "local S = object 's'\nfunction S.migrate(from) emit('x') end"
+	if findings := Check([]command.Script{{Name: "s.lua", Source: source}}, nil); len(findings) != 1 {
+		t.Errorf("expected only the finding about the dot, got %v", findings)
+	}
+}
+
 func TestNamedAsync(t *testing.T) {
 	expectFindings(t, Warnings, "", map[string]string{
 		"function S:init() self.async = false end":             "2:24: client Lua and local methods can't use a field named async",
