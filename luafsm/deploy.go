@@ -81,6 +81,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	if err != nil {
 		return nil, err
 	}
+	newestTimer, _ := m.timers()
 	u := upgrade{m: m, p: p, roots: m.roots.clone(), scripts: scripts}
 	if err := u.run(next); err != nil {
 		return nil, u.explainBlocked(err)
@@ -89,7 +90,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
 	if m.current.dry { // only the dry run's report is shown to the client
-		u.lines = slices.Concat(m.orphans(p, u.roots), u.lines, m.prog.removedBy(p), m.sharedModules(p, next, scripts), m.reinstated(scripts))
+		u.lines = slices.Concat(m.orphans(p, u.roots, scripts, newestTimer), u.lines, m.prog.removedBy(p), m.sharedModules(p, next, scripts), m.reinstated(scripts))
 	}
 	if !m.limits.has(quirkNoLineage) {
 		m.noteDeployed(scripts)

@@ -194,35 +194,48 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 	return n
 }
 
-// orphans returns warnings about pending timers whose methods the new program p removes, or gives
-// parameters that their arguments no longer fit.
-func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
-	if !m.prog.losesMethods(p) {
+// orphans returns warnings about pending and parked timers whose methods the new program p removes,
+// or gives parameters that their arguments don't fit. The deploy of the scripts has itself set the
+// timers after the id newest.
+func (m *Machine) orphans(p *program, r *roots, scripts []command.Script, newest int64) (warnings []string) {
+	if !m.prog.losesMethods(p) && !p.losesMethods(m.prog) {
 		return nil
 	}
-	counts, misfits := map[string]int{}, map[string]int{}
+	counts, misfits, restored := map[string]int{}, map[string]int{}, map[string]int{}
 	arities := map[*method]arity{}
-	arityOf := func(mt *method) arity {
+	arityOf := func(in *program, o *object, name string) arity {
+		mt := in.class(o).methods[name]
 		if _, known := arities[mt]; !known {
 			arities[mt] = mt.arity()
 		}
 		return arities[mt]
 	}
-	eachTimer(m.store.Section(sectionTimers), nil, func(_ int64, t *state.Table) bool {
+	rolledBack := map[string]bool{} // such a script restores the methods as they were
+	for _, s := range scripts {
+		rolledBack[s.Name] = m.lastDeployReplaced(s) != nil
+	}
+	visit := func(id int64, t *state.Table) bool {
 		o, method := r.ownerOf(t), textOf(t, nil, "method")
-		if o == nil || !m.prog.x.hasReplicated(o, method) {
+		if o == nil {
 			return true
 		}
-		if !p.x.hasReplicated(o, method) {
+		args := codec.NewReader(timerSet(t).Args)
+		switch had, has := m.prog.x.hasReplicated(o, method), p.x.hasReplicated(o, method); {
+		case had && !has:
 			counts[o.class+":"+method]++
-			return true
-		}
-		was, now := arityOf(m.prog.class(o).methods[method]), arityOf(p.class(o).methods[method])
-		if args := codec.NewReader(timerSet(t).Args); now.breaks(was, args.Len()) {
-			misfits[o.class+":"+method]++
+		case had:
+			if arityOf(p, o, method).breaks(arityOf(m.prog, o, method), args.Len()) {
+				misfits[o.class+":"+method]++
+			}
+		case has && id <= newest && !rolledBack[p.class(o).script]:
+			if !arityOf(p, o, method).fits(args.Len()) {
+				restored[o.class+":"+method]++
+			}
 		}
 		return true
-	})
+	}
+	eachTimer(m.store.Section(sectionTimers), nil, visit)
+	eachTimer(m.store.Section(sectionParked), nil, visit)
 	fate := "such a timer fails and is kept until a deploy restores the method (see 'syncsh timers')"
 	if m.limits.has(quirkTimersLost) {
 		fate = "under machine version 1 such a timer is lost"
@@ -234,6 +247,10 @@ func (m *Machine) orphans(p *program, r *roots) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the parameters of %s, which has pending timers (%d) with another number of arguments; "+
 			"keep the old parameters, and mark new ones as optional (---@param name? type)", command.Warning, method, misfits[method]))
 	}
+	for _, method := range slices.Sorted(maps.Keys(restored)) {
+		warnings = append(warnings, fmt.Sprintf("%sthis deploy restores %s, which has pending timers (%d) with another number of arguments; "+
+			"keep the old parameters, and mark optional ones (---@param name? type)", command.Warning, method, restored[method]))
+	}
 	return warnings
 }
 
@@ -244,10 +261,12 @@ type arity struct {
 	required    int // like least, but counts only what annotations require
 }
 
+func (a arity) fits(args int) bool { return a.least <= args && args <= a.most }
+
 // breaks reports whether a call with the given number of arguments suffers if a replaces was.
 func (a arity) breaks(was arity, args int) bool {
 	reshaped := a.named != was.named || a.most != was.most
-	return reshaped && (args < a.least || args > a.most) || was.required <= args && args < a.required
+	return reshaped && !a.fits(args) || was.required <= args && args < a.required
 }
 
 // arity counts a parameter towards least unless it is annotated with an optional type.
