@@ -81,7 +81,7 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 	if err != nil {
 		return nil, err
 	}
-	newestTimer, _ := m.timers()
+	newestTimer := m.NewestTimer()
 	u := upgrade{m: m, p: p, roots: m.roots.clone(), scripts: scripts}
 	if err := u.run(next); err != nil {
 		return nil, u.explainBlocked(err)

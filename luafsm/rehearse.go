@@ -147,6 +147,28 @@ func (m *Machine) TimerIDs() (pending []int64) {
 	return pending
 }
 
+// NewestTimer returns the id of the timer that was set last, or 0. Ids only grow.
+func (m *Machine) NewestTimer() int64 {
+	id, _ := m.timers()
+	return id
+}
+
+// UnparkTimers makes all timers that can't run yet pending again, for a rehearsal.
+func (m *Machine) UnparkTimers() {
+	m.begin()
+	eachTimer(m.store.Section(sectionParked), nil, func(id int64, _ *state.Table) bool {
+		m.rearm(id)
+		return true
+	})
+	m.commit()
+}
+
+// TimerBlocked reports whether a timer has fired, and now waits for room or for a migration.
+func (m *Machine) TimerBlocked(id uint64) bool {
+	t, parked := state.TableOf(m.store.Section(sectionParked).Get(nil, lua.LNumber(id)))
+	return parked && textOf(t, nil, "waits") != ""
+}
+
 // Timer returns the pending timer with the given id, if there is one.
 func (m *Machine) Timer(id int64) (command.TimerSet, bool) { return m.timer(id) }
 

@@ -52,12 +52,8 @@ func timersOf(timers []command.TimerSet, timed map[string]bool) effects {
 	return e
 }
 
-// timersSet counts, by object, the pending timers of m that are newer than the earlier ones.
-func timersSet(m *luafsm.Machine, earlier []int64) map[string]int {
-	last := int64(0) // ids only grow
-	if len(earlier) > 0 {
-		last = slices.Max(earlier)
-	}
+// timersSet counts, by object, the pending timers of m that are newer than the one with the id last.
+func timersSet(m *luafsm.Machine, last int64) map[string]int {
 	set := map[string]int{}
 	for _, id := range m.TimerIDs() {
 		if t, _ := m.Timer(id); id > last {

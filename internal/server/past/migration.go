@@ -66,7 +66,7 @@ type migrated struct {
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
 func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
-	before, oldInit, timers := m.Publish(), m.InitFields(), m.TimerIDs()
+	before, oldInit, timers, newest := m.Publish(), m.InitFields(), m.TimerIDs(), m.NewestTimer()
 	if err := deployNow(m, scripts); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 		delete(oldInit, cmp.Or(o.Prototype, o.Name)) // it is already that of the new version
 	}
 	if len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
-		return &migrated{before, after, objects, len(resumed) > 0, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, timers), pendingTimers(m)}, nil
+		return &migrated{before, after, objects, len(resumed) > 0, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, newest), pendingTimers(m)}, nil
 	}
 	return nil, nil
 }

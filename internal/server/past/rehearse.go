@@ -309,7 +309,7 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	before, after := m.Publish(), second.Publish()
 	defer before.Release()
 	defer after.Release()
-	r := replay{second, map[string]bool{}, timersSet(second, m.TimerIDs())}
+	r := replay{second, map[string]bool{}, timersSet(second, m.NewestTimer())}
 	for _, name := range slices.Concat(luafsm.Migrated(before, after), luafsm.Resumed(before, after)) {
 		r.shrunk[name] = after.CountValues(name) < before.CountValues(name)
 	}

@@ -39,13 +39,14 @@ type TimerFailure struct {
 	Result []byte // the encoded error of the first timer that failed in this way
 }
 
-// firePending fires the pending timers of m, which is the state at index with the scripts
+// firePending fires the pending and waiting timers of m, which is the state at index with the scripts
 // deployed, as d describes it. This leaves m unusable. If compare is true, it also compares the
 // resulting state with that of the deployed scripts.
 func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64, compare bool) (r PendingTimers, err error) {
 	start := m.Publish()
 	lastEvent := start.LastEvent()
 	start.Release()
+	m.UnparkTimers()
 	groups, failed, err := r.fire(ctx, m, d)
 	if err != nil || r.Fired == 0 || len(failed) == 0 && !compare {
 		return r, err
@@ -58,8 +59,10 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 	if err != nil {
 		return r, err
 	}
+	old.UnparkTimers()
 	_, err = old.FireTimers(func(t command.TimerSet, failure []byte) error {
-		if group := failed[t.ID]; group != nil && failure != nil {
+		// A timer that only waits for room would still have run, unlike one that now fails outright.
+		if group := failed[t.ID]; group != nil && failure != nil && (!old.TimerBlocked(t.ID) || m.TimerBlocked(t.ID)) {
 			group.Timers--
 			r.Failing++
 		}
