@@ -27,7 +27,7 @@ func CallOf(warning string) string {
 // break: its method or module function is missing, or can't be called from there, or it
 // has too few or too many arguments, or it uses a field that is removed. Check
 // can't see these, because it is given only the scripts being deployed. Calls that were
-// broken before are reported only if the deploy changes their script.
+// broken before are reported only if the deploy changes their script or creates their object.
 //
 // The findings in ignored are about code that still runs: it passes an argument that its method no
 // longer takes, or reads nil from a module. They also have the wrong calls
@@ -99,7 +99,11 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		before = foreignObjects(t.Before, s)
 	}
 	after := foreignObjects(t.After, s)
-	if len(after) == 0 || !changed && !mentionsLost(t, s, before, after) {
+	// If s only names an object that the deploy creates, its calls were failing already, so they
+	// must not stop a rollback.
+	isNew := func(object string) bool { return before[object] == nil }
+	onlyNew := !changed && !mentionsLost(t, s, before, after)
+	if len(after) == 0 || onlyNew && !slices.ContainsFunc(slices.Collect(maps.Keys(after)), isNew) {
 		return nil, nil, nil
 	}
 	src, f := luafsm.Parse(s)
@@ -113,7 +117,9 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		usual := newChecker(src, map[string]*checked{}, noObject)
 		usual.usualFormOnly = true // the calls in other methods have never prevented a rollback; see below
 		usual.runAmong(after)
-		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) || !slices.Contains(usual.findings, f) })
+		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool {
+			return slices.Contains(old, f) || !onlyNew && !slices.Contains(usual.findings, f)
+		})
 	}
 	client, used := c.clientOnly(), c.methodUse()
 	for _, r := range c.reaching {
@@ -123,14 +129,14 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		switch {
 		case r.member == "" || after[r.object] == nil:
 			continue
-		case (before[r.object][r.member] != 0 || (r.async || r.watched) && changed) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
+		case (before[r.object][r.member] != 0 || (r.async || r.watched) && isNew(r.object)) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
 			text = r.object + " has no method '" + r.member + "'"
 		case r.passesSelf && was[r.member] != 0 && after[r.object][r.member] == 0:
 			text, onlyWarn = r.object+" has no method '"+r.member+"'", true
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
 			text = r.object + ":" + r.member + privateAtClient
 		case r.forbidden(after[r.object][r.member], used) != "":
-			if !(changed && (r.called || r.watched)) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
+			if !(isNew(r.object) && (r.called || r.watched)) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
 				continue
 			}
 			text, onlyWarn = r.forbidden(after[r.object][r.member], used), true
@@ -163,6 +169,9 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		default:
 			found = append(found, f)
 		}
+	}
+	if onlyNew {
+		return nil, append(found, failing...), ignored
 	}
 	return found, failing, ignored
 }
