@@ -33,13 +33,8 @@ func CallOf(warning string) string {
 // longer takes, or reads nil from a module. They also have the wrong calls
 // that only loading the script reveals.
 func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
-	var modules []string // the names under which the changed scripts would be required
-	for _, s := range t.After.Scripts() {
-		if !slices.Contains(t.Before.Scripts(), s) {
-			modules = append(modules, strings.TrimSuffix(s.Name, ".lua"))
-		}
-	}
-	if len(modules) == 0 {
+	affected := mayRequireChanged(t)
+	if len(affected) == 0 {
 		return nil, nil
 	}
 	for _, s := range t.After.Scripts() {
@@ -50,8 +45,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		if !changed {
 			failing = append(failing, fieldsTurnedMethods(t, s, found)...)
 		}
-		mentioned := slices.ContainsFunc(modules, func(name string) bool { return strings.Contains(s.Source, name) })
-		if strings.Contains(s.Source, "require") && (changed || mentioned) {
+		if affected[s.Name] && strings.Contains(s.Source, "require") {
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
 		}
@@ -69,6 +63,27 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		}
 	}
 	return warnings, ignored
+}
+
+// mayRequireChanged returns the names of the changed scripts, and of those that may require one,
+// directly or indirectly. It searches their text, to avoid parsing every deployed script.
+func mayRequireChanged(t *luafsm.Trial) map[string]bool {
+	affected := map[string]bool{}
+	var todo []string
+	for _, s := range t.After.Scripts() {
+		if !slices.Contains(t.Before.Scripts(), s) {
+			affected[s.Name], todo = true, append(todo, s.Name)
+		}
+	}
+	requiring := slices.DeleteFunc(slices.Clone(t.After.Scripts()), func(s command.Script) bool { return !strings.Contains(s.Source, "require") })
+	for ; len(todo) > 0; todo = todo[1:] {
+		for _, s := range requiring {
+			if !affected[s.Name] && strings.Contains(s.Source, strings.TrimSuffix(todo[0], ".lua")) {
+				affected[s.Name], todo = true, append(todo, s.Name)
+			}
+		}
+	}
+	return affected
 }
 
 // methodsByObject holds the methods of the objects that a script takes from other scripts.
