@@ -162,15 +162,24 @@ func (c *checker) changedTables(s ast.Stmt) (tables []ast.Expr) {
 			tables = append(tables, field.Object)
 		}
 	case *ast.FuncCallStmt:
-		if call, ok := s.Expr.(*ast.FuncCallExpr); ok && len(call.Args) > 0 && luacode.Writers[c.builtinName(call.Func)] {
-			return call.Args[:1]
-		}
+		return c.writtenBy(s.Expr)
 	case *ast.ReturnStmt:
+		if c.fn.chunk && len(s.Exprs) == 1 { // ChunkCode turns a lone call into a return statement
+			return slices.DeleteFunc(c.writtenBy(s.Exprs[0]), func(e ast.Expr) bool { return c.copyingCall(e) == "" })
+		}
 		return c.popped(s.Exprs)
 	case *ast.LocalAssignStmt:
 		return c.popped(s.Exprs)
 	}
 	return tables
+}
+
+// writtenBy returns the table that e changes, if it is a call such as table.insert(t, v).
+func (c *checker) writtenBy(e ast.Expr) []ast.Expr {
+	if call, ok := e.(*ast.FuncCallExpr); ok && len(call.Args) > 0 && luacode.Writers[c.builtinName(call.Func)] {
+		return []ast.Expr{call.Args[0]}
+	}
+	return nil
 }
 
 // popped returns t if values is table.remove(t), and that is a local method's first change to the copy in
