@@ -79,6 +79,13 @@ func checkBlame(r *run, p *past.Past) error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("blame of %v: indexes %v; want %v", path, got, want)
 	}
+	// Blame must warn that it leaves out an unfinished migration, if and only if there is one.
+	doubts := len(p.Doubts)
+	p.Doubts = slices.DeleteFunc(p.Doubts, func(text string) bool { return strings.Contains(text, "unfinished stepwise migration") })
+	warned := len(p.Doubts) < doubts
+	if _, available := path.valueAfter(r.steps[len(r.steps)-1]); warned == available {
+		return fmt.Errorf("blame of %v: warns of an unfinished migration: %v; the object is available: %v", path, warned, available)
+	}
 	return nil
 }
 
@@ -116,8 +123,9 @@ func changesCode(s step) bool {
 
 func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Index) error {
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
+	unfinished := r.steps[to].runningMigrations+r.steps[to].haltedMigrations > 0
 	if err != nil {
-		if end := r.steps[to]; end.runningMigrations+end.haltedMigrations > 0 || strings.Contains(err.Error(), "quota") {
+		if unfinished || strings.Contains(err.Error(), "quota") {
 			// Accept the error if a migration was in progress or the state quota was full, because
 			// a real deploy might also fail in those situations.
 			return nil
@@ -138,6 +146,11 @@ func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Inde
 		if m.Name != "timers" {
 			missing -= int(m.Calls)
 		}
+	}
+	if unfinished && found.Migrates {
+		// Scripts that finish a migration run on a copy of the state, which can't be made while that
+		// migration is running or the quota is full. The report must count the calls until then.
+		missing -= int(found.Untried)
 	}
 	if missing > 0 {
 		return fmt.Errorf("rehearse from %d to %d leaves out %d calls", from, to, missing)
