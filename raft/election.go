@@ -261,6 +261,7 @@ func (r *Raft) becomeLeader() {
 	r.uncommitted = r.log.bytesAfter(r.commit, ^uint64(0)>>1)
 	r.progress = nil
 	r.syncProgress()
+	r.dropIncoming() // nobody will send the rest
 	r.termStart = r.log.last() + 1
 	r.appendOwn(EntryNoop, nil, 1)
 }

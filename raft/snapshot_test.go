@@ -67,3 +67,24 @@ func TestStuckTransfer(t *testing.T) {
 		t.Errorf("snapshot %d is sent, want %d\n%s", transfer.meta.Index, old+1, p.out.String())
 	}
 }
+
+// A member that becomes the leader while it is receiving a snapshot must drop the part that it has.
+// Without a disk, that part would occupy the memory that the member needs for its own snapshot.
+func TestLeaderDropsAPartialSnapshot(t *testing.T) {
+	config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: 3, Role: Voter}}}
+	r, err := New(Config{ID: 2}, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(config)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	chunk := SnapshotChunk{Meta: SnapshotMeta{Index: 9, Term: 2, Config: config, Bytes: 2}, Length: 1, Data: []byte{0}}
+	if err := r.Step(Message{Kind: MsgSnapshot, From: 1, To: 2, Term: 2, Snapshot: &chunk}); err != nil {
+		t.Fatal(err)
+	}
+	if out := r.Output(); len(out.Chunks) != 1 || out.DropSnapshot {
+		t.Fatalf("the first chunk led to %+v", out)
+	}
+	r.becomeLeader()
+	if !r.Output().DropSnapshot {
+		t.Error("the leader keeps the partial snapshot")
+	}
+}

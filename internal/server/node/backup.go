@@ -189,13 +189,16 @@ func (b *backups) closeAll() {
 // closes every open backup that is too large for a second snapshot of that size to fit. The
 // client of such a backup starts over.
 func (b *backups) makeRoom(budget *replica.Budget) {
+	if budget.Snapshots == 0 { // the node has a disk, and the loop must not wait for a backup's reads
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	room := uint64(budget.Snapshots)
 	for id, o := range b.open {
 		if size := o.raw.Meta.Bytes; 2*size <= room {
 			room -= size
-		} else if budget.Snapshots > 0 {
+		} else {
 			b.close(id)
 		}
 	}

@@ -79,6 +79,9 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 	}
 	n.backups.makeRoom(&n.budget)
 	meta, err := n.store.Dump(v, meta)
+	if errors.Is(err, replica.ErrSuperseded) { // nothing is wrong with the node
+		return meta, err
+	}
 	if err != nil {
 		n.setAlarm(wire.AlarmSnapshotFailed, err.Error())
 		return meta, err

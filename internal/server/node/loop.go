@@ -206,9 +206,12 @@ func (l *loop) carryOut() error {
 	}
 }
 
-// received logs the progress of an incoming snapshot. Failing to store a chunk is not
-// fatal: the installation fails, and the leader starts over.
+// received makes room for an incoming snapshot and logs its progress. Failing to store a
+// chunk is not fatal: the installation fails, and the leader starts over.
 func (l *loop) received(out *replica.Output) {
+	if len(out.Chunks) > 0 {
+		l.backups.makeRoom(&l.budget)
+	}
 	if out.Unstored != nil {
 		l.log.Warn("failed to store a snapshot chunk", "err", out.Unstored)
 		l.progress.transferErr = out.Unstored

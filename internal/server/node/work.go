@@ -182,7 +182,6 @@ func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	if e.n.pins.applier.Size() > e.n.budget.Versions {
 		discard = func() { e.n.discardState(meta.Index) }
 	}
-	e.n.backups.makeRoom(&e.n.budget)
 	m, err := e.n.store.InstallOver(meta, discard)
 	if err != nil {
 		if errors.Is(err, luafsm.ErrVersion) { // a retry would fail the same way

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -54,4 +56,46 @@ func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
 	if !o.r.dumping {
 		t.Error("no snapshot is being written")
 	}
+}
+
+// A member without a disk has the memory for only one large snapshot. It must not write its own
+// while it receives or installs the leader's, and must be able to again afterwards.
+func TestOwnSnapshotYieldsToTheLeaders(t *testing.T) {
+	dir, _ := openSmallStore(t, persist.NewMemFS())
+	store := NewStore(dir, Memory, luafsm.Options{})
+	machine := luafsm.New(luafsm.Options{})
+	config := raft.Configuration{Members: []raft.Member{{ID: 1, Role: raft.Voter}}}
+	var index raft.Index
+	expectDump := func(when string, want error) {
+		t.Helper()
+		v := machine.Publish()
+		defer v.Release()
+		index++
+		if _, err := store.Dump(v, raft.SnapshotMeta{Index: index, Term: 1, Config: config}); !errors.Is(err, want) {
+			t.Errorf("a snapshot %s: %v; want %v", when, err, want)
+		}
+	}
+	receive := func(bytes uint64) raft.SnapshotMeta {
+		t.Helper()
+		meta := raft.SnapshotMeta{Index: 100, Term: 1, Config: config, Bytes: bytes}
+		if err := store.receive([]raft.SnapshotChunk{{Meta: meta, Length: 1, Data: []byte{0}}}, false); err != nil {
+			t.Fatal(err)
+		}
+		return meta
+	}
+
+	receive(2000)
+	expectDump("on a member with a disk", nil)
+	store.keptBytes = 1000
+	expectDump("during a large transfer", ErrSuperseded)
+	if err := store.receive(nil, true); err != nil {
+		t.Fatal(err)
+	}
+	expectDump("after an abandoned transfer", nil)
+	receive(1000)
+	expectDump("during a small transfer", nil)
+	if _, err := store.Install(receive(2000)); err == nil {
+		t.Fatal("an incomplete snapshot was installed")
+	}
+	expectDump("after a failed installation", nil)
 }

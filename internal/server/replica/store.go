@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -35,7 +38,9 @@ type Store struct {
 	unflushed  bool
 	term       raft.Term // as last passed to Save
 	vote       raft.ID
-	keptBytes  uint64 // see makeRoom; 0 means no limit
+	keptBytes  uint64 // see makeRoom and yieldingWriter; 0 means no limit
+
+	incomingBytes atomic.Uint64 // the size of the snapshot that is being received or installed
 
 	mu       sync.Mutex // guards the fields below
 	receiver *persist.SnapshotReceiver
@@ -168,6 +173,7 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 	if drop && s.receiver != nil {
 		s.receiver.Abort()
 		s.receiver = nil
+		s.incomingBytes.Store(0)
 	}
 	for i := range chunks {
 		c := &chunks[i]
@@ -183,6 +189,7 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 				return err
 			}
 			s.receiver, s.meta = r, c.Meta
+			s.incomingBytes.Store(c.Meta.Bytes)
 		}
 		if err := s.receiver.WriteAt(c.Data, c.Offset); err != nil {
 			return err
@@ -205,6 +212,7 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 	r, got := s.receiver, s.meta
 	s.receiver = nil
 	s.mu.Unlock()
+	defer s.incomingBytes.Store(0)
 	if r == nil || !got.SameFile(&meta) {
 		return nil, fmt.Errorf("snapshot at index %d does not match the one received", meta.Index)
 	}
@@ -242,7 +250,8 @@ func (s *Store) restore(r *persist.SnapshotReader) (*luafsm.Machine, error) {
 	return luafsm.Restore(r, s.machine)
 }
 
-// Dump writes a version to a snapshot and makes it durable.
+// Dump writes a version to a snapshot and makes it durable. On a member without a disk, it
+// may fail with ErrSuperseded.
 func (s *Store) Dump(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {
 	if err := s.makeRoom(); err != nil {
 		return meta, err
@@ -251,11 +260,29 @@ func (s *Store) Dump(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMe
 	if err != nil {
 		return meta, err
 	}
-	if err := v.Dump(w); err != nil {
+	if err := v.Dump(yieldingWriter{w, s}); err != nil {
 		w.Abort()
 		return meta, err
 	}
 	return w.Finish()
+}
+
+// ErrSuperseded means that a member without a disk gave up writing a snapshot, because its
+// memory is needed for the one that the leader is sending.
+var ErrSuperseded = errors.New("the memory is needed for the leader's snapshot")
+
+// A yieldingWriter writes a member's own snapshot, unless a large one is arriving in memory.
+// The budget has room for only one of them, and the member needs the leader's to catch up.
+type yieldingWriter struct {
+	io.Writer
+	store *Store
+}
+
+func (w yieldingWriter) Write(p []byte) (int, error) {
+	if s := w.store; s.keptBytes > 0 && s.incomingBytes.Load() > s.keptBytes {
+		return 0, ErrSuperseded
+	}
+	return w.Writer.Write(p)
 }
 
 // Fill loads the data of an outgoing snapshot chunk.

@@ -258,9 +258,17 @@ func TestMemory(t *testing.T) {
 		s.supervise(p)
 		p.start(t)
 		awaitInstall()
-		awaitInstall = s.expectSnapshotInstall(p)
-		s.fallBehind(p, func() bool { return p.Signal(syscall.SIGSTOP) }, func() { p.Signal(syscall.SIGCONT) })
-		awaitInstall()
+		// The node is paused while it writes a snapshot, so that the leader's arrives beside its own.
+		for _, headStart := range []time.Duration{10 * time.Millisecond, 30 * time.Millisecond} {
+			awaitInstall = s.expectSnapshotInstall(p)
+			pause := func() bool {
+				s.startSnapshot(p)
+				time.Sleep(headStart)
+				return p.Signal(syscall.SIGSTOP)
+			}
+			s.fallBehind(p, pause, func() { p.Signal(syscall.SIGCONT) })
+			awaitInstall()
+		}
 		for range 2 {
 			if err := s.snapshot(p); err != nil {
 				t.Fatal(err)
@@ -561,6 +569,12 @@ func (s *memoryStress) snapshot(p *process) error {
 	defer cl.Close()
 	_, err := cl.Snapshot(s.ctx)
 	return err
+}
+
+// startSnapshot asks a node to write a snapshot at once, and does not wait for the response.
+func (s *memoryStress) startSnapshot(p *process) {
+	frame, mark := wire.BeginFrame(nil)
+	s.dialNative(p.addr).Write(wire.EndFrame(wire.AppendRequest(frame, wire.Request{Op: wire.OpSnapshot, Mode: wire.Stale}), mark))
 }
 
 // runConcurrently calls do(i) for each i from 0 to n-1, using the given number of goroutines. It
