@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"sync/atomic"
 
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -40,11 +39,9 @@ type Store struct {
 	vote       raft.ID
 	keptBytes  uint64 // see makeRoom and yieldingWriter; 0 means no limit
 
-	incomingBytes atomic.Uint64 // the size of the snapshot that is being received or installed
-
 	mu       sync.Mutex // guards the fields below
 	receiver *persist.SnapshotReceiver
-	meta     raft.SnapshotMeta
+	meta     raft.SnapshotMeta // of the snapshot that is being received or installed, if any
 }
 
 // NewStore returns a store for a loaded directory. The options apply to state machines that
@@ -172,8 +169,7 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 	defer s.mu.Unlock()
 	if drop && s.receiver != nil {
 		s.receiver.Abort()
-		s.receiver = nil
-		s.incomingBytes.Store(0)
+		s.receiver, s.meta = nil, raft.SnapshotMeta{}
 	}
 	for i := range chunks {
 		c := &chunks[i]
@@ -189,7 +185,6 @@ func (s *Store) receive(chunks []raft.SnapshotChunk, drop bool) error {
 				return err
 			}
 			s.receiver, s.meta = r, c.Meta
-			s.incomingBytes.Store(c.Meta.Bytes)
 		}
 		if err := s.receiver.WriteAt(c.Data, c.Offset); err != nil {
 			return err
@@ -212,7 +207,11 @@ func (s *Store) InstallOver(meta raft.SnapshotMeta, discard func()) (*luafsm.Mac
 	r, got := s.receiver, s.meta
 	s.receiver = nil
 	s.mu.Unlock()
-	defer s.incomingBytes.Store(0)
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.meta = raft.SnapshotMeta{}
+	}()
 	if r == nil || !got.SameFile(&meta) {
 		return nil, fmt.Errorf("snapshot at index %d does not match the one received", meta.Index)
 	}
@@ -279,10 +278,20 @@ type yieldingWriter struct {
 }
 
 func (w yieldingWriter) Write(p []byte) (int, error) {
-	if s := w.store; s.keptBytes > 0 && s.incomingBytes.Load() > s.keptBytes {
+	if w.store.crowded() {
 		return 0, ErrSuperseded
 	}
 	return w.Writer.Write(p)
+}
+
+// crowded reports whether a large snapshot is being received or installed in memory.
+func (s *Store) crowded() bool {
+	if s.keptBytes == 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.meta.Bytes > s.keptBytes
 }
 
 // Fill loads the data of an outgoing snapshot chunk.
