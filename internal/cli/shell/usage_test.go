@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -69,6 +71,26 @@ var standardFunctions = strings.Fields(`assert collectgarbage dofile error getfe
 	next pairs pcall print rawequal rawget rawset require select setfenv setmetatable tonumber tostring type unpack xpcall
 	bit32 channel coroutine debug io math os package string utf8
 	table.concat table.getn table.insert table.maxn table.remove table.sort`)
+
+// The linter warns of unknown names in local methods, so it must know every name that clients have.
+func TestLinterKnowsTheClientsNames(t *testing.T) {
+	names := stderrOf(t, `
+local names = {}
+for name, v in pairs(_G) do
+  if name:match("^%a[%w_]*$") then names[#names + 1] = name end
+  if type(v) == "table" and v ~= _G then
+    for field in pairs(v) do
+      if tostring(field):match("^%a") then names[#names + 1] = name .. "." .. field end
+    end
+  end
+end
+error("print(" .. table.concat(names, ") print(") .. ")", 0)`)
+	source := "local S = object 's' function S:m() " + names + " print(typo) end"
+	findings, warnings := deploy.Check([]command.Script{{Name: "s.lua", Source: source}})
+	if !strings.Contains(names, "io.open") || len(findings) > 0 || len(warnings) != 1 || warnings[0].Text != "unknown name 'typo'" {
+		t.Errorf("errors %v and warnings %v for %s", findings, warnings, source)
+	}
+}
 
 // Every function that syncsh adds to client code warns about surplus arguments.
 func TestEveryFunctionChecksItsArguments(t *testing.T) {

@@ -45,6 +45,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		if !changed {
 			failing = append(failing, fieldsTurnedMethods(t, s, found)...)
 		}
+		failing = append(failing, lostPrototypes(t, s)...)
 		if affected[s.Name] && strings.Contains(s.Source, "require") {
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
@@ -225,6 +226,25 @@ func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Fi
 	return slices.DeleteFunc(found, func(f luafsm.Finding) bool {
 		return slices.ContainsFunc(reported, func(r luafsm.Finding) bool { return r.Line == f.Line && r.Col == f.Col })
 	})
+}
+
+// lostPrototypes finds the calls in s that create an instance of an object that the deploy leaves
+// without a definition.
+func lostPrototypes(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	isLost := func(object string) bool { return t.Before.Prototype(object) != "" && t.After.Prototype(object) == "" }
+	if !slices.ContainsFunc(slices.Collect(luacode.Words(s.Source)), isLost) {
+		return nil
+	}
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	for _, r := range checkAmong(src, nil).reaching {
+		if r.prototype && isLost(r.object) {
+			found = append(found, r.finding(src, "no script defines "+r.object+" any more, so it can't have new instances"))
+		}
+	}
+	return found
 }
 
 // exceeds reports whether r is a call with more arguments than its method takes in o.

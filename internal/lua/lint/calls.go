@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -82,18 +83,59 @@ func (c *checker) functionCall(e *ast.FuncCallExpr) {
 }
 
 // dotted reports a method call written with a dot instead of a colon, such as self.m(5),
-// which would pass 5 as self.
+// which would pass 5 as self. It also reports such a call of a method that does not exist.
 func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.StringExpr) {
 	p := c.placeOf(receiver)
 	o := c.class(p.object)
-	if !c.dry && p.root && o != nil && o.methods[method.Value] == 0 && c.callsSpecial(method.Value) {
-		c.ignore(method.Value, method.Line(), notCallable(method.Value))
-	}
-	if c.dry || !p.root || o == nil || o.methods[method.Value] == 0 || len(e.Args) > 0 && c.placeOf(e.Args[0]).root {
+	if c.dry || !p.root || o == nil {
 		return
 	}
-	path := luacode.Path(receiver)
-	c.reportAtClients(method.Value, method.Line(), "write %s:%s(...), with a colon: %s.%s(...) does not pass %s", path, method.Value, path, method.Value, path)
+	switch kind, exists := o.methods[method.Value]; {
+	case kind == 0 && c.callsSpecial(method.Value):
+		c.ignore(method.Value, method.Line(), notCallable(method.Value))
+	case !exists && o.script == c.src.Name && o.complete() && !c.fields[method.Value]: // a warning, since Check has always accepted this
+		c.ignore(method.Value, method.Line(), p.object.name+" has no method '"+method.Value+"'")
+	case kind != 0 && (len(e.Args) == 0 || !c.placeOf(e.Args[0]).root):
+		path := luacode.Path(receiver)
+		c.reportAtClients(method.Value, method.Line(), "write %s:%s(...), with a colon: %s.%s(...) does not pass %s", path, method.Value, path, method.Value, path)
+	}
+}
+
+// methodOfDefinition checks a method that is taken from its object's definition, as in
+// Stock.query.left. The value is nil unless the method is of the kind that e names. This is only a
+// warning, because scripts with such a mistake have always been accepted.
+func (c *checker) methodOfDefinition(e *ast.AttrGetExpr, name *ast.StringExpr) {
+	o, kind := c.methodTable(e.Object)
+	if c.dry || c.fn.chunk || o == nil || kind == 0 || !o.complete() || o.prototype != "" || c.fields[name.Value] {
+		return
+	}
+	switch actual, exists := o.methods[name.Value]; {
+	case exists && actual != kind && actual != 0:
+		c.ignore(name.Value, name.Line(), fmt.Sprintf("%s is nil: %s:%s is another kind of method", luacode.Path(e), o.name, name.Value))
+	case exists, c.callsSpecial(name.Value) && kind == command.Local:
+	case kind == command.Local && (c.inMachine() || o.fields[name.Value] || c.applied != e): // see definitionField
+	default:
+		c.ignore(name.Value, name.Line(), o.name+" has no method '"+name.Value+"'")
+	}
+}
+
+// methodTable is like receiver, but also follows "local R = X.replicated".
+func (c *checker) methodTable(e ast.Expr) (*checked, command.MethodKind) {
+	if o, kind := c.receiver(e); o != nil {
+		return o, kind
+	}
+	return c.shorthand(e)
+}
+
+// noteOwner records the object whose methods e has, if e is that object or a part of its definition.
+func (c *checker) noteOwner(e ast.Expr) {
+	o, _ := c.methodTable(e)
+	if p := c.placeOf(e); o == nil && p.root {
+		o = p.object
+	}
+	if o != nil && !c.dry {
+		c.owners[e] = cmp.Or(o.prototype, o.name)
+	}
 }
 
 // makesIterator reports whether a call returns a stateful iterator.

@@ -23,6 +23,7 @@ type defined struct {
 	fn       *ast.FunctionExpr            // nil if the value is computed
 	body     *checkedFunc                 // that of fn; set by definitions
 	library  map[*ast.FuncCallExpr]string // of its script; see checker.library
+	owners   map[ast.Expr]string          // of its script; see checker.owners
 }
 
 // define records a definition, in the first pass. It is a method if the table that receives it
@@ -32,9 +33,8 @@ func (c *checker) define(table ast.Expr, name string, value ast.Expr, colon bool
 		return
 	}
 	d := defined{src: c.src, name: name, variable: rootName(table), colon: colon, nested: !c.fn.chunk, value: value, library: c.library}
-	if d.object, d.kind = c.receiver(table); d.object == nil {
-		d.object, d.kind = c.shorthand(table)
-	}
+	d.owners = c.owners
+	d.object, d.kind = c.methodTable(table)
 	d.fn, _ = value.(*ast.FunctionExpr)
 	if id, ok := value.(*ast.IdentExpr); ok { // X.replicated.m = f
 		if l := c.find(id.Value); l != nil && !c.assigned[l.n] {

@@ -111,6 +111,8 @@ type pending struct {
 	//   - client: it also applies in client code.
 	//   - runs: it applies only in the top-level chunk and in functions that a method uses.
 	loading, client, runs bool
+
+	unknown string // the name that the finding calls unknown, if any
 }
 
 type checker struct {
@@ -123,6 +125,7 @@ type checker struct {
 	assigned   map[int]bool    // numbers of the variables that are reassigned
 	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
+	globals    map[string]bool // global names that this script assigns
 	sets       map[string]bool // those that this script may create outside migrate
 	refills    map[string]bool // those of them that it also sets outside init
 	setsAny    bool            // it assigns to an object's field by a computed name
@@ -144,6 +147,7 @@ type checker struct {
 	untracked  []reference // method calls on values that may be any object
 	defined    []defined
 	library    map[*ast.FuncCallExpr]string // the built-in function that each call seems to call
+	owners     map[ast.Expr]string          // the object whose methods an expression has
 	bodies     map[ast.Expr]*checkedFunc    // the function that a function expression or a helper's name denotes
 	forClients []pending                    // a module's uses of client-only globals
 	seen       map[string]int               // occurrences of each identifier per line, for finding columns
@@ -172,7 +176,7 @@ func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
 	c.replaced, c.sets, c.refills = map[int]bool{}, map[string]bool{}, map[string]bool{}
-	c.library = map[*ast.FuncCallExpr]string{}
+	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
 	c.dry = true
 	c.walk()
 	c.dry = false

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -25,7 +26,9 @@ func (c *checker) assign(e, value ast.Expr) {
 	c.note(id.Value, id.Line())
 	c.noteTopWrite(id)
 	l := c.find(id.Value)
-	if l != nil {
+	if l == nil {
+		c.globals[id.Value] = true
+	} else {
 		c.assigned[l.n] = true
 		c.replaced[l.n] = c.replaced[l.n] || !givesDefault(id, value)
 		c.discardedSelf(id, l, value)
@@ -82,8 +85,40 @@ func (c *checker) use(e *ast.IdentExpr) {
 		c.absent(e, e.Value, e.Line(), hint)
 		return
 	}
-	c.report(e.Value, e.Line(), "unknown name '%s'%s", e.Value, cmp.Or(c.ownHint(e.Value), luacode.NameHint(e.Value)))
+	c.reportUnknown(e, e.Value, cmp.Or(c.ownHint(e.Value), luacode.NameHint(e.Value)))
 }
+
+// reportUnknown reports a name that replicated code lacks. It starts with the identifier id.
+func (c *checker) reportUnknown(id *ast.IdentExpr, name, hint string) {
+	c.report(id.Value, id.Line(), "unknown name '%s'%s", name, hint)
+	if !c.dry {
+		c.pending[len(c.pending)-1].unknown = name
+	}
+}
+
+// UnknownToClients reports the names in local methods that are neither objects nor built in. Check
+// accepts them, because a client may define globals of its own.
+func UnknownToClients(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Finding) {
+	for _, s := range scripts {
+		c := walked(s)
+		if c == nil {
+			continue
+		}
+		client := c.clientOnly()
+		for _, p := range c.pending {
+			if p.unknown == "" || !client[p.fn] || c.globals[p.unknown] || isClientGlobal(p.unknown) || slices.Contains(otherClientNames, p.unknown) {
+				continue
+			}
+			if methods, _ := loaded.Methods(p.unknown); methods == nil {
+				out = append(out, p.f)
+			}
+		}
+	}
+	return out[:min(len(out), findingsMax)]
+}
+
+// otherClientNames lists what clients have beyond luastd.ClientUsages and the names of standard Lua.
+var otherClientNames = []string{"_", "_GOPHER_LUA_VERSION", "arg", "args", "channel"}
 
 // ownHint suggests self.name or self:name() if the method's object has such a member.
 func (c *checker) ownHint(name string) string {
@@ -115,6 +150,8 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 			if o, kind := c.receiver(e.Object); o != nil && kind == command.Local {
 				c.definitionField(e, o, k)
 			}
+			c.methodOfDefinition(e, k)
+			c.noteOwner(e.Object)
 		} else {
 			c.expr(e.Key)
 		}
@@ -137,7 +174,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	if hint != "" {
 		c.absent(e, id.Value, id.Line(), hint)
 	} else {
-		c.report(id.Value, id.Line(), "unknown name '%s'", full)
+		c.reportUnknown(id, full, "")
 	}
 }
 

@@ -169,12 +169,7 @@ func isNil(e ast.Expr) bool {
 }
 
 func (c *counter) call(d defined, e *ast.FuncCallExpr) int {
-	var target callee
-	if e.Func != nil {
-		target = callee{src: d.src, name: luacode.Path(e.Func)}
-	} else if target = (callee{object: luacode.Path(e.Receiver), name: e.Method}); target.object == "self" && d.object != nil {
-		target.object = d.object.name
-	}
+	target := d.callee(e)
 	called := c.functions[target]
 	switch {
 	case called.fn != nil:
@@ -192,6 +187,23 @@ func (c *counter) call(d defined, e *ast.FuncCallExpr) int {
 		return c.library(d, name, e.Args)
 	}
 	return c.library(d, d.library[e], append([]ast.Expr{e.Receiver}, e.Args...))
+}
+
+// callee returns what the call e in d's function seems to call.
+func (d defined) callee(e *ast.FuncCallExpr) callee {
+	if field, ok := e.Func.(*ast.AttrGetExpr); ok && d.owners[field.Object] != "" {
+		if name, ok := field.Key.(*ast.StringExpr); ok {
+			return callee{object: d.owners[field.Object], name: name.Value}
+		}
+	}
+	if e.Func != nil {
+		return callee{src: d.src, name: luacode.Path(e.Func)}
+	}
+	object := cmp.Or(d.owners[e.Receiver], luacode.Path(e.Receiver))
+	if object == "self" && d.object != nil {
+		object = d.object.name
+	}
+	return callee{object: object, name: e.Method}
 }
 
 // library counts the results of a call to the built-in function with this name, if there is one.

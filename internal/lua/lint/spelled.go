@@ -21,7 +21,11 @@ func (c *checker) referInArguments(e *ast.FuncCallExpr) {
 	}
 	switch name := strings.TrimPrefix(c.builtinName(e.Func), "_G."); {
 	case name == "object" && len(e.Args) > 1:
+		n := len(c.reaching)
 		c.referInString(e.Args[1], e)
+		if len(c.reaching) > n {
+			c.reaching[n].prototype = true
+		}
 	case name == "watch":
 		c.referInString(e.Args[0], e)
 		if options, ok := e.Args[0].(*ast.TableExpr); ok {

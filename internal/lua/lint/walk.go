@@ -269,6 +269,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.expr(e.Receiver)
 	c.note(e.Method, e.Line())
 	c.referToMember(e.Receiver, e.Method, e.Line())
+	c.noteOwner(e.Receiver)
 	c.useModuleField(c.moduleFieldOf(e.Receiver).field(e.Method))
 	c.noteMethodCall(e.Receiver, e.Method, e.Line(), e.Args, false)
 	c.methodCall(e)

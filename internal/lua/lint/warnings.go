@@ -35,7 +35,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.
 // unchecked, and modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	related := WithRelated(scripts, t.After.Scripts())
-	warnings := append(warningsAmong(related, &t.After), Undefined(scripts, t.After)...)
+	warnings := slices.Concat(warningsAmong(related, &t.After), Undefined(scripts, t.After), UnknownToClients(scripts, t.After))
 	var notes []string
 	for _, s := range scripts {
 		warnings = append(warnings, retiredFields(t, s)...)
