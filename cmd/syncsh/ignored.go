@@ -181,6 +181,8 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	switch {
 	case slices.Contains(withoutReads, name):
 		ignored("on 'syncsh "+name+"'", "read", "stale")
+	case name == "settings" && len(args) > 1:
+		ignored("on a change, which goes through the leader", "read", "stale")
 	case name == "import":
 		ignored("on the calls of an import, which go through the leader", "read", "stale")
 	case name == "exec" && flagValue(cmd, "read-only") == "false" && flagValue(cmd, "dry-run") == "false":
