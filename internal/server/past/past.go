@@ -149,7 +149,13 @@ func (p *Past) reach() string {
 	if len(p.files.Snapshots) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(": it starts at index %d; try another node, or keep more history with 'syncsh node --history'", p.files.Snapshots[0].Index)
+	first := p.files.Snapshots[0]
+	if starts := p.files.Starts(); len(starts) > 0 { // nothing can be replayed from a snapshot that is older than the log
+		if i, _ := slices.BinarySearchFunc(p.files.Snapshots, starts[0], byIndex); i < len(p.files.Snapshots) {
+			first = p.files.Snapshots[i]
+		}
+	}
+	return fmt.Sprintf(": it starts at index %d; try another node, or keep more history with 'syncsh node --history'", first.Index)
 }
 
 // restore loads a snapshot. If it can't, it also adds a warning to Doubts.

@@ -300,6 +300,13 @@ func TestGapInHistory(t *testing.T) {
 	if err != nil || r.Methods[0].Calls != last-first {
 		t.Errorf("%+v, %v", r, err)
 	}
+
+	// Without the first segments, the snapshots from their time don't make history start earlier.
+	w.must(fs.Remove("n1/history/000001.wal"))
+	w.must(fs.Remove("n1/history/000002.wal"))
+	if _, err := open(t, "n1", fs).IndexAt(startTimeMs); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("starts at index %d;", first)) {
+		t.Errorf("history starts at index %d: %v", first, err)
+	}
 }
 
 // ledgerScript is a simplified version of the built-in ledger object. The built-in one would make
