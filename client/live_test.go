@@ -279,6 +279,29 @@ func TestWatchMovesAlone(t *testing.T) {
 	first.await(t, liveCounts{starts: 2})
 }
 
+// During an election, a node refuses each watch, and the shared connection closes with its only
+// watch. The retries of many watches must not dial one new connection after another without a pause.
+func TestRetriesOfWatchesArePaced(t *testing.T) {
+	n := startLiveNode(t, 0)
+	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
+	var previous time.Time
+	connect := func(ctx context.Context) (*conn, error) {
+		if gap := time.Since(previous); gap < reconnectMin {
+			t.Errorf("dialed %v after the previous dial, want at least %v", gap, reconnectMin)
+		}
+		previous = time.Now()
+		return c.connect(ctx, []string{n.addr})
+	}
+	failed := &sharedConn{}
+	for range 4 {
+		f, err := c.shared.open(t.Context(), failed, connect)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.close()
+	}
+}
+
 // Before a client reads a live query after a write, it sends a sync request to make sure that the
 // result reflects the write. With few live queries, one request syncs all of them. With many,
 // reading one query syncs only that query, and reading all of them still takes only a few requests.

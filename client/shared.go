@@ -40,6 +40,7 @@ type sharedDial struct {
 // open returns a feed on the shared connection, unless that is the one to avoid. It then
 // calls connect, or waits for another watch that is already doing so.
 func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(context.Context) (*conn, error)) (feed, error) {
+	retry := avoid != nil
 	for {
 		s.mu.Lock()
 		if k := s.current; k != nil && k != avoid {
@@ -54,7 +55,7 @@ func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(cont
 			s.mu.Unlock()
 			time.Sleep(pause)
 			k, err := connect(ctx)
-			return s.dialed(ctx, k, err)
+			return s.dialed(ctx, k, err, retry)
 		}
 		s.mu.Unlock()
 		select {
@@ -70,7 +71,10 @@ func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(cont
 }
 
 // dialed completes the dial in flight, and returns a feed for the watch that dialed.
-func (s *sharing) dialed(ctx context.Context, dialed *conn, err error) (feed, error) {
+//
+// A retry delays the next dial even if it succeeded. During an election, the node refuses the
+// watch, which closes the connection, so each waiting watch would otherwise dial one of its own.
+func (s *sharing) dialed(ctx context.Context, dialed *conn, err error, retry bool) (feed, error) {
 	s.mu.Lock()
 	d := s.dial
 	s.dial = nil
@@ -78,8 +82,10 @@ func (s *sharing) dialed(ctx context.Context, dialed *conn, err error) (feed, er
 		d.err = err
 	}
 	close(d.done)
-	if err != nil {
+	if err != nil || retry {
 		s.dialAt = time.Now().Add(reconnectMin)
+	}
+	if err != nil {
 		s.mu.Unlock()
 		return nil, err
 	}
