@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/api"
@@ -147,6 +148,11 @@ func (r logRange) includes(e raft.Entry) bool {
 	return uint64(e.Index) >= r.from && (r.to == 0 || uint64(e.First()) <= r.to)
 }
 
+// excludes reports whether c is outside the range, which may start or end within a batch.
+func (r logRange) excludes(c logCommand) bool {
+	return c.Index < r.from || r.to > 0 && c.Index > r.to
+}
+
 // startsBefore reports whether the flags ask for entries up to the given snapshot.
 func (r logRange) startsBefore(s *raft.SnapshotMeta) bool {
 	first := cmp.Or(r.from, r.to)
@@ -164,6 +170,7 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 			return nil
 		}
 		l := decodeEntry(e, commit)
+		l.Commands = slices.DeleteFunc(l.Commands, r.excludes)
 		if !r.json {
 			l.write(w)
 		} else if _, err := io.WriteString(w, sep); err != nil {

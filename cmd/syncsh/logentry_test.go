@@ -8,6 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -42,5 +43,23 @@ func TestLogShowsUsers(t *testing.T) {
 	if s := json.String(); strings.Contains(s, "KKK") || !strings.Contains(s, `"kind":"call","user":"anna"`) ||
 		!strings.Contains(s, `"args":["anna",["read","call:counter"]]`) {
 		t.Error(s)
+	}
+}
+
+func TestLogRangeWithinABatch(t *testing.T) {
+	data := command.AppendBatchHead(nil, command.BatchHead{Seed: 1, Count: 4})
+	for _, method := range []string{"first", "second", "third", "fourth"} {
+		data = codec.AppendBytes(data, command.AppendCall(nil, 0, 0, "o", method, nil))
+	}
+	log := &persist.Contents{Recovered: persist.Recovered{Entries: []raft.Entry{{Index: 9, Term: 2, Span: 4, Kind: raft.EntryBatch, Data: data}}}}
+	for _, asJSON := range []bool{false, true} {
+		var out bytes.Buffer
+		if err := printLog(&out, log, logRange{from: 7, to: 8, json: asJSON}); err != nil {
+			t.Fatal(err)
+		}
+		got := out.String()
+		if strings.Count(got, "o:") != 2 || !strings.Contains(got, "o:second()") || !strings.Contains(got, "o:third()") {
+			t.Errorf("want the calls at indexes 7 and 8, got\n%s", got)
+		}
 	}
 }
