@@ -220,7 +220,7 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 	if errors.Is(err, errEnough) || err != nil {
 		return ignore(err, errEnough)
 	}
-	return missing("the log ends at index %d, before index %d", m.Index(), to)
+	return missing("the log does not have the entries from %d to %d", m.Index()+1, to)
 }
 
 // gap returns the error for a gap in the log between the given index and entry e.
