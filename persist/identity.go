@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/raft"
@@ -65,6 +66,26 @@ func ReadIdentity(path string) (Identity, error) {
 	d := &Dir{path: path, fs: readOnly(OSFS())}
 	err := d.readIdentity()
 	return d.identity, err
+}
+
+// CheckIdentity returns a DamageError if the directory has a log or snapshots, but no identity.
+// Call it before choosing a new identity, with which those files could not be read.
+func (d *Dir) CheckIdentity() error {
+	if d.identity.NodeID != 0 {
+		return nil
+	}
+	names, err := d.fs.List(d.path)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(names, isLogOrSnapshot) {
+		return fmt.Errorf("data directory %s: %w", d.path, missingIdentity())
+	}
+	return nil
+}
+
+func missingIdentity() error {
+	return damage(IdentityFile, 0, "file is missing, so the node that wrote the log is unknown")
 }
 
 // SetIdentity stores id atomically and durably. NodeID and Cluster cannot be changed once

@@ -204,7 +204,7 @@ func (c *Contents) read(deep bool) error {
 	numbers, old := segmentNumbers(names)
 	if c.Identity.NodeID == 0 {
 		if len(c.Damage) == 0 && (len(numbers) > 0 || len(c.Snapshots) > 0) {
-			c.Damage = append(c.Damage, damage(IdentityFile, 0, "file is missing, so the node that wrote the log is unknown"))
+			c.Damage = append(c.Damage, missingIdentity())
 		}
 		return nil
 	}

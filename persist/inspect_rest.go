@@ -19,10 +19,14 @@ import (
 func (c *Contents) OtherFiles() ([]string, error) {
 	names, err := c.dir.fs.List(c.Path)
 	return slices.DeleteFunc(names, func(name string) bool {
-		_, segment := parseNumber(name, segmentSuffix)
-		_, snapshot := parseSnapshotName(name)
-		return segment || snapshot || slices.Contains([]string{IdentityFile, lockName, spareName, HistoryDir}, name)
+		return isLogOrSnapshot(name) || slices.Contains([]string{IdentityFile, lockName, spareName, HistoryDir}, name)
 	}), err
+}
+
+func isLogOrSnapshot(name string) bool {
+	_, segment := parseNumber(name, segmentSuffix)
+	_, snapshot := parseSnapshotName(name)
+	return segment || snapshot
 }
 
 // ReadNote returns the content that Dir.WriteNote stored, or fs.ErrNotExist.

@@ -71,6 +71,9 @@ func (n *Node) loadDir() error {
 	}
 	dir, id := n.dir, n.dir.Identity()
 	if id.NodeID == 0 {
+		if err := dir.CheckIdentity(); err != nil {
+			return err
+		}
 		id = persist.Identity{NodeID: n.id, Name: n.cfg.Name}
 		if err := dir.SetIdentity(id); err != nil {
 			return err
