@@ -197,6 +197,10 @@ func (c *checker) timerArguments(e *ast.FuncCallExpr) {
 	if own == nil || c.fn.method == 0 || len(e.Args) < before { // another object's method may run a nested function
 		return
 	}
+	if first, ok := e.Args[0].(*ast.StringExpr); ok && own.methods[first.Value] != 0 {
+		c.ignore("after", e.Line(), fmt.Sprintf("after: the delay comes first, as in after(seconds, %q, ...)", first.Value))
+		return
+	}
 	method, named := e.Args[1].(*ast.StringExpr)
 	if !named {
 		return

@@ -70,6 +70,7 @@ func TestDiscardedValues(t *testing.T) {
 		"function S:migrate() return {v = 1} end":               "2:1: the result of migrate is ignored",
 		"function S:init() pcall(function() return {} end) end": "",
 		timer + `after(1, "m", 1, 2) end`:                       "3:27: after: argument #4 is ignored; the usage is s:m(a)",
+		timer + `after("m", 1) end`:                             `3:27: after: the delay comes first, as in after(seconds, "m", ...)`,
 		timer + `after(1, "m", 1) end`:                          "",
 	})
 	expectFindings(t, Warnings, "version = 2, stepwise = true", map[string]string{
