@@ -10,12 +10,14 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// readKind says how a read index is confirmed.
+// readKind says how a read index is confirmed, and what waits for it.
 type readKind uint8
 
 const (
-	strict  readKind = iota // by a round of heartbeats
-	byLease                 // by the leader's lease, if it has one
+	strict   readKind = iota // by a round of heartbeats
+	byLease                  // by the leader's lease, if it has one
+	forCheck                 // like strict, but each payload is a command for a dry run
+	readKinds
 )
 
 // A read on a follower waits up to behindMs plus two round trips for missing entries. Then
@@ -26,6 +28,7 @@ const behindMs = 250
 type readyRead struct {
 	index   raft.Index
 	queries []Query
+	kind    readKind
 	since   uint64 // on the monotonic clock, in ms
 	clockMs int64  // a time that the log clock had reached when the index was confirmed; 0 if unknown
 }
@@ -62,12 +65,32 @@ func (r *Replica) submitRead(q Query, mode wire.Mode) {
 		if mode == wire.Lease {
 			kind = byLease
 		}
-		r.reads.Add(len(q.Payload))
-		r.readQueues[kind] = append(r.readQueues[kind], q)
-		r.readsDue = true
+		r.queueRead(q, kind)
 	default:
 		r.fail(q.Ticket, command.CodeBadArgument, "unknown read mode")
 	}
+}
+
+// submitCheck handles a request for a dry run. Unless a stale state will do, the dry run waits
+// for a read round, so that it sees every call that was acknowledged before the request.
+func (r *Replica) submitCheck(t Ticket, req wire.Request) {
+	switch payload := logged(req); {
+	case req.As != "" && r.applied.Version < command.ActingSince:
+		r.fail(t, command.CodeBadArgument, command.NeedsUpgrade(acting, command.ActingSince))
+	case req.Mode == wire.Stale:
+		r.tryOut(DryRun{Ticket: t, Payload: payload})
+	case !r.reads.Takes(len(payload), ReadsMax, r.budget.Queue()):
+		r.fail(t, command.CodeOverloaded, "too many queries are waiting for the leader")
+	default:
+		r.queueRead(Query{Ticket: t, Payload: payload}, forCheck)
+	}
+}
+
+// queueRead adds q to the next read round of its kind.
+func (r *Replica) queueRead(q Query, kind readKind) {
+	r.reads.Add(len(q.Payload))
+	r.readQueues[kind] = append(r.readQueues[kind], q)
+	r.readsDue = true
 }
 
 func (r *Replica) readsEnd(queries []Query) {
@@ -160,7 +183,7 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 			continue
 		}
 		delete(r.readRounds, s.ID)
-		r.readable = append(r.readable, readyRead{s.Index, round.queries, r.mono, clockMs})
+		r.readable = append(r.readable, readyRead{s.Index, round.queries, round.kind, r.mono, clockMs})
 		if round.kind == strict && round.asked >= r.known.asked {
 			r.known = knownIndex{max(s.Index, r.known.index), round.asked}
 		}
@@ -176,15 +199,19 @@ func (r *Replica) readsAnswered(ready []raft.ReadState, lost []raft.ReadID) {
 // to the query's read index.
 func (r *Replica) releaseReads() {
 	r.readable = slices.DeleteFunc(r.readable, func(s readyRead) bool {
-		if s.index <= r.emitted {
-			r.readsEnd(s.queries)
-			if s.clockMs-max(r.queryClock.emittedMs, r.applied.Clock) >= queryClockEveryMs {
-				r.emitClock(s.clockMs)
-			}
-			r.emitReads(s.queries)
+		if s.index > r.emitted {
+			return false
+		}
+		r.readsEnd(s.queries)
+		if s.kind == forCheck {
+			r.emitChecks(s.queries)
 			return true
 		}
-		return false
+		if s.clockMs-max(r.queryClock.emittedMs, r.applied.Clock) >= queryClockEveryMs {
+			r.emitClock(s.clockMs)
+		}
+		r.emitReads(s.queries)
+		return true
 	})
 }
 
@@ -201,6 +228,15 @@ func (r *Replica) emitReads(queries []Query) {
 		return
 	}
 	r.out.Work = append(r.out.Work, Work{Kind: WorkRead, Queries: queries})
+}
+
+// emitChecks queues the dry runs of checks that have waited for their read index.
+func (r *Replica) emitChecks(checks []Query) {
+	for _, q := range checks {
+		if !r.refuses(q.Ticket, wire.OpCheck, false) { // the replica may have diverged meanwhile
+			r.tryOut(DryRun{Ticket: q.Ticket, Payload: q.Payload})
+		}
+	}
 }
 
 func (r *Replica) expireReads() {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -237,6 +238,36 @@ func TestReadAtLaggingFollower(t *testing.T) {
 	o.setTime(600 + behindMs + expireEveryMs)
 	o.tickN(100 / TickMs)
 	o.wantResponses("1 no_leader")
+}
+
+// A dry run on a follower must see every acknowledged call, or it could pass a deploy that fails
+// on the real state.
+func TestCheckWaitsForTheReadIndex(t *testing.T) {
+	o := newReadReplica(t)
+	check := func(mode wire.Mode) {
+		o.works, o.messages, o.responses = nil, nil, nil
+		o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpCheck, Mode: mode, TimeoutMs: 5000, Payload: inc()})
+		o.processOutput()
+	}
+	started := func() bool {
+		return slices.ContainsFunc(o.works, func(w Work) bool { return w.Kind == WorkDryRun })
+	}
+
+	check(wire.Linearizable)
+	o.wantResponses("1 no_leader")
+	if check(wire.Stale); !started() {
+		t.Error("a stale check waits for a leader")
+	}
+
+	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
+	check(wire.Linearizable)
+	if o.respondWithReadIndex(9); started() {
+		t.Error("the dry run started before the follower had the entries up to the read index")
+	}
+	check(wire.Linearizable)
+	if o.respondWithReadIndex(1); !started() {
+		t.Error("the dry run did not start, although the follower is up to date")
+	}
 }
 
 // TestBoundedReadsIgnoreLeases checks that bounded reads do not reuse a lease-based read index, because they

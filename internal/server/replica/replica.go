@@ -173,7 +173,7 @@ type Replica struct {
 	forwarding  forwarding
 
 	reads      Backlog                   // count and size of the queries in the fields below
-	readQueues [2][]Query                // by readKind; no read index requested yet
+	readQueues [readKinds][]Query        // by readKind; no read index requested yet
 	readsDue   bool                      // request read indexes at the next output
 	readRounds map[raft.ReadID]readRound // read index requested
 	readable   []readyRead               // read index known, but the applier has not been given that entry yet
@@ -285,7 +285,7 @@ func (r *Replica) random() uint64 {
 func (r *Replica) tick() {
 	r.ran += r.cfg.TickMs
 	r.raft.Tick()
-	r.readsDue = len(r.readQueues[strict])+len(r.readQueues[byLease]) > 0
+	r.readsDue = len(r.readQueues[strict])+len(r.readQueues[byLease])+len(r.readQueues[forCheck]) > 0
 	r.proposeTimerTick()
 	r.probeLink()
 	r.tickDigests()

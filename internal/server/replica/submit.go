@@ -57,11 +57,7 @@ func (r *Replica) submit(t Ticket, req wire.Request, wasForwarded bool) {
 		r.submitRead(Query{t, req.Payload, req.As}, req.Mode)
 		return
 	case wire.OpCheck:
-		if req.As != "" && r.applied.Version < command.ActingSince {
-			r.fail(t, command.CodeBadArgument, command.NeedsUpgrade(acting, command.ActingSince))
-			return
-		}
-		r.tryOut(DryRun{Ticket: t, Payload: logged(req)})
+		r.submitCheck(t, req)
 		return
 	case wire.OpSnapshot:
 		if len(r.dumpTickets) >= DumpAsksMax {

@@ -779,7 +779,7 @@ func TestDryRunsAreBounded(t *testing.T) {
 	o.works, o.responses = nil, nil
 	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "a.lua"}})
 	submit := func(op wire.Op, payload []byte) {
-		o.r.Submit(o, wire.Request{ID: 1, Op: op, Payload: payload})
+		o.r.Submit(o, wire.Request{ID: 1, Op: op, Mode: wire.Stale, Payload: payload})
 		o.processOutput()
 	}
 	for i := range DryRunsMax {
