@@ -298,6 +298,9 @@ func (u *upgrade) migrate(o *object) error {
 		}
 		return nil
 	}
+	if u.m.current.dry {
+		u.noteAdopted(o, d)
+	}
 	switch {
 	case d.version < o.version:
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s:%d:1: object %s has version %d, the script says %d", d.script, d.line, o.name, o.version, d.version)}

@@ -8,6 +8,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// noteAdopted adds a line to a dry run's report if o has outlived its prototype, and now gets the
+// methods of a new object with that name.
+func (u *upgrade) noteAdopted(o *object, d *definition) {
+	if u.m.roots.named(d.name) == nil && u.m.roots.named(o.name) != nil && u.m.prog.class(o) == nil {
+		u.lineAbout(o, "an instance of the "+d.name+" that was dropped; it gets the new methods and keeps its state, so init does not run")
+	}
+}
+
 // noteNotRun adds to a dry run's report which new code of an object does not run, because the
 // object keeps its version.
 func (u *upgrade) noteNotRun(o *object, d *definition) {
