@@ -54,6 +54,7 @@ var specCases = []struct {
 		files: sources{"b.lua": `object "b" = =`, "h.lua": `return {get = function() b:get() end}`}},
 	{name: "a namesake out of reach", body: `counter:inc()`, files: sources{"src/counter.lua": brokenCounter}, wantText: "(with built-in counter)", wantJSON: `"built_in":["counter"]`},
 	{name: "a local variable named like a broken script", body: `local counter = 1 t:equal(counter, 1)`, files: sources{"counter.lua": "= 1"}, wantText: "passed"},
+	{name: "a failure of such a namesake", body: `t:equal(counter:get(), 7)`, files: sources{"src/counter.lua": brokenCounter}, wantCode: 1, wantText: "the built-in one was used", wantJSON: `"built_in":["counter"]`},
 	{name: "a built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object "a" object("outbox", "queue")`}, wantText: "queue"},
 	{name: "a given built-in prototype", body: `t:equal(outbox:peek(), nil)`, files: sources{"a.lua": `object("outbox", "queue")`}, args: "a.lua queue", wantText: "passed"},
 

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -73,6 +74,9 @@ func resemblesTests(path string) bool {
 		return false
 	}
 	source, _ := os.ReadFile(path) // if it is unreadable, its name decides
+	if bytes.HasPrefix(source, []byte("---@meta")) { // definitions for an editor, as syncsh init writes them
+		return false
+	}
 	if testName.MatchString(name) || testCode.Match(source) {
 		return true
 	}

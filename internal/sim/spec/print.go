@@ -66,6 +66,9 @@ func (c *Config) failure(t Result) {
 	if t.Code != "" {
 		fmt.Fprintf(c.Out, "      | %s\n", t.Code)
 	}
+	if len(t.BuiltIn) > 0 {
+		fmt.Fprintf(c.Out, "      the project has no script for %s, so the built-in one was used\n", strings.Join(t.BuiltIn, ", "))
+	}
 	if advice := shell.Advice(t.Message, t.Code); advice != "" {
 		fmt.Fprintf(c.Out, "      %s\n", advice)
 	}
@@ -100,7 +103,7 @@ func (c *Config) Summary(r *Report) {
 			fmt.Fprintf(c.Out, "warn  %s not recognized\n", tty.Count(len(r.Unrecognized)-i, "more file"))
 			break
 		}
-		fmt.Fprintf(c.Out, "warn  %s was not run: a spec's name ends in .lua, and it calls test directly\n", path)
+		fmt.Fprintf(c.Out, "warn  %s was not run, because only a .lua file that calls test directly is a spec\n", path)
 	}
 	with := fmt.Sprintf("seeds 0 to %d", c.Seeds)
 	if c.One {
