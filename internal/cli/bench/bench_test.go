@@ -135,13 +135,13 @@ func TestCheckFails(t *testing.T) {
 // more, so that the user can compare it with the number of calls.
 func TestReportOfMillions(t *testing.T) {
 	r := Report{Acknowledged: 1521949, Unknown: 1}
-	for increase, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949, 1 unknown"} {
+	for increase, want := range map[float64]string{1521950: "ok: 1521949 acknowledged, grew by 1521950 x 2, 1 unknown", 2521949: "failed: 1521949 acknowledged, grew by 2521949 x 2, 1 unknown"} {
 		r.compare(7, 7+2*increase, 2)
 		var text bytes.Buffer
 		if err := r.WriteText(&text); err != nil || !strings.Contains(text.String(), want) {
 			t.Errorf("%v, want %q in\n%s", err, want, text.String())
 		}
-		if r.Check == CheckFailed && !strings.Contains(r.CheckDetail, "the value grew by 2521949;") {
+		if r.Check == CheckFailed && !strings.Contains(r.CheckDetail, "the value grew by 2521949 x 2;") {
 			t.Error(r.CheckDetail)
 		}
 	}

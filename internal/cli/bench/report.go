@@ -38,6 +38,8 @@ type Report struct {
 	Acknowledged   uint64            `json:"acknowledged"` // includes calls that finished after Seconds
 	Grew           float64           `json:"grew"`         // the counter's growth, in calls
 	Unknown        uint64            `json:"unknown"`      // calls with an unknown outcome
+
+	step float64 // what one call adds to the counter
 }
 
 // Latency summarises the latency of acknowledged calls, in microseconds.
@@ -80,7 +82,7 @@ func (r *run) report(window time.Duration) *Report {
 // compare checks the counter's growth against the acknowledged calls. Calls with an unknown
 // outcome may or may not have been applied.
 func (r *Report) compare(before, after, step float64) {
-	r.Grew = (after - before) / step
+	r.Grew, r.step = (after-before)/step, step
 	least, most := float64(r.Acknowledged), float64(r.Acknowledged+r.Unknown)
 	r.Check, r.CheckDetail = CheckOK, ""
 	if !(r.Grew >= least && r.Grew <= most) {
@@ -117,8 +119,15 @@ func (r *Report) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// grewText formats Grew without an exponent, for comparison with the call counts.
-func (r *Report) grewText() string { return strconv.FormatFloat(r.Grew, 'f', -1, 64) }
+// grewText formats the growth as a multiple of the step and without an exponent, for comparison
+// with the call counts.
+func (r *Report) grewText() string {
+	calls := strconv.FormatFloat(r.Grew, 'f', -1, 64)
+	if r.step == 1 {
+		return calls
+	}
+	return fmt.Sprintf("%s x %v", calls, r.step)
+}
 
 func (r *Report) errorsText() string {
 	if len(r.Errors) == 0 {
