@@ -104,6 +104,9 @@ func dotObjects(ctx context.Context, c *Console, _ string) error {
 	if c.Session.Partial() {
 		fmt.Fprintln(c.out, "... and more instances; run 'syncsh scripts' to list them all")
 	}
+	if c.Session.Leaderless() {
+		fmt.Fprintln(c.err, command.Warning+"there is no leader, so this list may be out of date")
+	}
 	return nil
 }
 

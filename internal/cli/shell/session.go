@@ -599,6 +599,9 @@ func (s *Session) Description() *command.Description { return &s.catalog.Load().
 // Partial reports whether the cached description omits some instances of prototypes.
 func (s *Session) Partial() bool { return s.catalog.Load().Partial }
 
+// Leaderless reports whether the cached description may be out of date, because there was no leader.
+func (s *Session) Leaderless() bool { return s.leaderless.Load() }
+
 // StopTimers stops all timers and watches and interrupts their running callbacks. It
 // returns the total number stopped.
 func (s *Session) StopTimers(ctx context.Context) (n int, err error) {
