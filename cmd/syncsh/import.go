@@ -173,9 +173,8 @@ func runImport(ctx context.Context, l *transfer.Loader, c *client.Client, f *cli
 	}
 	signatures := signature.Read(&d.Description)
 	o.Params, o.Declared = signatures.Of(l.Object, m).Params, signatures.Types
-	object, _ := d.Object(l.Object)
 	o.Method, l.Returns = l.Object+":"+l.Method, signatures.Of(l.Object, m).Returns
-	l.OnRefusal = cmp.Or(o.onRefusal, transfer.DefaultRefusalMode(object.Script, l.Method, l.Returns))
+	l.OnRefusal = cmp.Or(o.onRefusal, transfer.DefaultRefusalMode(signatures.Script(l.Object), l.Method, l.Returns))
 	o.Note = func(text string) { o.notes.add(in.Name(), text) }
 	rows, err := transfer.NewRows(in, o.Options)
 	if err != nil {

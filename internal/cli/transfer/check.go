@@ -59,6 +59,7 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 		switch {
 		case err == nil:
 			o.checkArity(row)
+			o.checkTypes()
 		case !errors.Is(err, io.EOF):
 		case o.From > input.lines+1: // an interrupted import may resume just after the last line
 			err = fmt.Errorf("line %d %w, which ends at line %d", o.From, ErrPastEnd, input.lines)
@@ -176,6 +177,14 @@ func (o *Options) checkNulls(row Row) {
 func resembles(name, field string) bool {
 	closest, edits := api.Closest(strings.ToLower(name), []string{strings.ToLower(field)})
 	return closest != "" && edits <= len(field)/4
+}
+
+// checkTypes warns if the method's annotations name a type that is unknown. A user who may see
+// only some scripts would otherwise store strings where another user's import stores numbers.
+func (o *Options) checkTypes() {
+	for _, name := range o.Declared.Unresolved(o.Params) {
+		o.notef("values are not converted to the type %s that %s names: it is undeclared, ambiguous, or in a script that you may not read", name, o.Method)
+	}
 }
 
 // checkArity warns if the method would drop a row or miss its key. This is not an error,

@@ -126,7 +126,7 @@ func (l *linker) named(in *scope, t Type, bound bindings) Type {
 	}
 	home, arguments := l.lookUp(in, t, bound)
 	if home == nil {
-		return Type{}
+		return Type{Text: t.Text}
 	}
 	linked := Type{Kind: Named, Text: l.key(home, t.Text, nil)}
 	if len(arguments) > 0 {

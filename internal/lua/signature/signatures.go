@@ -88,6 +88,10 @@ func (s *Signatures) link(l *linker, script *script) {
 	}
 }
 
+// Script returns the name of the script that has an object's methods. For an instance, that is
+// its prototype's script.
+func (s *Signatures) Script(object string) string { return s.scripts[object] }
+
 // Of returns the signature of one of the description's methods. The names in it are keys of
 // s.Types.
 func (s *Signatures) Of(object string, m command.Method) Signature {

@@ -30,6 +30,7 @@ type Type struct {
 	Kind Kind
 	// Text is a Literal's value, or a Named type's key in Types. For the Record of a class,
 	// it is the declared name, which differs from the key if scripts disagree about the name.
+	// For Any, it is the name that could not be resolved, if any.
 	Text string
 	// Of holds the parts of a List, Map, Union or Tuple. For a Record, it holds pairs of
 	// key and value types for the entries that are not Fields. For a Named type as written,
@@ -179,6 +180,27 @@ func (types Types) Resolve(t Type) Type {
 		t = types.Declared(&t)
 	}
 	return Type{} // a cyclic alias
+}
+
+// Unresolved returns the names in the fields' types that stand for "any", because the scripts
+// don't declare them or disagree about them.
+func (types Types) Unresolved(fields []Field) (names []string) {
+	seen := map[string]bool{}
+	for pending := []Type{{Kind: Record, Fields: fields}}; len(pending) > 0; pending = pending[1:] {
+		switch t := pending[0]; {
+		case t.Kind == Any && t.Text != "" && !slices.Contains(names, t.Text):
+			names = append(names, t.Text)
+		case t.Kind == Named && !seen[t.Text]:
+			seen[t.Text] = true
+			pending = append(pending, types.Declared(&t))
+		default:
+			pending = append(pending, t.Of...)
+			for _, f := range t.Fields {
+				pending = append(pending, f.Type)
+			}
+		}
+	}
+	return names
 }
 
 // Declared returns the type that a Named type stands for, which may be Named too.
