@@ -69,6 +69,7 @@ type Machine struct {
 		login  []byte // the user's public key
 		open   bool   // the command has an open transaction
 		dry    bool   // running in DryRun
+		ran    bool   // the command got past its session and the permission check
 		in     inSession
 		call   []byte // encoded fields of a client's call; nil until the call runs
 
@@ -341,6 +342,7 @@ func (m *Machine) refuse(b []byte, code command.Code, format string, args ...any
 // command runs one command and appends its result, or raises a Lua error.
 func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 	m.current.index, m.current.open, m.current.in.t, m.current.call = index, false, nil, nil
+	m.current.ran = false
 	if m.err != nil {
 		return m.stopped(b)
 	}
@@ -397,6 +399,7 @@ func (m *Machine) command(b []byte, index uint64, cmd []byte) []byte {
 			return m.refuse(b, command.CodeDenied, "%s", access.DeniedActing(user, by.As))
 		}
 	}
+	m.current.ran = true
 	switch h.Kind {
 	case command.Call:
 		m.current.call = cmd[d.Offset():]

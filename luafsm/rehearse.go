@@ -19,6 +19,9 @@ type Outcome struct {
 	State  Digest
 	Events uint64 // a hash of the events that it emitted; set only for the actual outcome
 	Setup  Setup  // what it ran under; set only for the actual outcome
+	// NotRun means that no script saw the command: it was a retry that got its first result,
+	// or was rejected because of its session or its user. It is set only for the actual outcome.
+	NotRun bool
 }
 
 // A Setup is the scripts, settings and machine version in effect at some index. Two are equal if
@@ -326,6 +329,7 @@ func (m *Machine) happened(result []byte) {
 	}
 	m.prog.x.fold()
 	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: m.hashEvents(r.event), Setup: m.Setup()}
+	was.NotRun = !m.current.ran
 	tried := &r.tried
 	if r.prog == nil {
 		tried = nil

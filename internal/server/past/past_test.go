@@ -591,6 +591,29 @@ func TestRehearsalInSteps(t *testing.T) {
 	}
 }
 
+// A retry gets the result of its first attempt with any scripts, so it proves nothing about them.
+func TestRehearsalOmitsCallsThatDidNotRun(t *testing.T) {
+	const session = 77
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(accountsScript(1, ""))
+	w.commit(command.AppendOpenChosen(nil, session, 1))
+	add := command.AppendIn(nil, call("acc", "add", 1), session, 1, 0)
+	first := w.commit(add)
+	w.commit(add)
+	last := w.commit(command.AppendIn(nil, call("acc", "add", 1), session+1, 1, 0)) // no such session
+	p := open(t, "n1", fs)
+	for _, version := range []int{1, 2} { // without and with a migration
+		for from, want := range map[uint64]uint64{first - 1: 1, first: 0} {
+			r, err := p.Rehearse(t.Context(), []command.Script{accountsScript(version, "")}, from, last)
+			if err != nil || r.Calls() != want || r.Untried > 0 || r.Sampled > want {
+				t.Errorf("version %d from index %d: want %d calls, got %+v, %v", version, from, want, r, err)
+			}
+		}
+	}
+}
+
 func TestRehearsalLeavesOtherMigrationsToTheLog(t *testing.T) {
 	fs := persist.NewMemFS()
 	w := newFakeNode(t, "n1", fs)

@@ -160,6 +160,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	compare := func(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
 		c, _ := command.Decode(cmd)
 		switch {
+		case was.NotRun: // it would match with any scripts
 		case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (r.Migrates || now.State == was.State)):
 		case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
 		case now == nil || postponed(*now) || postponed(was) || tooEarly(m, &r.Deployed, *now, was):

@@ -133,8 +133,10 @@ func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Inde
 		return fmt.Errorf("rehearse from %d to %d: %w", from, to, err)
 	}
 	missing := 0
-	for _, s := range r.steps[from+1 : to+1] {
-		if s.command.Kind == command.Call && s.result.Code != command.CodeOverloaded {
+	rejections := []command.Code{command.CodeOverloaded, command.CodeDenied, command.CodeSession, command.CodeForgotten, command.CodeMismatch}
+	for i, s := range r.steps[from+1 : to+1] {
+		retry := s.result.Index != uint64(from)+1+uint64(i) // it gets the result of its first attempt
+		if s.command.Kind == command.Call && !retry && !slices.Contains(rejections, s.result.Code) {
 			missing++
 		}
 	}
