@@ -155,8 +155,8 @@ type TimerList = command.TimerList
 //		Args     []byte // a msgpack array; nil if it is too long to list
 //		FailedAt int64  // log clock, Unix milliseconds
 //		Error    string
-//		// Missing means that the object has no such replicated method. The timer fires when a
-//		// deploy brings the method back.
+//		// Missing means that the timer can't run yet, and fires by itself once it can: its method
+//		// is missing, an object is migrating, or the quota is full. Error says which.
 //		Missing bool
 //	}
 type FailedTimer = command.FailedTimer

@@ -49,8 +49,8 @@ type FailedTimer struct {
 	Args     []byte `json:"-"`         // a msgpack array; nil if it is too long to list
 	FailedAt int64  `json:"failed_at"` // log clock, Unix milliseconds
 	Error    string `json:"error"`
-	// Missing means that the object has no such replicated method. The timer fires when a
-	// deploy brings the method back.
+	// Missing means that the timer can't run yet, and fires by itself once it can: its method
+	// is missing, an object is migrating, or the quota is full. Error says which.
 	Missing bool `json:"method_missing"`
 }
 
