@@ -93,6 +93,12 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		}
 		columns[i].typ = o.Types[name]
 	}
+	for i, c := range columns {
+		if !found[i] && slices.ContainsFunc(otherTypes(rowParam.Type, c.name, o.Declared, 0), o.excludesStrings) {
+			o.notef("the column %q stays a string, because only the named fields of a single class give types; pass --type; later columns are not listed", c.name)
+			break
+		}
+	}
 	if len(columns) == 0 {
 		return nil, key, fmt.Errorf("the header in line %d has no named columns", l.headerLine)
 	}
@@ -110,6 +116,37 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		key.typ = typeOf(keyParam.Type, o.Declared, 0)
 	}
 	return columns, key, nil
+}
+
+// otherTypes returns the types that a row's annotation allows for a field, in the forms that
+// don't convert a column: a map, an index such as [string], or a member of a union.
+func otherTypes(row signature.Type, name string, declared signature.Types, depth int) (types []signature.Type) {
+	if row = declared.Resolve(row); row.Kind == signature.Map && row.Exact != nil {
+		row = *row.Exact
+	}
+	switch row.Kind {
+	case signature.Map, signature.Record:
+		if i := slices.IndexFunc(row.Fields, func(f signature.Field) bool { return f.Name == name }); i >= 0 {
+			return []signature.Type{row.Fields[i].Type}
+		}
+		for pair := range slices.Chunk(row.Of, 2) {
+			if typeOf(pair[0], declared, 0) == typeString {
+				types = append(types, pair[1])
+			}
+		}
+	case signature.Union:
+		if depth > 1 { // a type alias may refer to itself
+			break
+		}
+		for _, one := range row.Of {
+			types = append(types, otherTypes(one, name, declared, depth+1)...)
+		}
+	}
+	return types
+}
+
+func (o *Options) excludesStrings(t signature.Type) bool {
+	return typeOf(t, o.Declared, 0) != typeString
 }
 
 // typeOf returns the column type for an annotation. It prefers typeString if the annotation
