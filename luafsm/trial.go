@@ -258,6 +258,10 @@ func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots} }
 // Scripts returns the scripts, which the caller must not modify.
 func (o Outline) Scripts() []command.Script { return o.code.scripts }
 
+// Modules returns the names of the modules that a script required directly while it was loaded.
+// The caller must not modify them.
+func (o Outline) Modules(script string) []string { return o.prog.modules.required[script] }
+
 // Prototype returns the name of the definition that supplies an object's methods, or "" if there
 // is none.
 func (o Outline) Prototype(object string) string {

@@ -72,7 +72,7 @@ var raisedLimits = map[string]float64{
 
 // tryAlone deploys scripts on an empty state machine with the given settings. It returns the
 // errors, or else the calls between the scripts that would fail, the missing fields of modules, the
-// methods that loading leaves undefined, and the unknown names in local methods.
+// methods that loading leaves undefined, the unknown names in local methods, and the hidden requires.
 func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, broken []luafsm.Finding) {
 	m := luafsm.NewCurrent(luafsm.Options{})
 	for name, value := range settings {
@@ -89,7 +89,7 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 	for _, line := range lines {
 		broken = append(broken, findingsIn(lint.CallOf(line), scripts)...)
 	}
-	return nil, slices.Concat(broken, lint.Undefined(scripts, trial.After), lint.UnknownToClients(scripts, trial.After))
+	return nil, slices.Concat(broken, lint.Undefined(scripts, trial.After), lint.UnknownToClients(scripts, trial.After), lint.HiddenRequires(scripts, trial.After))
 }
 
 var position = regexp.MustCompile(`^([^\s:]+):(\d+):(?:(\d+):)? (.*)`)

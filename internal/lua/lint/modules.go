@@ -46,6 +46,28 @@ func MissingModules(scripts []command.Script) (out []luafsm.Finding) {
 	return out
 }
 
+// HiddenRequires warns of each module that a script has loaded although Requires doesn't find it,
+// if the script or the module is among the given scripts. The commands that collect a script's
+// modules would leave it out.
+func HiddenRequires(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Finding) {
+	given := func(name string) bool { return slices.ContainsFunc(scripts, named(name)) }
+	for _, s := range loaded.Scripts() {
+		modules := slices.DeleteFunc(slices.Clone(loaded.Modules(s.Name)), func(module string) bool { return !given(s.Name) && !given(module) })
+		if len(modules) == 0 {
+			continue
+		}
+		visible := withModules([]command.Script{s}, loaded.Scripts())
+		for _, module := range modules {
+			if !slices.ContainsFunc(visible, named(module)) {
+				text := fmt.Sprintf("%s is loaded by a require that the commands can't follow, so a deploy does not bring it along, and a rollback "+
+					"neither restores it nor checks that it fits; write require(%q) outside any function", module, strings.TrimSuffix(module, ".lua"))
+				out = append(out, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: text})
+			}
+		}
+	}
+	return out
+}
+
 // IsModule reports whether a script ends by returning a value, as a module does.
 func IsModule(s command.Script) bool {
 	src, f := luafsm.Parse(s)

@@ -53,7 +53,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			if !replaces {
 				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
 			}
-		case !isRequired(s, t.After.Scripts()): // not a warning, since its users may be deployed next
+		case !isLoaded(s, t.After): // not a warning, since its users may be deployed next
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
@@ -63,7 +63,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	for _, f := range append(ignored, brokenAnnotations(t, scripts, related)...) {
+	for _, f := range slices.Concat(ignored, brokenAnnotations(t, scripts, related), HiddenRequires(scripts, t.After)) {
 		if line := command.LintWarning(f.File, f.Line, f.Col, f.Text); !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
@@ -86,15 +86,15 @@ func brokenAnnotations(t *luafsm.Trial, scripts, related []command.Script) []lua
 	return slices.DeleteFunc(found, func(f luafsm.Finding) bool { return slices.Contains(old, f) })
 }
 
-// isRequired reports whether any of the scripts requires the module.
-func isRequired(module command.Script, scripts []command.Script) bool {
+// isLoaded reports whether any script required the module while it was loaded.
+func isLoaded(module command.Script, loaded luafsm.Outline) bool {
+	return slices.ContainsFunc(loaded.Scripts(), func(s command.Script) bool { return slices.Contains(loaded.Modules(s.Name), module.Name) })
+}
+
+// isRequired reports whether the source of a script requires the module.
+func isRequired(module, by command.Script) bool {
 	name := strings.TrimSuffix(module.Name, ".lua")
-	for _, s := range scripts {
-		if strings.Contains(s.Source, name) && slices.ContainsFunc(Requires(s), func(r Require) bool { return r.Module == name }) {
-			return true
-		}
-	}
-	return false
+	return strings.Contains(by.Source, name) && slices.ContainsFunc(Requires(by), func(r Require) bool { return r.Module == name })
 }
 
 // NoObject is the text of the finding for a script that has no effect.
@@ -129,7 +129,7 @@ func withUsers(scripts, deployed []command.Script) []command.Script {
 			continue
 		}
 		for _, s := range deployed {
-			if !slices.ContainsFunc(all, named(s.Name)) && isRequired(all[i], []command.Script{s}) {
+			if !slices.ContainsFunc(all, named(s.Name)) && isRequired(all[i], s) {
 				all = append(all, s)
 			}
 		}
