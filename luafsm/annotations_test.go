@@ -355,3 +355,15 @@ func TestAnnotationRulesFollowTheSource(t *testing.T) {
 	r.expect("drop", r.cmd(command.AppendDrop(nil, 0, 0, "first")), "")
 	expect("after dropping an earlier script", missing)
 }
+
+// A method's annotations belong above the line with its parameters. If the head is split, those
+// above its first line would check nothing.
+func TestAnnotationsAboveASplitHead(t *testing.T) {
+	for _, head := range []string{"function S.replicated\n:put(x)", "function\nS.replicated:put(x)", "function S.replicated:put\n(x)"} {
+		got := show(newRig(t).deploy("s.lua", strictObject+"---@param x integer\n"+head+" end"))
+		if !strings.Contains(got, "s.lua:2:1: @param applies to nothing") {
+			t.Errorf("%q: got %s", head, got)
+		}
+	}
+	newRig(t).mustDeploy("s.lua", strictObject+"---@param x integer\nlocal function\nhelper(x) end\nfunction S.replicated:put(x) end")
+}

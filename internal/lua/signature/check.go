@@ -268,6 +268,23 @@ func (c *checker) names(script string, line int, name string) bool {
 // declaresFunction matches the code that LuaLS reads as the declaration of a function.
 var declaresFunction = regexp.MustCompile(`^(local\s+)?([\w.]+\s*=\s*)?function\b`)
 
+// unfinishedHead matches code that ends between the word "function" and the parameters.
+var unfinishedHead = regexp.MustCompile(`\bfunction\b[\w\s.:]*$`)
+
+// paramsLine returns the later line that has the parameters of a function whose head is split
+// after the given line, or -1.
+func (s *script) paramsLine(line int) int {
+	if !unfinishedHead.MatchString(s.codeAt(line)) {
+		return -1
+	}
+	for line++; line < len(s.code); line++ {
+		if strings.Contains(s.code[line], "(") {
+			return line
+		}
+	}
+	return -1
+}
+
 // strays reports the @param and @private annotations that seem to be meant for a method, but
 // stand above something else. Helper functions may have annotations of their own.
 func (c *checker) strays(s *script, functions []Method) {
@@ -290,6 +307,7 @@ func (c *checker) strays(s *script, functions []Method) {
 		code := s.codeAt(r.target)
 		names, isHelper := words(code), declaresFunction.MatchString(code)
 		namesMethod := slices.ContainsFunc(names, func(name string) bool { return indirect[name] || methods[name] && !isHelper })
+		namesMethod = namesMethod || claimed[s.paramsLine(r.target)]
 		hasParams := slices.Contains(names, "function") || slices.Contains(names, "for")
 		c.reportStrays(s, r.target, func(tag string, miss bool) bool {
 			if hides(tag) {
