@@ -27,12 +27,17 @@ Exits with 3 if no node responds.`,
 	}
 	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {
 		return repl.Repeat(ctx, watch, !f.json, func(w io.Writer) error {
-			m, err := c.Members(ctx)
+			node, err := c.NodeStatus(ctx)
 			if err != nil {
 				return err
 			}
-			if len(m) == 0 && !watch {
+			m := node.Members
+			switch {
+			case watch:
+			case len(m) == 0:
 				fmt.Fprintln(cmd.ErrOrStderr(), command.Warning+"this node has no cluster yet; 'syncsh status' says why")
+			case node.Leader == "" || node.Role == "removed":
+				fmt.Fprintln(cmd.ErrOrStderr(), command.Warning+node.Name+" has no leader or was removed, so this list may be out of date")
 			}
 			if f.json {
 				return api.WriteJSON(w, m)
