@@ -70,6 +70,9 @@ stored are not changed.`,
 			}
 			defer found.remove()
 			if info, err := os.Stat(found.path); err == nil && info.IsDir() {
+				if id, _ := persist.ReadIdentity(found.path); id.NodeID != 0 {
+					return usage("%s is a data directory, not a directory of backups; to start a new cluster from it, use 'syncsh recover'", args[0])
+				}
 				return usage("%s has no backups", args[0])
 			}
 			v, err := found.verify(barFS(bar, "check", found.path, 2, 3))
