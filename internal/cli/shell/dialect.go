@@ -11,6 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -121,7 +122,7 @@ func (s *Session) openBasics(l *lua.LState) {
 		"unpack": luaUnpack, "ipairs": luaIpairs, "load": s.luaLoad, "loadstring": s.luaLoad, "loadfile": s.luaLoadFile, "dofile": s.luaDoFile,
 	})
 	set("math", luastd.Math(hostOf)).RawSetString("huge", lua.LNumber(math.Inf(1)))
-	set("table", luastd.Library{"concat": tableConcat, "getn": length, "insert": tableInsert, "maxn": tableMaxn, "remove": tableRemove})
+	set("table", luastd.Library{"concat": tableConcat, "getn": length, "insert": tableInsert, "maxn": tableMaxn, "remove": tableRemove, "sort": tableSort})
 	set("package", nil).RawGetString("loaders").(*lua.LTable).RawSetInt(2, l.NewFunction(s.loadPackage))
 	text := l.GetMetatable(lua.LString("")).(*lua.LTable)
 	text.RawSetString("__index", set("string", luastd.Strings(hostOf)))
@@ -271,6 +272,30 @@ func tableRemove(l *lua.LState) int {
 	}
 	t.RawSetInt(n, lua.LNil)
 	return Return(l, v)
+}
+
+// tableSort sorts as replicated code does. gopher-lua's sort is not stable, and includes the nils
+// that remain in the array after t[#t] = nil.
+func tableSort(l *lua.LState) int {
+	h, t := hostOf(l), l.CheckTable(1)
+	less := func(a, b lua.LValue) (bool, error) { return l.LessThan(a, b), nil }
+	if l.Get(2) != lua.LNil {
+		before := l.CheckFunction(2)
+		less = func(a, b lua.LValue) (bool, error) {
+			Return(l, before, a, b)
+			l.Call(2, 1)
+			return lua.LVAsBool(luastd.Pop(l)), nil
+		}
+	}
+	list := make([]lua.LValue, items(t))
+	for i := range list {
+		list[i] = item(t, i+1)
+	}
+	h.Must(lualib.MergeSort(h, list, less))
+	for i, v := range list {
+		t.RawSetInt(i+1, v)
+	}
+	return 0
 }
 
 func luaIpairs(l *lua.LState) int {
