@@ -223,6 +223,7 @@ type traversal struct {
 	table *state.Table
 	iter  state.Iter
 	last  lua.LValue // the last key returned
+	ended bool       // a nil key now starts over
 }
 
 func (*traversal) String() string       { return "traversal" }
@@ -246,7 +247,7 @@ func traversalOf(f *lua.LFunction) *traversal {
 func (it *traversal) next(L *lua.LState) int {
 	x, key := execOf(L), L.Get(2)
 	x.key(key)
-	if t, _ := state.TableOf(L.Get(1)); t != it.table || key != it.last {
+	if t, _ := state.TableOf(L.Get(1)); t != it.table || key != it.last || it.ended {
 		return baseNext(L)
 	}
 	if v, ok := it.advance(x); ok {
@@ -257,7 +258,9 @@ func (it *traversal) next(L *lua.LState) int {
 
 func (it *traversal) advance(x *exec) (v lua.LValue, ok bool) {
 	x.must(x.Steps(iterSteps))
-	it.last, v, ok = it.iter.Next()
+	if it.last, v, ok = it.iter.Next(); !ok {
+		it.ended = !x.limits.has(quirkSpentIterators)
+	}
 	return v, ok
 }
 

@@ -111,6 +111,8 @@ const (
 	// An __index or __newindex metamethod that is neither a table nor a function is called
 	// instead of indexed.
 	quirkHandlerAlwaysCalled quirk = 4
+	// An iterator from pairs that has reached the end returns nothing when a second loop uses it.
+	quirkSpentIterators quirk = 4
 	// A traceback names a method only if Lua code called it by name.
 	quirkUnnamedMethods quirk = 4
 	// Errors about users and permissions have their old wording.

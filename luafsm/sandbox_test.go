@@ -246,3 +246,17 @@ func TestReachableFromValues(t *testing.T) {
 	checkGolden(t, "testdata/reachable-replicated.txt", lines(r.apply(command.AppendCall(nil, 0, 0, "t", "write", given))[0]))
 	checkGolden(t, "testdata/reachable-query.txt", lines(r.query(command.AppendQuery(nil, "t", "read", given))))
 }
+
+func TestPairsServesASecondLoop(t *testing.T) {
+	const script = `local T = object "t"
+		function T.replicated:twice()
+			local sum, f, list, start = 0, pairs({1, 2})
+			for _, n in f, list, start do sum = sum + n end
+			for _, n in f, list, start do sum = sum + n end
+			return sum + (f(list, start) or 0) * 10
+		end`
+	for want, r := range map[string]*rig{"16": newRig(t), "3": newRigV3(t)} {
+		r.mustDeploy("t.lua", script)
+		r.expect("twice", show(r.call("t", "twice")), want)
+	}
+}

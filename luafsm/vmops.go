@@ -139,7 +139,7 @@ func (m *vm) iterate(at, n int) bool {
 				s[4].set(v)
 				return true
 			}
-		} else if it := traversalOf(generator); it != nil && it.table == t && s[2].is(it.last) {
+		} else if it := traversalOf(generator); it != nil && it.table == t && s[2].is(it.last) && !it.ended {
 			m.key(it.last)
 			v, more := it.advance(m.exec)
 			s[2].set(it.last)
