@@ -83,6 +83,10 @@ func (f *csvFile) next() (Row, error) {
 			f.options.noteOncef("line %d repeats the header, so it is skipped, like any later repetition", f.line)
 			continue
 		}
+		if err == nil && cells[0] == "sep=" && filled(cells) == 1 {
+			f.options.noteOncef("line %d declares a delimiter, so it is skipped, like any later such line", f.line)
+			continue
+		}
 		if err == nil && len(cells) > 1 && f.hasHeaderNames(cells, equal) {
 			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
 		}

@@ -45,6 +45,7 @@ func TestSpreadsheetForms(t *testing.T) {
 		"comment":        "# users, by id\nid,name\n007,NAME\n2,\n",
 		"empty columns":  "id,name,,\n007,NAME,,\n2,,,\n",
 		"spaces":         "id, name\n007, NAME\n2, \n",
+		"two sep lines":  "sep=;\nid;name\n007;NAME\nsep=;\nid;name\n2;\n",
 		"files appended": "id,name\n007,NAME\n\ufeffid,name\n2,\n",
 	} {
 		file = strings.ReplaceAll(file, "NAME", `"Zoë, Ltd; ""Z"""`)
