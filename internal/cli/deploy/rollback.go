@@ -75,6 +75,7 @@ func planRollback(d *command.Description, deployments []client.Deployment, names
 	}
 	r.verify(h, named)
 	r.noteEarlier(h, named)
+	r.noteKeptModules(h)
 	return r, nil
 }
 
@@ -88,6 +89,24 @@ func (r *Rollback) noteEarlier(h history, named map[string]bool) {
 	for _, s := range r.Scripts {
 		if index := h.last[s.Name].Index; named[s.Name] && index < latest {
 			r.Notes = append(r.Notes, fmt.Sprintf("%s%s was not changed by the deploy at index %d, and goes further back, to before index %d", command.Warning, s.Name, latest, index))
+		}
+	}
+}
+
+// noteKeptModules warns of the modules that an undone deploy replaced along with a script, but that
+// keep their new source, because only the new script requires them.
+func (r *Rollback) noteKeptModules(h history) {
+	deployed := func(name string) (command.Script, bool) { return Deployed(h.deployed, name) }
+	handled := ScriptNames(r.Scripts)
+	for _, s := range r.Scripts {
+		current, _ := deployed(s.Name)
+		for _, module := range WithRequired(nil, current, deployed) {
+			last := h.last[module.Name]
+			if last.Index == h.last[s.Name].Index && last.Previous != "" && last.Previous != module.Source && !slices.Contains(handled, module.Name) {
+				handled = append(handled, module.Name)
+				r.Notes = append(r.Notes, fmt.Sprintf("%s%s changed in the same deploy, but stays as it is, because the previous %s does not require it; name it to roll it back too",
+					command.Warning, module.Name, s.Name))
+			}
 		}
 	}
 }

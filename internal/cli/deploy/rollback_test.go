@@ -12,7 +12,8 @@ import (
 // A rollback must either restore a set of script versions that once ran together, or be refused. In
 // each case, the field "history" lists the past deploys, separated by commas and numbered from 1.
 // The field "names" lists the scripts to roll back. The scripts shop and bank require the module
-// money, which requires the module round. "shop2" means the second version of shop.
+// money, which requires the module round. "shop2" means the second version of shop, and version 0
+// requires nothing.
 func TestRollbackIsConsistent(t *testing.T) {
 	const first = "shop1 money1 round1, "
 	for _, c := range []struct{ history, names, want string }{
@@ -25,6 +26,9 @@ func TestRollbackIsConsistent(t *testing.T) {
 		{first + "bank1, shop2 bank2 money2", "shop bank", "shop1 money1 bank1"},
 		{first + "shop1 money2", "shop", "shop1 money1"},
 		{first + "bank1, bank2, shop2", "shop bank", "shop1 bank1; warning: bank.lua was not changed by the deploy at index 4"},
+		{"shop0 bank1 money1 round1, shop1 money2", "shop", "shop0; warning: money.lua changed in the same deploy, but stays as it is"},
+		{"shop0 bank1 money1 round1, shop1 money2", "shop money", "shop0 money1; bank.lua also requires money.lua"},
+		{"shop0, shop1 money1 round1", "shop", "shop0"},
 
 		{first + "shop2 money2, money3", "shop", "refused: money.lua was deployed again at index 3"},
 		{first + "shop1 money2, money3", "shop", "refused: money.lua was deployed again at index 3"},
@@ -42,7 +46,7 @@ func TestRollbackIsConsistent(t *testing.T) {
 			for word := range strings.FieldsSeq(deploy) {
 				name := word[:len(word)-1]
 				s := command.Script{Name: name + ".lua", Source: "-- " + word + "\n"}
-				if module := map[string]string{"shop": "money", "bank": "money", "money": "round"}[name]; module != "" {
+				if module := map[string]string{"shop": "money", "bank": "money", "money": "round"}[name]; module != "" && word != name+"0" {
 					s.Source += `require("` + module + `")`
 				}
 				old, _ := Deployed(&d, s.Name)
