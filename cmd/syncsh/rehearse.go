@@ -274,7 +274,11 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal, warnings int) error {
 		fmt.Fprintf(w, "checked for failures on the state that the old scripts wrote: %s, the latest of each method\n", tty.Count(int(r.Sampled), "call"))
 	}
 	if len(r.Uncalled) > 0 {
-		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
+		label := "not called directly in this period"
+		if r.Untried > 0 {
+			label += ", or only in skipped calls"
+		}
+		fmt.Fprintf(w, "%s: %s\n", label, strings.Join(r.Uncalled, ", "))
 	}
 	if len(r.Failing) > 0 {
 		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
