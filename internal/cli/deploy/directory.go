@@ -150,11 +150,13 @@ func holdsObjects(file string) bool {
 // needsCheck reports whether a Lua file holds code that is not among the scripts that were read.
 func needsCheck(file string, read []command.Script) bool {
 	source, err := os.ReadFile(file)
-	return err != nil || !definitionsOnly.Match(source) && !slices.ContainsFunc(read, func(s command.Script) bool { return s.Source == string(source) })
+	return err != nil || !OnlyDefinitions(source) && !slices.ContainsFunc(read, func(s command.Script) bool { return s.Source == string(source) })
 }
 
-// definitionsOnly matches a file of type definitions for an editor.
-var definitionsOnly = regexp.MustCompile(`(?m)^---\s*@meta\b`)
+var metaAnnotation = regexp.MustCompile(`(?m)^---\s*@meta\b`)
+
+// OnlyDefinitions reports whether a file holds type definitions for an editor.
+func OnlyDefinitions(source []byte) bool { return metaAnnotation.Match(source) }
 
 // searchedMax bounds the entries that FilesBelow visits, since the directory may be someone's home.
 const searchedMax = 20_000

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -74,7 +73,7 @@ func resemblesTests(path string) bool {
 		return false
 	}
 	source, _ := os.ReadFile(path) // if it is unreadable, its name decides
-	if bytes.HasPrefix(source, []byte("---@meta")) { // definitions for an editor, as syncsh init writes them
+	if deploy.OnlyDefinitions(source) { // they declare the assertions
 		return false
 	}
 	if testName.MatchString(name) || testCode.Match(source) {
