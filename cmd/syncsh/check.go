@@ -99,7 +99,7 @@ func checkOthers(paths []string, checked []command.Script) (findings []luafsm.Fi
 		return nil, err
 	}
 	specs, err := deploy.Specs(paths)
-	findings = slices.Concat(checkSyntax(others, "files that define no object"), checkSyntax(specs, "specs, which 'syncsh test' runs"))
+	findings = slices.Concat(checkSyntax(others, "files that seem to define no object"), checkSyntax(specs, "specs, which 'syncsh test' runs"))
 	if skipped := deploy.Skipped(paths, checked); len(skipped) > 0 {
 		fmt.Fprintln(tty.Stderr, "not checked: "+strings.Join(skipped, ", ")+"; to check them, pass them as arguments")
 	}

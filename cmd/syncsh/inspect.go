@@ -29,7 +29,8 @@ func newInspect() *cobra.Command {
 		Use:   "inspect PATH",
 		Short: "Show the contents of a data directory, snapshot or backup",
 		Long: `Shows a data directory's identity, hard state, log segments and snapshots, the
-size of each object in the newest snapshot, and any incomplete or corrupt data.
+sizes of the 100 largest objects in the newest snapshot, and any incomplete or
+corrupt data.
 PATH may also be a snapshot or backup file. 'syncsh log cat' prints the log
 entries.
 
