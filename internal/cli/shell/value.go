@@ -36,8 +36,9 @@ type encoder struct {
 	anyTable bool // also accept tables with a metatable, which the cluster does not
 }
 
-// value appends the encoding of v to b. A table with keys 1..n becomes an array. Any other
-// table becomes a map in canonical key order. path identifies the value in errors.
+// value appends the encoding of v to b. A table with keys 1..n becomes an array, unless it
+// came as a map. Any other table becomes a map in canonical key order.
+// path identifies the value in errors.
 func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, error) {
 	switch v := v.(type) {
 	case *lua.LNilType:
@@ -66,14 +67,15 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 		return b, &notData{path, "a table with a metatable", t}
 	}
 	n, keys := tableKeys(t)
-	if len(keys) == 0 && (n > 0 || isList(t)) {
+	asArray := len(keys) == 0 && (n > 0 && formOf(t) != numberedMap || n == 0 && formOf(t) == emptyList)
+	if asArray {
 		b = codec.AppendArrayLen(b, n)
 	} else {
 		b = codec.AppendMapLen(b, n+len(keys))
 	}
 	var err error
 	for i := 1; i <= n && err == nil; i++ {
-		if len(keys) > 0 {
+		if !asArray {
 			b = codec.AppendInt(b, int64(i))
 		}
 		b, err = e.value(b, item(t, i), path+"["+strconv.Itoa(i)+"]", depth+1)
@@ -132,7 +134,7 @@ func decodeValue(d *codec.Decoder, depth int) (lua.LValue, error) {
 		}
 		t := sizedTable(n, 0)
 		if n == 0 {
-			markList(t)
+			setForm(t, emptyList)
 		}
 		for i := 1; i <= n; i++ {
 			v, err := decodeValue(d, depth+1)
@@ -167,6 +169,9 @@ func decodeMap(d *codec.Decoder, depth int) (lua.LValue, error) {
 		if err = setField(t, k, v); err != nil {
 			return lua.LNil, err
 		}
+	}
+	if n > 0 && items(t) == n {
+		setForm(t, numberedMap)
 	}
 	return t, nil
 }

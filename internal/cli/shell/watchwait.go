@@ -127,9 +127,7 @@ func shallowCopy(t *lua.LTable) *lua.LTable {
 	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
 		c.RawSet(k, v)
 	}
-	if isList(t) {
-		markList(c)
-	}
+	setForm(c, formOf(t))
 	return c
 }
 

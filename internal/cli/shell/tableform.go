@@ -1,0 +1,38 @@
+package shell
+
+import (
+	"runtime"
+	"sync"
+	"weak"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A tableForm is the encoding that a table came in, if its keys would suggest the other one.
+type tableForm uint8
+
+const (
+	usualForm   tableForm = iota
+	emptyList             // an array without elements
+	numberedMap           // a map with the keys 1 to n
+)
+
+// tableForms holds the forms of decoded tables, so that they are encoded in the same way
+// again. The form cannot be stored in the table: an LTable has no spare field, and a
+// metatable would be visible to scripts.
+var tableForms sync.Map // from weak.Pointer[lua.LTable] to tableForm
+
+func setForm(t *lua.LTable, form tableForm) {
+	if form == usualForm {
+		return
+	}
+	key := weak.Make(t)
+	tableForms.Store(key, form)
+	runtime.AddCleanup(t, func(key weak.Pointer[lua.LTable]) { tableForms.Delete(key) }, key)
+}
+
+func formOf(t *lua.LTable) tableForm {
+	stored, _ := tableForms.Load(weak.Make(t))
+	form, _ := stored.(tableForm)
+	return form
+}
