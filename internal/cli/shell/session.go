@@ -226,6 +226,9 @@ func (s *Session) Statement(ctx context.Context, name string, line int, src stri
 	began := time.Now()
 	var times callTimes
 	err = s.do(ctx, func(t *task) error {
+		if line <= 1 { // at a terminal, every input has the same positions
+			clear(s.warned)
+		}
 		s.WarnOfEscapes(name, line, src)
 		t.times, t.printed = callTimes{}, proto
 		values, err := s.callProto(t, proto)

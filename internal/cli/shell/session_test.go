@@ -326,3 +326,16 @@ func TestStopEndsRunningCallbacks(t *testing.T) {
 		t.Fatalf("a later timer did not run alone: %v", err)
 	}
 }
+
+// At a terminal, every input starts at line 1, and the same mistake in another input is a new one.
+func TestEachInputGetsItsWarnings(t *testing.T) {
+	s, out := newTestSession(t, shelltest.New())
+	for range 2 {
+		if err := s.Input(t.Context(), "input", 1, "for _ = 1, 3 do now(1) end"); err != nil {
+			t.Fatal(err)
+		}
+		if got := out.Take(); strings.Count(got, "warning:") != 1 {
+			t.Errorf("got %q, want one warning", got)
+		}
+	}
+}
