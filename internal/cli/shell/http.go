@@ -78,6 +78,9 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	case err != nil:
 		l.RaiseError("http: %s", err.Error())
 	}
+	if resp.Request.Method != method && !seesOther(resp) {
+		s.Warn(l, "http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL")
+	}
 	headers := l.NewTable()
 	for name, values := range resp.Header {
 		headers.RawSetString(strings.ToLower(name), lua.LString(strings.Join(values, ", ")))
@@ -88,6 +91,17 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	t.RawSetString("body", lua.LString(got))
 	t.RawSetString("headers", headers)
 	return Return(l, t)
+}
+
+// seesOther reports whether a 303 led to resp. That is how a server responds to a POST that it
+// has processed.
+func seesOther(resp *http.Response) bool {
+	for r := resp.Request.Response; r != nil; r = r.Request.Response {
+		if r.StatusCode == http.StatusSeeOther && r.Request.Method == http.MethodPost {
+			return true
+		}
+	}
+	return false
 }
 
 // maxSeconds is the maximum request timeout.

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -17,6 +18,9 @@ func TestHTTP(t *testing.T) {
 			w.Header().Set("X-Method", r.Method)
 			w.WriteHeader(http.StatusCreated)
 			io.WriteString(w, r.Header.Get("X-Mine")+string(body))
+		case "/302", "/303", "/307":
+			status, _ := strconv.Atoi(r.URL.Path[1:])
+			http.Redirect(w, r, "/echo", status)
 		case "/host":
 			io.WriteString(w, r.Host)
 		case "/long":
@@ -37,6 +41,9 @@ func TestHTTP(t *testing.T) {
 	for _, c := range []struct{ in, want string }{
 		{"local r = http.post(url .. '/echo', 'body', {headers = {['X-Mine'] = 'mine: '}})\nprint(r.status, r.ok, r.body, r.headers['x-method'])", "201\ttrue\tmine:body\tPOST"},
 		{"print(http.get(url .. '/host', {headers = {host = 'shop.example'}}).body)", "shop.example"},
+		{"print(http.post(url .. '/302', 'body').headers['x-method'])", "warning: stdin:2: http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL\nGET"},
+		{"print(http.post(url .. '/303', 'body').headers['x-method'])", "GET"},
+		{"print(http.post(url .. '/307', 'body').body, http.get(url .. '/302').status)", "body\t201"},
 		{"local r = http.get(url .. '/nothing')\nprint(r.status, r.ok)", "404\tfalse"},
 		{"http.get(url .. '/long')", "! stdin:2: http: URL/long: response body exceeds 16777216 bytes"},
 		{"http.get(url .. '/never', {timeout = 0.01})", "! stdin:2: http: URL/never: no response within 10ms"},
