@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 func newCreate() *cobra.Command {
@@ -19,7 +20,11 @@ func newCreate() *cobra.Command {
 		if err := c.Create(ctx, args[0], args[1]); err != nil {
 			return err
 		}
-		return f.print(map[string]string{"created": args[0], "prototype": args[1]}, "created %s", args[0])
+		var warnings []string
+		if text := lint.HiddenName(args[0]); text != "" {
+			warnings = append(warnings, text)
+		}
+		return f.print(withWarnings(cmd, map[string]any{"created": args[0], "prototype": args[1]}, warnings), "created %s", args[0])
 	})
 	return cmd
 }

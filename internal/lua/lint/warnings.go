@@ -41,6 +41,9 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 		warnings = append(warnings, retiredFields(t, s)...)
 		defined := t.After.Defined(s.Name)
 		for _, object := range defined {
+			if text := HiddenName(object); text != "" {
+				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: text})
+			}
 			if was, is := t.Before.Prototype(object), t.After.Prototype(object); was != "" && is != "" && was != is && is != object {
 				text := fmt.Sprintf("%s becomes an instance of %s, but keeps its state, so init does not run; to start over, drop it first", object, is)
 				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: text})
