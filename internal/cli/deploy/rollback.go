@@ -61,7 +61,7 @@ func planRollback(d *command.Description, deployments []client.Deployment, names
 		undone := h.last[s.Name]
 		if undone.Previous == "" {
 			return nil, &command.Error{Code: command.CodeNotFound, Message: "no previous source of " + s.Name +
-				" is kept: the script is new, it was deployed before machine version 3, or later deploys evicted the old source"}
+				" is kept: the script is new or was empty, it was deployed before machine version 3, or later deploys evicted the old source"}
 		}
 		named[s.Name] = true
 		then := WithRequired(nil, command.Script{Name: s.Name, Source: undone.Previous}, func(module string) (command.Script, bool) {
@@ -93,8 +93,8 @@ func (r *Rollback) noteEarlier(h history, named map[string]bool) {
 	}
 }
 
-// noteKeptModules warns of the modules that an undone deploy replaced along with a script, but that
-// keep their new source, because only the new script requires them.
+// noteKeptModules warns of the modules that were replaced along with a restored script or later, but
+// that keep their new source, because only the new script requires them.
 func (r *Rollback) noteKeptModules(h history) {
 	deployed := func(name string) (command.Script, bool) { return Deployed(h.deployed, name) }
 	handled := ScriptNames(r.Scripts)
@@ -102,10 +102,10 @@ func (r *Rollback) noteKeptModules(h history) {
 		current, _ := deployed(s.Name)
 		for _, module := range WithRequired(nil, current, deployed) {
 			last := h.last[module.Name]
-			if last.Index == h.last[s.Name].Index && last.Previous != "" && last.Previous != module.Source && !slices.Contains(handled, module.Name) {
+			if last.Index >= h.last[s.Name].Index && last.Previous != "" && last.Previous != module.Source && !slices.Contains(handled, module.Name) {
 				handled = append(handled, module.Name)
-				r.Notes = append(r.Notes, fmt.Sprintf("%s%s changed in the same deploy, but stays as it is, because the previous %s does not require it; name it to roll it back too",
-					command.Warning, module.Name, s.Name))
+				r.Notes = append(r.Notes, fmt.Sprintf("%s%s changed at index %d, but stays as it is, because the previous %s does not require it; name it to roll it back too",
+					command.Warning, module.Name, last.Index, s.Name))
 			}
 		}
 	}

@@ -26,7 +26,8 @@ func TestRollbackIsConsistent(t *testing.T) {
 		{first + "bank1, shop2 bank2 money2", "shop bank", "shop1 money1 bank1"},
 		{first + "shop1 money2", "shop", "shop1 money1"},
 		{first + "bank1, bank2, shop2", "shop bank", "shop1 bank1; warning: bank.lua was not changed by the deploy at index 4"},
-		{"shop0 bank1 money1 round1, shop1 money2", "shop", "shop0; warning: money.lua changed in the same deploy, but stays as it is"},
+		{"shop0 bank1 money1 round1, shop1 money2", "shop", "shop0; warning: money.lua changed at index 2, but stays as it is"},
+		{"shop0, shop1 money1 round1, money2", "shop", "shop0; warning: money.lua changed at index 3, but stays as it is"},
 		{"shop0 bank1 money1 round1, shop1 money2", "shop money", "shop0 money1; bank.lua also requires money.lua"},
 		{"shop0, shop1 money1 round1", "shop", "shop0"},
 
