@@ -40,7 +40,8 @@ type WatchOptions struct {
 	Resume bool
 	From   uint64
 	// AfterEvent, if not 0, starts the watch after the event with this Seq. It is more
-	// precise than From, since one call can emit several events at the same index.
+	// precise than From, since one call can emit several events at the same index, and
+	// replaces it if both are set.
 	AfterEvent uint64
 	// Signals lets a user who has permissions only for methods watch a named topic. The
 	// events of objects that the user may use, but not read, then have no values. Nodes of

@@ -73,7 +73,8 @@ func resemblesTests(path string) bool {
 		return false
 	}
 	source, _ := os.ReadFile(path) // if it is unreadable, its name decides
-	if deploy.OnlyDefinitions(source) { // they declare the assertions
+	// Definitions for an editor declare the assertions.
+	if deploy.OnlyDefinitions(source) {
 		return false
 	}
 	if testName.MatchString(name) || testCode.Match(source) {
