@@ -48,6 +48,10 @@ member by its id, though: the cluster does not remember its name.`,
 // idDigits is the number of hex digits in a member id.
 const idDigits = 16
 
+// hasID reports whether text is m's id. Like the client, it accepts upper-case digits: an id that
+// matches no member is sent to the leader, to ask whether it was removed earlier.
+func hasID(m client.Member, text string) bool { return strings.EqualFold(m.ID, text) }
+
 // memberChange returns a subcommand that calls the do function for one member.
 func memberChange(name, short, done string, do func(*client.Client, context.Context, string) error) *cobra.Command {
 	cmd := &cobra.Command{
@@ -99,7 +103,7 @@ empty disk.`,
 			return err
 		}
 		if voter, done := replaced(ctx, c, members, args); done {
-			if args[0] != voter.Name && args[0] != voter.ID && !wasRemoved(ctx, c, args[0]) {
+			if args[0] != voter.Name && !hasID(voter, args[0]) && !wasRemoved(ctx, c, args[0]) {
 				return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q, and %s is already a voter; nothing was changed; see 'syncsh members'", args[0], voter.Name)}
 			}
 			return f.print(map[string]string{"removed": "", "removed_id": "", "promoted": voter.Name, "promoted_id": voter.ID},
@@ -135,7 +139,7 @@ func wasRemoved(ctx context.Context, c *client.Client, id string) bool {
 // and the old one is not a member.
 func replaced(ctx context.Context, c *client.Client, members []client.Member, names []string) (voter client.Member, done bool) {
 	voter, err := pickMember(members, names[len(names)-1])
-	remains := func(m client.Member) bool { return m.ID != voter.ID && (m.Name == names[0] || m.ID == names[0]) }
+	remains := func(m client.Member) bool { return m.ID != voter.ID && (m.Name == names[0] || hasID(m, names[0])) }
 	if err != nil || voter.Role != "voter" || slices.ContainsFunc(members, remains) {
 		return voter, false
 	}
@@ -256,7 +260,7 @@ func findMember(ctx context.Context, c *client.Client, name string) (client.Memb
 func pickMember(members []client.Member, name string) (client.Member, error) {
 	var found []client.Member
 	for _, m := range members {
-		if m.ID == name {
+		if hasID(m, name) {
 			return m, nil
 		}
 		if m.Name == name {
