@@ -40,3 +40,9 @@ func (r *Replica) deriveQuota() {
 		r.reports.quotaRetryAt = r.ran + quotaRetryMs
 	}
 }
+
+// setsDerivedQuota reports whether a Setting command names the leader's hidden setting.
+func setsDerivedQuota(cmd []byte) bool {
+	c, _ := command.Decode(cmd) // the state machine reports a malformed command
+	return c.Name == command.DerivedQuota
+}
