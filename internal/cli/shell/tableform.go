@@ -3,6 +3,7 @@ package shell
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	lua "github.com/yuin/gopher-lua"
@@ -22,9 +23,24 @@ const (
 // metatable would be visible to scripts.
 var tableForms sync.Map // from weak.Pointer[lua.LTable] to tableForm
 
+// sawNumberedMap is set once any table has that form. Until then, lists are not looked up in
+// tableForms, since each lookup creates a weak pointer.
+var sawNumberedMap atomic.Bool
+
+// isArray reports whether t, whose keys are exactly 1 to n, is encoded as an array.
+func isArray(t *lua.LTable, n int) bool {
+	if n == 0 {
+		return formOf(t) == emptyList
+	}
+	return !sawNumberedMap.Load() || formOf(t) != numberedMap
+}
+
 func setForm(t *lua.LTable, form tableForm) {
 	if form == usualForm {
 		return
+	}
+	if form == numberedMap {
+		sawNumberedMap.Store(true)
 	}
 	key := weak.Make(t)
 	tableForms.Store(key, form)

@@ -67,7 +67,7 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 		return b, &notData{path, "a table with a metatable", t}
 	}
 	n, keys := tableKeys(t)
-	asArray := len(keys) == 0 && (n > 0 && formOf(t) != numberedMap || n == 0 && formOf(t) == emptyList)
+	asArray := len(keys) == 0 && isArray(t, n)
 	if asArray {
 		b = codec.AppendArrayLen(b, n)
 	} else {
