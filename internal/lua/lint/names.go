@@ -121,12 +121,12 @@ func UnknownToClients(scripts []command.Script, loaded luafsm.Outline) (out []lu
 // otherClientNames lists what clients have beyond luastd.ClientUsages and the names of standard Lua.
 var otherClientNames = []string{"_", "_GOPHER_LUA_VERSION", "arg", "args", "channel"}
 
-// HiddenName returns a warning if client code can't reach an object by its name, or else "".
+// HiddenName returns a warning if a built-in name of client code can hide an object, or else "".
 func HiddenName(object string) string {
 	if !isClientGlobal(object) && !slices.Contains(otherClientNames, object) {
 		return ""
 	}
-	return fmt.Sprintf("in the REPL, client scripts and local methods, %s is a built-in name, which hides the object; choose another name", object)
+	return fmt.Sprintf("%s is a built-in name, which can hide the object in the REPL, client scripts and local methods; choose another name", object)
 }
 
 // ownHint suggests self.name or self:name() if the method's object has such a member.
