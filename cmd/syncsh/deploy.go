@@ -102,8 +102,11 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 			return err
 		}
 		given, notes = rollback.Scripts, rollback.Notes
-	} else if given, err = deploy.AsDeployed(ctx, c, args, given); err != nil {
-		return err
+	} else {
+		if given, err = deploy.AsDeployed(ctx, c, args, given); err != nil {
+			return err
+		}
+		notes = deploy.KeptModules(given)
 	}
 	out := map[string]any{}
 	if o.diff && o.json {
@@ -174,7 +177,7 @@ func warningCount(n int) string {
 	return "; " + tty.Count(n, "warning")
 }
 
-// withNotes adds a rollback's notes to a report. They replace the report's own lines about
+// withNotes adds notes to a report. Those of a rollback replace the report's own lines about
 // shared modules.
 func (o *deployFlags) withNotes(report, notes []string) []string {
 	if o.previous {

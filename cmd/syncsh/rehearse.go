@@ -152,6 +152,7 @@ func rehearse(ctx context.Context, p *asked, files []string, scripts []command.S
 	if findings := lint.Check(scripts, exists); len(findings) > 0 {
 		return nil, &shell.LuaError{Text: findingText(findings[0])}
 	}
+	r.Report = append(r.Report, deploy.KeptModules(scripts)...)
 	return r, nil
 }
 

@@ -44,6 +44,21 @@ func WithModules(given []command.Script, script command.Script, dir string) ([]c
 	return given, nil
 }
 
+// KeptModules returns a line for the report of a successful deploy about each module that
+// WithModules has skipped. Its file may have been edited under another name, or in another directory.
+func KeptModules(given []command.Script) (lines []string) {
+	names := ScriptNames(given)
+	for _, s := range given {
+		for _, r := range lint.Requires(s) {
+			if name := r.Module + ".lua"; !slices.Contains(names, name) {
+				names = append(names, name)
+				lines = append(lines, name+": no file was found, so the deployed module is used")
+			}
+		}
+	}
+	return lines
+}
+
 // LibraryModule returns the named module if it is one that syncsh provides in Lua.
 func LibraryModule(name string) (command.Script, bool) {
 	if name != scripts.Cron {
