@@ -244,9 +244,8 @@ func meantForDeploy(source string) bool {
 		if !ok {
 			return false
 		}
-		if receiver, ok := def.Name.Receiver.(*ast.AttrGetExpr); ok {
-			key, _ := receiver.Key.(*ast.StringExpr)
-			return key != nil && (key.Value == "replicated" || key.Value == "query")
+		if _, ok := def.Name.Receiver.(*ast.AttrGetExpr); ok {
+			return definesMethod(def)
 		}
 		return (def.Name.Method == "init" || def.Name.Method == "migrate") && !IsClient(source)
 	})

@@ -6,6 +6,9 @@ import (
 
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 // Words holds the identifiers that a script mentions.
@@ -16,6 +19,8 @@ type Words struct {
 	// Instances holds the objects created with object("name", "prototype"), and Prototypes
 	// their prototypes.
 	Instances, Prototypes map[string]bool
+	// Methods is set if the script defines a replicated method or a query, at any depth.
+	Methods bool
 }
 
 func newWords() Words {
@@ -68,6 +73,8 @@ func (w *Words) note(node any) {
 	switch node := node.(type) {
 	case *ast.IdentExpr:
 		w.Names[node.Value] = true
+	case *ast.FuncDefStmt:
+		w.Methods = w.Methods || definesMethod(node)
 	case *ast.FuncCallExpr:
 		f, ok := node.Func.(*ast.IdentExpr)
 		if !ok {
@@ -93,13 +100,27 @@ func (w *Words) note(node any) {
 	}
 }
 
+// definesMethod reports whether def has the form X.replicated:name or X.query:name.
+func definesMethod(def *ast.FuncDefStmt) bool {
+	receiver, ok := def.Name.Receiver.(*ast.AttrGetExpr)
+	if !ok {
+		return false
+	}
+	key, ok := receiver.Key.(*ast.StringExpr)
+	return ok && (key.Value == "replicated" || key.Value == "query")
+}
+
 // DefinesObjects reports whether a script defines objects, and so must be deployed.
 func DefinesObjects(source string) bool {
 	w, err := WordsOf(source)
 	if err != nil { // guess from the text; the deploy will report the syntax error
 		return strings.Contains(source, ".replicated:") || strings.Contains(source, ".query:")
 	}
-	return len(w.Objects) > 0
+	if len(w.Objects) > 0 {
+		return true
+	}
+	// A script that computes the names is meant for a deploy too, which will explain its mistake.
+	return w.Calls["object"] && w.Methods && !lint.IsModule(command.Script{Source: source})
 }
 
 // OnlyInstances reports whether a script consists of calls such as object("hits", "counter"). Client
