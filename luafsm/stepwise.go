@@ -371,7 +371,8 @@ func (m *Machine) isMigrating(name string) bool {
 	return m.Migrating(name) || m.store.Section(sectionMigrating).GetString(nil, name) != lua.LNil
 }
 
-func (v *Version) migrationList() (l command.MigrationList) {
+// Migrations counts the unfinished stepwise migrations, and lists some, the halted ones first.
+func (v *Version) Migrations() (l command.MigrationList) {
 	l.Pending, l.Failed = v.count(sectionMigrating), v.count(sectionHalted)
 	for _, name := range []string{sectionHalted, sectionMigrating} {
 		section := v.state.Section(name)

@@ -215,7 +215,7 @@ func (q *Querier) Query(v *Version, query []byte, dst []byte) []byte {
 		case command.ListTimers:
 			return command.AppendTimerList(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), v.timerList())
 		case command.ListMigrations:
-			return command.AppendMigrationList(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), v.migrationList())
+			return command.AppendMigrationList(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), v.Migrations())
 		case command.Users:
 			return command.AppendUserInfos(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), userInfos(*v.users))
 		case command.Describe:

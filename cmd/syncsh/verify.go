@@ -104,7 +104,7 @@ func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 	if isFile(path) {
 		if v, err = restore.VerifyFile(path, fs); err == nil && v.OK {
-			v.Notes = persist.SnapshotFileNotes(path, raft.Index(v.Snapshots[0].Index))
+			v.Notes = append(v.Notes, persist.SnapshotFileNotes(path, raft.Index(v.Snapshots[0].Index))...)
 		}
 	} else if c, lookErr := lookInto(path, persist.InspectOptions{Deep: true, FS: fs}); lookErr != nil {
 		return nil, lookErr

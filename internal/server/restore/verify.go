@@ -48,6 +48,8 @@ type State struct {
 	Index  uint64 `json:"index"`
 	Digest string `json:"digest"`
 	Users  int    `json:"-"`
+
+	halted string // describes the halted migrations, if there are any
 }
 
 // Torn is an incomplete write at the end of the log.
@@ -85,6 +87,9 @@ func VerifyFile(path string, fs persist.FS) (*Report, error) {
 		return nil, err
 	}
 	r.OK = len(r.Damage) == 0
+	if r.OK && r.Snapshots[0].halted != "" {
+		r.Notes = append(r.Notes, r.Snapshots[0].halted)
+	}
 	return r, nil
 }
 
@@ -217,6 +222,23 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 	case m.Index() != meta.Index:
 		return &persist.DamageError{File: file, Reason: fmt.Sprintf("the snapshot header has index %d, but the state inside has index %d", meta.Index, m.Index())}
 	}
-	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users())})
+	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users()), halted: haltedText(m)})
 	return nil
+}
+
+// haltedText describes the halted migrations in a backup, or returns "". People restore a backup
+// to undo such a migration, and the newest one usually contains it.
+func haltedText(m *luafsm.Machine) string {
+	v := m.Publish()
+	defer v.Release()
+	list := v.Migrations()
+	if list.Failed == 0 || len(list.Migrations) == 0 {
+		return ""
+	}
+	first := list.Migrations[0]
+	text := fmt.Sprintf("in this backup, the migration of %s to version %d has halted", first.Object, first.To)
+	if list.Failed > 1 {
+		text += fmt.Sprintf(" (one of %d)", list.Failed)
+	}
+	return text + "; the object stays unavailable until you deploy a fix, or restore a backup from before the migration"
 }
