@@ -177,8 +177,8 @@ func (w *subscription) start(o client.WatchOptions) error {
 		}
 		if s.conf.KeepGoing && w.fn != nil {
 			o.OnOutage = func(why error) { fmt.Fprintf(s.conf.Err, "watch of %s: %v; retrying\n", w.name, why) }
-			o.OnDelay = func(why *client.Error) { o.OnOutage(why) }
 		}
+		o.OnDelay = func(why *client.Error) { s.sched.post(func() { w.delay(why) }) }
 		o.OnStart = func(uint64, uint64) { s.sched.post(func() { waits = false; wake() }) }
 		if world, ok := w.proc.cluster.(WorldWatcher); ok {
 			stop, err := world.Tell(o, w.deliverInWorld(fail))
@@ -226,6 +226,7 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 	}
 	if w.live != nil {
 		w.live.watched = e
+		w.live.delayed = false
 	}
 	if w.fn == nil {
 		w.index = max(w.index, e.Index)

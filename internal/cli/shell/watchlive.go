@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -21,6 +22,21 @@ type liveResult struct {
 	query   []byte            // the encoded query
 	watched client.WatchEvent // the watch's last result, with the last index at which it is known to be right
 	readAt  uint64            // the index of the last read, which no later read may precede
+	delayed bool              // the node has been unable to run the query since watched, so each read runs it
+}
+
+// delay handles the notification that a live query can't run for now, as during a stepwise
+// migration. Only scheduler events may call it.
+func (w *subscription) delay(why *client.Error) {
+	switch {
+	case w.ended:
+	case w.live != nil:
+		w.live.delayed = true
+	default:
+		w.s.out.Lock()
+		defer w.s.out.Unlock()
+		fmt.Fprintf(w.s.conf.Err, "watch of %s: %v; retrying\n", w.name, why)
+	}
 }
 
 // resultCodes are the errors that count as a live query's result. Any other means that the
@@ -37,7 +53,7 @@ func (w *subscription) currentResult(l *lua.LState) client.WatchEvent {
 	s.must(l, s.afterChanges())
 	t := s.sched.current
 	needed := max(t.proc.written, live.readAt, 1)
-	if live.watched.Index >= needed {
+	if live.watched.Index >= needed && !live.delayed {
 		return live.watched
 	}
 	defer func(was *Process) { t.proc = was }(t.proc)
