@@ -213,6 +213,9 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 		}
 	}
 	warnings = append(warnings, outdatedWarnings(r.Outdated)...)
+	if len(r.Skipped) > 0 {
+		warnings = append(warnings, "untested, because all their calls were skipped: "+strings.Join(r.Skipped, ", "))
+	}
 	if r.Pending.Blocked > 0 {
 		warnings = append(warnings, "a halted migration kept "+tty.Count(r.Pending.Blocked, "pending timer")+" from being tried")
 	}
@@ -275,11 +278,7 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal, warnings int) error {
 		fmt.Fprintf(w, "checked for failures on the state that the old scripts wrote: %s, the latest of each method\n", tty.Count(int(r.Sampled), "call"))
 	}
 	if len(r.Uncalled) > 0 {
-		label := "not called directly in this period"
-		if r.Untried > 0 {
-			label += ", or only in skipped calls"
-		}
-		fmt.Fprintf(w, "%s: %s\n", label, strings.Join(r.Uncalled, ", "))
+		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
 	if len(r.Failing) > 0 {
 		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))

@@ -20,6 +20,7 @@ type (
 		Report    []string       `json:"report"`
 		Methods   []methodJSON   `json:"methods"`
 		Uncalled  []string       `json:"methods_uncalled"`
+		Skipped   []string       `json:"methods_skipped"`
 		Failing   []string       `json:"methods_failing"`
 		Unlogged  []string       `json:"methods_unlogged"`
 		Unreached []string       `json:"scripts_uncalled"`
@@ -93,6 +94,7 @@ func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 		Report:    append([]string{}, r.Report...),
 		Methods:   []methodJSON{},
 		Uncalled:  append([]string{}, r.Uncalled...),
+		Skipped:   append([]string{}, r.Skipped...),
 		Failing:   append([]string{}, r.Failing...),
 		Unlogged:  append([]string{}, r.Unlogged...),
 		Unreached: append([]string{}, r.Unreached...),

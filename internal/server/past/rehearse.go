@@ -33,9 +33,11 @@ type Rehearsal struct {
 	Migration *Migration
 	// Deployed describes the objects and scripts at the end, with the scripts deployed.
 	Deployed command.Description
-	// Uncalled lists the replicated methods of which no call was compared, in the scripts and
-	// in those that require them.
+	// Uncalled lists the replicated methods that were not called, in the scripts and in those
+	// that require them.
 	Uncalled []string
+	// Skipped lists the methods of those scripts whose calls were all counted in Untried.
+	Skipped []string
 	// Failing lists the methods whose compared calls all failed, with the old and the new scripts.
 	Failing []string
 	// Unlogged lists the queries and local methods of the same scripts as Uncalled. Their calls
@@ -157,6 +159,11 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	}
 	p.expect(to - r.From)
 	methods, latest := map[string]*Method{}, sample{}
+	skipped := map[string]bool{} // by definition:method
+	definition := func(object string) string {
+		o, _ := r.Deployed.Object(object) // missing if it was dropped later
+		return cmp.Or(o.Prototype, o.Name, m.Prototype(object))
+	}
 	compare := func(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
 		c, _ := command.Decode(cmd)
 		switch {
@@ -165,11 +172,13 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
 		case now == nil || postponed(*now) || postponed(was) || tooEarly(m, &r.Deployed, *now, was):
 			r.Untried++
+			if c.Kind == command.Call {
+				skipped[definition(c.Object)+":"+c.Method] = true
+			}
 		default:
 			method := methodOf(methods, c)
 			if c.Kind == command.Call && method.definition == "" {
-				o, _ := r.Deployed.Object(c.Object) // missing if it was dropped later
-				method.definition = cmp.Or(o.Prototype, o.Name, m.Prototype(c.Object))
+				method.definition = definition(c.Object)
 			}
 			method.add(index, m.Clock(), cmd, *now, was, !r.Migrates)
 			setups.add(method, index, *now, was)
@@ -213,7 +222,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 			}
 		}
 	}
-	r.listUntested(affected(&r.Deployed, given), methods)
+	r.listUntested(affected(&r.Deployed, given), methods, skipped)
 	r.Outdated = setups.outdated(&r.Deployed, given, scripts, r.Methods)
 	r.Unreached = unreached(&r.Deployed, given, methods)
 	r.Reached = len(r.Unreached) < len(given)

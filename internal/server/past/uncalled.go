@@ -50,8 +50,8 @@ func affected(d *command.Description, given []command.Script) map[string]bool {
 }
 
 // listUntested sorts the methods that the named scripts define, but that the rehearsal has not seen
-// at work, into Uncalled, Failing and Unlogged. A call to an instance counts for its prototype.
-func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method) {
+// at work, into Uncalled, Skipped, Failing and Unlogged. A call to an instance counts for its prototype.
+func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method, skipped map[string]bool) {
 	succeeded := map[string]bool{} // has an entry if the method was called
 	for _, m := range compared {
 		_, method, _ := strings.Cut(m.Name, ":")
@@ -68,6 +68,8 @@ func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*M
 			case ok:
 			case called:
 				r.Failing = append(r.Failing, name)
+			case skipped[name]:
+				r.Skipped = append(r.Skipped, name)
 			case m.Kind == command.Replicated:
 				r.Uncalled = append(r.Uncalled, name)
 			default:
