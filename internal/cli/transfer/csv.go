@@ -74,6 +74,9 @@ func (f *csvFile) next() (Row, error) {
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
 		}
+		if err == nil && f.line > f.headerLine && f.line < f.from && f.from <= f.lastLine(cells) {
+			f.options.notef("line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
+		}
 		// Skip blank rows, and rows before the line where the import resumes. Do not skip a
 		// malformed row that extends past that line, such as one with an unclosed quote.
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && filled(cells) == 0 {
@@ -120,6 +123,15 @@ func (f *csvFile) next() (Row, error) {
 		}
 		return Row{f.line, args}, nil
 	}
+}
+
+// lastLine returns the line in which the current row ends.
+func (f *csvFile) lastLine(cells []string) int {
+	line := f.line
+	for _, cell := range cells {
+		line += strings.Count(cell, "\n")
+	}
+	return line
 }
 
 // quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
