@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 const variablePrefix = "SYNCSH_"
@@ -37,7 +39,7 @@ func knownVariables(root *cobra.Command) []string {
 var injectedVariable = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_|$)|_PORT$|_PORT_\d+_`)
 
 // misspeltVariables returns a warning for each unknown SYNCSH_* variable that resembles a
-// known one. Other variables may belong to the platform or to the user's own programs.
+// known one or names a setting. Other variables may belong to the platform or to the user's own programs.
 func misspeltVariables(root *cobra.Command, environment []string) (warnings []string) {
 	for _, entry := range environment {
 		name, value, _ := strings.Cut(entry, "=")
@@ -50,17 +52,28 @@ func misspeltVariables(root *cobra.Command, environment []string) (warnings []st
 		if slices.Contains(known, rest) && (name == upper || os.Getenv(upper) == value) { // Windows ignores case
 			continue
 		}
-		if meant := resembled(rest, known); len(meant) > 0 {
-			warnings = append(warnings, fmt.Sprintf("the environment variable %s is unknown and ignored; did you mean %s%s?",
-				name, variablePrefix, strings.Join(meant, " or "+variablePrefix)))
+		var meant string
+		if setting := strings.ToLower(rest); isSetting(setting) {
+			meant = "the command 'syncsh settings " + setting + " VALUE'"
+		} else if names := resembled(rest, known); len(names) > 0 {
+			meant = variablePrefix + strings.Join(names, " or "+variablePrefix)
+		} else {
+			continue
 		}
+		warnings = append(warnings, fmt.Sprintf("the environment variable %s is unknown and ignored; did you mean %s?", name, meant))
 	}
 	return warnings
 }
 
+// isSetting reports whether a cluster has a setting of this name.
+func isSetting(name string) bool {
+	settings := luafsm.NewCurrent(luafsm.Options{}).Setup().Settings()
+	return slices.ContainsFunc(settings, func(s command.SettingInfo) bool { return s.Name == name })
+}
+
 // resembled returns the known names that name may have been meant as. That is one with
 // nearly the same spelling, or else all that start with the same word, as BACKUP_TO does for
-// BACKUP_DIR, or that name ends with, as NODE_NAME does with NAME.
+// BACKUP_DIR, or whose start is the end of name, as NAME is for NODE_NAME and KEY_FILE for CLUSTER_KEY.
 func resembled(name string, known []string) (meant []string) {
 	if closest, edits := api.Closest(name, known); closest != "" && edits <= max(len(closest)/4, 1) {
 		return []string{closest}
@@ -68,7 +81,7 @@ func resembled(name string, known []string) (meant []string) {
 	word, _, _ := strings.Cut(name, "_")
 	for _, k := range known {
 		first, _, _ := strings.Cut(k, "_")
-		if strings.HasPrefix(word, first) || strings.HasSuffix(name, "_"+k) {
+		if strings.HasPrefix(word, first) || strings.HasSuffix(name, "_"+k) || strings.HasSuffix(name, "_"+first) {
 			meant = append(meant, k)
 		}
 	}

@@ -16,6 +16,10 @@ func TestMisspeltVariables(t *testing.T) {
 		"SYNCSH_ADDRESS":    "SYNCSH_ADDR",
 		"SYNCSH_NODE_NAME":  "SYNCSH_NAME",
 
+		"SYNCSH_CLUSTER_KEY": "SYNCSH_KEY_FILE",
+		"SYNCSH_STATE_BYTES": "syncsh settings state_bytes",
+		"SYNCSH_VOTERS":      "syncsh settings voters",
+
 		"SYNCSH_CONNECT": "", "SYNCSH_LOG_LEVEL": "", "SYNCSH_BACKUP_TO": "", "SYNCSH_CHAOS": "", "SYNCSH_BIN": "", "SYNCSH_VERSION": "", "CONECT": "",
 		// Kubernetes sets these variables for services named syncsh, syncsh-data and syncsh-backup,
 		// so they must not be reported as typos.
