@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	lua "github.com/yuin/gopher-lua"
@@ -116,6 +117,14 @@ func outdated(ctx context.Context, c *client.Client, known *command.Description,
 // jsonLike matches arguments that look like a JSON array or object.
 var jsonLike = regexp.MustCompile(`(?s)^\s*(\[.*\]|\{.*\})\s*$`)
 
+// unclosed reports whether an argument starts like a table or an array, but lacks a closing bracket.
+func unclosed(arg string) bool {
+	lacks := func(opening, closing string) bool {
+		return strings.HasPrefix(arg, opening) && strings.Count(arg, opening) > strings.Count(arg, closing)
+	}
+	return lacks("{", "}") || lacks("[", "]")
+}
+
 // callArgs parses the arguments of a call, and warns about strings that look like JSON.
 func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 	if text && asJSON {
@@ -144,10 +153,12 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			if key, found := shell.RepeatedKey(a); found {
 				warnRepeatedKey(i+1, key)
 			}
-			if values[i] != lua.LString(a) {
+			switch {
+			case values[i] != lua.LString(a):
 				warnOfEscapes(fmt.Sprintf("argument %d: ", i+1), a)
-			}
-			if values[i] == lua.LString(a) && jsonLike.MatchString(a) {
+			case unclosed(a):
+				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string, because it lacks a closing bracket; --text silences this warning\n", i+1)
+			case jsonLike.MatchString(a):
 				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string; use --json-args to send JSON, or --text to silence this warning\n", i+1)
 			}
 		}

@@ -338,7 +338,7 @@ func (s *Session) printResults(values []lua.LValue) error {
 	if s.JSON.Load() {
 		text, err := resultsJSON(values)
 		if err != nil {
-			return &LuaError{Text: err.Error()}
+			return &LuaError{Text: "the code ran, but its result can't be printed as JSON: " + err.Error()}
 		}
 		return s.printLine(text)
 	}
