@@ -32,12 +32,15 @@ Exits with 3 if no node responds.`,
 				return err
 			}
 			m := node.Members
+			warnings := cmd.ErrOrStderr()
+			if watch && !f.json {
+				warnings = w // redrawn with the list
+			}
 			switch {
-			case watch:
 			case len(m) == 0:
-				fmt.Fprintln(cmd.ErrOrStderr(), command.Warning+"this node has no cluster yet; 'syncsh status' says why")
+				fmt.Fprintln(warnings, command.Warning+"this node has no cluster yet; 'syncsh status' says why")
 			case node.Leader == "" || node.Role == "removed":
-				fmt.Fprintln(cmd.ErrOrStderr(), command.Warning+node.Name+" has no leader or was removed, so this list may be out of date")
+				fmt.Fprintln(warnings, command.Warning+node.Name+" has no leader or was removed, so this list may be out of date")
 			}
 			if f.json {
 				return api.WriteJSON(w, m)

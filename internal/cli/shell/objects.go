@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -333,6 +334,9 @@ func (s *Session) createObject(l *lua.LState) int {
 	s.must(l, s.mayChange("object()"))
 	_, err := s.request(l, wire.OpPropose, wire.Linearizable, command.AppendCreate(nil, 0, 0, name, string(prototype)))
 	s.must(l, err)
+	if text := lint.HiddenName(name); text != "" {
+		s.Warn(l, text)
+	}
 	known := s.catalog.Load()
 	if like, ok := known.Object(string(prototype)); ok && len(known.Objects) > refreshedMax {
 		like = like.Instance(name)
