@@ -147,6 +147,22 @@ func (s *Session) Uncalled() (out []*lua.LFunction) {
 	return out
 }
 
+// Watching returns the callbacks of the live processes' watches, in no particular order. It must
+// be called from a task.
+func (s *Session) Watching() (out []*lua.LFunction) {
+	for w := range s.watches {
+		if w.proc.Dead() {
+			continue
+		}
+		for _, fn := range []*lua.LFunction{w.fn, w.onError} {
+			if fn != nil {
+				out = append(out, fn)
+			}
+		}
+	}
+	return out
+}
+
 // IsObject reports whether v refers to a replicated object.
 func IsObject(v lua.LValue) bool { return proxyIn(v) != nil }
 

@@ -27,11 +27,14 @@ type liveQuery struct {
 	last    command.Result
 }
 
-// Work implements virtual.Host. It reruns the live queries if an entry was applied.
+// Work implements virtual.Host. It updates the watches if an entry was applied.
 func (m *member) Work(works []replica.Work, done *replica.Done) int {
 	n := m.Process.Work(works, done)
 	if slices.ContainsFunc(works[:n], func(w replica.Work) bool { return w.Kind == replica.WorkApply }) {
 		m.rerunQueries(0)
+		for _, w := range m.watches {
+			w.noteApplied()
+		}
 	}
 	return n
 }
@@ -91,6 +94,9 @@ func (r queryRun) Read(querier *luafsm.Querier, v *luafsm.Version) {
 	if !migrating && (!w.began || !sameResult(res, q.last)) {
 		w.arrive(Update{Index: res.Index, Began: !w.began, Result: &res})
 		w.began, q.last, q.index = true, res, v.Index()
+	}
+	if !migrating {
+		w.sent = v.Index()
 	}
 	q.running = false
 	w.rerunIfDue()

@@ -64,6 +64,9 @@ type Watch struct {
 	stopped bool
 	number  uint64 // incremented whenever the watch leaves a node
 	query   liveQuery
+
+	sent     raft.Index // the updates up to this index have been sent
+	inFlight int        // updates that have been sent but have not arrived
 }
 
 // Watch starts a watch. The callback is called for each update, during a Step. If the
@@ -76,13 +79,25 @@ func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
 		w.arrive(Update{Err: err})
 		w.stopped = true
 	}
+	c.w.watches[w] = true
 	w.begin()
 	return w
 }
 
 func (w *Watch) Stop() {
 	w.stopped = true
+	delete(w.c.w.watches, w)
 	w.leave()
+}
+
+// WatchesReached reports whether all running watches have delivered their updates up to a log index.
+func (w *World) WatchesReached(index uint64) bool {
+	for watch := range w.watches {
+		if !watch.stopped && !watch.c.dead && (uint64(watch.sent) < index || watch.inFlight > 0) {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *Watch) leave() {
@@ -182,6 +197,14 @@ func (w *Watch) Read(querier *luafsm.Querier, v *luafsm.Version) {
 		w.pass(t)
 	}
 	w.early = nil
+	w.noteApplied()
+}
+
+// noteApplied records that a path or topic watch has sent all that its node has applied.
+func (w *Watch) noteApplied() {
+	if w.live && w.node != nil {
+		w.sent = w.node.Applier.State().Index
+	}
 }
 
 // picture returns the value at the watched path, as a one-element array.
@@ -267,7 +290,9 @@ func (w *Watch) pass(t Update) {
 func (w *Watch) arrive(t Update) {
 	world := w.c.w
 	w.arrives = max(w.arrives, world.clock.Now+world.delay())
+	w.inFlight++
 	world.After(w.arrives-world.clock.Now, func() {
+		w.inFlight--
 		if (!w.stopped || t.Err != nil) && !w.c.dead {
 			w.tell(t)
 		}

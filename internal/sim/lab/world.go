@@ -75,6 +75,7 @@ type World struct {
 	members []*member
 	cut     map[link]bool // links cut by random faults
 	apart   map[link]bool // links cut by Cut and Isolate
+	watches map[*Watch]bool
 	faults  faults
 	idle    idleness
 	stats   Stats
@@ -83,7 +84,7 @@ type World struct {
 
 // New returns a world whose nodes are about to start.
 func New(conf Config) *World {
-	w := &World{conf: conf, rng: rand.New(rand.NewPCG(conf.Seed, 0x6c6162)), cut: map[link]bool{}, apart: map[link]bool{}, querier: luafsm.NewQuerier()}
+	w := &World{conf: conf, rng: rand.New(rand.NewPCG(conf.Seed, 0x6c6162)), cut: map[link]bool{}, apart: map[link]bool{}, watches: map[*Watch]bool{}, querier: luafsm.NewQuerier()}
 	if conf.View != nil {
 		w.faults.snapshots = slowSnapshots
 	}

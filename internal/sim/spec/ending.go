@@ -17,12 +17,18 @@ import (
 // has returned. A worker that loops forever would otherwise keep the test from ending.
 const lateRequestsMax = 100
 
-// An ending is the phase after the test function has returned. Calls still complete, so their
-// errors and the assertions after them count. Nothing else wakes a task: if sleeps ended too, a
-// task that checks an invariant would see the test's locks expire.
+// catchUpMax is how long a test waits for its watches after its last response. That outlasts an
+// injected fault and an election, but the test may have left the cluster down.
+const catchUpMax = 15 * time.Second
+
+// An ending is the phase after the test function has returned. Calls still complete and watches
+// catch up with them, so their errors and the assertions after them count. Nothing else wakes a
+// task: if sleeps ended too, a task that checks an invariant would see the test's locks expire.
 type ending struct {
-	requests int    // sent since the test function returned
-	done     func() // resumes the test's task
+	requests int           // sent since the test function returned
+	watching bool          // the spec has a watch with a callback
+	deadline time.Duration // for the watches to catch up
+	done     func()        // resumes the test's task
 }
 
 // A link is a client's connection. It tracks requests in flight for the ending phase.
@@ -56,6 +62,10 @@ func (l *link) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []b
 	l.inFlight++
 	l.Connection.Do(op, mode, timeout, payload, func(r command.Result, err error) {
 		l.inFlight--
+		l.world.lastIndex = max(l.world.lastIndex, r.Index)
+		if e := l.world.ending; e != nil {
+			e.deadline = l.world.Elapsed() + catchUpMax
+		}
 		if l.world.ending == nil || !shell.Unavailable(err) { // a test may end with the cluster down
 			done(r, err)
 		}
@@ -67,12 +77,29 @@ func (w *world) quiet() bool {
 	return !slices.ContainsFunc(w.links, func(l *link) bool { return l.inFlight > 0 })
 }
 
-// finish lets the calls in flight complete, and warns about the tasks that remain.
+// ended reports whether the ending phase is over.
+func (w *world) ended() bool {
+	if w.ending == nil || !w.quiet() {
+		return false
+	}
+	return !w.ending.watching || w.WatchesReached(w.lastIndex) || w.Elapsed() > w.ending.deadline
+}
+
+// finish runs the ending phase, and warns about the tasks that remain.
 func (p *testRun) finish() error {
-	if err := p.session.Wait(func(wake func()) { p.world.ending = &ending{done: wake} }); err != nil {
+	watching := slices.ContainsFunc(p.session.Watching(), p.isOwn)
+	err := p.session.Wait(func(wake func()) {
+		p.world.ending = &ending{watching: watching, deadline: p.world.Elapsed() + catchUpMax, done: wake}
+	})
+	if err != nil {
 		return err
 	}
 	var left []string
+	for _, fn := range p.session.Watching() {
+		if p.isOwn(fn) && !p.world.WatchesReached(p.world.lastIndex) {
+			left = append(left, fmt.Sprintf("%s:%d: this watch may have missed the test's last changes; wait for them, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))
+		}
+	}
 	functions := p.session.Unfinished(p.session.Main())
 	for _, c := range p.programs {
 		if c.process.Dead() {

@@ -39,6 +39,8 @@ type world struct {
 	busy   string // why idle time was not being skipped when the limit was reached
 	links  []*link
 	ending *ending // set once the test function has returned
+
+	lastIndex uint64 // the highest log index in a response
 }
 
 func (w *world) After(d time.Duration, f func()) (stop func()) {
@@ -53,7 +55,7 @@ func (w *world) Step() bool {
 	if w.over {
 		return false
 	}
-	if w.ending != nil && w.quiet() {
+	if w.ended() {
 		w.ending.done()
 		return true
 	}
@@ -65,7 +67,7 @@ func (w *world) Step() bool {
 		w.late()
 		return false
 	}
-	if w.quiet() {
+	if w.ending == nil && w.quiet() {
 		w.SkipIdle()
 	}
 	if !w.World.Step() { // World.Err has the reason

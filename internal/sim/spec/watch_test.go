@@ -1,6 +1,9 @@
 package spec
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // Live queries must work in specs (Lua tests that run on a simulated cluster), with and without
 // injected faults.
@@ -15,5 +18,36 @@ func TestLiveQueries(t *testing.T) {
 func TestHelpersWithMethodPermissions(t *testing.T) {
 	if r, text := defaultConfig(0).run(t, load(t, "testdata/watch/helpers_spec.lua")); !r.Passed {
 		t.Error(text)
+	}
+}
+
+// A watch's callback sees the test's last write, whichever node serves the watch and whatever
+// faults occur. Each test of this spec fails in that callback.
+func TestWatchesSeeTheLastWrite(t *testing.T) {
+	c, file := defaultConfig(0), load(t, "testdata/watch/last_write_spec.lua")[0]
+	for _, name := range []string{"path", "query", "topic", "async"} {
+		for seed := range uint64(15) {
+			run, err := c.runTest(t.Context(), file, name, seed, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if f := run.out.failure; f == nil || !strings.Contains(f.message, "too many") {
+				t.Errorf("%s, seed %d: got the failure %v and the warnings %q", name, seed, f, run.out.warnings)
+			}
+		}
+	}
+}
+
+// If the test takes the cluster down before a watch has caught up, it ends with a warning.
+func TestWatchThatCannotCatchUp(t *testing.T) {
+	c, file := defaultConfig(0), load(t, "testdata/watch/last_write_spec.lua")[0]
+	for seed := range uint64(15) {
+		run, err := c.runTest(t.Context(), file, "outage", seed, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if run.out.failure == nil && !strings.Contains(strings.Join(run.out.warnings, "\n"), "may have missed") {
+			t.Errorf("seed %d: passed with the warnings %q", seed, run.out.warnings)
+		}
 	}
 }
