@@ -252,6 +252,11 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", earlyCopy))
 	c.corruptInTurn(filepath.Join(earlyCopy, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", earlyCopy) })
 
+	// syncsh inspect promises to check the newest snapshot too.
+	snapshots, err := filepath.Glob(filepath.Join(earlyCopy, "snapshot-*.snap"))
+	c.check(err)
+	c.corruptInTurn(slices.Max(snapshots), func() error { return checkFaultReported(1, `(damaged: |"text":")snapshot-`, "inspect", earlyCopy) })
+
 	c.check(os.Mkdir(filepath.Join(dir, "built"), 0o700))
 	c.check(os.Link(filepath.Join(dir, persist.IdentityFile), filepath.Join(dir, "built", persist.IdentityFile)))
 	c.check(checkFaultReported(1, `was interrupted here`, "verify", dir))

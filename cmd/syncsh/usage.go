@@ -24,6 +24,9 @@ func measure(r *persist.SnapshotReader, err error) (*usageView, error) {
 	}
 	defer r.Close()
 	bytes, objects, err := luafsm.Measure(r, wire.UsageObjectsMax)
+	if err == nil {
+		_, err = io.Copy(io.Discard, r) // only the end of the file shows that it is complete
+	}
 	if err != nil {
 		return nil, err
 	}
