@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -56,6 +57,9 @@ a count of the rest. Scripts, timers, settings and users are not compared.
 			if f.json {
 				if places == nil {
 					places = []shell.ChangedPlace{}
+				}
+				if slices.ContainsFunc(places, func(c shell.ChangedPlace) bool { return c.OldTooLarge || c.NewTooLarge }) {
+					warn(cmd, "some values are too large and are left out; read them with 'syncsh at'")
 				}
 				return printJSON(map[string]any{"from": at[0], "to": at[1], "changes": places, "changes_left_out": leftOut, "verified": verified})
 			}

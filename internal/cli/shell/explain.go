@@ -257,6 +257,9 @@ type ChangedPlace struct {
 	Old  *any   `json:"old,omitempty"` // nil if too large
 	New  *any   `json:"new,omitempty"`
 
+	OldTooLarge bool `json:"old_too_large,omitempty"`
+	NewTooLarge bool `json:"new_too_large,omitempty"`
+
 	before, after string
 }
 
@@ -273,7 +276,7 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 		if err != nil || len(keys) == 0 {
 			return nil, fmt.Errorf("invalid path in a state change: %w", err)
 		}
-		p := ChangedPlace{Path: lua.LVAsString(keys[0]) + pathText(keys[1:])}
+		p := ChangedPlace{Path: lua.LVAsString(keys[0]) + pathText(keys[1:]), OldTooLarge: c.Old.TooLarge, NewTooLarge: c.New.TooLarge}
 		if p.before, p.Old, err = seen(c.Old); err != nil {
 			return nil, err
 		}
