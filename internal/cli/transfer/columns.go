@@ -251,7 +251,7 @@ func (c *column) number(text string) (float64, error) {
 	case c.decimal != ".":
 		text = strings.Replace(text, ",", ".", 1)
 	}
-	if whole, fraction, _ := strings.Cut(text, "."); c.typ == typeInteger && whole != "" && strings.Trim(fraction, "0") == "" {
+	if whole, fraction, _ := strings.Cut(text, "."); strings.TrimLeft(whole, "+-") != "" && strings.Trim(fraction, "0") == "" {
 		text = whole // as in 12.0, so that its precision is checked
 	}
 	n, err := strconv.ParseFloat(text, 64)

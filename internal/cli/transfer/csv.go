@@ -135,7 +135,7 @@ func (f *csvFile) lastLine(cells []string) int {
 }
 
 // quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
-// drops its CR.
+// drops its CR. It also warns of a line break there that crLines may have converted.
 type quotedCRLF struct {
 	io.Reader
 	options *Options
@@ -151,7 +151,11 @@ func (r *quotedCRLF) Read(p []byte) (int, error) {
 		case '"':
 			r.quoted = !r.quoted
 		case '\n':
-			if r.lines++; r.quoted && r.afterCR && r.lines >= r.options.From {
+			switch r.lines++; {
+			case !r.quoted || r.lines < r.options.From:
+			case r.options.crLines:
+				r.options.noteOncef("line %d ends inside quotes; any CR there is imported as LF, whereas JSON Lines preserves it", r.lines)
+			case r.afterCR:
 				r.options.noteOncef("line %d ends with CRLF inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves them", r.lines)
 			}
 		}

@@ -170,7 +170,7 @@ func convert(v any, f signature.Field, o *Options) (any, error) {
 		return values[0], nil
 	case float64:
 		whole := v == math.Trunc(v) && math.Abs(v) <= 1<<53
-		if c.typ == typeString && whole {
+		if c.typ == typeString && whole && math.Abs(v) < 1<<53 { // 2^53 may be the result of rounding
 			return strconv.FormatInt(int64(v), 10), nil
 		}
 		fits = fits || c.typ == typeNumber || c.typ == typeInteger && whole

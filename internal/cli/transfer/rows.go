@@ -58,6 +58,7 @@ type Options struct {
 
 	noted       map[string]bool // the formats that noteOncef has used
 	foundHeader int             // the line of the CSV header, or 0
+	crLines     bool            // the lines end with a carriage return alone
 	foundExport bool            // the latest JSON row is an exported entry, whose key is passed too
 }
 
@@ -113,6 +114,7 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 	file = in
 	if cr := []byte("\r"); bytes.Count(sample, cr) > 2*bytes.Count(sample, []byte("\n")) && !bytes.Contains(firstLine(sample), []byte("\n")) {
 		file, sample = crLines{in}, bytes.ReplaceAll(sample, cr, []byte("\n"))
+		o.crLines = true
 	}
 	input, start := &lineCounter{Reader: file}, bytes.TrimSpace(sample)
 	if o.Format == CSV || o.Format == "" && len(start) > 0 && !bytes.HasPrefix(start, []byte("{")) && !bytes.HasPrefix(start, []byte("[")) {
