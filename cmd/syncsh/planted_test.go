@@ -424,6 +424,32 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	c.confs[1].Durability = "async"
 	c.restart(1)
 	awaitWarning(`durability: async on n2, fsync on n1`, c.addrs[0])
+	c.run("member", "remove", "n2")
+	awaitWarning(`address \S+: node n2 is not a member`, c.addrs...)
+}
+
+// A node was moved by copying its data directory, and the original has started again. Both are
+// healthy leaders, so only a command that is given both addresses can notice.
+func TestPlantedFaultsCopiedNode(t *testing.T) {
+	t.Parallel()
+	c := newFaultCluster(t, 1, node.Config{})
+	c.nodes[0].Kill()
+	moved := c.confs[0]
+	moved.Addr, moved.Data, moved.Join = wiretest.Addrs(t, 1)[0], filepath.Join(c.dir, "copy"), nil
+	c.check(os.CopyFS(moved.Data, os.DirFS(c.confs[0].Data)))
+	n, err := node.Start(moved)
+	c.check(err)
+	t.Cleanup(n.Kill)
+	c.eventually(func() error { return checkFaultReported(0, "", "status", "-c", moved.Addr) })
+	c.restart(0)
+	both := c.addrs[0] + "," + moved.Addr
+	c.eventually(func() error { return checkFaultReported(0, "node n1 runs twice", "status", "-c", both) })
+	c.eventually(func() error { return checkFaultReported(1, "node n1 runs twice", "doctor", "-c", both) })
+
+	alias := strings.Replace(moved.Addr, "127.0.0.1", "localhost", 1)
+	if out, _ := exec.Command("syncsh", "status", "-c", moved.Addr+","+alias).CombinedOutput(); bytes.Contains(out, []byte("runs twice")) {
+		t.Errorf("two addresses of one process:\n%s", out)
+	}
 }
 
 // A node without a data directory bootstraps a new cluster when it restarts. A client may still be

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -120,15 +119,6 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 		missingCertificates(s.Nodes), backups(s.Nodes))
 }
 
-// WrongAddresses returns a check for each address in conf that doesn't lead to the cluster s,
-// unless s already shows it as a member that is down. conf.Timeout must be set.
-func WrongAddresses(ctx context.Context, conf client.Config, s *client.Status) []Check {
-	if s.Cluster == "" || len(conf.Addrs) < 2 { // a single address is the one that s came from
-		return nil
-	}
-	return slices.DeleteFunc(addresses(ctx, conf, s), func(c Check) bool { return c.Status == OK })
-}
-
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
 // round trip, which is the more accurate one.
 func nearest(old, next *client.Status) *client.Status {
@@ -202,54 +192,6 @@ func divergences(nodes []client.StatusNode) (checks []Check) {
 }
 
 const otherAdvice = "a member is faulty, outdated or an impostor: compare versions and logs; rotate the cluster key if it may have leaked"
-
-// addresses checks that every address in conf leads to the cluster s. A client may use any of
-// them, but notices a wrong one only when the others fail.
-func addresses(ctx context.Context, conf client.Config, s *client.Status) []Check {
-	checks := make([]Check, len(conf.Addrs))
-	var probes sync.WaitGroup
-	for i, addr := range conf.Addrs {
-		probes.Go(func() { checks[i] = address(ctx, addr, conf, s) })
-	}
-	probes.Wait()
-	return slices.DeleteFunc(checks, func(c Check) bool { return c == Check{} })
-}
-
-// address checks one address. It returns the zero Check if the status s already covers it.
-func address(ctx context.Context, addr string, conf client.Config, s *client.Status) Check {
-	member := slices.IndexFunc(s.Nodes, func(n client.StatusNode) bool { return n.Addr == addr })
-	if member >= 0 && s.Nodes[member].Alive && s.Nodes[member].Via == "" {
-		return Check{} // it has just responded there
-	}
-	c := Check{Name: "address", Of: addr, Status: Warn}
-	switch n, err := statusAt(ctx, addr, conf); {
-	case err != nil && member >= 0:
-		return Check{} // reach reports it
-	case err != nil:
-		c.Seen, c.Advice = err.Error(), "clients can't fail over to this address: correct it in --connect, or remove it"
-	case n.Cluster == "":
-		c.Seen, c.Advice = "node "+n.Name+" has not joined a cluster", "start it with --join pointing to a member, or remove it from --connect"
-	case n.Cluster != s.Cluster:
-		c.Status, c.Seen = Fail, "node "+n.Name+" belongs to another cluster, "+n.Cluster
-		c.Advice = "a new client may write to either cluster: list the nodes of only one in --connect"
-	default:
-		c.Status, c.Seen = OK, "node "+n.Name
-	}
-	return c
-}
-
-// statusAt returns the status of the node at addr.
-func statusAt(ctx context.Context, addr string, conf client.Config) (*client.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, conf.Timeout)
-	defer cancel()
-	conf.Addrs = []string{addr}
-	c, err := client.Dial(ctx, conf)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	return c.NodeStatus(ctx)
-}
 
 // reach checks that each member is reachable over TCP, UDP and gossip. The TCP results are
 // taken from the status s, except for the connected node, which responded at an address in conf.
