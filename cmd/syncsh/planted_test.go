@@ -293,9 +293,7 @@ func TestPlantedFaultsForeignSnapshot(t *testing.T) {
 		if out, err := exec.Command("syncsh", "at", "now", `kv:get("k")`, "--data", dir).CombinedOutput(); err != nil || !regexp.MustCompile(`(?s)xxx.*`+reported).Match(out) {
 			t.Errorf("at must ignore the snapshot, and say so: %v\n%s", err, out)
 		}
-		if out, _ := exec.Command("syncsh", "recover", "--force-new-cluster", "--data", dir).CombinedOutput(); !regexp.MustCompile(reported).Match(out) {
-			t.Errorf("the plan of recover doesn't mention the snapshot:\n%s", out)
-		}
+		c.check(checkFaultReported(1, reported, "recover", "--force-new-cluster", "--yes", "--data", dir))
 		c.eventually(func() error {
 			n, err := node.Start(c.confs[0])
 			if err == nil {

@@ -94,13 +94,19 @@ func (f *recoverFlags) run() error {
 		if stops := c.Stops(); len(stops) > 0 {
 			return fmt.Errorf("damaged: %w; recover from an intact directory, or restore a backup", errors.Join(stops...))
 		}
+		foreign, _ := c.Foreign()
+		for _, snapshot := range foreign {
+			if c.Snapshot != nil && snapshot.Meta.Index == c.Snapshot.Index && snapshot.Meta.Term == c.Snapshot.Term {
+				return snapshot
+			}
+		}
 		for _, d := range c.Damage {
 			unused = append(unused, restore.DamageOf(d))
 		}
 		if old = c; c.LastIndex() == 0 {
 			return usage("%s: %v", f.data, persist.ErrNothing)
 		}
-		if notes = recoveryNotes(c); !f.json {
+		if notes = recoveryNotes(c, foreign); !f.json {
 			writePlan(tty.Stdout, c, notes)
 		}
 	} else if !f.json {
@@ -136,9 +142,8 @@ func (f *recoverFlags) run() error {
 }
 
 // recoveryNotes returns the reasons to doubt that c is the directory to recover.
-func recoveryNotes(c *persist.Contents) []string {
+func recoveryNotes(c *persist.Contents, foreign []*persist.ForeignError) []string {
 	notes := append([]string{}, c.Notes...)
-	foreign, _ := c.Foreign()
 	for _, f := range foreign {
 		notes = append(notes, f.Error())
 	}
