@@ -187,7 +187,7 @@ func (b foundBackup) laterEntries(ctx context.Context, index uint64) string {
 }
 
 func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
-	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "start the new log above this index; needed if the cluster has already been restored from an older backup and used")
+	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "start the new log above this index; needed if clients have used a cluster from another restore or recovery since")
 }
 
 // clockReport describes the effect of --reset-clock, or returns "".
