@@ -59,6 +59,7 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 		switch {
 		case err == nil:
 			o.checkArity(row)
+			o.checkRowType(row)
 			o.checkTypes()
 		case !errors.Is(err, io.EOF):
 		case o.From > input.lines+1: // an interrupted import may resume just after the last line
@@ -204,9 +205,35 @@ func (o *Options) checkArity(row Row) {
 		o.notef("%s has only one parameter, so it receives only the column %q; omit --key to pass the whole row", o.Method, o.Key)
 	case len(o.Params) > 1 && isColumn(o.Params[0]) && isColumn(o.Params[1]) && !o.isExportedRecord(names):
 		o.notef("%s receives the whole row as %q, not the column of that name; columns are not matched to parameters", o.Method, o.Params[args-1].Name)
-	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional && (o.Params[1].Type.Kind != signature.Any || isColumn(o.Params[0]) || o.Params[0].Name == "key" || o.Params[0].Name == "id"):
+	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional:
 		o.notef("%s receives the row as %q and nil as %q; --key passes a column first and the row second", o.Method, o.Params[0].Name, o.Params[1].Name)
+	case args < len(o.Params) && !o.Params[args].Optional:
+		o.notef("%s receives nil as %q; if that is intended, annotate the parameter as optional", o.Method, o.Params[args].Name)
 	}
+}
+
+// checkRowType warns if a row with named fields goes to a parameter that is annotated as something
+// else. A method that expects a list of rows would find it empty.
+func (o *Options) checkRowType(row Row) {
+	r := codec.NewReader(row.Args)
+	position := r.Len() - 1
+	if position >= len(o.Params) || len(fieldNames(row)) == 0 {
+		return
+	}
+	if p := o.Params[position]; !o.allowsFields(p.Type, 0) {
+		o.notef("%s receives a row's fields as %q, but expects %s; the import makes one call for each row", o.Method, p.Name, p.Type)
+	}
+}
+
+// allowsFields reports whether a type allows a table with string keys.
+func (o *Options) allowsFields(t signature.Type, depth int) bool {
+	switch t = o.Declared.Resolve(t); t.Kind {
+	case signature.Any, signature.Map, signature.Record, signature.Named:
+		return true
+	case signature.Union: // a type alias may refer to itself
+		return depth > 1 || slices.ContainsFunc(t.Of, func(one signature.Type) bool { return o.allowsFields(one, depth+1) })
+	}
+	return false
 }
 
 // isExportedRecord reports whether a row with the given fields is a record that Export wrote, and

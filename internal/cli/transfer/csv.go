@@ -112,6 +112,9 @@ func (f *csvFile) next() (Row, error) {
 		if slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\x00") }) {
 			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged", f.line)
 		}
+		if strings.HasPrefix(cells[0], "\ufeff") {
+			f.options.noteOncef("line %d starts with a byte order mark, which is imported as part of its first cell; were two files joined?", f.line)
+		}
 		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
 			f.options.notef("line %d looks like a row of units, and is imported like any other row; if it is one, delete it", f.line)
 		}
@@ -135,7 +138,8 @@ func (f *csvFile) lastLine(cells []string) int {
 }
 
 // quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
-// drops its CR. It also warns of a line break there that crLines may have converted.
+// drops its CR. It also warns of a line break there that crLines may have converted, and of a
+// lone CR elsewhere.
 type quotedCRLF struct {
 	io.Reader
 	options *Options
@@ -158,6 +162,9 @@ func (r *quotedCRLF) Read(p []byte) (int, error) {
 			case r.afterCR:
 				r.options.noteOncef("line %d ends with CRLF inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves them", r.lines)
 			}
+		}
+		if r.afterCR && !r.quoted && c != '\n' && c != '"' && r.lines+1 >= r.options.From {
+			r.options.noteOncef("line %d contains a CR, which is imported as part of its cell; does the file mix line ends?", r.lines+1)
 		}
 		r.afterCR = c == '\r'
 	}
