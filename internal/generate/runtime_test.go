@@ -130,6 +130,18 @@ gc.collect()`,
 		want: "a submitted call to unread failed, and its future was never read: script: a text",
 	},
 	{
+		name: "an unread future is still referenced at exit",
+		py: `import logging, threading, time
+logging.getLogger("syncsh").addFilter(lambda record: print(record.getMessage()))
+future = cluster.submit("unread", "m")
+threading.Thread(target=lambda kept: time.sleep(600), args=[future], daemon=True).start()
+raise SystemExit`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			io.WriteString(w, refusal("script", 422, "false"))
+		},
+		want: "a submitted call to unread failed, and its future was never read: script: a text",
+	},
+	{
 		name: "an empty target",
 		ts:   `console.warn = (text) => console.log(text.slice(8, 27)); new Cluster("")`,
 		py: `import logging

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import atexit
 import concurrent.futures
 import contextlib
 import threading
 import time
 import typing
+import weakref
 from typing import Any
 
 from .call import _Call
 from .notices import _warn_once
-from .process import _POLL, _UNFINISHED, _delay_exit, _now
+from .process import _POLL, _UNFINISHED, _await_unfinished, _delay_exit, _now
 from .threads import _Worker
 from .values import SyncshError
 
@@ -31,6 +33,7 @@ class _Submitted(concurrent.futures.Future[Any]):
 
     def set_exception(self, exception: BaseException | None) -> None:
         self._unread = exception
+        _FAILED_FUTURES.add(self)
         super().set_exception(exception)
 
     def result(self, timeout: float | None = None) -> Any:
@@ -43,9 +46,25 @@ class _Submitted(concurrent.futures.Future[Any]):
         return error
 
     def __del__(self) -> None:
+        self._log_unread()
+
+    def _log_unread(self) -> None:
         if self._unread is not None:
             with contextlib.suppress(Exception):  # logging may be gone at exit
                 _warn_once(f"a submitted call to {self._object} failed, and its future was never read: {self._unread}")
+            self._unread = None
+
+
+_FAILED_FUTURES: weakref.WeakSet[_Submitted] = weakref.WeakSet()
+
+
+@atexit.register
+def _log_unread_futures() -> None:
+    """Python never finalizes what a daemon thread can still reach, which often includes the program's globals."""
+    _await_unfinished()
+    while _FAILED_FUTURES:
+        with contextlib.suppress(KeyError):  # another thread has just dropped the last one
+            _FAILED_FUTURES.pop()._log_unread()
 
 
 class _Backlog:
