@@ -292,6 +292,9 @@ func (w *subscription) callWithResult(t *task, e client.WatchEvent) error {
 	switch {
 	case e.Err != nil && w.onError != nil:
 		return t.callBack(w.onError, w.s.errorObject(e.Err))
+	case e.Err != nil && w.s.conf.Warn != nil: // a passing spec does not show its output
+		w.s.warnOnce(fmt.Sprintf("watch of %s: %s; its callback did not run; pass on_error if that is expected", w.name, harmless(ErrorText(e.Err, false))))
+		return nil
 	case e.Err != nil:
 		w.s.out.Lock()
 		defer w.s.out.Unlock()

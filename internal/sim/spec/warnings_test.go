@@ -37,6 +37,7 @@ function S:init() self.n = 0 end
 function S.replicated:hold(who) self.holder = who end
 function S.replicated:put(k, v) self[k] = v end
 function S.query:held() if self.holder then return true end end
+function S.query:initial() return self.holder:sub(1, 1) end
 function S:each(f) return pcall(f) end
 function S:wrapped(f) return xpcall(function() f() end, function(e) return e end) end
 function S:probe() assert(self.hold, 1) return pcall(function() return self.holder.name end) end`
@@ -82,6 +83,8 @@ function S:probe() assert(self.hold, 1) return pcall(function() return self.hold
 		{"watch with a method", watching("local C = {} function C:check(k) t:equal(k, 1) end local c = setmetatable({}, {__index = C})", "c:check(k)"), ":2: " + uncalled},
 		{"watch with a nested function", watching("", "t:client():run(function() t:equal(k, 1) end)"), ":2: " + uncalled},
 		{"timer with a helper", "test('a', function(t) stock:hold('a') local function check() t:equal(stock.n, 1) end\nevery(9, function() check() end) end)", ":2: " + uncalled},
+		{"watched query that fails", "test('a', function(t)\nwatch('stock:initial()', print) t:sleep(10) t:equal(stock.n, 0) end)", "watch of stock:initial(): script:"},
+		{"watched query with on_error", "test('a', function(t)\nwatch({query = 'stock:initial()', on_error = print}, print) t:sleep(10) t:equal(stock.n, 0) end)", ""},
 		{"misspelt method in a worker", worker("stock:hodl()"), caught},
 		{"misspelt object in a callback", callback("stok:hold()"), caught},
 		{"crash in a callback", callback("return v.id.x"), caught},
