@@ -29,9 +29,9 @@ terminal. In piped or redirected output, a single string is printed unquoted.
 
 An argument is a string unless it is nil, true, false, a number that prints back
 as typed (5, -1.5; not 01234 or 1.10), a quoted string ('"5"'), or a Lua table
-('{a=1}'). A parameter annotated as a string always receives a string. --text
-passes all arguments as literal strings, and --json-args parses each as JSON.
-Put -- before arguments that start with a dash.`,
+('{a=1}'). A parameter annotated as a string receives a string, or nil if it is
+optional. --text passes all arguments as literal strings, and --json-args parses
+each as JSON. Put -- before arguments that start with a dash.`,
 		Example: `  syncsh call counter inc 5
   syncsh call kv set colour '{r=1, g=2}' --json
   syncsh call kv set --json-args '"colour"' '{"rgb": [1, 2, 3]}'

@@ -61,7 +61,8 @@ func planRollback(d *command.Description, deployments []client.Deployment, names
 		undone := h.last[s.Name]
 		if undone.Previous == "" {
 			return nil, &command.Error{Code: command.CodeNotFound, Message: "no previous source of " + s.Name +
-				" is kept: the script is new or was empty, it was deployed before machine version 3, or later deploys evicted the old source"}
+				" is kept: the script is new or was empty, it was deployed before machine version 3, or later deploys evicted the old source; " +
+				"if only one of its modules was deployed, name that"}
 		}
 		named[s.Name] = true
 		then := WithRequired(nil, command.Script{Name: s.Name, Source: undone.Previous}, func(module string) (command.Script, bool) {
