@@ -79,7 +79,8 @@ func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []st
 		}
 	}
 	others = map[string]int{}
-	for _, gap := range g.unexplained(oldInit) {
+	gaps, _ := g.unexplained(oldInit)
+	for _, gap := range gaps {
 		path := briefPath(gap.path)
 		paths, others[path] = append(paths, path), gap.others
 	}
@@ -143,8 +144,8 @@ func (f *gapFinder) search(o *object, fields fieldTree) {
 }
 
 // unexplained returns one gap for each field, except for those that the old init set too and
-// that were gone before the migration.
-func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
+// that were gone before the migration. It returns those as stillNil.
+func (f *gapFinder) unexplained(oldInit InitFields) (gaps, stillNil []gap) {
 	reported := map[string]int{} // indexes into the result
 	for _, g := range f.gaps {
 		tree, wasSet := oldInit[g.definition]
@@ -152,6 +153,7 @@ func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
 			tree, wasSet = tree[field.String()]
 		}
 		if wasSet && g.wasNil {
+			stillNil = append(stillNil, g)
 			continue
 		}
 		if i, seen := reported[g.field()]; seen {
@@ -161,7 +163,7 @@ func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps
+	return gaps, stillNil
 }
 
 // findGaps searches the objects that the open dry run has finished migrating. The notes say
@@ -196,15 +198,21 @@ func (m *Machine) findGaps(before *Version) (f *gapFinder, notes []string) {
 const gapsShown = 10
 
 // gapWarnings returns the warnings about what f has found in a dry run that has been rolled back.
-// They are placed at the init of next, the program that was tried.
-func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
+// They are placed at the init of next, the program that was tried. It also returns Trial.StillNil.
+func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines, stillNil []string) {
 	var definitions []string
 	for _, g := range f.gaps {
 		if g.wasNil {
 			definitions = append(definitions, g.definition)
 		}
 	}
-	gaps := f.unexplained(m.initFields(definitions))
+	gaps, earlier := f.unexplained(m.initFields(definitions))
+	for _, g := range earlier[:min(len(earlier), gapsShown)] {
+		stillNil = append(stillNil, briefPath(g.path))
+	}
+	if len(earlier) > gapsShown {
+		stillNil = append(stillNil, "...")
+	}
 	for _, g := range gaps[:min(len(gaps), gapsShown)] {
 		init := next.class(&object{class: g.definition}).init
 		lines = append(lines, command.LintWarning(init.script, init.line, 1, ForgottenText(briefPath(g.path), g.others)))
@@ -212,7 +220,7 @@ func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
 	if more := len(gaps) - gapsShown; more > 0 {
 		lines = append(lines, fmt.Sprintf("more fields of init that are nil after the migration: %d", more))
 	}
-	return lines
+	return lines, stillNil
 }
 
 // ForgottenText returns the warning about a path that Forgotten has returned, given the number

@@ -26,6 +26,10 @@ type Trial struct {
 	// Forgotten names the fields that a new init sets, but that are nil after the migration,
 	// as lines for the deploy's report.
 	Forgotten []string
+	// StillNil has the first few other paths that init sets and that are nil after the migration.
+	// They were nil before, although the old init set them too. Either a method has removed them,
+	// or that init was deployed after the object was created.
+	StillNil []string
 }
 
 // FieldChanges lists the top-level fields that an object gains and loses.
@@ -129,7 +133,9 @@ func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 		gaps, t.Forgotten = m.findGaps(before) // last, because running init discards the deploy's events
 	})
 	if gaps != nil {
-		t.Forgotten = append(m.gapWarnings(gaps, t.After.prog), t.Forgotten...)
+		var warnings []string
+		warnings, t.StillNil = m.gapWarnings(gaps, t.After.prog)
+		t.Forgotten = append(warnings, t.Forgotten...)
 	}
 	return t
 }
@@ -178,25 +184,31 @@ func (m *Machine) preview(before *Version) []string {
 }
 
 // idleMigrations returns a line for each defined object that the open dry run has migrated
-// without changing it. An empty migrate declares that this is intended.
+// without changing it, or any of its instances. An empty migrate declares that this is intended.
 func (m *Machine) idleMigrations(before *Version, changed map[string]bool) (lines []string) {
 	instances := map[string]int{} // those migrated, by definition
+	busy := map[string]bool{}     // the definitions with an instance that differs
 	for _, name := range m.roots.names() {
 		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating && is.class != name {
 			instances[is.class]++
+			busy[is.class] = busy[is.class] || changed[name]
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.prog.defs)) {
 		was, is := before.roots.named(name), m.roots.named(name)
-		if was == nil || is == nil || was.version == is.version || is.migrating || changed[name] {
+		if was == nil || is == nil || was.version == is.version || is.migrating {
 			continue
 		}
-		if d := m.prog.class(is); d != nil && d.migrate != nil && len(d.migrate.fn.Proto.Code) > 1 { // an empty function only returns
+		switch d := m.prog.class(is); {
+		case d == nil || d.migrate == nil || len(d.migrate.fn.Proto.Code) <= 1: // an empty function only returns
+		case !changed[name]:
 			line := fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, was.version)
 			if instances[name] > 0 {
 				line += fmt.Sprintf(", nor in its instances (%d)", instances[name])
 			}
 			lines = append(lines, line)
+		case instances[name] > 0 && !busy[name]:
+			lines = append(lines, fmt.Sprintf("  %s: migrate from version %d changed nothing in its instances (%d)", name, was.version, instances[name]))
 		}
 	}
 	return lines
@@ -297,6 +309,13 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 		script = d.script
 	}
 	return methods, script
+}
+
+// HasField reports whether an object has a top-level field in the machine's current state, which
+// lacks the changes of a trial.
+func (o Outline) HasField(object, field string) bool {
+	found := o.roots.named(object)
+	return found != nil && found.table.GetString(nil, field) != lua.LNil
 }
 
 // Lacks reports whether there is a definition with this name, and it does not have the method,

@@ -43,7 +43,9 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed)
 		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
 		if !changed {
-			failing = append(failing, fieldsTurnedMethods(t, s, found)...)
+			failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), retiredFields(t, s))
+		} else {
+			doubtful = append(doubtful, missingOwnFields(t, s)...)
 		}
 		failing = append(failing, lostPrototypes(t, s)...)
 		if affected[s.Name] && strings.Contains(s.Source, "require") {

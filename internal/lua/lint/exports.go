@@ -107,6 +107,46 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	return found, absent
 }
 
+// missingOwnFields finds the uses in the module s of fields that its own table lacks. It accepts a
+// field that the module sets anywhere, or tests first.
+func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	if kind, _ := t.After.Export(s.Name, nil); kind != lua.LTTable {
+		return nil
+	}
+	c := walked(s)
+	if c == nil {
+		return nil
+	}
+	table, ok := c.returned().(*ast.IdentExpr)
+	if !ok {
+		return nil
+	}
+	tokens := tokenList(luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff")))
+	variables := map[string]export{table.Value: {module: strings.TrimSuffix(s.Name, ".lua")}}
+	used := map[moduleField]bool{} // unlike the tokens, this respects a variable that hides the table
+	for _, fn := range c.bodies {
+		for _, field := range fn.uses {
+			used[field] = true
+		}
+	}
+	tested := map[string]bool{}
+	for i, token := range tokens {
+		e, end := tokens.exportAt(i, variables)
+		if token.Str != table.Value || len(e.path) == 0 || !used[moduleField{s.Name, e.path[0]}] || c.fields[e.path[0]] {
+			continue
+		}
+		name := e.path[0]
+		if tokens.tests(i, end) || tokens.asksType(i) || tokens.is(i-1, syntax.TNot) && !tokens.beginsArguments(end) {
+			tested[name] = true
+		}
+		if kind, known := t.After.Export(s.Name, e.path[:1]); known && kind == lua.LTNil && !tested[name] {
+			at := tokens[i+2].Pos
+			found = append(found, luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column, Text: fmt.Sprintf("module %s has no field '%s'", e.module, name)})
+		}
+	}
+	return found
+}
+
 // wrongType explains why e, which has the type now after the deploy, can't be called or be an
 // operand any more. It returns "" if it can, or if the use was wrong before and is not new.
 func (e export) wrongType(t *luafsm.Trial, now lua.LValueType, called, operand, changed bool) string {

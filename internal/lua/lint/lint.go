@@ -126,12 +126,12 @@ type checker struct {
 	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
 	globals    map[string]bool // global names that this script assigns
-	sets       map[string]bool // those that this script may create outside migrate
-	refills    map[string]bool // those of them that it also sets outside init
-	setsAny    bool            // it assigns to an object's field by a computed name
+	sets       fieldSets
 	pending    []pending
 	calls      []helperCall
 	effects    []helperCall                     // calls to emit, after and cancel
+	changes    []helperCall                     // assignments to an object's state outside any method
+	timers     []reference                      // the methods that other methods pass to after
 	refs       map[*checkedFunc]map[*local]bool // the local functions that each function refers to
 	methods    []*checkedFunc
 	helpers    []*checkedFunc // local functions, ordered by where they end
@@ -175,7 +175,7 @@ func anyObject(string) bool { return true }
 func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
-	c.replaced, c.sets, c.refills = map[int]bool{}, map[string]bool{}, map[string]bool{}
+	c.replaced, c.sets = map[int]bool{}, fieldSets{}
 	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
 	c.dry = true
 	c.walk()

@@ -4,21 +4,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/yuin/gopher-lua/ast"
-
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// This file finds the uses of fields that a deploy's migrations remove.
+// This file finds the uses of fields that a deploy's migrations remove, and the timers that they omit.
 
 // removedFields finds the uses in s of fields that a migration removes from another script's
 // object. A script that also uses an added field, or calls a method that replaces the field, is
 // taken to be ready for both versions.
 func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	src, uses := migratedFields(t, s)
-	owners := ownerScripts{}
+	owners := checkerCache{}
 	for _, r := range uses {
 		fields := t.Migrated[r.object]
 		added := func(other reference) bool {
@@ -28,7 +25,7 @@ func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 			continue
 		}
 		// Another object may just have cleared the field, as by releasing a lock.
-		if owner := owners.of(t, r.object); fields.Raised || owner == nil || !owner.refills[r.member] {
+		if owner := owners.of(t, r.object); fields.Raised || owner == nil || !owner.sets.has(t.After, r.object, r.member, kindInit, kindMigrate) {
 			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member))
 		}
 	}
@@ -42,9 +39,9 @@ func (r reference) invokes(t *luafsm.Trial) bool {
 }
 
 // opaqueFields returns a note for each script that uses fields of another script's object which
-// a migration may have changed in ways that removedFields can't see.
+// a migration may have changed in ways that removedFields can't see, and one for Trial.StillNil.
 func opaqueFields(t *luafsm.Trial) (notes []string) {
-	owners := ownerScripts{}
+	owners := checkerCache{}
 	for _, s := range t.After.Scripts() {
 		var fields []string
 		_, uses := migratedFields(t, s)
@@ -58,31 +55,43 @@ func opaqueFields(t *luafsm.Trial) (notes []string) {
 			notes = append(notes, "not checked: whether the migration changes what "+s.Name+" uses of "+strings.Join(fields, ", "))
 		}
 	}
+	if len(t.StillNil) > 0 {
+		notes = append(notes, "not checked: whether migrate should set "+strings.Join(t.StillNil, ", ")+"; init does, but the value was nil before the migration too")
+	}
 	return notes
 }
 
 // mayBeRetired reports whether r uses a field of a migrated object that is nil for now, so that the
 // trial can't show its removal, and that the object's new script doesn't set.
-func mayBeRetired(t *luafsm.Trial, r reference, owners ownerScripts) bool {
+func mayBeRetired(t *luafsm.Trial, r reference, owners checkerCache) bool {
 	f := t.Migrated[r.object]
 	if !f.Raised || r.member == "" || r.called || r.member == "async" ||
 		slices.Contains(f.Kept, r.member) || slices.Contains(f.Added, r.member) || slices.Contains(f.Removed, r.member) {
 		return false
 	}
 	owner := owners.of(t, r.object)
-	return owner == nil || !owner.sets[r.member]
+	return owner == nil || !owner.sets.has(t.After, r.object, r.member, kindMigrate)
 }
 
-// ownerScripts caches the checkers of scripts, by their names.
-type ownerScripts map[string]*checker
+// checkerCache caches the checkers of scripts, by their names.
+type checkerCache map[string]*checker
 
 // of returns the checker of the script that defines an object after the deploy, or nil.
-func (o ownerScripts) of(t *luafsm.Trial, object string) *checker {
+func (o checkerCache) of(t *luafsm.Trial, object string) *checker {
 	_, script := t.After.Methods(object)
-	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 && o[script] == nil {
-		o[script] = walked(t.After.Scripts()[at])
+	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 {
+		return o.walked(t.After.Scripts()[at])
 	}
-	return o[script]
+	return nil
+}
+
+func (o checkerCache) walked(s command.Script) *checker {
+	c, cached := o[s.Name]
+	if !cached {
+		c = walked(s)
+		o[s.Name] = c
+	}
+	return c
 }
 
 // migratedFields returns the uses in s of the fields of other scripts' objects that a deploy
@@ -131,7 +140,36 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 		return nil
 	}
 	c := checkAmong(src, own)
-	migrating := map[string]bool{"migrate": true} // by the name of the method
+	for _, r := range c.usesAfterMigration() {
+		fields := t.Migrated[r.object]
+		if c.objects[r.object] == nil || r.fn.within().method == kindInit || r.invokes(t) || !slices.Contains(fields.Removed, r.member) {
+			continue
+		}
+		past := []command.MethodKind{kindMigrate}
+		if !fields.Raised { // otherwise a field of init is reported as forgotten
+			past = append(past, kindInit)
+		}
+		if !c.sets.has(t.After, r.object, r.member, past...) && !c.sets.has(t.After, r.object, computedField, past...) && len(found) < brokenCallsMax {
+			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member+", and no method sets it again"))
+		}
+	}
+	return found
+}
+
+// usesAfterMigration returns the uses of objects' members in all methods but those of migrateMethods.
+func (c *checker) usesAfterMigration() (uses []reference) {
+	migrating := c.migrateMethods()
+	for _, r := range c.reaching {
+		if method := r.fn.within(); r.member != "" && method.method != 0 && !migrating[method.name] {
+			uses = append(uses, r)
+		}
+	}
+	return uses
+}
+
+// migrateMethods returns the names of migrate and of the members that it uses, directly or indirectly.
+func (c *checker) migrateMethods() map[string]bool {
+	migrating := map[string]bool{"migrate": true}
 	for grew := true; grew; {
 		grew = false
 		for _, r := range c.reaching {
@@ -140,38 +178,37 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 			}
 		}
 	}
-	for _, r := range c.reaching {
-		method := r.fn.within()
-		if method.method == 0 || migrating[method.name] || c.setsAny || c.sets[r.member] || c.objects[r.object] == nil {
-			continue
+	return migrating
+}
+
+// unstartedTimers finds the timers that s adds to the init of a migrated object, and that its
+// migrate doesn't set.
+func unstartedTimers(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
+	isMigrated := func(object string) bool { return t.Migrated[object].Raised }
+	at := slices.IndexFunc(t.Before.Scripts(), named(s.Name))
+	if at < 0 || !slices.ContainsFunc(t.After.Defined(s.Name), isMigrated) {
+		return nil
+	}
+	old, c := walked(t.Before.Scripts()[at]), walked(s)
+	if old == nil || c == nil {
+		return nil
+	}
+	started := map[callee]bool{}
+	for _, r := range old.timers {
+		if r.fn.method == kindInit {
+			started[callee{object: r.object, name: r.member}] = true
 		}
-		if !r.invokes(t) && slices.Contains(t.Migrated[r.object].Removed, r.member) && len(found) < brokenCallsMax {
-			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member+", and no method sets it again"))
+	}
+	migrating := c.migrateMethods()
+	for _, r := range c.timers {
+		if migrating[r.fn.name] {
+			started[callee{object: r.object, name: r.member}] = true
+		}
+	}
+	for _, r := range c.timers {
+		if r.fn.method == kindInit && isMigrated(r.object) && !started[callee{object: r.object, name: r.member}] && len(found) < brokenCallsMax {
+			found = append(found, r.finding(c.src, "init sets a new timer for "+r.object+":"+r.member+", but does not run again; set it in migrate too"))
 		}
 	}
 	return found
-}
-
-// noteSet records that an assignment outside migrate may create a field. "self.n = self.n + 1"
-// can't, because it fails without the field.
-func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
-	if kind, _ := c.fn.context(); c.dry || kind == kindMigrate {
-		return
-	}
-	switch value := value.(type) {
-	case *ast.NilExpr:
-		return
-	case *ast.ArithmeticOpExpr:
-		if path := luacode.Path(field); path != "" && path == luacode.Path(value.Lhs) {
-			return
-		}
-	}
-	if name, ok := field.Key.(*ast.StringExpr); ok {
-		c.sets[name.Value] = true
-		if c.fn.within().method != kindInit {
-			c.refills[name.Value] = true
-		}
-	} else if c.placeOf(field.Object).root {
-		c.setsAny = true
-	}
 }

@@ -27,7 +27,7 @@ func (m moduleField) field(name string) moduleField {
 }
 
 // forbiddenInModules reports what the functions of modules may not do for the methods that use
-// them: calls such as os.time() for replicated code, emit for a query, and calls against the
+// them: calls such as os.time() for replicated code, emit or a write for a query, and calls against the
 // calling rules. Check accepts them, because a module may also serve other methods and clients.
 // They are only warnings, since the method may never take the branch that has the call.
 //
@@ -44,6 +44,12 @@ func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline) (out
 			if user := used.inMachine(p.fn); p.runs && user != "" && own[p.fn] == nil {
 				p.f.Text += fmt.Sprintf(" (%s uses this function)", user)
 				out = append(out, p.f)
+			}
+		}
+		for _, change := range c.changes {
+			if query := used[change.fn][command.QueryOnly]; query != "" && len(used[change.fn]) == 1 && own[change.fn] == nil {
+				change.at.Text = fmt.Sprintf("query methods can't change state (%s uses this function)", query)
+				out = append(out, change.at)
 			}
 		}
 		isOwn := func(call helperCall) bool { return own[call.fn] != nil }

@@ -23,7 +23,8 @@ type reference struct {
 	watched bool   // the member is named as a live query
 	at      string // the identifier that gives the position, if it is neither the member nor the object
 
-	prototype bool // the object is named as the prototype of a new instance
+	prototype   bool // the object is named as the prototype of a new instance
+	alternative bool // see noteAlternatives
 
 	// The other fields are set only if the member is called, directly or by pcall.
 	called     bool

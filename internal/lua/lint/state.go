@@ -144,11 +144,13 @@ func (c *checker) change(e, value ast.Expr) {
 		c.ignore(at, line, hiddenByAsync("field"))
 	}
 	switch {
+	case kind == 0:
+		c.changes = append(c.changes, helperCall{fn: c.fn, at: c.spot(at, line)})
 	case kind == command.QueryOnly:
 		c.report(at, line, "query methods can't change state")
 	case kind == command.Local && c.direct(a.Object):
 		c.reportAtClients(at, line, "local methods can't change state; %s", c.replicatedHint())
-	case kind != 0 && kind != command.Local && p.root && isField && d != nil && d.methods[k.Value] != 0 && !isNil:
+	case kind != command.Local && p.root && isField && d != nil && d.methods[k.Value] != 0 && !isNil:
 		c.report(at, line, "%s.%s can't be assigned: %s has a method of that name", p.object.name, k.Value, p.object.name)
 	}
 }
@@ -229,6 +231,9 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 	if key, ok := e.Args[min(1, len(e.Args)-1)].(*ast.StringExpr); ok && name == "rawset" && c.dry {
 		c.fields[key.Value] = true
 	}
+	if name == "rawset" && len(e.Args) > 2 {
+		c.noteSet(&ast.AttrGetExpr{Object: e.Args[0], Key: e.Args[1]}, e.Args[2])
+	}
 	if at, ok := e.Args[min(1, len(e.Args)-1)].(*ast.NumberExpr); ok && at.Value == "0" && !c.dry && (name == "table.remove" || name == "table.insert" && len(e.Args) > 2) {
 		c.report(last, e.Line(), "%s: list indexes start at 1", name)
 	}
@@ -245,6 +250,9 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 
 // effects are functions that only replicated code may call.
 var effects = map[string]bool{"emit": true, "after": true, "cancel": true}
+
+// machineOnly lists the other functions that client code lacks.
+var machineOnly = map[string]bool{"caller": true, "index": true, "random": true}
 
 func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	if !effects[f.Value] || c.dry || c.fn.chunk {
@@ -274,7 +282,11 @@ func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 		if written {
 			c.report(f.Value, f.Line(), "%s", luafsm.AfterFunction)
 		}
-		if name, ok := e.Args[1].(*ast.StringExpr); ok && own.complete() {
+		name, ok := e.Args[1].(*ast.StringExpr)
+		if ok {
+			c.timers = append(c.timers, reference{fn: c.fn, object: own.name, member: name.Value, at: f.Value, line: f.Line(), nth: c.occurrence(f.Value, f.Line())})
+		}
+		if ok && own.complete() {
 			if m, known := own.methods[name.Value]; !known || m != command.Replicated && m != 0 {
 				c.report(f.Value, f.Line(), "after: %s has no replicated method '%s'", own.name, name.Value)
 			}

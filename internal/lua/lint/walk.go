@@ -215,8 +215,10 @@ func (c *checker) expr(e ast.Expr) {
 	case *ast.FuncCallExpr:
 		c.call(e)
 	case *ast.LogicalOpExpr:
+		first := len(c.reaching)
 		c.expr(e.Lhs)
 		c.expr(e.Rhs)
+		c.noteAlternatives(e, first)
 	case *ast.RelationalOpExpr:
 		c.expr(e.Lhs)
 		c.expr(e.Rhs)

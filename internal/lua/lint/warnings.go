@@ -37,8 +37,11 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	related := WithRelated(scripts, t.After.Scripts())
 	warnings := slices.Concat(warningsAmong(related, &t.After), Undefined(scripts, t.After), UnknownToClients(scripts, t.After))
 	var notes []string
+	cache := checkerCache{}
 	for _, s := range scripts {
-		warnings = append(warnings, retiredFields(t, s)...)
+		if slices.Contains(t.After.Scripts(), s) { // an outdated startup file is skipped
+			warnings = slices.Concat(warnings, retiredFields(t, s), unsetFields(t, s, cache), unstartedTimers(t, s))
+		}
 		defined := t.After.Defined(s.Name)
 		for _, object := range defined {
 			if text := HiddenName(object); text != "" {

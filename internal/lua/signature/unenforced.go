@@ -31,7 +31,7 @@ var (
 	// punctuation matches the usual ways to start a remark directly after a type.
 	punctuation = regexp.MustCompile(`^[,;:.](\s|$)`)
 	// moreSyntax matches a tail that starts like a type or an operator.
-	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|<:|(extends|implements)\s|or\s+["'])`)
+	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|:\s*\{|<:|(extends|implements)\s|or\s+["'])`)
 	// bound matches a tail that starts with a comparison, as in ">= 0" and "(< 100)".
 	bound = regexp.MustCompile(`^[,;(]?\s*([<>]=?|[~!]=|≤|≥)\s*-?\d`)
 	// interval matches a tail that starts with a range, as in "1..10", "(1-10)", "from 1 to 10",

@@ -1,0 +1,136 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// fieldSets holds the assignments of a script that may create a top-level field of an object, by
+// the field's name.
+type fieldSets map[string]map[fieldSet]bool
+
+// These keys of fieldSets stand for a name that is known only at run time.
+const (
+	computedField    = "[object]"    // in an object's state
+	computedInHelper = "[parameter]" // in a helper's parameter, which is seldom an object
+)
+
+type fieldSet struct {
+	object string             // empty for a helper's parameter, which may be any object
+	in     command.MethodKind // 0 for a helper
+}
+
+// has reports whether the script may set an object's field, other than in the given kinds of method.
+func (s fieldSets) has(o luafsm.Outline, object, field string, except ...command.MethodKind) bool {
+	for set := range s[field] {
+		if !slices.Contains(except, set.in) && (set.object == "" || o.Prototype(set.object) == o.Prototype(object)) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteSet records an assignment that may create a field. "self.n = self.n + 1" can't, because it
+// fails without the field.
+func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
+	switch value := value.(type) {
+	case *ast.NilExpr:
+		return
+	case *ast.ArithmeticOpExpr:
+		if path := luacode.Path(field); path != "" && path == luacode.Path(value.Lhs) {
+			return
+		}
+	}
+	object, ok := c.mayBeObject(field.Object)
+	if c.dry || !ok {
+		return
+	}
+	name := computedField
+	if key, ok := field.Key.(*ast.StringExpr); ok {
+		name = key.Value
+	} else if object == "" {
+		name = computedInHelper
+	}
+	if c.sets[name] == nil {
+		c.sets[name] = map[fieldSet]bool{}
+	}
+	c.sets[name][fieldSet{object, c.fn.within().method}] = true
+}
+
+// mayBeObject reports whether e may well be an object, rather than some other table. The name is
+// empty if it is not known which.
+func (c *checker) mayBeObject(e ast.Expr) (name string, ok bool) {
+	id, ok := e.(*ast.IdentExpr)
+	if !ok {
+		return "", false
+	}
+	switch l := c.find(id.Value); {
+	case l == nil:
+		return id.Value, true
+	case l.holds.root && l.holds.object != nil:
+		return l.holds.object.name, true
+	default:
+		return "", l.holds.root || l.fn.method == 0 && (l.name == "self" || slices.Contains(l.fn.params, l))
+	}
+}
+
+// unsetFields finds the uses in s of fields of existing objects that are nil and will stay so,
+// because no script sets them. Such a field is misspelt, or an earlier migration has removed it.
+func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found []luafsm.Finding) {
+	src, f := luafsm.Parse(s)
+	if f != nil {
+		return nil
+	}
+	seen := map[callee]bool{}
+	for _, r := range checkAmong(src, foreignObjects(t.After, s)).usesAfterMigration() {
+		field := callee{object: r.object, name: r.member}
+		if seen[field] || r.called || r.watched || r.async || r.alternative || r.member == "async" {
+			continue
+		}
+		seen[field] = true
+		was, _ := t.Before.Methods(r.object)
+		is, _ := t.After.Methods(r.object)
+		if was == nil || was[r.member] != 0 || is[r.member] != 0 || t.Before.HasField(r.object, r.member) || slices.Contains(t.Migrated[r.object].Added, r.member) {
+			continue
+		}
+		if !maySet(t, r.object, r.member, cache) && len(found) < brokenCallsMax {
+			found = append(found, r.finding(src, r.object+"."+r.member+" is nil, and no script sets it"))
+		}
+	}
+	return found
+}
+
+// maySet reports whether a script may set an object's field after the deploy. It parses only the
+// scripts that define the object or are their modules, and those that have both names.
+func maySet(t *luafsm.Trial, object, field string, cache checkerCache) bool {
+	_, owner := t.After.Methods(object)
+	for _, s := range t.After.Scripts() {
+		own := s.Name == owner || slices.Contains(t.After.Modules(owner), s.Name)
+		if !own && !(strings.Contains(s.Source, object) && strings.Contains(s.Source, field)) {
+			continue
+		}
+		c := cache.walked(s)
+		if c == nil || c.sets.has(t.After, object, field) || c.sets.has(t.After, object, computedField) || own && len(c.sets[computedInHelper]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// noteAlternatives marks the references from the given one on, if e chooses between two fields, as
+// "stock.count or stock.n" does in a script that is ready for a migration.
+func (c *checker) noteAlternatives(e *ast.LogicalOpExpr, first int) {
+	_, left := e.Lhs.(*ast.AttrGetExpr)
+	_, right := e.Rhs.(*ast.AttrGetExpr)
+	if e.Operator == "or" && left && right {
+		for i := first; i < len(c.reaching); i++ {
+			c.reaching[i].alternative = true
+		}
+	}
+}
