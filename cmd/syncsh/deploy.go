@@ -35,6 +35,8 @@ takes strict from an object, or raises a version without a migrate function.
 would change in the state, and their timers and events. Warnings that start with
 a position in a file, such as those of 'syncsh check', don't affect the exit code.
 The last line of a dry run counts both kinds, and --json lists them as "warnings".
+A dry run only reads the source of the other methods; 'syncsh test' and 'syncsh
+rehearse' run them.
 
 A name such as queue refers to the built-in object, unless a file of that name
 exists. 'syncsh scripts --library' lists the built-in objects.
