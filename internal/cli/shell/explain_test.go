@@ -78,7 +78,7 @@ event    full by counter: 6
 timer    counter:inc(1) in 2.5s
 timers   1 cancelled
 nothing was changed`, `{"index":10,"clock_ms":1000,"results":[6],"steps":12,"steps_max":100,"bytes":3,"bytes_max":200,` +
-			`"changes":[{"path":"counter.value","old":1,"new":6},{"path":"counter.value","new":null}],"changes_left_out":2,` +
+			`"changes":[{"path":"counter.value","old":1,"new":6},{"path":"counter.value","new":null,"old_too_large":true}],"changes_left_out":2,` +
 			`"events":[{"object":"counter","topic":"full","values":[6]}],"timers":[{"id":3,"object":"counter","method":"inc","args":[1],"due_ms":3500}],"timers_cancelled":1}`},
 		{command.Explanation{Result: command.AppendError(nil, 10, command.CodeScript, "counter.lua:3: no", "counter.lua:3: in function two", nil)},
 			"error    script: counter.lua:3: no\ncharged  0 of 0 steps, 0 of 0 bytes\nchanges  none\nnothing was changed",
