@@ -83,8 +83,8 @@ func (s *Session) asReplicated(l *lua.LState) string {
 	return ""
 }
 
-// loadScript runs a deployed script as client code to collect its local methods. Replicated
-// and query methods are ignored. The script gets its own table of globals.
+// loadScript runs a deployed script as client code to collect its local methods. The script
+// gets its own table of globals.
 func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, error) {
 	proto, err := CompileScript(sc.Name, sc.Source)
 	if err != nil {
@@ -106,11 +106,11 @@ func (s *Session) loadScript(l *lua.LState, sc command.Script) (*localScript, er
 			return s.createObject(l)
 		}
 		if isInstance { // it has no methods of its own
-			return Return(l, definition(l))
+			return Return(l, s.definition(l, name))
 		}
 		t := out.objects[name]
 		if t == nil {
-			t = definition(l)
+			t = s.definition(l, name)
 			out.objects[name] = t
 		}
 		return Return(l, t)
@@ -155,9 +155,31 @@ func (s *Session) deployedModule(l *lua.LState, by *localScript, env *lua.LTable
 }
 
 // definition returns the table on which a script defines an object's methods.
-func definition(l *lua.LState) *lua.LTable {
-	t := l.NewTable()
-	t.RawSetString("replicated", l.NewTable())
+func (s *Session) definition(l *lua.LState, object string) *lua.LTable {
+	t, replicated := l.NewTable(), l.NewTable()
+	replicated.Metatable = functions(l, luastd.Library{"__newindex": func(l *lua.LState) int {
+		name, value := l.Get(2), l.Get(3)
+		if body, ok := value.(*lua.LFunction); ok {
+			value = l.NewFunction(s.throughLog(object, name.String(), body))
+		}
+		replicated.RawSet(name, value)
+		return 0
+	}})
+	t.RawSetString("replicated", replicated)
 	t.RawSetString("query", l.NewTable())
 	return t
+}
+
+// throughLog returns what client code calls as X.replicated.method(self, ...). If the body ran in
+// the client, it would change only copies of the state, and its calls would not be atomic.
+func (s *Session) throughLog(definition, method string, body *lua.LFunction) lua.LGFunction {
+	return func(l *lua.LState) int {
+		if self := proxyIn(l.Get(1)); self != nil {
+			if s.prototypeOf(l, self.name) == definition {
+				return s.invoke(l, self.name, method)
+			}
+			s.Warn(l, fmt.Sprintf("%s is not an instance of %s, so %s runs in the client, on copies of the state", self.name, definition, method))
+		}
+		return returnCall(l, body, Args(l, 1)...)
+	}
 }

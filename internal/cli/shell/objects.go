@@ -210,17 +210,19 @@ func (s *Session) receiver(l *lua.LState, object, method string) string {
 	if self == nil || self.name == object {
 		return object
 	}
-	prototype := func(name string) string {
-		d, err := s.about(l, name)
-		s.must(l, err)
-		o, _ := d.Object(name)
-		return cmp.Or(o.Prototype, name)
-	}
-	if prototype(self.name) == prototype(object) {
+	if s.prototypeOf(l, self.name) == s.prototypeOf(l, object) {
 		return self.name
 	}
 	s.Warn(l, fmt.Sprintf("%s.%s: %s has another prototype, so the call goes to %[1]s; write %[1]s:%[2]s(...) or %[3]s:%[2]s(...)", object, method, self.name))
 	return object
+}
+
+// prototypeOf returns the name of the object that defines an object's methods.
+func (s *Session) prototypeOf(l *lua.LState, object string) string {
+	d, err := s.about(l, object)
+	s.must(l, err)
+	o, _ := d.Object(object)
+	return cmp.Or(o.Prototype, object)
 }
 
 // checkMethod runs before v:name(...). It returns v, or raises an error if v is an object
