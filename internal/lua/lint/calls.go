@@ -27,7 +27,10 @@ func (c *checker) methodCall(e *ast.FuncCallExpr) {
 	if o, _ := c.receiver(e.Receiver); o != nil {
 		c.understood(o)
 		switch {
-		case c.reaches(o, e.Method, e.Line()), !c.inMachine():
+		case c.reaches(o, e.Method, e.Line()):
+		case c.fn.within().method == command.Local: // only a warning, because the method may not need its state
+			c.ignore(e.Method, e.Line(), fmt.Sprintf("the definition of %s has no state; write self:%s(...)", o.name, e.Method))
+		case !c.inMachine():
 		case c.callsSpecial(e.Method):
 			c.report(e.Method, e.Line(), "%s", notCallable(e.Method))
 		default:
