@@ -47,6 +47,8 @@ type Config struct {
 	Open func(s *Session, l *lua.LState)
 	// NilField, if set, is called when code reads object.name and gets nil.
 	NilField func(l *lua.LState, object, name string)
+	// Required, if set, is called when require has found a module in a file.
+	Required func(module, file, source string)
 }
 
 // A Session runs client-side Lua with a cluster's objects as globals.

@@ -107,6 +107,7 @@ type testRun struct {
 	assertions       int             // calls of the functions in assertionNames
 	reached          map[call]bool   // the assertions, definitions of tests and users that have run
 	checkedFields    map[string]bool // the names that checkField has seen
+	failedTimers     []string        // the methods whose timers have failed
 	out              outcome
 }
 
@@ -158,7 +159,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	}
 	p.session = shell.New(shell.Config{
 		Cluster: p.connect(w.NewClient("spec")), World: p.world, Out: p, Err: p, Warn: p.warn, Instructions: instructionsMax, Open: p.open,
-		NilField: p.checkField,
+		NilField: p.checkField, Required: p.checkRequired,
 	})
 	began := w.Elapsed()
 	err := p.session.Task(ctx, func(l *lua.LState) error {
@@ -235,12 +236,17 @@ func (p *testRun) judge(err error) {
 }
 
 // failedTimer matches what the state machine prints when a timer's call fails.
-var failedTimer = regexp.MustCompile(`^timer \S+ failed: .*`)
+var failedTimer = regexp.MustCompile(`^timer (\S+) failed: .*`)
 
 // print receives the output of replicated code.
 func (p *testRun) print(text string) {
-	if p.out.timer == "" {
-		p.out.timer = failedTimer.FindString(text)
+	if m := failedTimer.FindStringSubmatch(text); m != nil && !slices.Contains(p.failedTimers, m[1]) {
+		p.failedTimers = append(p.failedTimers, m[1])
+		if p.out.timer == "" {
+			p.out.timer = m[0]
+		} else {
+			p.warn(m[0])
+		}
 	}
 	fmt.Fprintln(p, text)
 }

@@ -91,6 +91,7 @@ func Load(paths []string) ([]*File, error) {
 			return nil, err
 		}
 	}
+	warnOfUnusedModules(files, given, names)
 	return files, nil
 }
 
