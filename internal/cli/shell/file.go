@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ type file struct {
 	seeker io.Seeker     // nil unless this is a regular file
 	closer io.Closer     // nil for the standard streams, which stay open
 	cmd    *exec.Cmd     // set by io.popen
+	failed error         // the error of an unbuffered write, until flush or close has reported it too
 	closed bool
 	busy   chan struct{} // non-nil while a task uses the file; closed when that task releases it
 }
@@ -133,7 +135,16 @@ func (f *file) write(text string) (err error) {
 		_, err = f.buffer.WriteString(text)
 	} else if err == nil {
 		_, err = io.WriteString(f.w, text)
+		f.failed = cmp.Or(f.failed, err)
 	}
+	return err
+}
+
+// takeFailure returns the error of an earlier write, once. Lua 5.1 buffers writes, so programs
+// often check only the result of flush or close.
+func (f *file) takeFailure() error {
+	err := f.failed
+	f.failed = nil
 	return err
 }
 

@@ -284,7 +284,9 @@ func (b *ioLibrary) write(l *lua.LState, f *file) int {
 	return b.result(l, lua.LTrue, f.write(all.String()))
 }
 
-func (b *ioLibrary) flush(l *lua.LState, f *file) int { return b.result(l, lua.LTrue, f.flush()) }
+func (b *ioLibrary) flush(l *lua.LState, f *file) int {
+	return b.result(l, lua.LTrue, errors.Join(f.takeFailure(), f.flush()))
+}
 
 func (b *ioLibrary) seek(l *lua.LState, f *file) int {
 	whence, ok := map[string]int{"set": io.SeekStart, "cur": io.SeekCurrent, "end": io.SeekEnd}[l.OptString(1, "cur")]
@@ -310,7 +312,7 @@ func (b *ioLibrary) setvbuf(l *lua.LState, f *file) int {
 // file came from io.popen.
 func (b *ioLibrary) close(l *lua.LState, f *file) int {
 	if f.closed = true; f.closer == nil {
-		return Return(l, lua.LTrue)
+		return fileResult(l, lua.LTrue, f.takeFailure())
 	}
 	delete(b.buffered, f)
 	err := errors.Join(f.flush(), f.closer.Close())
@@ -318,7 +320,7 @@ func (b *ioLibrary) close(l *lua.LState, f *file) int {
 		return b.result(l, lua.LNumber(b.sched.current.awaitCommand(f.cmd)), nil)
 	}
 	b.must(l, err)
-	return Return(l, lua.LTrue)
+	return fileResult(l, lua.LTrue, f.takeFailure())
 }
 
 func fileType(l *lua.LState) int {
