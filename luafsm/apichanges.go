@@ -27,7 +27,7 @@ func (p *program) removedBy(next *program) (lines []string) {
 		} else if !old.strict && d.strict {
 			lines = append(lines, name+": becomes strict: clients' arguments must now match its annotations")
 		}
-		var removed, hidden, exposed, changed, unchecked []string
+		var removed, hidden, exposed, changed, unchecked, redeclared []string
 		for _, was := range old.order {
 			switch now := d.methods[was.name]; {
 			case now == nil:
@@ -42,6 +42,9 @@ func (p *program) removedBy(next *program) (lines []string) {
 			if now := d.methods[was.name]; now != nil && was.served() && now.served() {
 				narrowed, untyped := was.retypedIn(now)
 				changed, unchecked = slices.Concat(changed, was.breaksCallers(now), narrowed), append(unchecked, untyped...)
+				if was.doc != now.doc && !slices.Equal(was.resultTypes(), now.resultTypes()) {
+					redeclared = append(redeclared, was.name)
+				}
 			}
 		}
 		list := func(text string, methods []string) {
@@ -54,6 +57,7 @@ func (p *program) removedBy(next *program) (lines []string) {
 		list("lets clients call methods that were private: ", exposed)
 		list("changes how methods are called: ", changed)
 		list("no longer checks arguments: ", unchecked)
+		list("declares other results, which may change what clients receive: ", redeclared)
 	}
 	return lines
 }
@@ -105,6 +109,14 @@ func (m *method) retypedIn(next *method) (narrowed, unchecked []string) {
 		}
 	}
 	return narrowed, unchecked
+}
+
+// resultTypes returns the types that the method's @return annotations name.
+func (m *method) resultTypes() (types []string) {
+	for _, result := range signature.Of(command.Method{Doc: m.doc}).Returns {
+		types = append(types, result.Type.String())
+	}
+	return types
 }
 
 // required returns the number of arguments that the method's annotations require.

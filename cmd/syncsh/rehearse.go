@@ -412,10 +412,13 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	case d.Kind != past.OtherState:
 		was, is := shell.ResultTexts(d.Was, d.Is)
 		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
+		if was == is {
+			fmt.Fprintf(w, "%sthey differ in a part that is not shown, or one has a list where the other has a map\n", indent)
+		}
 	case d.PathsErr != nil:
 		fmt.Fprintf(w, "%sthe paths are unknown: %v\n", indent, d.PathsErr)
 	case len(d.Paths) == 0:
-		fmt.Fprintf(w, "%sonly events or timers differ\n", indent)
+		fmt.Fprintf(w, "%sonly events or timers differ, or whether a table counts as a list\n", indent)
 	}
 	places, err := shell.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
 	for _, c := range places {
