@@ -21,6 +21,7 @@ import (
 type Past struct {
 	Identity  Identity
 	Snapshots []raft.SnapshotMeta // oldest first, without Sum
+	Torn      *Torn               // the unfinished write that LogEnd or CheckEnd last found at the end of the log
 	segments  []begun             // oldest first; there may be gaps
 	dir       *Dir
 	heads     map[string]head // cached file headers by name
@@ -91,10 +92,12 @@ func (p *Past) LogEnd() (raft.Index, error) {
 	if _, err := p.dir.begunAt(p.newest); err != nil {
 		return 0, err
 	}
-	if err := r.walk(0, func() error { return r.give(r.last.end, r.last.hard.Commit, nil) }); err != nil || !r.sealed {
+	err := r.walk(0, func() error { return r.give(r.last.end, r.last.hard.Commit, nil) })
+	p.Torn = r.torn
+	if err != nil || !r.sealed {
 		return r.last.end, err
 	}
-	_, err := p.dir.begunAt(p.newest + 1) // a running node may have started it meanwhile
+	_, err = p.dir.begunAt(p.newest + 1) // a running node may have started it meanwhile
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, damage(segmentName(p.newest+1), 0, "file is missing")
 	}
@@ -333,6 +336,7 @@ func (r *replay) checkEnd(f File, i int) (corruption error) {
 			}
 		}
 		if _, corruption = whole.endOf(i, next); corruption == nil {
+			r.torn = whole.torn
 			return nil
 		}
 	}

@@ -164,8 +164,12 @@ func (p *asked) momentAndTime(text string) (index uint64, ms int64, err error) {
 // state would pass for the current one.
 func (p *asked) now() (uint64, error) {
 	last, _ := p.Last()
-	if err := p.CheckEnd(); err != nil {
+	torn, err := p.CheckEnd()
+	if err != nil {
 		return 0, fmt.Errorf("the end of the log is unreadable, so the latest state is unknown: %w; use another node's directory, or specify an index up to %d", err, last)
+	}
+	if torn != nil { // not a doubt, because a running node may be in the middle of it
+		fmt.Fprintf(tty.Stderr, "syncsh: an unfinished write at %s@%d is left out\n", torn.File, torn.Offset)
 	}
 	return last, nil
 }

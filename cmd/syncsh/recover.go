@@ -144,6 +144,9 @@ func (f *recoverFlags) run() error {
 // recoveryNotes returns the reasons to doubt that c is the directory to recover.
 func recoveryNotes(c *persist.Contents, foreign []*persist.ForeignError) []string {
 	notes := append([]string{}, c.Notes...)
+	if c.Torn != nil {
+		notes = append(notes, fmt.Sprintf("an unfinished write at %s@%d will be truncated", c.Torn.File, c.Torn.Offset))
+	}
 	for _, f := range foreign {
 		notes = append(notes, f.Error())
 	}
@@ -168,9 +171,6 @@ func writePlan(w io.Writer, c *persist.Contents, notes []string) {
 	fmt.Fprintf(w, "%s is the directory of node %s (%s), cluster %s\n", c.Path, id.Name, id.NodeID, id.Cluster)
 	fmt.Fprintf(w, "voters: %s\n", strings.Join(voters, ", "))
 	fmt.Fprintf(w, "the log ends at %d and is known to be committed up to %d\n", last, commit)
-	if c.Torn != nil {
-		fmt.Fprintf(w, "an unfinished write at %s@%d will be truncated\n", c.Torn.File, c.Torn.Offset)
-	}
 	for _, d := range c.Damage {
 		fmt.Fprintf(w, "skipping a corrupt snapshot: %s\n", oneLine(d))
 	}

@@ -114,8 +114,11 @@ func (p *Past) checkLogReachesSnapshot() {
 func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
 
 // CheckEnd returns an error if the end of the log is lost. The index from Last is then not the
-// node's latest.
-func (p *Past) CheckEnd() error { return p.files.CheckEnd() }
+// node's latest. Otherwise it returns the unfinished write that follows that index, or nil.
+func (p *Past) CheckEnd() (*persist.Torn, error) {
+	err := p.files.CheckEnd()
+	return p.files.Torn, err
+}
 
 // HasAfter reports whether the readable log has an entry after index.
 func (p *Past) HasAfter(index uint64) bool {
@@ -390,5 +393,21 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 		last = e.Index
 		return nil
 	})
+	if err == nil && (lost != nil || last < p.last && p.ended == 0) {
+		return p.indexAfterGap(ms)
+	}
 	return uint64(last), ignore(err, errEnough)
+}
+
+// indexAfterGap is IndexAt for a time after the log's last timestamp, if a gap follows that entry.
+// Only the snapshot that ends the gap can tell whether the missing entries precede that time.
+func (p *Past) indexAfterGap(ms int64) (uint64, error) {
+	m, err := p.At(context.Background(), uint64(p.last)) // it replays no calls
+	if err != nil {
+		return 0, err
+	}
+	if m.Clock() > ms {
+		return 0, missing("that time is in a gap of this node's history, which has only the later state at index %d; try another node", p.last)
+	}
+	return uint64(p.last), nil
 }

@@ -309,6 +309,41 @@ func TestGapInHistory(t *testing.T) {
 	}
 }
 
+// A node installs a snapshot, and no call follows. A time before the snapshot's must not select it.
+func TestTimeInFinalGap(t *testing.T) {
+	for _, withEntry := range []bool{false, true} {
+		fs := persist.NewMemFS()
+		leader, w := newFakeNode(t, "leader", fs), newFakeNode(t, "n1", fs)
+		for _, n := range []*fakeNode{leader, w} {
+			n.deploy(builtinScript(t, "counter"))
+			n.commit(call("counter", "inc"))
+		}
+		leader.commit(call("counter", "inc"))
+		last := leader.commit(call("counter", "inc"))
+		s, err := w.dir.CreateSnapshot(leader.m.Index(), 1, raft.Configuration{})
+		w.must(err)
+		w.must(leader.m.Publish().Dump(s))
+		meta, err := s.Finish()
+		w.must(err)
+		save := raft.Save{Reset: &meta, HardState: &raft.HardState{Term: 1, Commit: meta.Index}}
+		if withEntry { // a new leader's entry has no timestamp
+			last++
+			save.Entries = []raft.Entry{{Index: raft.Index(last), Term: 1, Span: 1, Kind: raft.EntryNoop}}
+		}
+		w.must(w.dir.Append(save))
+		w.must(w.dir.Flush())
+
+		p := open(t, "n1", fs)
+		var missing *MissingError
+		if index, err := p.IndexAt(leader.clock - 1); !errors.As(err, &missing) {
+			t.Errorf("with an entry: %v; a time in the gap gives %d, %v", withEntry, index, err)
+		}
+		if index, err := p.IndexAt(leader.clock); err != nil || index != last {
+			t.Errorf("with an entry: %v; the snapshot's time gives %d, %v; want %d", withEntry, index, err, last)
+		}
+	}
+}
+
 // ledgerScript is a simplified version of the built-in ledger object. The built-in one would make
 // this test several times slower.
 const ledgerScript = `local Ledger = object "ledger"
