@@ -106,13 +106,13 @@ func (f *csvFile) next() (Row, error) {
 		if isTotal(cells[0]) {
 			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
-		if f.hasHeaderNames(cells, strings.EqualFold) {
+		if f.hasHeaderNames(cells, strings.EqualFold) || f.resemblesHeader(cells) {
 			f.options.noteOncef("line %d looks like a header, and is imported like any other row; if it is one, import the files separately", f.line)
 		}
 		if slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\x00") }) {
 			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged", f.line)
 		}
-		if strings.HasPrefix(cells[0], "\ufeff") {
+		if strings.HasPrefix(cells[0], bom) {
 			f.options.noteOncef("line %d starts with a byte order mark, which is imported as part of its first cell; were two files joined?", f.line)
 		}
 		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
@@ -221,13 +221,34 @@ func isTotal(cell string) bool {
 // repeatsHeader reports whether cells repeat the header, as in concatenated files. A single cell
 // does not count, because it may be a value that equals the name of its column.
 func (f *csvFile) repeatsHeader(cells []string) bool {
-	return len(cells) > 1 && slices.EqualFunc(cells, f.header, func(cell, name string) bool { return columnName(cell) == name })
+	return len(cells) > 1 && slices.EqualFunc(withoutEmptyEnd(cells), withoutEmptyEnd(f.header), func(cell, name string) bool { return columnName(cell) == name })
+}
+
+// withoutEmptyEnd removes the empty cells at the end of a row, whose number varies between files.
+func withoutEmptyEnd(cells []string) []string {
+	for len(cells) > 1 && strings.TrimSpace(cells[len(cells)-1]) == "" {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
+}
+
+// resemblesHeader reports whether at least half of the columns have their own name in cells, as
+// in the header of a similar file.
+func (f *csvFile) resemblesHeader(cells []string) bool {
+	same := 0
+	for _, c := range f.columns {
+		if strings.EqualFold(columnName(cells[c.index]), c.name) {
+			same++
+		}
+	}
+	return 2*same >= len(f.columns)
 }
 
 // hasHeaderNames reports whether cells are the header's names in any order. The rows below
 // such a header would be imported with their columns swapped.
 func (f *csvFile) hasHeaderNames(cells []string, same func(a, b string) bool) bool {
-	if len(cells) != len(f.header) {
+	cells = withoutEmptyEnd(cells)
+	if len(cells) != len(withoutEmptyEnd(f.header)) {
 		return false
 	}
 	matches := func(cell string) func(string) bool {
