@@ -78,6 +78,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))
 	checks = append(checks, leaseReads(s.Nodes)...)
 	checks = append(checks, authentication(s.Nodes)...)
+	checks = append(checks, unenforcedUsers(ctx, c, s, own)...)
 	checks = append(checks, certificates(s.Nodes, o.Client.Addrs)...)
 	checks = append(checks, missingCertificates(s.Nodes)...)
 	checks = append(checks, Overcommitted(s.Nodes)...)
@@ -405,6 +406,21 @@ func authentication(nodes []client.StatusNode) []Check {
 	}
 	return []Check{{"authentication", "", Warn, "anyone who can connect to " + strings.Join(open, " ") + " has full access",
 		"once all nodes and clients have credentials, restart with --key-file and without --insecure"}}
+}
+
+// unenforcedUsers warns if a cluster without a key has users, as after a restart without --key-file.
+func unenforcedUsers(ctx context.Context, c *client.Client, s *client.Status, own *client.NodeStatus) []Check {
+	if len(own.Keys) > 0 || s.Health != client.Healthy { // the query could time out, and doctor fails anyway
+		return nil
+	}
+	switch users, err := c.Users(ctx); {
+	case err != nil:
+		return []Check{{"authentication", "", Skip, "could not list the users: " + err.Error(), "without a key, their permissions are not enforced"}}
+	case len(users) > 0:
+		return []Check{{"authentication", "", Warn, "the cluster has users, but " + own.Name + " has no key, so anyone who can connect has full access",
+			"start the nodes with --key-file, or remove the users"}}
+	}
+	return nil
 }
 
 // Overcommitted warns if the settings allow some nodes to use more memory than they have.
