@@ -223,6 +223,9 @@ func generator(name string, write func([]command.Object, *signature.Signatures) 
 			return usage("--output %s would overwrite a script; name the file to generate", file)
 		}
 		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".lua") }) {
+			for _, text := range deploy.Shadowed(args) {
+				warn(cmd, text)
+			}
 			d, err := describeFiles(cmd.Context(), args)
 			if err != nil {
 				return err

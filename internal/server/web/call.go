@@ -310,8 +310,16 @@ func (s *Server) getState(w http.ResponseWriter, r *http.Request, a *account, o 
 	if err != nil {
 		return err
 	}
+	if bytes.Equal(res.Values, onlyNil) {
+		if text := a.checkPath(r.Context(), o.mode, r.PathValue("object"), path); text != "" {
+			j.warn(text)
+		}
+	}
 	return s.writeResult(w, res, j)
 }
+
+// onlyNil is the result of reading a path that has no value.
+var onlyNil = codec.AppendNil(codec.AppendArrayLen(nil, 1))
 
 // A returned value holds the declared types of a method's results.
 type returned struct {

@@ -102,6 +102,8 @@ func TestWarningsField(t *testing.T) {
 		{200, `/"warnings":.*argument 1 is sent as a string`, "GET /v1/call/kv/get/%5B9007199254740993%5D", "", ""},
 		{200, `/"warnings":.*trailing slash`, "GET /v1/call/kv/get/", "", ""},
 		{200, `/"warnings":.*can't be a key`, "GET /v1/state/kv/data/null", "", ""},
+		{200, `/"warnings":.*counter.get is a method`, "GET /v1/state/counter/get", "", ""},
+		{200, clean, "GET /v1/state/counter/absent", "", ""},
 		{200, `/"warnings":.*preference values=exat`, "GET /v1/call/counter/get", "", "Prefer: values=exat"},
 		{400, `/can't hold null`, "POST /v1/call/kv/set", `["a",[null]]`, `Prefer: Values = "exact"; x=1`},
 		{200, `/"warnings":.*credentials were not checked`, "GET /v1/call/counter/get", "", "Authorization: Basic YTpi"},

@@ -113,35 +113,36 @@ func (st *stream) setPath(r *http.Request) error {
 		return err
 	}
 	st.spec.Object, st.spec.MustExist, st.spec.Paged = r.PathValue("object"), true, true
-	st.checkPath(r.Context(), path)
+	if text := st.a.checkPath(r.Context(), st.o.mode, st.spec.Object, path); text != "" {
+		st.o.warn("%s", text)
+	}
 	st.spec.Keys, err = client.EncodeArgs(path...)
 	keys := codec.NewReader(st.spec.Keys)
 	st.path = codec.List(&keys, (*codec.Reader).Raw)
 	return err
 }
 
-// checkPath warns of a path that names a method. It reads only the local replica, and gives up
-// soon: the watch itself reports an outage.
-func (st *stream) checkPath(ctx context.Context, path []any) {
+// checkPath returns a warning if a path names a method, or else "". It reads only the local
+// replica, and gives up soon: the request itself reports an outage.
+func (a *account) checkPath(ctx context.Context, mode client.Mode, object string, path []any) (text string) {
 	if len(path) == 0 {
-		return
+		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, pathCheckTimeout)
 	defer cancel()
-	text := ""
 	for _, fresh := range []bool{false, true} { // a deploy may have replaced a cached method with a field
-		d, err := st.a.describe(ctx, &options{mode: localMode(st.o.mode)}, st.spec.Object, fresh)
+		d, err := a.describe(ctx, &options{mode: localMode(mode)}, object, fresh)
 		if err != nil {
-			return
+			return ""
 		}
 		if text = api.MethodPathWarning(d.object, path); text == "" {
-			return
+			return ""
 		}
 	}
-	st.o.warn("%s", text)
+	return text
 }
 
-// pathCheckTimeout limits how long checkPath may delay a stream.
+// pathCheckTimeout limits how long checkPath may delay a request.
 const pathCheckTimeout = time.Second
 
 func (st *stream) setTopic(topic, from, last string) (err error) {
