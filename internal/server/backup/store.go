@@ -75,7 +75,10 @@ func Upload(ctx context.Context, s Store, name string, file io.ReaderAt, meta ra
 	if err := readBack(ctx, s, name, meta); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		return fmt.Errorf("verify %s: %w", s.Location(name), errors.Join(err, s.Delete(ctx, name)))
+		if failed := s.Delete(ctx, name); failed != nil {
+			err = fmt.Errorf("%w; the file could not be deleted, so a restore may choose it: %w", err, failed)
+		}
+		return fmt.Errorf("verify %s: %w", s.Location(name), err)
 	}
 	return nil
 }
