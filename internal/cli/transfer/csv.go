@@ -74,6 +74,9 @@ func (f *csvFile) next() (Row, error) {
 		if f.limit.N == 0 {
 			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
 		}
+		if err == nil && f.line == f.headerLine {
+			f.warnIfMerged(cells)
+		}
 		if err == nil && f.line > f.headerLine && f.line < f.from && f.from <= f.lastLine(cells) {
 			f.options.notef("line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
 		}
