@@ -65,7 +65,7 @@ a count of the rest. Scripts, timers, settings and users are not compared.
 			}
 			w := newTable(tty.Stdout)
 			for _, c := range places {
-				fmt.Fprintf(w, "%s\t%s\n", c.Name(), c.Values())
+				fmt.Fprintf(w, "%s\t%s\n", c.Path, c.Values())
 			}
 			w.Flush()
 			switch {

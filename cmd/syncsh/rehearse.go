@@ -422,7 +422,7 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	}
 	places, err := shell.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
 	for _, c := range places {
-		fmt.Fprintf(w, "%s%s  %s\n", indent, c.Name(), c.Values())
+		fmt.Fprintf(w, "%s%s  %s\n", indent, c.Path, c.Values())
 	}
 	if more := len(d.Paths) - len(places) + int(d.PathsLeftOut); more > 0 {
 		fmt.Fprintf(w, "%sand %d more\n", indent, more)

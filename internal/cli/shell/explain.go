@@ -242,7 +242,7 @@ func (x *explanation) changed(changes []command.Changed) (err error) {
 	}
 	what := "changes"
 	for _, c := range x.Changes {
-		x.line(what, "%s  %s", c.Name(), c.Values())
+		x.line(what, "%s  %s", c.Path, c.Values())
 		what = ""
 	}
 	if x.LeftOut > 0 {
@@ -253,7 +253,7 @@ func (x *explanation) changed(changes []command.Changed) (err error) {
 
 // A ChangedPlace is a state path with its old and new values.
 type ChangedPlace struct {
-	Path string `json:"path"`
+	Path string `json:"path"`          // in Lua notation, with control characters and invalid UTF-8 escaped
 	Old  *any   `json:"old,omitempty"` // nil if too large
 	New  *any   `json:"new,omitempty"`
 
@@ -262,9 +262,6 @@ type ChangedPlace struct {
 
 	before, after string
 }
-
-// Name returns the path in Lua notation, escaped for display.
-func (c *ChangedPlace) Name() string { return harmless(c.Path) }
 
 // Values formats the change as "old -> new".
 func (c *ChangedPlace) Values() string { return c.before + " -> " + c.after }
@@ -276,7 +273,7 @@ func ChangedPlaces(changes []command.Changed) (places []ChangedPlace, err error)
 		if err != nil || len(keys) == 0 {
 			return nil, fmt.Errorf("invalid path in a state change: %w", err)
 		}
-		p := ChangedPlace{Path: lua.LVAsString(keys[0]) + pathText(keys[1:]), OldTooLarge: c.Old.TooLarge, NewTooLarge: c.New.TooLarge}
+		p := ChangedPlace{Path: harmless(lua.LVAsString(keys[0]) + pathText(keys[1:])), OldTooLarge: c.Old.TooLarge, NewTooLarge: c.New.TooLarge}
 		if p.before, p.Old, err = seen(c.Old); err != nil {
 			return nil, err
 		}
@@ -300,7 +297,7 @@ func PlaceValue(place string, path, value []byte) (where, text string, plain any
 	if err != nil {
 		return "", "", nil, err
 	}
-	return place + pathText(keys), text, *v, nil
+	return harmless(place + pathText(keys)), text, *v, nil
 }
 
 // ResultText formats an encoded result for display.
