@@ -48,13 +48,16 @@ func (r readOnlyFS) Open(path string) (File, error) {
 }
 
 // Lock locks the directory without creating the lock file. If that file is missing, the
-// directory is a copy that no node has used.
+// directory is usually a copy that no node has used.
 func (r readOnlyFS) Lock(path string) (io.Closer, error) {
 	if _, ok := r.fs.(osFS); !ok {
 		return r.fs.Lock(path)
 	}
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if err := checkDeletedLock(path); err != nil {
+			return nil, err
+		}
 		return io.NopCloser(nil), nil
 	}
 	if err != nil {

@@ -1,10 +1,12 @@
 package persist
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 )
 
@@ -65,7 +67,12 @@ func (osFS) SyncDir(path string) error { return syncDir(path) }
 
 func (osFS) Free(path string) (int64, error) { return freeBytes(path) }
 
+// Lock locks the file and, where possible, its directory. The second lock only serves
+// checkDeletedLock, so it doesn't matter if the file system lacks it or another program holds it.
 func (osFS) Lock(path string) (io.Closer, error) {
+	if err := checkDeletedLock(path); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
 		return nil, err
@@ -74,7 +81,34 @@ func (osFS) Lock(path string) (io.Closer, error) {
 		f.Close()
 		return nil, &fs.PathError{Op: "lock", Path: path, Err: err}
 	}
-	return f, nil
+	dir, err := lockDir(filepath.Dir(path), true)
+	if err != nil {
+		return f, nil
+	}
+	return osLock{dir, f}, nil
+}
+
+type osLock struct{ dir, file *os.File }
+
+func (l osLock) Close() error { return errors.Join(l.dir.Close(), l.file.Close()) }
+
+// checkDeletedLock returns ErrLocked if the lock file at path was deleted while its process still
+// runs. Locking a new file would let two processes write to one log.
+func checkDeletedLock(path string) error {
+	dir := filepath.Dir(path)
+	_, noLock := os.Stat(path)
+	_, noIdentity := os.Stat(filepath.Join(dir, IdentityFile))
+	if noLock == nil || noIdentity != nil {
+		return nil
+	}
+	f, err := lockDir(dir, false)
+	switch {
+	case err == nil:
+		return f.Close()
+	case errors.Is(err, ErrLocked):
+		return &fs.PathError{Op: "lock", Path: dir, Err: err}
+	}
+	return nil
 }
 
 // osFile is an *os.File whose Sync uses fdatasync, which avoids a second write for the

@@ -11,4 +11,6 @@ import (
 // has no lock that is released when the process exits.
 func lockFile(*os.File) error { return errors.ErrUnsupported }
 
+func lockDir(string, bool) (*os.File, error) { return nil, errors.ErrUnsupported }
+
 func syncDir(string) error { return nil }

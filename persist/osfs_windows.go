@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"errors"
 	"os"
 	"syscall"
 	"time"
@@ -36,6 +37,9 @@ func lockFile(f *os.File) error {
 	}
 	return os.NewSyscallError("LockFileEx", err)
 }
+
+// lockDir always fails. It is not needed, because Windows refuses to delete the open lock file.
+func lockDir(string, bool) (*os.File, error) { return nil, errors.ErrUnsupported }
 
 // syncDir does nothing: Windows cannot sync a directory, and NTFS journals renames in
 // order.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"math/rand"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -230,6 +231,25 @@ func TestLock(t *testing.T) {
 			must(t, d.Close())
 		})
 	}
+}
+
+// People take the lock file for a stale one and delete it. The directory must stay locked.
+func TestLockOutlivesItsFile(t *testing.T) {
+	path := t.TempDir()
+	d, err := Open(path, Options{})
+	must(t, err)
+	must(t, d.SetIdentity(Identity{NodeID: testNode, Name: "n1"}))
+	_ = os.Remove(filepath.Join(path, lockName)) // Windows refuses, which serves as well
+	for range 2 {
+		_, err = Inspect(path, InspectOptions{})
+		wantErr(t, err, ErrLocked)
+		_, err = Open(path, Options{})
+		wantErr(t, err, ErrLocked)
+	}
+	must(t, d.Close())
+	d, err = Open(path, Options{})
+	must(t, err)
+	must(t, d.Close())
 }
 
 func TestIdentity(t *testing.T) {
