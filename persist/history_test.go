@@ -2,6 +2,7 @@ package persist
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -26,7 +27,7 @@ type historyMember struct {
 
 func newHistoryMember(t *testing.T, fs FS, o Options) *historyMember {
 	t.Helper()
-	o.FS, o.SegmentBytes, o.Sync = fs, 4096, true
+	o.FS, o.SegmentBytes, o.Sync = fs, cmp.Or(o.SegmentBytes, 4096), true
 	d, err := Open("n", o)
 	if err != nil {
 		t.Fatal(err)

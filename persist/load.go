@@ -188,6 +188,9 @@ type replay struct {
 	prev   uint32 // header checksum of the last record
 	synced int64  // synced offset stored in the last record
 	torn   *Torn
+
+	// provesEnd makes walk search for records behind a blank header, which reads the whole segment.
+	provesEnd bool
 }
 
 func (r *replay) snapshotIndex() raft.Index {

@@ -70,8 +70,9 @@ func OpenPast(path string, f FS) (*Past, error) {
 	return p, nil
 }
 
-// CheckEnd returns an error if the newest segment is missing or has an unreadable header.
-// Entries treats such a segment as a gap, so the log would seem to end earlier than it does.
+// CheckEnd returns an error if the newest segment is missing or corrupt. Entries treats a segment
+// with an unreadable header as a gap, and a zeroed record as the end, so the log would seem to end
+// earlier than it does.
 func (p *Past) CheckEnd() error {
 	_, err := p.LogEnd()
 	return err
@@ -85,7 +86,7 @@ func (p *Past) LogEnd() (raft.Index, error) {
 	case p.newest == 0:
 		return 0, nil
 	}
-	r := &replay{d: p.dir}
+	r := &replay{d: p.dir, provesEnd: true}
 	if err := r.readHead(p.newest); err != nil {
 		return 0, err
 	}
@@ -282,6 +283,7 @@ func (r *replay) walk(i int, each func() error) error {
 	r.offset, r.prev = segmentHeadBytes, r.sums[i]
 	for last || r.offset != r.heads[i+1].prevEnd || r.prev != r.heads[i+1].prevSum {
 		var head, rec []byte
+		blank := true // the header is all zeros; reading rec may overwrite head
 		var h recordHead
 		var sum uint32
 		ok := r.offset+recordHeadBytes <= size
@@ -289,6 +291,7 @@ func (r *replay) walk(i int, each func() error) error {
 			if head, err = at(r.offset, recordHeadBytes); err != nil {
 				return err
 			}
+			blank = allZero(head)
 			h, sum, ok = parseHeadIn(head, place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}, size-r.offset)
 		}
 		if ok {
@@ -302,7 +305,7 @@ func (r *replay) walk(i int, each func() error) error {
 			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
 		switch {
-		case last && !ok && !allZero(head):
+		case last && !ok && (!blank || r.provesEnd):
 			return r.checkEnd(f, i)
 		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil

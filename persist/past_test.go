@@ -52,3 +52,54 @@ func TestPastReportsCorruptionInNewestSegment(t *testing.T) {
 		}
 	}
 }
+
+// Past must notice corruption in any record that others follow, wherever the record lies in its
+// read buffer, and even if its header is all zeros, as the end of the log is.
+func TestPastNoticesEveryCorruptRecord(t *testing.T) {
+	t.Chdir(t.TempDir())
+	k := newHistoryMember(t, OSFS(), Options{SegmentBytes: 4 * walkBytes})
+	const records, payloadBytes = 21, walkBytes / 9
+	payload := func(index raft.Index) []byte { return bytes.Repeat([]byte{byte(index)}, payloadBytes) }
+	for index := raft.Index(1); index <= records; index++ {
+		e := raft.Entry{Index: index, Term: 1, Span: 1, Kind: raft.EntryBatch, Data: payload(index)}
+		must(t, k.d.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: index - 1}, Entries: []raft.Entry{e}}))
+		must(t, k.d.Sync())
+	}
+	must(t, k.d.Close())
+	p, err := OpenPast("n", nil)
+	must(t, err)
+	must(t, p.CheckEnd())
+	name := filepath.Join("n", segmentName(p.newest))
+	intact, err := os.ReadFile(name)
+	must(t, err)
+	intact = bytes.TrimRight(intact, "\x00")
+	if len(intact) < walkBytes+2*payloadBytes {
+		t.Fatalf("the newest segment has only %d bytes", len(intact))
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY, 0)
+	must(t, err)
+	defer file.Close()
+
+	for offset := int64(segmentHeadBytes); ; {
+		h, _, ok := parseRecordHead(intact, place{node: p.Identity.NodeID, segment: p.newest, offset: offset})
+		next := offset + recordBytes(int(h.length))
+		if !ok || next+payloadBytes > int64(len(intact)) {
+			if offset < walkBytes {
+				t.Fatalf("the records end at offset %d", offset)
+			}
+			return
+		}
+		flipped := bytes.Clone(intact[offset:next])
+		flipped[recordHeadBytes] ^= 1
+		for how, corrupt := range map[string][]byte{"a flipped bit": flipped, "a zeroed header": make([]byte, recordHeadBytes)} {
+			_, err = file.WriteAt(corrupt, offset)
+			must(t, err)
+			if err := p.CheckEnd(); !errors.Is(err, ErrDamage) {
+				t.Errorf("%s at offset %d: %v", how, offset, err)
+			}
+			_, err = file.WriteAt(intact[offset:next], offset)
+			must(t, err)
+		}
+		offset = next
+	}
+}

@@ -101,6 +101,7 @@ also reach earlier entries, as far as the directory and its history have them.
 			if c.InUse {
 				fmt.Fprintln(tty.Stderr, "syncsh: "+inUse)
 			}
+			noteTorn(c.Torn)
 			for _, d := range c.Damage {
 				fmt.Fprintf(tty.Stderr, "syncsh: damaged: %s\n", oneLine(d))
 			}
@@ -121,6 +122,13 @@ also reach earlier entries, as far as the directory and its history have them.
 	}
 	cmd.AddCommand(cat)
 	return cmd
+}
+
+// noteTorn says that a command leaves out an unfinished write, unless torn is nil.
+func noteTorn(torn *persist.Torn) {
+	if torn != nil {
+		fmt.Fprintf(tty.Stderr, "syncsh: an unfinished write at %s@%d is left out\n", torn.File, torn.Offset)
+	}
 }
 
 // onePath accepts a single argument that is not empty, as an unset shell variable would be.

@@ -168,9 +168,7 @@ func (p *asked) now() (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("the end of the log is unreadable, so the latest state is unknown: %w; use another node's directory, or specify an index up to %d", err, last)
 	}
-	if torn != nil { // not a doubt, because a running node may be in the middle of it
-		fmt.Fprintf(tty.Stderr, "syncsh: an unfinished write at %s@%d is left out\n", torn.File, torn.Offset)
-	}
+	noteTorn(torn) // not a doubt, because a running node may be in the middle of the write
 	return last, nil
 }
 
