@@ -82,6 +82,7 @@ func (m *Machine) keepEvents(x *exec) {
 	for _, e := range x.events {
 		r.last++
 		b := appendEvent(nil, e)
+		m.rehearsal.noteEvent(r.last, b)
 		r.bytes += len(b)
 		err = cmp.Or(err, events.Set(lua.LNumber(r.last), lua.LString(b)))
 		if m.watches != nil && !m.current.dry {

@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -17,7 +18,7 @@ type Outcome struct {
 	Result []byte
 	Steps  uint64
 	State  Digest
-	Events uint64 // a hash of the events that it emitted; set only for the actual outcome
+	Events uint64 // a hash of the events that it emitted
 	Setup  Setup  // what it ran under; set only for the actual outcome
 	// NotRun means that no script saw the command: it was a retry that got its first result,
 	// or was rejected because of its session or its user. It is set only for the actual outcome.
@@ -62,6 +63,9 @@ type rehearsal struct {
 	tried   Outcome
 	charged Charges // total charges before the command ran
 	event   uint64  // the newest event before the command ran
+	// emitted holds a hash of each later event, by sequence number, because the state may keep
+	// none of them.
+	emitted map[uint64]uint64
 
 	timerError []byte // the result of the timer that the current command fired, if it failed
 }
@@ -278,6 +282,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		return
 	}
 	r.index, r.cmd = index, cmd
+	r.event, r.emitted = readRing(m.store.Section(sectionMachine), nil).last, nil
 	if r.scripts != nil && r.base != m.code {
 		r.load(m)
 	}
@@ -285,7 +290,7 @@ func (m *Machine) rehearse(index uint64, cmd []byte) {
 		r.try(m)
 	}
 	m.prog.x.fold()
-	r.charged, r.event = m.charged, readRing(m.store.Section(sectionMachine), nil).last
+	r.charged = m.charged
 }
 
 // try runs the command and rolls it back, as DryRun does.
@@ -303,6 +308,7 @@ func (r *rehearsal) try(m *Machine) {
 	x.fold()
 	r.tried.Result = r.reported(r.tried.Result)
 	r.tried.Steps, r.tried.State = m.charged.Steps-charged.Steps, m.store.Digest()
+	r.tried.Events = r.hashEvents(m)
 	m.store.Rollback()
 	m.current.in.t = nil
 	m.prog, m.code, m.roots, m.shared, m.charged = prog, in, rts, shared, charged
@@ -311,12 +317,22 @@ func (r *rehearsal) try(m *Machine) {
 	}
 }
 
-// hashEvents returns a hash of the events after a sequence number. Evicted ones count by their number.
-func (m *Machine) hashEvents(after uint64) (hash uint64) {
+// noteEvent records an encoded event, if the current command is being reported. r may be nil.
+func (r *rehearsal) noteEvent(seq uint64, event []byte) {
+	if r == nil || r.cmd == nil {
+		return
+	}
+	if r.emitted == nil {
+		r.emitted = map[uint64]uint64{}
+	}
+	r.emitted[seq] = xxh3.Hash(event)
+}
+
+// hashEvents returns a hash of the events that the current command has committed.
+func (r *rehearsal) hashEvents(m *Machine) (hash uint64) {
 	last := readRing(m.store.Section(sectionMachine), nil).last
-	for seq := after + 1; seq <= last; seq++ {
-		text, _ := m.store.Section(sectionEvents).Get(nil, lua.LNumber(seq)).(lua.LString)
-		hash = xxh3.HashStringSeed(string(text), hash+1)
+	for seq := r.event + 1; seq <= last; seq++ {
+		hash = xxh3.HashSeed(binary.LittleEndian.AppendUint64(nil, r.emitted[seq]), hash+1)
 	}
 	return hash
 }
@@ -328,7 +344,7 @@ func (m *Machine) happened(result []byte) {
 		return
 	}
 	m.prog.x.fold()
-	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: m.hashEvents(r.event), Setup: m.Setup()}
+	was := Outcome{Result: r.reported(result), Steps: m.charged.Steps - r.charged.Steps, State: m.store.Digest(), Events: r.hashEvents(m), Setup: m.Setup()}
 	was.NotRun = !m.current.ran
 	tried := &r.tried
 	if r.prog == nil {

@@ -98,7 +98,7 @@ const (
 	OtherError  Kind = "other error"
 	OtherResult Kind = "other result"
 	OtherState  Kind = "other state"
-	OtherEvents Kind = "other events" // only if states are not compared, since they include events
+	OtherEvents Kind = "other events" // only if states are not compared, or don't keep the events
 )
 
 var kinds = []Kind{FailsNow, WorksNow, OtherError, OtherResult, OtherState, OtherEvents}
@@ -485,7 +485,7 @@ func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outc
 	case kind != "":
 	case states && now.State != was.State:
 		kind = OtherState
-	case !states && now.Events != was.Events:
+	case now.Events != was.Events:
 		kind = OtherEvents
 	default:
 		return
