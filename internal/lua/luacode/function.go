@@ -31,6 +31,8 @@ type function struct {
 	places   places
 	operands []operand // in the order of their instructions
 	uses     map[*ast.AttrGetExpr]Use
+
+	unguarded map[ast.Expr]ast.Expr // what each call of Dialect.Target replaces, for error messages
 }
 
 type variable struct {

@@ -61,8 +61,8 @@ type Dialect struct {
 	// returns the receiver, or raises a clearer error than the call would.
 	//
 	// Target does the same for writes. It is called before an assignment to x.y.z, and
-	// before x or x.y is passed to a function in Writers. Its arguments are the variable x
-	// and the path.
+	// before x or x.y is passed to a function in Writers. Its arguments are x, which may be
+	// any expression, and the path.
 	//
 	// Receiver and Target may be nil.
 	Receiver, Target lua.LValue

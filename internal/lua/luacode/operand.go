@@ -97,6 +97,9 @@ func findOperand(p *lua.FunctionProto, pc, n int) (found operand) {
 // works records the operands of the last instruction, numbering them from n.
 func (f *function) works(n int, operands ...ast.Expr) {
 	for i, e := range operands {
+		if written, ok := f.unguarded[e]; ok {
+			e = written
+		}
 		o := operand{pc: f.here() - 1, n: n + i, at: f.places.of(e)}
 		if o.kind, o.name = f.describe(e); o.kind != "" || o.at.Column > 0 {
 			f.operands = append(f.operands, o)

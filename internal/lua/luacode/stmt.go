@@ -259,8 +259,8 @@ func (f *function) target(e ast.Expr) target {
 	return target{}
 }
 
-// guarded rewrites the table expression in an assignment such as x.y.z = v, so that the
-// root variable x is passed through Dialect.Target. An assignment to x.y needs no guard,
+// guarded rewrites the table expression in an assignment such as w.x.y.z = v, so that
+// w and w.x are passed through Dialect.Target. An assignment to x.y needs no guard,
 // because the table is the variable itself.
 func (f *function) guarded(object ast.Expr, whole ast.Expr) ast.Expr {
 	a, ok := object.(*ast.AttrGetExpr)
@@ -268,11 +268,11 @@ func (f *function) guarded(object ast.Expr, whole ast.Expr) ast.Expr {
 		return object
 	}
 	out := *a
-	if id, ok := a.Object.(*ast.IdentExpr); ok {
-		out.Object = passed(f.d.Target, id, Path(whole))
-	} else {
-		out.Object = f.guarded(a.Object, whole)
+	out.Object = passed(f.d.Target, f.guarded(a.Object, whole), Path(whole))
+	if f.unguarded == nil {
+		f.unguarded = map[ast.Expr]ast.Expr{}
 	}
+	f.unguarded[out.Object] = a.Object
 	return &out
 }
 
