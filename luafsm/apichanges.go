@@ -39,7 +39,11 @@ func (p *program) removedBy(next *program) (lines []string) {
 			case was.private() && now.served():
 				exposed = append(exposed, was.name)
 			}
-			if now := d.methods[was.name]; now != nil && was.served() && now.served() {
+			switch now := d.methods[was.name]; {
+			case now == nil || was.served() && now.kind == command.Local: // listed above
+			case !was.served() || !now.served():
+				changed = append(changed, was.breaksCallers(now)...)
+			default:
 				narrowed, untyped := was.retypedIn(now)
 				changed, unchecked = slices.Concat(changed, was.breaksCallers(now), narrowed), append(unchecked, untyped...)
 				if was.doc != now.doc && !slices.Equal(was.resultTypes(), now.resultTypes()) {
@@ -69,7 +73,7 @@ func (m *method) breaksCallers(next *method) (changes []string) {
 	if m.kind != next.kind {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
 	}
-	was, is := m.arguments(), next.arguments()
+	was, is := m.passed(), next.passed()
 	moved := !next.variadic() && (len(is) < len(was) || m.variadic())
 	for i, name := range was {
 		moved = moved || name != "..." && name != "_" && (i >= len(is) || is[i] != name)

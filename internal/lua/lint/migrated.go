@@ -156,9 +156,9 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	return found
 }
 
-// usesAfterMigration returns the uses of objects' members in all methods but those of migrateMethods.
+// usesAfterMigration returns the uses of objects' members in all methods but those that migrate reaches.
 func (c *checker) usesAfterMigration() (uses []reference) {
-	migrating := c.migrateMethods()
+	migrating := c.reachedFrom("migrate")
 	for _, r := range c.reaching {
 		if method := r.fn.within(); r.member != "" && method.method != 0 && !migrating[method.name] {
 			uses = append(uses, r)
@@ -167,18 +167,24 @@ func (c *checker) usesAfterMigration() (uses []reference) {
 	return uses
 }
 
-// migrateMethods returns the names of migrate and of the members that it uses, directly or indirectly.
-func (c *checker) migrateMethods() map[string]bool {
-	migrating := map[string]bool{"migrate": true}
+// reachedFrom returns the names of a method and of the members that it uses, directly or indirectly.
+func (c *checker) reachedFrom(method string) map[string]bool {
+	reached := map[string]bool{method: true}
 	for grew := true; grew; {
 		grew = false
 		for _, r := range c.reaching {
-			if r.member != "" && migrating[r.fn.within().name] && !migrating[r.member] {
-				migrating[r.member], grew = true, true
+			if r.member != "" && reached[r.fn.within().name] && !reached[r.member] {
+				reached[r.member], grew = true, true
 			}
 		}
 	}
-	return migrating
+	return reached
+}
+
+// timersOf returns the timers that a method sets, directly or through other methods.
+func (c *checker) timersOf(method string) []reference {
+	reached := c.reachedFrom(method)
+	return slices.DeleteFunc(slices.Clone(c.timers), func(r reference) bool { return !reached[r.fn.name] })
 }
 
 // unstartedTimers finds the timers that s adds to the init of a migrated object, and that its
@@ -194,19 +200,11 @@ func unstartedTimers(t *luafsm.Trial, s command.Script) (found []luafsm.Finding)
 		return nil
 	}
 	started := map[callee]bool{}
-	for _, r := range old.timers {
-		if r.fn.method == kindInit {
-			started[callee{object: r.object, name: r.member}] = true
-		}
+	for _, r := range slices.Concat(old.timersOf("init"), c.timersOf("migrate")) {
+		started[callee{object: r.object, name: r.member}] = true
 	}
-	migrating := c.migrateMethods()
-	for _, r := range c.timers {
-		if migrating[r.fn.name] {
-			started[callee{object: r.object, name: r.member}] = true
-		}
-	}
-	for _, r := range c.timers {
-		if r.fn.method == kindInit && isMigrated(r.object) && !started[callee{object: r.object, name: r.member}] && len(found) < brokenCallsMax {
+	for _, r := range c.timersOf("init") {
+		if isMigrated(r.object) && !started[callee{object: r.object, name: r.member}] && len(found) < brokenCallsMax {
 			found = append(found, r.finding(c.src, "init sets a new timer for "+r.object+":"+r.member+", but does not run again; set it in migrate too"))
 		}
 	}
