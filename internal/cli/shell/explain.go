@@ -111,6 +111,9 @@ func (s *Session) luaExplain(l *lua.LState) int {
 	if err != nil {
 		s.Raise(l, fmt.Errorf("invalid response from the cluster: %w", err))
 	}
+	if x.Error == nil {
+		s.checkSurplus(l, object, m, Args(l, 4))
+	}
 	if s.JSON.Load() {
 		api.WriteJSON(s, x) // write errors are ignored, as in writeLine
 	} else {

@@ -207,9 +207,17 @@ func (o *Options) checkArity(row Row) {
 		o.notef("%s receives the whole row as %q, not the column of that name; columns are not matched to parameters", o.Method, o.Params[args-1].Name)
 	case args == 1 && len(o.Params) > 1 && !o.Params[1].Optional:
 		o.notef("%s receives the row as %q and nil as %q; --key passes a column first and the row second", o.Method, o.Params[0].Name, o.Params[1].Name)
+	case args == 2 && o.expectsValue(o.Params[0]):
+		o.notef("%s receives only the key as %q, and the row as %q; omit --key, or pass --no-key for an export", o.Method, o.Params[0].Name, o.Params[1].Name)
 	case args < len(o.Params) && !o.Params[args].Optional:
 		o.notef("%s receives nil as %q; if that is intended, annotate the parameter as optional", o.Method, o.Params[args].Name)
 	}
+}
+
+// expectsValue reports whether a parameter is evidently not meant for a key.
+func (o *Options) expectsValue(p signature.Field) bool {
+	kind := o.Declared.Resolve(p.Type).Kind
+	return p.Name == valueColumn || kind == signature.Record || kind == signature.Map || kind == signature.List
 }
 
 // checkRowType warns if a row with named fields goes to a parameter that is annotated as something
