@@ -56,7 +56,7 @@ func (c *comparison) fits(was, is Type) bool {
 		return false
 	}
 	if was.Kind == Named || is.Kind == Named {
-		pair := was.String() + " " + is.String()
+		pair := string(appendIdentity(appendIdentity(nil, was), is))
 		if slices.Contains(c.open, pair) { // a recursive type
 			return true
 		}
@@ -101,6 +101,20 @@ func (c *comparison) fits(was, is Type) bool {
 		fits = c.fits(was.Of[i], is.Of[i]) && fits
 	}
 	return fits
+}
+
+// appendIdentity appends what tells a type from all others. Unlike Type.String, it differs between
+// the instances of a generic type.
+func appendIdentity(b []byte, t Type) []byte {
+	t = exact(t)
+	b = fmt.Appendf(b, "%d%q(", t.Kind, t.Text)
+	for _, part := range t.Of {
+		b = appendIdentity(b, part)
+	}
+	for _, f := range t.Fields {
+		b = appendIdentity(fmt.Appendf(b, "%q%t", f.Name, f.Optional), f.Type)
+	}
+	return append(b, ')')
 }
 
 // asRecord describes a list or a tuple in the terms of a record.

@@ -8,12 +8,12 @@ import (
 
 func TestCompare(t *testing.T) {
 	read := func(annotation string) (Field, Types) {
-		source := "---@alias Maybe integer|nil\n---@alias Tree {[string]: Tree, n?: integer}\n\n---@param x " + annotation + "\nfunction S.query:m(x) end"
+		source := "---@alias Maybe integer|nil\n---@alias Tree {[string]: Tree, n?: integer}\n---@alias List<T> T[]\n\n---@param x " + annotation + "\nfunction S.query:m(x) end"
 		s, err := ReadStrict([]command.Script{{Name: "s.lua", Source: source}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := s.Contract(Method{Name: "m", Script: "s.lua", Line: 5, Params: []string{"x"}, Kind: command.QueryOnly, Strict: true})
+		c, err := s.Contract(Method{Name: "m", Script: "s.lua", Line: 6, Params: []string{"x"}, Kind: command.QueryOnly, Strict: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,6 +42,9 @@ func TestCompare(t *testing.T) {
 		{`boolean`, `true|false`, true},
 		{`Maybe`, `integer?`, true},
 		{`Tree`, `Tree`, true},
+		{`List<List<integer>>`, `List<List<number>>`, true},
+		{`List<List<number>>`, `List<List<integer>>`, false},
+		{`List<{r: List<number>}>`, `List<{r: List<integer>}>`, false},
 	} {
 		was, wasTypes := read(c.was)
 		is, isTypes := read(c.is)
