@@ -7,6 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -263,9 +264,13 @@ type Outline struct {
 	code  *code
 	prog  *program
 	roots *roots
+	types *scriptTypes
 }
 
-func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots} }
+// scriptTypes caches the types that a script and its modules declare, by the script's name.
+type scriptTypes map[string]signature.Types
+
+func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots, &scriptTypes{}} }
 
 // Scripts returns the scripts, which the caller must not modify.
 func (o Outline) Scripts() []command.Script { return o.code.scripts }
@@ -411,10 +416,28 @@ func (o Outline) Position(object, method string) (script string, line int) {
 
 // Required returns the number of arguments that a method's annotations require.
 func (o Outline) Required(object, method string) int {
-	if m := o.method(object, method); m != nil {
+	m := o.method(object, method)
+	if m == nil {
+		return 0
+	}
+	params := signature.Of(command.Method{Params: m.passed(), Doc: m.doc}).Params
+	if m.contract != nil || !slices.ContainsFunc(params, func(p signature.Field) bool { return p.Type.Kind == signature.Named }) {
 		return m.required()
 	}
-	return 0
+	return o.typesOf(m.script).Required(params)
+}
+
+// typesOf returns the classes and aliases of a script and its modules.
+func (o Outline) typesOf(script string) signature.Types {
+	types, cached := (*o.types)[script]
+	if !cached {
+		modules := map[string]bool{}
+		o.prog.modules.addRequired(modules, script)
+		unrelated := func(s command.Script) bool { return s.Name != script && !modules[s.Name] }
+		types = signature.ReadTypes(slices.DeleteFunc(slices.Clone(o.code.scripts), unrelated))
+		(*o.types)[script] = types
+	}
+	return types
 }
 
 // Params returns the names of a method's parameters, which the caller must not modify. The last
