@@ -374,6 +374,9 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	switch {
 	case len(g.Differences) > 0:
 		fmt.Fprintf(w, "other state than the replay with the new scripts arrives at (replayed -> migrated):\n%s\n", strings.Join(g.Differences, "\n"))
+	case len(g.Renumbered) > 0:
+		fmt.Fprintf(w, "the replay with the new scripts arrives at the same state, except for numbers taken for the ids of pending timers (replayed -> migrated):\n%s\n",
+			strings.Join(g.Renumbered, "\n"))
 	case g.Compared && !g.CreatesOnly:
 		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
 	}

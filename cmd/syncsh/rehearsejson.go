@@ -33,6 +33,7 @@ type (
 		Losses      []lossJSON `json:"losses"`
 		Forgotten   []string   `json:"fields_missing"`           // set by init, but nil after the migration
 		Untimed     []string   `json:"timers_untimed,omitempty"` // objects whose timers' due times are not compared
+		Renumbered  []string   `json:"taken_for_timer_ids,omitempty"`
 	}
 	pendingJSON struct {
 		Fired       int                `json:"fired"`
@@ -103,7 +104,7 @@ func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
 	}
 	if g := r.Migration; g != nil {
-		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed}
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed, g.Renumbered}
 		for _, l := range g.Losses {
 			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
 		}

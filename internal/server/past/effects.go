@@ -72,8 +72,8 @@ func effectsOf(m *luafsm.Machine, lastEvent uint64) effects {
 	v := m.Publish()
 	defer v.Release()
 	events, _ := v.EventsAfter(lastEvent, math.MaxInt)
-	for _, event := range events {
-		e.add(fmt.Sprintf("events %q from %s", event.Topic, event.Object), string(event.Values))
+	for position, event := range events {
+		e.add(fmt.Sprintf("events %q from %s", event.Topic, event.Object), fmt.Sprintf("%d %s", position, event.Values))
 	}
 	if evicted := int(v.LastEvent()-lastEvent) - len(events); evicted > 0 {
 		e["events that are no longer retained"] = effect{count: evicted}

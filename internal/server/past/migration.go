@@ -25,6 +25,9 @@ type Migration struct {
 	Compared    bool
 	Differences []string
 	Losses      []Loss
+	// Renumbered describes the numbers that differ as the ids of pending timers do, if nothing else
+	// in the objects differs. They need not be ids.
+	Renumbered []string
 	// Untimed lists the objects whose timers were compared without their due times. Their init or
 	// migrate sets a timer, and the replay runs it at another time.
 	Untimed []string
@@ -149,6 +152,9 @@ func (s *migrated) compare(r replay) *Migration {
 		defer reference.Release()
 		timers := pendingTimers(replayed)
 		g.Differences = luafsm.SummarizeRenumbered(reference, after, existing, counterparts(timers, s.timers))
+		if len(g.Differences) == 0 && len(timers) > 0 {
+			g.Renumbered = luafsm.Summarize(reference, after, existing)
+		}
 		g.Differences = append(g.Differences, timersOf(timers, timed).differences(timersOf(s.timers, timed))...)
 	}
 	fewerInAll := countValues(after) < countValues(before)
