@@ -104,6 +104,12 @@ func (p *testRun) checkAssertArguments(l *lua.LState) {
 func (p *testRun) observeCatch(catch lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		called := l.Get(1)
+		if caller := luacode.Caller(l); caller.Exists() && !p.isOwn(caller.Function()) {
+			if fn := p.callbackOf(called); fn != nil {
+				p.callbacks[fn]++
+				defer func() { p.callbacks[fn]-- }()
+			}
+		}
 		n := catch(l)
 		if n < 2 || l.Get(-n) != lua.LFalse {
 			return n

@@ -110,6 +110,11 @@ func (p *testRun) finish() error {
 		}
 		functions = append(functions, p.session.Unfinished(c.process)...)
 	}
+	for fn, running := range p.callbacks {
+		if running > 0 && slices.ContainsFunc(p.withHelpers(fn), hasAssertion) {
+			functions = append(functions, fn)
+		}
+	}
 	for _, fn := range functions {
 		if p.isOwn(fn) {
 			left = append(left, fmt.Sprintf("%s:%d: this timer or callback had not finished when the test ended; wait for it, or stop it", fn.Proto.SourceName, fn.Proto.LineDefined))

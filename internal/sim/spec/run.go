@@ -101,13 +101,14 @@ type testRun struct {
 	// asserted is the message of the last failed assertion. hidden is the message of the first one
 	// that a local method could have caught.
 	asserted, hidden string
-	caughtAssert     string          // "file:line:" of the first assert that failed in a local method's callback
-	failedAssert     string          // the message of the spec's last failed assert since t:fails was called
-	active           bool            // the test has called assert, or a method of t other than t:log
-	assertions       int             // calls of the functions in assertionNames
-	reached          map[call]bool   // the assertions, definitions of tests and users that have run
-	checkedFields    map[string]bool // the names that checkField has seen
-	failedTimers     []string        // the methods whose timers have failed
+	caughtAssert     string                 // "file:line:" of the first assert that failed in a local method's callback
+	failedAssert     string                 // the message of the spec's last failed assert since t:fails was called
+	active           bool                   // the test has called assert, or a method of t other than t:log
+	assertions       int                    // calls of the functions in assertionNames
+	reached          map[call]bool          // the assertions, definitions of tests and users that have run
+	checkedFields    map[string]bool        // the names that checkField has seen
+	failedTimers     []string               // the methods whose timers have failed
+	callbacks        map[*lua.LFunction]int // how often each of the spec's functions is being run by a method such as queue:run
 	out              outcome
 }
 
@@ -140,6 +141,7 @@ func worldSeed(name string, seed uint64) uint64 {
 // means that the test could not be run.
 func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64, story func(string)) (*testRun, error) {
 	p := &testRun{conf: c, file: f, name: name, seed: seed, clients: map[string]*lua.LTable{}, reached: map[call]bool{}, checkedFields: map[string]bool{}}
+	p.callbacks = map[*lua.LFunction]int{}
 	w := lab.New(lab.Config{Seed: worldSeed(name, seed), Nodes: c.Nodes, Memo: &c.memo, Story: story, Print: p.print})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
