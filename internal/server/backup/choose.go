@@ -86,11 +86,8 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 
 // laterThan returns the last of a cluster's backups that were taken after its highest one, or "".
 // There is one if the cluster was put back to an earlier state. Only generated names have a
-// reliable time, and a manual backup may overlap another.
+// reliable time, but copying can only make the highest one seem later. A manual backup may overlap another.
 func laterThan(highest Backup, backups []Backup) (file string) {
-	if _, generated := parseName(highest.File); !generated {
-		return ""
-	}
 	last := highest.Time
 	for _, b := range backups {
 		_, generated := parseName(b.File)
