@@ -34,7 +34,7 @@ func (d difference) appliesTo(target scope) bool { return d.scope == everywhere 
 
 var differences = []difference{
 	{
-		description: "`#t` stops at the first nil",
+		description: "`#t` stops at the first nil, although client code may miss one after index 64",
 		reason:      "Lua 5.1 may stop at any gap",
 		wantResults: map[string]string{
 			`#{1, 2, nil, 4}`: `2`,
