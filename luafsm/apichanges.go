@@ -12,10 +12,17 @@ import (
 
 // This file describes, for a dry run's report, how a deploy changes what clients can call.
 
-// removedBy lists, for each object, the methods that exist in p but not in next. It also lists
+// A codeChange holds the code without and with a deploy.
+type codeChange struct {
+	before, after Outline
+	results       signature.Matcher
+}
+
+// apiChanges lists, for each object, the methods that the deploy removes. It also lists
 // those that clients can no longer call, or not as before, and the private ones that they now can.
 // It names an object that becomes strict, and warns of one that stops being strict.
-func (p *program) removedBy(next *program) (lines []string) {
+func (c *codeChange) apiChanges() (lines []string) {
+	p, next := c.before.prog, c.after.prog
 	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 		o := &object{class: name}
 		old, d := p.class(o), next.class(o)
@@ -42,11 +49,11 @@ func (p *program) removedBy(next *program) (lines []string) {
 			switch now := d.methods[was.name]; {
 			case now == nil || was.served() && now.kind == command.Local: // listed above
 			case !was.served() || !now.served():
-				changed = append(changed, was.breaksCallers(now)...)
+				changed = append(changed, c.breaksCallers(was, now)...)
 			default:
 				narrowed, untyped := was.retypedIn(now)
-				changed, unchecked = slices.Concat(changed, was.breaksCallers(now), narrowed), append(unchecked, untyped...)
-				if was.doc != now.doc && !slices.Equal(was.resultTypes(), now.resultTypes()) {
+				changed, unchecked = slices.Concat(changed, c.breaksCallers(was, now), narrowed), append(unchecked, untyped...)
+				if !c.sameResults(was, now) {
 					redeclared = append(redeclared, was.name)
 				}
 			}
@@ -69,7 +76,7 @@ func (p *program) removedBy(next *program) (lines []string) {
 // breaksCallers describes the differences in a method's next definition that existing callers would
 // notice: another kind, or a parameter that is dropped, moves, or is new and required. A new name
 // counts too, because HTTP clients may pass arguments by name.
-func (m *method) breaksCallers(next *method) (changes []string) {
+func (c *codeChange) breaksCallers(m, next *method) (changes []string) {
 	if m.kind != next.kind {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
 	}
@@ -82,7 +89,7 @@ func (m *method) breaksCallers(next *method) (changes []string) {
 	if m.variadic() {
 		named--
 	}
-	if moved || next.required() > named {
+	if moved || len(is) > named && c.after.required(next) > named {
 		changes = append(changes, fmt.Sprintf("%s(%s) becomes %[1]s(%[3]s)", m.name, strings.Join(was, ", "), strings.Join(is, ", ")))
 	}
 	return changes
@@ -105,30 +112,24 @@ func (m *method) retypedIn(next *method) (narrowed, unchecked []string) {
 		case at < 0:
 			continue
 		}
-		switch fits, loses := signature.Compare(old[at], m.contract.types, is, next.contract.types); {
-		case !fits:
+		fits, loses := signature.Compare(old[at], m.contract.types, is, next.contract.types)
+		if !fits {
 			narrowed = append(narrowed, is.Name+" of "+m.name+" (rejects values that were valid)")
-		case loses:
+		}
+		if loses {
 			unchecked = append(unchecked, is.Name+" of "+m.name)
 		}
 	}
 	return narrowed, unchecked
 }
 
-// resultTypes returns the types that the method's @return annotations name.
-func (m *method) resultTypes() (types []string) {
-	for _, result := range signature.Of(command.Method{Doc: m.doc}).Returns {
-		types = append(types, result.Type.String())
-	}
-	return types
-}
-
-// required returns the number of arguments that the method's annotations require.
-func (m *method) required() int {
-	if m.contract != nil {
-		return m.contract.types.Required(m.contract.Params)
-	}
-	return signature.Types(nil).Required(signature.Of(command.Method{Params: m.passed(), Doc: m.doc}).Params)
+// sameResults reports whether two definitions of a method declare the same results.
+func (c *codeChange) sameResults(m, next *method) bool {
+	was, wasTypes := c.before.signature(m)
+	is, isTypes := c.after.signature(next)
+	return slices.EqualFunc(was.Returns, is.Returns, func(a, b signature.Field) bool {
+		return (a.Name == "...") == (b.Name == "...") && c.results.Same(a, wasTypes, b, isTypes)
+	})
 }
 
 // passed returns the parameters that a caller passes, for a method of any kind.

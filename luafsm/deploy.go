@@ -90,7 +90,8 @@ func (m *Machine) activate(scripts []command.Script, by string) (report []string
 		u.line("timers that waited for their method will fire now (%d)", n)
 	}
 	if m.current.dry { // only the dry run's report is shown to the client
-		u.lines = slices.Concat(m.orphans(p, u.roots, scripts, newestTimer), u.lines, m.prog.removedBy(p), m.sharedModules(p, next, scripts), m.reinstated(scripts))
+		change := &codeChange{before: m.outline(), after: newOutline(next, p, u.roots)}
+		u.lines = slices.Concat(m.orphans(change, scripts, newestTimer), u.lines, change.apiChanges(), m.sharedModules(p, next, scripts), m.reinstated(scripts))
 	}
 	if !m.limits.has(quirkNoLineage) {
 		m.noteDeployed(scripts)
@@ -283,7 +284,14 @@ func (u *upgrade) line(format string, args ...any) {
 // initialise runs a new object's init, with the budget of a call.
 func (u *upgrade) initialise(o *object) error {
 	u.line("%s: new, version %d (%s)", o.name, o.version, u.p.defs[o.name].script)
-	return u.p.x.portion(u.m.limits.instructions, remedyCall, func() error { return u.p.method(o, u.p.class(o).init) })
+	return u.p.x.portion(u.m.limits.instructions, remedyCall, func() error {
+		init := u.p.class(o).init
+		if init == nil || !u.m.current.dry {
+			return u.p.method(o, init)
+		}
+		_, err := u.p.tryMethod(o, init)
+		return err
+	})
 }
 
 // migrate brings an existing object up to its definition's version.

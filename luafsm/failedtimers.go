@@ -194,19 +194,20 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 	return n
 }
 
-// orphans returns warnings about pending and parked timers whose methods the new program p removes,
+// orphans returns warnings about pending and parked timers whose methods a deploy removes,
 // or gives parameters that their arguments don't fit. The deploy of the scripts has itself set the
 // timers after the id newest.
-func (m *Machine) orphans(p *program, r *roots, scripts []command.Script, newest int64) (warnings []string) {
-	if !m.prog.losesMethods(p) && !p.losesMethods(m.prog) {
+func (m *Machine) orphans(c *codeChange, scripts []command.Script, newest int64) (warnings []string) {
+	p, r := c.after.prog, c.after.roots
+	if !c.before.losesMethods(c.after) && !c.after.losesMethods(c.before) {
 		return nil
 	}
 	counts, misfits, restored := map[string]int{}, map[string]int{}, map[string]int{}
 	arities := map[*method]arity{}
-	arityOf := func(in *program, o *object, name string) arity {
-		mt := in.class(o).methods[name]
+	arityOf := func(in Outline, o *object, name string) arity {
+		mt := in.prog.class(o).methods[name]
 		if _, known := arities[mt]; !known {
-			arities[mt] = mt.arity()
+			arities[mt] = in.arity(mt)
 		}
 		return arities[mt]
 	}
@@ -224,11 +225,11 @@ func (m *Machine) orphans(p *program, r *roots, scripts []command.Script, newest
 		case had && !has:
 			counts[o.class+":"+method]++
 		case had:
-			if arityOf(p, o, method).breaks(arityOf(m.prog, o, method), args.Len()) {
+			if arityOf(c.after, o, method).breaks(arityOf(c.before, o, method), args.Len()) {
 				misfits[o.class+":"+method]++
 			}
 		case has && id <= newest && !rolledBack[p.class(o).script]:
-			if !arityOf(p, o, method).fits(args.Len()) {
+			if !arityOf(c.after, o, method).fits(args.Len()) {
 				restored[o.class+":"+method]++
 			}
 		}
@@ -270,9 +271,9 @@ func (a arity) breaks(was arity, args int) bool {
 }
 
 // arity counts a parameter towards least unless it is annotated with an optional type.
-func (m *method) arity() (a arity) {
+func (o Outline) arity(m *method) (a arity) {
 	params := signature.Of(command.Method{Name: m.name, Kind: m.kind, Params: m.arguments(), Doc: m.doc}).Params
-	a.most, a.named, a.required = len(params), len(params), m.required()
+	a.most, a.named, a.required = len(params), len(params), o.required(m)
 	for i, p := range params {
 		switch {
 		case p.Name == "...":
@@ -284,16 +285,16 @@ func (m *method) arity() (a arity) {
 	return a
 }
 
-// losesMethods reports whether replacing p with next may remove a replicated method, or change
+// losesMethods reports whether replacing o with next may remove a replicated method, or change
 // the number of arguments that it expects.
-func (p *program) losesMethods(next *program) bool {
-	for name, d := range p.defs {
-		now := next.defs[name]
+func (o Outline) losesMethods(next Outline) bool {
+	for name, d := range o.prog.defs {
+		now := next.prog.defs[name]
 		if now == nil || now.prototype != d.prototype {
 			return true
 		}
 		for _, mt := range d.order {
-			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || kept.arity() != mt.arity()) {
+			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || next.arity(kept) != o.arity(mt)) {
 				return true
 			}
 		}

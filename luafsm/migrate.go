@@ -115,16 +115,10 @@ func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
 		warn("%s: version %d has no function migrate, so the state stays as it is; if that is intended, define an empty one", o.name, d.version)
 		return nil
 	}
+	unfinished, err := u.p.tryMethod(o, d.migrate, lua.LNumber(from))
 	if params := d.migrate.arguments(); len(params) < 2 || params[1] == "..." {
-		return u.p.method(o, d.migrate, lua.LNumber(from))
+		return err
 	}
-	x, unfinished := u.p.x, false
-	x.mode, x.object = modeReplicated, o.name
-	err := x.run(func() {
-		call(x.L, d.migrate.fn, 1, o.table.UserData(), lua.LNumber(from))
-		unfinished = lua.LVAsBool(x.L.Get(-1))
-		x.L.Pop(1)
-	})
 	if err == nil && unfinished {
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s:%d:1: %s:migrate returned a cursor, but would not be called again; add stepwise = true to the object's options",
 			d.migrate.script, d.migrate.line, d.name)}

@@ -63,6 +63,8 @@ type program struct {
 	broken      bool // the Lua state may differ from other replicas' and must be renewed
 
 	loading *Source // the script whose chunk is running
+
+	discarded []Discarded // set only by a dry run, at most one for each method
 }
 
 // A namespace is the value of X.replicated, X.query or, with kindLocal, X itself.

@@ -5,9 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
-	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -31,13 +29,15 @@ type Trial struct {
 	// They were nil before, although the old init set them too. Either a method has removed them,
 	// or that init was deployed after the object was created.
 	StillNil []string
+	// Discarded lists the init and migrate methods that returned a result to no effect.
+	Discarded []Discarded
 }
 
 // FieldChanges lists the top-level fields that an object gains and loses.
 type FieldChanges struct {
 	Added, Removed []string
-	// Opaque lists the fields whose changes are not known: the tables that the object keeps, or
-	// all its fields if the migration continues in steps.
+	// Opaque lists the fields whose changes are not known: the tables that the object keeps and the
+	// values that change their type, or all its fields if the migration continues in steps.
 	Opaque []string
 	// Kept lists the other fields that the object had.
 	Kept []string
@@ -80,10 +80,10 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 		}
 		each(is.table, before.state, func(field string, value lua.LValue) {
 			_, isTable := state.TableOf(value)
-			switch {
-			case !is.migrating && is.table.GetString(nil, field) == lua.LNil:
+			switch now := is.table.GetString(nil, field); {
+			case !is.migrating && now == lua.LNil:
 				c.Removed = append(c.Removed, field)
-			case is.migrating || isTable && c.Raised:
+			case is.migrating || c.Raised && (isTable || now.Type() != value.Type()):
 				c.Opaque = append(c.Opaque, field)
 			default:
 				c.Kept = append(c.Kept, field)
@@ -131,6 +131,7 @@ func (m *Machine) Try(cmd []byte, clock int64, preview bool) Trial {
 			t.Preview = slices.Concat(m.preview(before), m.previewEffects(lastTimer, waiting))
 		}
 		t.Migrated = m.migrated(before)
+		t.Discarded = m.prog.discarded
 		gaps, t.Forgotten = m.findGaps(before) // last, because running init discards the deploy's events
 	})
 	if gaps != nil {
@@ -259,212 +260,9 @@ func (d *previewed) Changed(path []lua.LValue, value lua.LValue) {
 	d.values(valueAt(d.before, path), value)
 }
 
-// An Outline describes what deployed scripts offer each other.
-type Outline struct {
-	code  *code
-	prog  *program
-	roots *roots
-	types *scriptTypes
-}
-
-// scriptTypes caches the types that a script and its modules declare, by the script's name.
-type scriptTypes map[string]signature.Types
-
-func (m *Machine) outline() Outline { return Outline{m.code, m.prog, m.roots, &scriptTypes{}} }
-
-// Scripts returns the scripts, which the caller must not modify.
-func (o Outline) Scripts() []command.Script { return o.code.scripts }
-
-// Modules returns the names of the modules that a script required directly while it was loaded.
-// The caller must not modify them.
-func (o Outline) Modules(script string) []string { return o.prog.modules.required[script] }
-
-// Prototype returns the name of the definition that supplies an object's methods, or "" if there
-// is none.
-func (o Outline) Prototype(object string) string {
-	if found := o.roots.named(object); found != nil && o.prog.class(found) != nil {
-		return o.prog.class(found).name
-	}
-	return ""
-}
-
-// Defined returns the sorted names of the objects that a script defines.
-func (o Outline) Defined(script string) (objects []string) {
-	for name, d := range o.prog.defs {
-		if d.script == script {
-			objects = append(objects, name)
-		}
-	}
-	slices.Sort(objects)
-	return objects
-}
-
-// Methods returns an object's methods and the script that defines them. The map is nil if
-// there is no such object, and empty if no script defines it any more.
-func (o Outline) Methods(object string) (methods map[string]command.MethodKind, script string) {
-	found := o.roots.named(object)
-	if found == nil {
-		return nil, ""
-	}
-	methods = map[string]command.MethodKind{}
-	if d := o.prog.class(found); d != nil {
-		for name, mt := range d.methods {
-			methods[name] = mt.kind
-		}
-		script = d.script
-	}
-	return methods, script
-}
-
-// HasField reports whether an object has a top-level field in the machine's current state, which
-// lacks the changes of a trial.
-func (o Outline) HasField(object, field string) bool {
-	found := o.roots.named(object)
-	return found != nil && found.table.GetString(nil, field) != lua.LNil
-}
-
-// Lacks reports whether there is a definition with this name, and it does not have the method,
-// which may be init or migrate.
-func (o Outline) Lacks(definition, method string) bool {
-	switch d := o.prog.defs[definition]; {
-	case d == nil:
-		return false
-	case method == "init" && d.init != nil, method == "migrate" && d.migrate != nil:
-		return false
-	default:
-		return d.methods[method] == nil
-	}
-}
-
-// Export returns the type of the value at a path in a module's table. The known result is false
-// if an __index function may supply the value, or if the path leads through a string or false.
-func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {
-	v := o.export(script, path)
-	if v == nil {
-		return lua.LTNil, false
-	}
-	if _, isTable := state.TableOf(v); isTable {
-		return lua.LTTable, true
-	}
-	return v.Type(), true
-}
-
-// Callable reports whether the value at a path in a module's table is known to be a function, or
-// a table with __call.
-func (o Outline) Callable(script string, path []string) bool {
-	v := o.export(script, path)
-	if v == nil {
-		return false
-	}
-	if t, ok := state.TableOf(v); ok {
-		return t.Metatable() != nil && t.Metatable().GetString(nil, "__call") != lua.LNil
-	}
-	return v.Type() == lua.LTFunction
-}
-
-// export returns the value at a path in a module's table, or Go's nil if it is unknown.
-func (o Outline) export(script string, path []string) lua.LValue {
-	v := o.prog.modules.results[script]
-	for _, field := range path {
-		t, isTable := state.TableOf(v)
-		switch {
-		case isTable:
-			v = inherited(t, field)
-		case v == nil || v == lua.LFalse || v.Type() == lua.LTString: // false often stands for an optional table
-			return nil
-		default:
-			return lua.LNil
-		}
-	}
-	return v
-}
-
-// inherited returns a field of t or of the tables that it inherits from. It returns Go's nil if
-// that would take running code.
-func inherited(t *state.Table, field string) lua.LValue {
-	const depthMax = 100 // __index may form a cycle
-	for range depthMax {
-		v := t.GetString(nil, field)
-		if v != lua.LNil || t.Metatable() == nil {
-			return v
-		}
-		index := t.Metatable().GetString(nil, "__index")
-		if index == lua.LNil {
-			return lua.LNil
-		}
-		var isTable bool
-		if t, isTable = state.TableOf(index); !isTable {
-			return nil
-		}
-	}
-	return nil
-}
-
-// Private reports whether an object has a private method of the given name.
-func (o Outline) Private(object, method string) bool {
-	m := o.method(object, method)
-	return m != nil && m.private()
-}
-
-// Position returns the script and line that define a method's function.
-func (o Outline) Position(object, method string) (script string, line int) {
-	if m := o.method(object, method); m != nil {
-		return m.script, m.line
-	}
-	return "", 0
-}
-
-// Required returns the number of arguments that a method's annotations require.
-func (o Outline) Required(object, method string) int {
-	m := o.method(object, method)
-	if m == nil {
-		return 0
-	}
-	params := signature.Of(command.Method{Params: m.passed(), Doc: m.doc}).Params
-	if m.contract != nil || !slices.ContainsFunc(params, func(p signature.Field) bool { return p.Type.Kind == signature.Named }) {
-		return m.required()
-	}
-	return o.typesOf(m.script).Required(params)
-}
-
-// typesOf returns the classes and aliases of a script and its modules.
-func (o Outline) typesOf(script string) signature.Types {
-	types, cached := (*o.types)[script]
-	if !cached {
-		modules := map[string]bool{}
-		o.prog.modules.addRequired(modules, script)
-		unrelated := func(s command.Script) bool { return s.Name != script && !modules[s.Name] }
-		types = signature.ReadTypes(slices.DeleteFunc(slices.Clone(o.code.scripts), unrelated))
-		(*o.types)[script] = types
-	}
-	return types
-}
-
-// Params returns the names of a method's parameters, which the caller must not modify. The last
-// may be "...".
-func (o Outline) Params(object, method string) []string {
-	if m := o.method(object, method); m != nil {
-		return m.passed()
-	}
-	return nil
-}
-
-// Strict reports whether a method checks the arguments of clients' calls.
-func (o Outline) Strict(object, method string) bool {
-	m := o.method(object, method)
-	return m != nil && m.contract != nil
-}
-
 // KeepsCode reports whether the deploy certainly leaves a method's code as it is, along with the
 // variables and functions of its script that it uses. Its annotations may change.
 func (t *Trial) KeepsCode(object, method string) bool {
 	was, is := t.Before.method(object, method), t.After.method(object, method)
 	return was != nil && is != nil && was.fn != nil && is.fn != nil && sameCode(was.fn.Proto, is.fn.Proto) && sameHelpers(was, is)
-}
-
-func (o Outline) method(object, name string) *method {
-	if found := o.roots.named(object); found != nil && o.prog.class(found) != nil {
-		return o.prog.class(found).methods[name]
-	}
-	return nil
 }

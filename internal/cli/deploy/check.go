@@ -72,7 +72,8 @@ var raisedLimits = map[string]float64{
 
 // tryAlone deploys scripts on an empty state machine with the given settings. It returns the
 // errors, or else the calls between the scripts that would fail, the missing fields of modules, the
-// methods that loading leaves undefined, the unknown names in local methods, and the hidden requires.
+// methods that loading leaves undefined, the unknown names in local methods, the hidden requires, and
+// the results of init.
 func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, broken []luafsm.Finding) {
 	m := luafsm.NewCurrent(luafsm.Options{})
 	for name, value := range settings {
@@ -88,6 +89,9 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 	lines, broken := lint.BrokenCalls(&trial)
 	for _, line := range lines {
 		broken = append(broken, findingsIn(lint.CallOf(line), scripts)...)
+	}
+	if len(trial.Discarded) > 0 {
+		broken = append(broken, lint.Discarded(&trial, lint.Arguments(scripts))...)
 	}
 	return nil, slices.Concat(broken, lint.Undefined(scripts, trial.After), lint.UnknownToClients(scripts, trial.After), lint.HiddenRequires(scripts, trial.After))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -21,7 +22,8 @@ func Arguments(scripts []command.Script) []luafsm.Finding { return argumentsAmon
 
 // argumentsAmong is like Arguments, but also checks the calls of deployed objects.
 func argumentsAmong(scripts []command.Script, called Called) (out []luafsm.Finding) {
-	all, _ := definitions(slices.Concat(called.Scripts, scripts))
+	all, parsed := definitions(slices.Concat(called.Scripts, scripts))
+	signatures := &signature.Lazy{Scripts: slices.Concat(parsed, called.modules)}
 	callees := map[callee]defined{}
 	for _, d := range all {
 		if d.object != nil && !d.special() {
@@ -44,6 +46,7 @@ func argumentsAmong(scripts []command.Script, called Called) (out []luafsm.Findi
 		}
 		c := newChecker(src, map[string]*checked{}, anyObject)
 		c.callees = callees
+		c.signatures = signatures
 		c.collect()
 		c.walk()
 		c.noteLostChanges()
@@ -206,7 +209,7 @@ func (c *checker) timerArguments(e *ast.FuncCallExpr) {
 		return
 	}
 	switch d := c.callees[callee{object: own.name, name: method.Value}]; {
-	case c.countable(e.Args) && d.requiresMore(len(e.Args)-before):
+	case c.countable(e.Args) && c.requiresMore(d, len(e.Args)-before):
 		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d%s%s:%s(%s)", len(e.Args)+1, isMissing, own.name, method.Value, strings.Join(d.params(), ", ")))
 	case d.fn != nil && !d.fn.ParList.HasVargs && len(e.Args)-before > len(d.params()):
 		c.ignore("after", e.Line(), fmt.Sprintf("after: argument #%d is ignored; the usage is %s:%s(%s)", before+len(d.params())+1, own.name, method.Value, strings.Join(d.params(), ", ")))

@@ -11,6 +11,7 @@ import (
 // Called describes the deployed objects that the checked code may call.
 type Called struct {
 	Scripts    []command.Script  // those that define their methods
+	modules    []command.Script  // those that Scripts require, which may declare their types
 	prototypes map[string]string // by object
 }
 
@@ -51,7 +52,9 @@ func calledByScripts(scripts []command.Script, o *luafsm.Outline) (called Called
 			}
 		}
 	}
-	called.Scripts = slices.DeleteFunc(called.Scripts, func(s command.Script) bool { return slices.ContainsFunc(scripts, named(s.Name)) })
+	isGiven := func(s command.Script) bool { return slices.ContainsFunc(scripts, named(s.Name)) }
+	called.Scripts = slices.DeleteFunc(called.Scripts, isGiven)
+	called.modules = slices.DeleteFunc(withModules(called.Scripts, o.Scripts())[len(called.Scripts):], isGiven)
 	return called
 }
 

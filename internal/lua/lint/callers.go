@@ -110,7 +110,7 @@ func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 }
 
 // brokenMethodCalls returns the calls in s that the deploy breaks. Those in failing are reported
-// as failingCall. Those in ignored only lose an argument.
+// as failingCall. Those in ignored lose or lack an argument, but may still work.
 func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, failing, ignored []luafsm.Finding) {
 	var before methodsByObject
 	if !changed {
@@ -170,10 +170,13 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
 			omittedBefore := r.args < t.Before.Required(r.object, r.member)
 			onlyWarn = onlyWarn || r.indirect || omittedBefore || changed
-			if omittedBefore && (!checked || t.Before.Strict(r.object, r.member)) { // no worse than before
-				continue
-			}
-			if !checked && t.KeepsCode(r.object, r.member) { // an annotation alone doesn't affect this call
+			// The call may well still work if it did without an earlier argument, or if only an
+			// annotation changes.
+			tolerated := omittedBefore && (!checked || t.Before.Strict(r.object, r.member))
+			if tolerated || !checked && t.KeepsCode(r.object, r.member) {
+				if n := t.After.Required(r.object, r.member); !changed && n > t.Before.Required(r.object, r.member) {
+					ignored = append(ignored, r.finding(src, argumentText(r.object+":"+r.member, n, isMissing, t.After.Params(r.object, r.member))))
+				}
 				continue
 			}
 			text = fmt.Sprintf("%s:%s%s%d", r.object, r.member, nowRequires, t.After.Required(r.object, r.member))
@@ -252,6 +255,11 @@ func lostPrototypes(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) 
 // exceeds reports whether r is a call with more arguments than its method takes in o.
 func (r reference) exceeds(o luafsm.Outline) bool {
 	return exceeds(r.least, o.Params(r.object, r.member))
+}
+
+// misfits reports whether r is a call with too many or too few arguments for its method in o.
+func (r reference) misfits(o luafsm.Outline) bool {
+	return r.exceeds(o) || r.counted && r.args < o.Required(r.object, r.member)
 }
 
 // rejectedBy reports whether a client may make the call r, and o would reject it for its surplus arguments.
@@ -334,7 +342,7 @@ func (r reference) dependsOnCaller(t *luafsm.Trial, before, after methodsByObjec
 	was, is := before[r.object][r.member], after[r.object][r.member]
 	return is != was && is != command.QueryOnly && was != command.Local ||
 		t.After.Private(r.object, r.member) && !t.Before.Private(r.object, r.member) ||
-		t.After.Strict(r.object, r.member) && !t.Before.Strict(r.object, r.member) && r.exceeds(t.After)
+		t.After.Strict(r.object, r.member) && r.misfits(t.After) && !(t.Before.Strict(r.object, r.member) && r.misfits(t.Before))
 }
 
 // checkAmong checks a script as if the given objects were defined along with it.

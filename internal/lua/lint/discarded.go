@@ -2,8 +2,12 @@ package lint
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // This file warns of values that Lua evaluates and then discards.
@@ -48,4 +52,21 @@ func (c *checker) discardedResult(s *ast.ReturnStmt) {
 	case literalType(s.Exprs[0]) == "table", f.method == kindInit && variable != nil && variable.Value != "self":
 		c.ignore("return", s.Line(), fmt.Sprintf("the result of %s is ignored; assign to the fields of self", f.name))
 	}
+}
+
+// aboutResult matches the warnings of discardedResult.
+var aboutResult = regexp.MustCompile(`^this result |^the result of (init|migrate) `)
+
+// Discarded returns the warnings about what init and migrate returned in a trial, except for the
+// functions whose source has already caused such a warning.
+func Discarded(t *luafsm.Trial, warnings []luafsm.Finding) (out []luafsm.Finding) {
+	for _, d := range t.Discarded {
+		covers := func(w luafsm.Finding) bool {
+			return w.File == d.File && d.Line <= w.Line && w.Line <= d.LastLine && aboutResult.MatchString(w.Text)
+		}
+		if !slices.ContainsFunc(warnings, covers) {
+			out = append(out, d.Finding)
+		}
+	}
+	return out
 }

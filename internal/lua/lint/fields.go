@@ -41,6 +41,9 @@ func (s fieldSets) has(o luafsm.Outline, object, field string, except ...command
 func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
 	switch value := value.(type) {
 	case *ast.NilExpr:
+		if key, ok := field.Key.(*ast.StringExpr); ok && !c.dry && c.fn.within().method != kindMigrate {
+			c.cleared[key.Value] = true
+		}
 		return
 	case *ast.ArithmeticOpExpr:
 		if path := luacode.Path(field); path != "" && path == luacode.Path(value.Lhs) {
@@ -90,7 +93,7 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 	seen := map[callee]bool{}
 	for _, r := range checkAmong(src, foreignObjects(t.After, s)).usesAfterMigration() {
 		field := callee{object: r.object, name: r.member}
-		if seen[field] || r.called || r.watched || r.async || r.alternative || r.member == "async" {
+		if seen[field] || r.fn.within().method == kindInit && maySet(t, r.object, r.member, cache) || r.called || r.watched || r.async || r.alternative || r.member == "async" {
 			continue
 		}
 		seen[field] = true
@@ -99,8 +102,13 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 		if was == nil || was[r.member] != 0 || is[r.member] != 0 || t.Before.HasField(r.object, r.member) || slices.Contains(t.Migrated[r.object].Added, r.member) {
 			continue
 		}
-		if !maySet(t, r.object, r.member, cache) && len(found) < brokenCallsMax {
-			found = append(found, r.finding(src, r.object+"."+r.member+" is nil, and no script sets it"))
+		switch name := r.object + "." + r.member; {
+		case len(found) == brokenCallsMax:
+		case !maySet(t, r.object, r.member, cache):
+			found = append(found, r.finding(src, name+" is nil, and no script sets it"))
+		case t.Migrated[r.object].Raised: // reported as forgotten, if init sets it
+		case !maySet(t, r.object, r.member, cache, kindInit, kindMigrate):
+			found = append(found, r.finding(src, name+" is nil, and only init or migrate sets it; neither runs at the same version"))
 		}
 	}
 	return found
@@ -108,7 +116,10 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 
 // maySet reports whether a script may set an object's field after the deploy. It parses only the
 // scripts that define the object or are their modules, and those that have both names.
-func maySet(t *luafsm.Trial, object, field string, cache checkerCache) bool {
+//
+// Assignments in the excepted kinds of method don't count, unless the script also sets such a
+// field to nil, and so expects that.
+func maySet(t *luafsm.Trial, object, field string, cache checkerCache, except ...command.MethodKind) bool {
 	_, owner := t.After.Methods(object)
 	for _, s := range t.After.Scripts() {
 		own := s.Name == owner || slices.Contains(t.After.Modules(owner), s.Name)
@@ -116,7 +127,10 @@ func maySet(t *luafsm.Trial, object, field string, cache checkerCache) bool {
 			continue
 		}
 		c := cache.walked(s)
-		if c == nil || c.sets.has(t.After, object, field) || c.sets.has(t.After, object, computedField) || own && len(c.sets[computedInHelper]) > 0 {
+		if c == nil || len(except) > 0 && c.cleared[field] {
+			return true
+		}
+		if c.sets.has(t.After, object, field, except...) || c.sets.has(t.After, object, computedField) || own && len(c.sets[computedInHelper]) > 0 {
 			return true
 		}
 	}

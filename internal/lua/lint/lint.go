@@ -19,6 +19,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/textfile"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -127,6 +128,7 @@ type checker struct {
 	fields     map[string]bool // field names that any script assigns
 	globals    map[string]bool // global names that this script assigns
 	sets       fieldSets
+	cleared    map[string]bool // the keys that are set to nil in any table, except by migrate
 	pending    []pending
 	calls      []helperCall
 	effects    []helperCall                     // calls to emit, after and cancel
@@ -138,6 +140,7 @@ type checker struct {
 	findings   []luafsm.Finding
 	ignored    []luafsm.Finding   // the warnings for Arguments
 	callees    map[callee]defined // for Arguments: the methods of all the scripts
+	signatures *signature.Lazy    // of callees
 	made       []madeCall         // for Arguments: the calls of those methods
 	asyncCalls []asyncCall        // for Arguments
 	topReads   []topAccess
@@ -176,6 +179,7 @@ func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
 	c.replaced, c.sets = map[int]bool{}, fieldSets{}
+	c.cleared = map[string]bool{}
 	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
 	c.dry = true
 	c.walk()

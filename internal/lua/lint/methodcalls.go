@@ -125,7 +125,7 @@ func (c *checker) checkMethodCalls(used methodUse) {
 		}
 		d, name := call.callee, call.object+":"+call.member
 		checked := d.object.has("strict") && d.kind != command.Local && used[call.fn][command.Local] != ""
-		if call.counted && d.requiresMore(call.args) {
+		if call.counted && c.requiresMore(d, call.args) {
 			warn(argumentText(name, call.args+1, isMissing, d.params()))
 		}
 		switch {
@@ -155,12 +155,12 @@ func argumentText(method string, nth int, verdict string, params []string) strin
 }
 
 // requiresMore reports whether d's annotations require more than count arguments.
-func (d defined) requiresMore(count int) bool {
+func (c *checker) requiresMore(d defined, count int) bool {
 	if d.fn == nil || count >= len(d.params()) {
 		return false
 	}
-	params := signature.Of(command.Method{Params: d.params(), Doc: d.src.Doc(d.fn.Line())}).Params
-	return count < signature.Types(nil).Required(params)
+	s, types := c.signatures.Of(d.src.Name, command.Method{Params: d.params(), Doc: d.src.Doc(d.fn.Line()), Line: d.fn.Line()})
+	return count < types.Required(s.Params)
 }
 
 func endsInCall(args []ast.Expr) (is bool) {

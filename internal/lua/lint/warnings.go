@@ -69,7 +69,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	for _, f := range slices.Concat(ignored, brokenAnnotations(t, scripts, related), HiddenRequires(scripts, t.After)) {
+	for _, f := range slices.Concat(ignored, Discarded(t, warnings), brokenAnnotations(t, scripts, related), HiddenRequires(scripts, t.After)) {
 		if line := command.LintWarning(f.File, f.Line, f.Col, f.Text); !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}

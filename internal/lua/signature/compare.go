@@ -24,7 +24,7 @@ func (types Types) Required(params []Field) (n int) {
 func Compare(was Field, wasTypes Types, is Field, isTypes Types) (fits, unchecked bool) {
 	c := comparison{was: wasTypes, is: isTypes}
 	fits = c.field(was, is)
-	return fits, c.unchecked
+	return fits, c.unchecked && !new(Matcher).Same(was, wasTypes, is, isTypes)
 }
 
 // comparisonStepsMax limits the work for one parameter. What lies beyond it counts as changed.

@@ -99,13 +99,43 @@ func (s *Signatures) Of(object string, m command.Method) Signature {
 	if known, ok := s.methods.Load(key); ok {
 		return known.(Signature)
 	}
+	made := s.in(s.scripts[object], m)
+	s.methods.Store(key, made)
+	return made
+}
+
+// in returns the signature of a method whose function is in the given script.
+func (s *Signatures) in(script string, m command.Method) Signature {
 	annotations, text := parseDoc(m.Doc)
 	t := typedBy(annotations)
 	// The texts differ if the line is a module's, and not the script's.
-	if linked, ok := s.linked[place{s.scripts[object], m.Line}]; ok && linked.first == t.first {
+	if linked, ok := s.linked[place{script, m.Line}]; ok && linked.first == t.first {
 		t = linked
 	}
-	made := signatureOf(m, text, t)
-	s.methods.Store(key, made)
-	return made
+	return signatureOf(m, text, t)
+}
+
+// Lazy resolves the signatures of methods among scripts. It reads the scripts only once a
+// signature names a type. It is not safe for concurrent use.
+type Lazy struct {
+	Scripts []command.Script
+	read    *Signatures
+}
+
+// Of returns the signature of a method whose function is in the given script, and the types
+// that it names.
+func (l *Lazy) Of(script string, m command.Method) (Signature, Types) {
+	written := Of(m)
+	if !namesType(Type{Fields: slices.Concat(written.Params, written.Returns)}) {
+		return written, nil
+	}
+	if l.read == nil {
+		l.read = Read(&command.Description{Scripts: l.Scripts})
+	}
+	return l.read.in(script, m), l.read.Types
+}
+
+func namesType(t Type) bool {
+	t = exact(t)
+	return t.Kind == Named || slices.ContainsFunc(t.Of, namesType) || slices.ContainsFunc(t.Fields, func(f Field) bool { return namesType(f.Type) })
 }

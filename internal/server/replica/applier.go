@@ -177,7 +177,11 @@ func (a *Applier) dryRun(payload []byte, clock int64, preview bool) []byte {
 		if err != nil {
 			return trial.Result
 		}
-		return command.AppendReport(nil, r.Index, slices.Concat(lint.Report(&trial, c.Scripts), report, trial.Forgotten, trial.Preview))
+		report = slices.Concat(lint.Report(&trial, c.Scripts), report, trial.Forgotten)
+		if preview {
+			report = slices.Concat(report, trial.Preview, lint.Dependents(&trial))
+		}
+		return command.AppendReport(nil, r.Index, report)
 	}
 	lines := make([]string, len(findings))
 	for i, f := range findings {

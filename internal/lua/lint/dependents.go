@@ -1,0 +1,43 @@
+package lint
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// dependentsMax limits the scripts that Dependents names.
+const dependentsMax = 10
+
+// Dependents returns a note that names the scripts which use an object of another script, if a
+// deploy changes that script or its modules. No search can show that they keep working.
+func Dependents(t *luafsm.Trial) (notes []string) {
+	affected := mayRequireChanged(t)
+	isKept := func(object string) bool {
+		_, was := t.Before.Methods(object)
+		return !affected[was]
+	}
+	var users []string
+	for _, s := range t.After.Scripts() {
+		objects := slices.DeleteFunc(slices.Sorted(maps.Keys(foreignObjects(t.Before, s))), isKept)
+		if len(objects) == 0 {
+			continue
+		}
+		globals := Globals(s) // the name may appear only in a comment, or as a field
+		if objects = slices.DeleteFunc(objects, func(object string) bool { return !slices.Contains(globals, object) }); len(objects) == 0 {
+			continue
+		}
+		if len(users) == dependentsMax {
+			users = append(users, "and more")
+			break
+		}
+		users = append(users, fmt.Sprintf("%s (uses %s)", s.Name, strings.Join(objects, ", ")))
+	}
+	if len(users) == 0 {
+		return nil
+	}
+	return []string{"not run: the methods of " + strings.Join(users, ", ") + "; their source was only searched, so try them with 'syncsh test' or 'syncsh rehearse'"}
+}
