@@ -122,7 +122,12 @@ func (d *differ) values(old, now lua.LValue) {
 	a, isTable := state.TableOf(old)
 	b, both := state.TableOf(now)
 	if isTable && both {
-		d.tables(a, b)
+		sameKeys := a.Count(d.before) == b.Count(d.after) && a.Len(d.before) == b.Len(d.after)
+		if sameKeys && len(d.path) > 1 && a.EncodesAsArray(d.before) != b.EncodesAsArray(d.after) { // clients see the difference
+			d.found(d.path, old, now)
+		} else {
+			d.tables(a, b)
+		}
 	} else if old != now && !(isNaN(old) && isNaN(now)) {
 		d.found(d.path, old, now)
 	}

@@ -199,6 +199,10 @@ func (m *Machine) FireTimers(each func(t command.TimerSet, failure []byte) error
 	return m.fireUnlogged(m.TimerIDs(), each)
 }
 
+// Emitted returns the events of the timer that has just succeeded, even if the state does not keep
+// them. They are valid only during the callback of FireTimers.
+func (m *Machine) Emitted() []Event { return m.prog.x.events }
+
 // Advance moves the clock forward, for a rehearsal. On the way it fires, as FireTimers does, the
 // pending timers that are due by then and before the given time.
 func (m *Machine) Advance(clock, before int64, each func(t command.TimerSet, failure []byte) error) error {
@@ -230,6 +234,7 @@ func (m *Machine) fireUnlogged(pending []int64, each func(t command.TimerSet, fa
 		m.current.index, m.current.caller, m.current.user, m.current.login = m.current.index+1, 0, "", nil
 		m.current.in.t, m.current.call, m.rehearsal.timerError = nil, nil, nil
 		m.prog.x.fold()
+		m.prog.x.events = nil
 		m.fire(key, set.Due, id, t)
 		m.repair()
 		failure := m.rehearsal.timerError

@@ -56,7 +56,8 @@ type tableSummary struct {
 	examples                []string
 }
 
-// add records that the value at path differs. At most one of the values is a table.
+// add records that the value at path differs. If both values are tables, one is a list and the
+// other a map.
 func (s *summary) add(path []lua.LValue, old, now lua.LValue) {
 	if len(path) == 1 { // a whole object: list its fields
 		d := differ{before: s.before, after: s.after, found: s.add, path: slices.Clone(path), left: math.MaxInt}
@@ -84,8 +85,20 @@ func (s *summary) add(path []lua.LValue, old, now lua.LValue) {
 		t.changed++
 	}
 	if len(t.examples) < examples {
-		t.examples = append(t.examples, fmt.Sprintf("%s  %s -> %s", briefPath(path), brief(s.before, old, 2), brief(s.after, now, 2)))
+		t.examples = append(t.examples, briefPath(path)+"  "+s.change(old, now))
 	}
+}
+
+func (s *summary) change(old, now lua.LValue) string {
+	text := brief(s.before, old, 2) + " -> " + brief(s.after, now, 2)
+	was, isTable := state.TableOf(old)
+	switch _, both := state.TableOf(now); {
+	case !isTable || !both:
+		return text
+	case was.EncodesAsArray(s.before):
+		return "a list -> a map: " + text
+	}
+	return "a map -> a list: " + text
 }
 
 // table returns the counts for a table, or nil if there is no room for another.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -63,22 +62,35 @@ func timersSet(m *luafsm.Machine, last int64) map[string]int {
 	return set
 }
 
-// effectsOf returns the pending timers of m, and its events after a sequence number.
-func effectsOf(m *luafsm.Machine, lastEvent uint64) effects {
-	e := effects{}
-	for _, t := range pendingTimers(m) {
-		e.add(timerGroup(t), fmt.Sprint(t.Due, t.Args))
+// A firing collects the effects of the timers that fire on a machine.
+type firing struct {
+	machine *luafsm.Machine
+	effects effects
+	events  int
+}
+
+func newFiring(m *luafsm.Machine) *firing { return &firing{machine: m, effects: effects{}} }
+
+// run is Machine.FireTimers. It adds the events, and the timers that are pending afterwards, both
+// with their order.
+func (f *firing) run(each func(t command.TimerSet, failure []byte) error) (blocked int, err error) {
+	blocked, err = f.machine.FireTimers(func(t command.TimerSet, failure []byte) error {
+		if failure == nil {
+			for _, event := range f.machine.Emitted() {
+				f.events++
+				f.effects.add(fmt.Sprintf("events %q from %s", event.Topic, event.Object), fmt.Sprintf("%d %s", f.events, event.Values))
+			}
+		}
+		return each(t, failure)
+	})
+	due, position := int64(0), 0 // among the timers with that due time
+	for _, t := range pendingTimers(f.machine) {
+		if position++; t.Due != due {
+			due, position = t.Due, 0
+		}
+		f.effects.add(timerGroup(t), fmt.Sprint(t.Due, position, t.Args))
 	}
-	v := m.Publish()
-	defer v.Release()
-	events, _ := v.EventsAfter(lastEvent, math.MaxInt)
-	for position, event := range events {
-		e.add(fmt.Sprintf("events %q from %s", event.Topic, event.Object), fmt.Sprintf("%d %s", position, event.Values))
-	}
-	if evicted := int(v.LastEvent()-lastEvent) - len(events); evicted > 0 {
-		e["events that are no longer retained"] = effect{count: evicted}
-	}
-	return e
+	return blocked, err
 }
 
 // effectsShown limits the groups that differences describes.

@@ -43,11 +43,9 @@ type TimerFailure struct {
 // deployed, as d describes it. This leaves m unusable. If compare is true, it also compares the
 // resulting state with that of the deployed scripts.
 func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.Description, index uint64, compare bool) (r PendingTimers, err error) {
-	start := m.Publish()
-	lastEvent := start.LastEvent()
-	start.Release()
 	m.UnparkTimers()
-	groups, failed, err := r.fire(ctx, m, d)
+	tried := newFiring(m)
+	groups, failed, err := r.fire(ctx, tried, d)
 	if err != nil || r.Fired == 0 || len(failed) == 0 && !compare {
 		return r, err
 	}
@@ -60,7 +58,11 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		return r, err
 	}
 	old.UnparkTimers()
-	_, err = old.FireTimers(func(t command.TimerSet, failure []byte) error {
+	deployed := newFiring(old)
+	_, err = deployed.run(func(t command.TimerSet, failure []byte) error {
+		if failure != nil && failed[t.ID] == nil {
+			deployed.effects.add(timerGroup(t)+" that fail", "")
+		}
 		// A timer that only waits for room would still have run, unlike one that now fails outright.
 		if group := failed[t.ID]; group != nil && failure != nil && (!old.TimerBlocked(t.ID) || m.TimerBlocked(t.ID)) {
 			group.Timers--
@@ -72,7 +74,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 		was, is := old.Publish(), m.Publish()
 		defer was.Release()
 		defer is.Release()
-		r.Differences = append(luafsm.Summarize(was, is, was.Objects()), effectsOf(old, lastEvent).differences(effectsOf(m, lastEvent))...)
+		r.Differences = append(luafsm.Summarize(was, is, was.Objects()), deployed.effects.differences(tried.effects)...)
 	}
 	r.failed = map[timerMethod]bool{}
 	for kind := range groups {
@@ -86,7 +88,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 // real ones, they were set by the new scripts. Methods whose real timers fail are already accounted for.
 func (r *PendingTimers) fireReplayed(ctx context.Context, m *luafsm.Machine, d *command.Description) error {
 	var replayed PendingTimers
-	groups, _, err := replayed.fire(ctx, m, d)
+	groups, _, err := replayed.fire(ctx, newFiring(m), d)
 	maps.DeleteFunc(groups, func(kind failureKind, _ *TimerFailure) bool { return r.failed[kind.timerMethod] })
 	r.Replayed = replayed.Fired
 	r.addFailures(groups)
@@ -99,10 +101,10 @@ type failureKind struct {
 	text string
 }
 
-// fire fires and counts m's pending timers. It returns their failures, by kind and by timer id.
-func (r *PendingTimers) fire(ctx context.Context, m *luafsm.Machine, d *command.Description) (groups map[failureKind]*TimerFailure, failed map[uint64]*TimerFailure, err error) {
+// fire fires and counts the pending timers. It returns their failures, by kind and by timer id.
+func (r *PendingTimers) fire(ctx context.Context, f *firing, d *command.Description) (groups map[failureKind]*TimerFailure, failed map[uint64]*TimerFailure, err error) {
 	groups, failed = map[failureKind]*TimerFailure{}, map[uint64]*TimerFailure{}
-	r.Blocked, err = m.FireTimers(func(t command.TimerSet, failure []byte) error {
+	r.Blocked, err = f.run(func(t command.TimerSet, failure []byte) error {
 		if r.Fired++; failure != nil {
 			o, _ := d.Object(t.Object)
 			k := failureKind{timerMethod{cmp.Or(o.Prototype, t.Object), t.Method}, common(decode(failure))}
