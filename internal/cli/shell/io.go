@@ -67,7 +67,7 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	b.input, b.output = b.value(stdin), b.value(b.standard(stdout))
 	lib.RawSetString("stdin", b.input)
 	lib.RawSetString("stdout", b.output)
-	lib.RawSetString("stderr", b.value(b.standard(stderr)))
+	lib.RawSetString("stderr", b.value(b.withWarnings(b.standard(stderr))))
 	setFunctions(l, l.GetGlobal("os").(*lua.LTable), luastd.Library{"execute": b.execute, "remove": osRemove, "rename": osRename})
 	return b
 }
@@ -83,6 +83,23 @@ func (b *ioLibrary) standard(w io.Writer) *file {
 		defer b.out.Unlock()
 		return w.Write(p)
 	}))}
+}
+
+// withWarnings diverts the warnings that Lua code writes to f, as the built-in workers do, to
+// Config.Warn if that is set.
+func (b *ioLibrary) withWarnings(f *file) *file {
+	if b.conf.Warn == nil {
+		return f
+	}
+	return &file{w: writerFunc(func(p []byte) (int, error) {
+		text, isWarning := strings.CutPrefix(string(p), "warning: ")
+		text, isLine := strings.CutSuffix(text, "\n")
+		if !isWarning || !isLine {
+			return f.w.Write(p)
+		}
+		b.warnOnce(text)
+		return len(p), nil
+	})}
 }
 
 // cleanUp flushes open files and deletes temporary ones after the last task has ended.

@@ -489,6 +489,8 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 
 func (s *Session) startLocal(h *handle, object, name string, args []lua.LValue, callback *lua.LFunction) {
 	s.background(h.proc, h.name, func(t *task) error {
+		t.local = h
+		defer func() { t.local = nil }()
 		var v []lua.LValue
 		f, err := s.localMethod(t.thread, object, name)
 		if err == nil {

@@ -46,6 +46,7 @@ type task struct {
 	ctx     context.Context // cancellation stops the Lua code at the next instruction
 	job     func(*task)
 	running *lua.LFunction // the timer function or callback that the task is running, if any
+	local   *handle        // the asynchronous call of a local method that the task is running, if any
 	turn    chan struct{}
 	waiting uint64 // sequence number of the current wait, or 0
 	waits   uint64 // number of waits so far

@@ -131,6 +131,17 @@ func (s *Session) Unfinished(p *Process) (out []*lua.LFunction) {
 	return out
 }
 
+// UnfinishedCalls describes the asynchronous calls of local methods that a process is running, each
+// starting with its position. It must be called from a task.
+func (s *Session) UnfinishedCalls(p *Process) (out []string) {
+	for _, t := range p.tasks {
+		if h := t.local; h != nil {
+			out = append(out, h.place+"the asynchronous call of "+h.name)
+		}
+	}
+	return out
+}
+
 // Uncalled returns the functions of the live processes' periodic timers and watches that have
 // not run yet, in no particular order. It must be called from a task.
 func (s *Session) Uncalled() (out []*lua.LFunction) {

@@ -352,7 +352,7 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
 	case want == "" && p.failedAssert != "" && strings.HasSuffix(text, p.failedAssert):
 		p.session.Warn(l, "t:fails accepted a failed assert of the spec; if it is the expected error, pass a part of it as the first argument: "+text)
-	case want == "" && mistake.MatchString(text):
+	case want == "" && mistake.MatchString(text), want == command.CodeNotFound.String() && strings.Contains(text, "no method '"):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method; if it is the expected one, pass a part of its message as the first argument: "+text)
@@ -366,7 +366,7 @@ var (
 	// position matches the start of an error message, such as "lock.lua:12: ".
 	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
 	// mistake matches the errors that a misspelt name or a wrong argument causes in client code.
-	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|.*called with a colon)`)
+	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|module \S+ not found|.*(called with a colon|can't be assigned))`)
 	// misnamed matches those of them that are about a name, and names the names in them.
 	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to \w+ a nil value`)
 	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)

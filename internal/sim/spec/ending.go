@@ -101,6 +101,7 @@ func (p *testRun) finish() error {
 		}
 	}
 	functions := p.session.Unfinished(p.session.Main())
+	calls := p.session.UnfinishedCalls(p.session.Main())
 	for _, c := range p.programs {
 		if c.process.Dead() {
 			continue
@@ -109,6 +110,10 @@ func (p *testRun) finish() error {
 			left = append(left, place+" this task had not finished when the test ended; wait for it, or kill its client")
 		}
 		functions = append(functions, p.session.Unfinished(c.process)...)
+		calls = append(calls, p.session.UnfinishedCalls(c.process)...)
+	}
+	for _, call := range calls {
+		left = append(left, call+" had not finished when the test ended; await it, or kill its client")
 	}
 	for fn, running := range p.callbacks {
 		if running > 0 && slices.ContainsFunc(p.withHelpers(fn), hasAssertion) {

@@ -209,21 +209,22 @@ func companions(paths []string) (files []*File, err error) {
 	}
 	for _, path := range paths {
 		stem, before := strings.TrimSuffix(path, ".lua"), len(files)
-		dir, base := filepath.Split(stem)
-		for _, ending := range endings {
-			for _, at := range []string{stem + ending, filepath.Join(dir, specDir, base+ending)} {
-				source, err := os.ReadFile(at)
-				if os.IsNotExist(err) || err != nil && !isDir(filepath.Dir(at)) {
-					continue
-				}
-				if err != nil {
-					return nil, &shell.UsageError{Text: err.Error()}
-				}
-				if _, err := isSpec(at, string(source)); err != nil {
-					return nil, err
-				}
-				files = append(files, &File{Path: at, Source: string(source)})
+		candidates, err := namesakes(stem)
+		if err != nil {
+			return nil, &shell.UsageError{Text: err.Error()}
+		}
+		for _, at := range candidates {
+			source, err := os.ReadFile(at)
+			if os.IsNotExist(err) {
+				continue
 			}
+			if err != nil {
+				return nil, &shell.UsageError{Text: err.Error()}
+			}
+			if _, err := isSpec(at, string(source)); err != nil {
+				return nil, err
+			}
+			files = append(files, &File{Path: at, Source: string(source)})
 		}
 		if _, err := os.Stat(path); err == nil && len(files) == before {
 			return nil, missing(path)
@@ -233,4 +234,23 @@ func companions(paths []string) (files []*File, err error) {
 		return nil, missing(paths[0])
 	}
 	return files, nil
+}
+
+// namesakes returns the paths at which the script stem.lua may have specs: beside it, and anywhere
+// in the spec directory there.
+func namesakes(stem string) (paths []string, err error) {
+	dir, base := filepath.Split(stem)
+	var below []string
+	if specs := filepath.Join(dir, specDir); isDir(specs) {
+		below, err = specsIn(specs, true, map[string]bool{})
+	}
+	for _, ending := range endings {
+		paths = append(paths, stem+ending)
+		for _, path := range below {
+			if filepath.Base(path) == base+ending {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths, err
 }
