@@ -133,11 +133,31 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 	r.OK = len(r.Damage) == 0
 	if r.OK {
 		r.LastIndex = uint64(c.LastIndex())
+		r.noteMissingEntries(c)
 	}
 	if r.LastIndex > 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("entries after index %d that were erased from the end of the log can't be detected", r.LastIndex))
 	}
 	return r, nil
+}
+
+// noteMissingEntries notes a gap in the log between the last two snapshots. That is no corruption:
+// a node skips entries when it installs the leader's snapshot, and deletes them if its disk is full.
+func (r *Report) noteMissingEntries(c *persist.Contents) {
+	if len(c.Snapshots) < 2 {
+		return
+	}
+	older, newest := c.Snapshots[len(c.Snapshots)-2], c.Snapshots[len(c.Snapshots)-1]
+	next := older.Meta.Index + 1
+	for _, s := range c.Segments {
+		if s.First <= next && next <= s.Last {
+			next = s.Last + 1
+		}
+	}
+	if next <= newest.Meta.Index {
+		r.Notes = append(r.Notes, fmt.Sprintf("the log lacks entry %d, so %s can't replace %s if that becomes corrupt; "+
+			"a segment was deleted, or the node got that snapshot from the leader", next, older.Name, newest.Name))
+	}
 }
 
 // checkOrigin reports the snapshots that were copied from another cluster.
