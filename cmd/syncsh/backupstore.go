@@ -109,7 +109,7 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 }
 
 func ofDataDirectory(f backup.File) bool {
-	return f.Name == persist.IdentityFile || f.Name == "lock" || strings.HasSuffix(f.Name, ".wal")
+	return f.Name == persist.IdentityFile || strings.HasSuffix(f.Name, ".wal")
 }
 
 // choose returns the name of the newest backup among a store's files, or "" if there is none.

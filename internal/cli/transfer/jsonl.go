@@ -80,7 +80,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case o.Key == "" && (!exported || o.NoKey):
 		return typedArgs(o, row)
 	case o.Key == "" && len(o.Params) == 1 && o.Params[0].Name != "...":
-		if !isRedundant(key, line, fields) {
+		if isPosition := key == float64(line); !isPosition && !isAmong(key, fields) {
 			o.noteOncef("%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
 		}
 		return typedArgs(o, row)
@@ -88,7 +88,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case column == nil:
 		return nil, fmt.Errorf("the row has no field %q (required by --key)", o.Key)
 	default:
-		if exported && !isRedundant(key, line, fields) {
+		if exported && !isAmong(key, fields) {
 			o.noteOncef("--key %s replaces the exported keys, which are not imported; omit --key to keep them", o.Key)
 		}
 		key = column
@@ -97,12 +97,11 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	return typedArgs(o, key, row)
 }
 
-// isRedundant reports whether an exported key is only the entry's position in a list, or is
-// also one of its fields.
-func isRedundant(key any, line int, fields map[string]any) bool {
+// isAmong reports whether an exported key is also one of its entry's fields.
+func isAmong(key any, fields map[string]any) bool {
 	switch key.(type) {
 	case string, float64:
-		return key == float64(line) || slices.Contains(slices.Collect(maps.Values(fields)), key)
+		return slices.Contains(slices.Collect(maps.Values(fields)), key)
 	}
 	return false
 }

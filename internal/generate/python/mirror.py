@@ -44,6 +44,8 @@ class _Mirror:
         def __setattr__(self, name: str, value: object) -> None:
             if name == "max_staleness":
                 _warn_once("setting a mirror's max_staleness has no effect: pass it when you open the mirror")
+            if name == "on_change":
+                _warn_once("setting a mirror's on_change has no effect: call on_change(callback)")
             super().__setattr__(name, value)
 
     @property

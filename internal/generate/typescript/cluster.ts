@@ -165,6 +165,7 @@ export class Cluster {
    */
   events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
     if ((topic ?? null) === null) throw new globalThis.TypeError(`events requires a topic, or "*" for all, not ${topic}`);
+    if (typeof start === "function") throw new globalThis.TypeError("events takes no callback: iterate over its result");
     if (start && typeof start === "object") _checkOptions("events", start, ["fromIndex"]);
     const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();
     const request = this.#get(`watch?topic=${encodeURIComponent(topic)}&${from}`);

@@ -83,6 +83,14 @@ with cluster:
         assert "on_change never runs" in logged.get_nowait()
         mirror.max_staleness = 5
         assert "max_staleness has no effect" in logged.get_nowait()
+        mirror.on_change = print
+        assert "on_change has no effect" in logged.get_nowait()
+    try:
+        cluster.events("t", print)
+    except TypeError as error:
+        assert "takes no callback" in str(error)
+    else:
+        raise AssertionError("events accepted a callback")
     with cluster.acting_as("ann") as view:
         view.call("counter", "inc")
         cluster.call("counter", "inc")

@@ -26,6 +26,7 @@ await assert.rejects(cluster.mirror("counter", ["value"] as never), TypeError);
 await cluster.events("t", { fromIndex: 0, signal: 1 } as never).return();
 expect('events has no option "signal"');
 assert.throws(() => cluster.events(undefined as never), /requires a topic/);
+assert.throws(() => cluster.events("t", console.log as never), /takes no callback/);
 // The first result may arrive before the response that has the warning.
 await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.live("counter", "get", [1])]);
 expect("counter:get: argument #1 has no parameter");
