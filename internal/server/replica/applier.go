@@ -37,6 +37,9 @@ type Effects interface {
 type Applier struct {
 	// Between, if set, is called after each call of an entry. It may call PublishPartial.
 	Between func()
+	// SkipLint leaves the linter out of a deploy's dry run. It is for simulations whose caller has
+	// linted the scripts, where doing so again would take most of the time.
+	SkipLint bool
 
 	machine *luafsm.Machine
 	lost    error // why the machine field is nil
@@ -162,7 +165,7 @@ func (a *Applier) Do(w *Work, done *Done) {
 // the retry must return the earlier result.
 func (a *Applier) dryRun(payload []byte, clock int64, preview bool) []byte {
 	c, err := command.Decode(payload)
-	if err != nil || !c.Kind.Deploys() {
+	if err != nil || !c.Kind.Deploys() || a.SkipLint {
 		return a.machine.DryRun(payload, clock, nil)
 	}
 	trial := a.machine.Try(payload, clock, preview)

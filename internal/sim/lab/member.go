@@ -83,6 +83,7 @@ func (m *member) start() {
 		w.fail(fmt.Errorf("%v failed to start: %w", m, err))
 		return
 	}
+	p.Applier.SkipLint = w.conf.SkipLint
 	m.Process, m.up = p, true
 	if w.conf.View != nil {
 		w.conf.View.Started(m.name, rec)

@@ -55,6 +55,8 @@ type Config struct {
 	Nodes int // number of voters, named n1, n2 and so on
 	// Memo, if set, is shared with other worlds that run the same scripts.
 	Memo *luafsm.Memo
+	// SkipLint sets replica.Applier.SkipLint on each node.
+	SkipLint bool
 	// Story, if set, receives a trace of the run, one line per event.
 	Story func(line string)
 	// Print, if set, receives the output of replicated code on the leader, and of queries
