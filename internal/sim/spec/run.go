@@ -152,9 +152,12 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 		w.DumpOften()
 	}
 	if len(f.Scripts) > 0 {
-		_, err := w.NewClient("deploy").Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, f.Scripts))
+		result, err := w.NewClient("deploy").Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, f.Scripts))
 		if err != nil {
 			return nil, fmt.Errorf("%s: cannot deploy the scripts under test: %w", f.Path, err)
+		}
+		if name == "" {
+			f.addWarningsOf(result)
 		}
 	}
 	if faults {
@@ -260,7 +263,10 @@ func (p *testRun) warn(text string) { p.out.warnings = addWarning(p.out.warnings
 // Warnings about one line may differ from seed to seed.
 func addWarning(list []string, text string) []string {
 	at := position.FindString(text)
-	same := func(other string) bool { return other == text || at != "" && strings.HasPrefix(other, at) }
+	_, cause, ofWorker := strings.Cut(text, "after this error: ") // which observeCatch may have reported
+	same := func(other string) bool {
+		return other == text || at != "" && strings.HasPrefix(other, at) || ofWorker && strings.Contains(other, cause)
+	}
 	if len(list) >= warningsMax || slices.ContainsFunc(list, same) {
 		return list
 	}

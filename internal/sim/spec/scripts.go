@@ -79,10 +79,17 @@ func (f *File) chooseFor(helpers []string, given []command.Script, names []strin
 	if findings := lint.Check(f.Scripts, nil); len(findings) > 0 {
 		return &shell.LuaError{Text: findings[0].String()}
 	}
-	for _, warning := range lint.Warnings(f.Scripts) {
-		f.Warnings = append(f.Warnings, warning.String())
-	}
 	return nil
+}
+
+// addWarningsOf adds the warnings in the report of a successful deploy.
+func (f *File) addWarningsOf(deployed command.Result) {
+	report, _ := command.ReadReport(deployed) // the state machine encoded it
+	for _, text := range command.WarningsIn(report) {
+		if !slices.Contains(f.Warnings, text) {
+			f.Warnings = append(f.Warnings, text)
+		}
+	}
 }
 
 // isReplaced reports whether one of the given scripts defines an object that the script at path

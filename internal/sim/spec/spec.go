@@ -47,7 +47,7 @@ type File struct {
 	Source   string
 	Scripts  []command.Script
 	BuiltIn  []string // the built-in objects among Scripts that were not given
-	Warnings []string // about the choice of Scripts, and the linter's warnings about them
+	Warnings []string // about the choice of Scripts, and once they have run, the warnings of their deploy
 
 	found []string // the paths of the scripts that were neither given nor built in
 }
