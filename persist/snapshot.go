@@ -332,6 +332,9 @@ func (d *Dir) publish(tmp string, meta raft.SnapshotMeta) error {
 	}
 	d.publishing.Lock()
 	defer d.publishing.Unlock()
+	if err := d.checkNoneAhead(max(meta.Index, d.newestSnapshot().Index)); err != nil {
+		return err
+	}
 	name := snapshotName(meta)
 	if d.hasSnapshot(meta) && d.verify(name, meta) == nil {
 		return nil // keep the existing file; on Windows, replacing it fails while a backup reads it
@@ -365,6 +368,22 @@ func (d *Dir) verify(name string, want raft.SnapshotMeta) error {
 	}
 	if !bytes.Equal(appendSnapshotHead(nil, got), appendSnapshotHead(nil, want)) {
 		return damage(name, 0, "snapshot configuration differs from the announced one")
+	}
+	return nil
+}
+
+// checkNoneAhead returns an error if the directory has a snapshot after the newest index that this
+// node knows of. Someone has copied it there, and prune would keep it instead of the node's own.
+// The caller must hold d.publishing.
+func (d *Dir) checkNoneAhead(newest raft.Index) error {
+	names, err := d.fs.List(d.path)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if m, ok := parseSnapshotName(name); ok && m.Index > newest && !d.broken[name] {
+			return fmt.Errorf("%s is ahead of this node; if it was copied there, move it elsewhere", d.file(name))
+		}
 	}
 	return nil
 }
