@@ -137,3 +137,32 @@ func (d *Dir) checkSealed(number uint64, successor []segmentHead) (err error) {
 	_, err = r.endOf(0, r.offset+recordAlign) // a crash may have torn the seal
 	return err
 }
+
+// FirstGap returns the first range of entries that is missing between two snapshots, including
+// those in HistoryDir. It returns zeros if there is none.
+func (c *Contents) FirstGap() (first, last raft.Index, err error) {
+	if len(c.Snapshots) == 0 {
+		return 0, 0, nil
+	}
+	p, err := OpenPast(c.Path, c.dir.fs)
+	if err != nil || len(p.Snapshots) < 2 {
+		return 0, 0, err
+	}
+	first, last = p.Snapshots[0].Index+1, c.Snapshots[len(c.Snapshots)-1].Meta.Index
+	done := errors.New("done")
+	err = p.Entries(first-1, func(e raft.Entry, _ bool) error {
+		if e.First() > first || first > last {
+			last = min(last, e.First()-1)
+			return done
+		}
+		first = e.Index + 1
+		return nil
+	})
+	if errors.Is(err, done) {
+		err = nil
+	}
+	if err != nil || first > last {
+		return 0, 0, err
+	}
+	return first, last, nil
+}

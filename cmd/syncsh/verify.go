@@ -37,8 +37,8 @@ read gives exit code 2 instead. A torn write that a crash left at the end of the
 log is not corruption: the node truncates it on its next start.
 Entries that were erased from the end of the log leave no trace, unless the log
 now ends before a snapshot, which is noted. You can compare the printed last index
-and digest with a running node's in 'syncsh status'. Missing entries between two
-snapshots are noted too; those before the oldest only if history/ has a gap.`,
+and digest with a running node's in 'syncsh status'. The first gap in the log after
+the oldest snapshot is noted too. Entries before that snapshot may be missing.`,
 		Example: `  syncsh verify ./n1
   syncsh verify backup.snap --json
   syncsh verify s3://backups/shop`,

@@ -141,22 +141,15 @@ func VerifyDir(path string, c *persist.Contents, checks Checks) (*Report, error)
 	return r, nil
 }
 
-// noteMissingEntries notes a gap in the log between the last two snapshots. That is no corruption:
+// noteMissingEntries notes the first gap in the log after the oldest snapshot. That is no corruption:
 // a node skips entries when it installs the leader's snapshot, and deletes them if its disk is full.
 func (r *Report) noteMissingEntries(c *persist.Contents) {
-	if len(c.Snapshots) < 2 {
-		return
-	}
-	older, newest := c.Snapshots[len(c.Snapshots)-2], c.Snapshots[len(c.Snapshots)-1]
-	next := older.Meta.Index + 1
-	for _, s := range c.Segments {
-		if s.First <= next && next <= s.Last {
-			next = s.Last + 1
-		}
-	}
-	if next <= newest.Meta.Index {
-		r.Notes = append(r.Notes, fmt.Sprintf("the log lacks entry %d, so %s can't replace %s if that becomes corrupt; "+
-			"a segment was deleted, or the node got that snapshot from the leader", next, older.Name, newest.Name))
+	switch first, last, err := c.FirstGap(); {
+	case err != nil:
+		r.Notes = append(r.Notes, fmt.Sprintf("the log before the newest snapshot can't be replayed: %v", err))
+	case first > 0:
+		r.Notes = append(r.Notes, fmt.Sprintf("the log lacks entries %d to %d, so a replay from an earlier snapshot ends there; "+
+			"a segment was deleted, or the node got a snapshot from the leader", first, last))
 	}
 }
 
