@@ -15,10 +15,11 @@ type Outline struct {
 	prog       *program
 	roots      *roots
 	signatures *signature.Lazy
+	instances  map[string][]*object // by prototype; filled by Lacking
 }
 
 func newOutline(c *code, p *program, r *roots) Outline {
-	return Outline{c, p, r, &signature.Lazy{Scripts: c.scripts}}
+	return Outline{c, p, r, &signature.Lazy{Scripts: c.scripts}, map[string][]*object{}}
 }
 
 func (m *Machine) outline() Outline { return newOutline(m.code, m.prog, m.roots) }
@@ -37,6 +38,11 @@ func (o Outline) Prototype(object string) string {
 		return o.prog.class(found).name
 	}
 	return ""
+}
+
+// Created reports whether an object exists although no script declares it.
+func (o Outline) Created(object string) bool {
+	return o.roots.named(object) != nil && o.prog.defs[object] == nil
 }
 
 // Defined returns the sorted names of the objects that a script defines.
@@ -72,6 +78,23 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 func (o Outline) HasField(object, field string) bool {
 	found := o.roots.named(object)
 	return found != nil && found.table.GetString(nil, field) != lua.LNil
+}
+
+// Lacking returns the first instance of the named object for which HasField is false, or "".
+func (o Outline) Lacking(name, field string) (lacking string) {
+	if len(o.instances) == 0 {
+		o.roots.each(func(instance *object) {
+			if d := o.prog.class(instance); d != nil && !instance.migrating {
+				o.instances[d.name] = append(o.instances[d.name], instance)
+			}
+		})
+	}
+	for _, instance := range o.instances[name] {
+		if (lacking == "" || instance.name < lacking) && instance.table.GetString(nil, field) == lua.LNil {
+			lacking = instance.name
+		}
+	}
+	return lacking
 }
 
 // Lacks reports whether there is a definition with this name, and it does not have the method,

@@ -36,6 +36,8 @@ type Trial struct {
 // FieldChanges lists the top-level fields that an object gains and loses.
 type FieldChanges struct {
 	Added, Removed []string
+	// InstancesLose holds the fields that are removed from any instance of the object.
+	InstancesLose map[string]bool
 	// Opaque lists the fields whose changes are not known: the tables that the object keeps and the
 	// values that change their type, or all its fields if the migration continues in steps.
 	Opaque []string
@@ -45,13 +47,19 @@ type FieldChanges struct {
 	Raised bool
 }
 
-// writtenObjects collects the names of the objects that a dry run changed. It implements
-// state.Observer.
-type writtenObjects map[string]bool
+// writtenObjects collects the objects that a dry run changed, each with the top-level fields that
+// it set to nil. It implements state.Observer.
+type writtenObjects map[string][]string
 
 func (w writtenObjects) Wants(string) bool { return true }
 
-func (w writtenObjects) Changed(path []lua.LValue, _ lua.LValue) { w[path[0].String()] = true }
+func (w writtenObjects) Changed(path []lua.LValue, value lua.LValue) {
+	cleared := w[path[0].String()]
+	if len(path) == 2 && value == lua.LNil {
+		cleared = append(cleared, path[1].String())
+	}
+	w[path[0].String()] = cleared
+}
 
 // migrated compares the fields of the objects that scripts name and the open dry run has
 // changed or begun to migrate.
@@ -74,8 +82,8 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 			continue
 		}
 		_, resumed := readMigration(m.store.Section(sectionHalted), before.state, name)
-		c := FieldChanges{Raised: was.version != is.version || resumed}
-		if !c.Raised && !written[name] {
+		c := FieldChanges{Raised: was.version != is.version || resumed, InstancesLose: map[string]bool{}}
+		if _, changed := written[name]; !c.Raised && !changed {
 			continue
 		}
 		each(is.table, before.state, func(field string, value lua.LValue) {
@@ -95,6 +103,18 @@ func (m *Machine) migrated(before *Version) map[string]FieldChanges {
 			}
 		})
 		changes[name] = c
+	}
+	for name, cleared := range written {
+		o := before.roots.named(name)
+		if o == nil || m.prog.class(o) == nil {
+			continue
+		}
+		prototype := m.prog.class(o).name
+		for _, field := range cleared {
+			if prototype != name && changes[prototype].Raised && o.table.GetString(before.state, field) != lua.LNil {
+				changes[prototype].InstancesLose[field] = true
+			}
+		}
 	}
 	return changes
 }

@@ -43,7 +43,8 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed)
 		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
 		if !changed {
-			failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), retiredFields(t, s))
+			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
+			failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), retired)
 		} else {
 			doubtful = append(doubtful, missingOwnFields(t, s)...)
 		}
@@ -92,8 +93,8 @@ func mayRequireChanged(t *luafsm.Trial) map[string]bool {
 // methodsByObject holds the methods of the objects that a script takes from other scripts.
 type methodsByObject map[string]map[string]command.MethodKind
 
-// foreignObjects returns the objects of other scripts whose names appear in s. It does not
-// parse s, because it examines every deployed script.
+// foreignObjects returns the objects of other scripts, and the created instances, whose names appear
+// in s. It does not parse s, because it examines every deployed script.
 func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 	objects := methodsByObject{}
 	seen := map[string]bool{}
@@ -102,7 +103,7 @@ func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 			continue
 		}
 		seen[word] = true
-		if methods, script := o.Methods(word); methods != nil && script != s.Name {
+		if methods, script := o.Methods(word); methods != nil && (script != s.Name || o.Created(word)) {
 			objects[word] = methods
 		}
 	}

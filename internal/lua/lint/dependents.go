@@ -12,8 +12,8 @@ import (
 // dependentsMax limits the scripts that Dependents names.
 const dependentsMax = 10
 
-// Dependents returns a note that names the scripts which use an object of another script, if a
-// deploy changes that script or its modules. No search can show that they keep working.
+// Dependents returns a note that names the scripts which use a module or another script's object,
+// if a deploy changes its code. No search can show that they keep working.
 func Dependents(t *luafsm.Trial) (notes []string) {
 	affected := mayRequireChanged(t)
 	isKept := func(object string) bool {
@@ -22,19 +22,24 @@ func Dependents(t *luafsm.Trial) (notes []string) {
 	}
 	var users []string
 	for _, s := range t.After.Scripts() {
-		objects := slices.DeleteFunc(slices.Sorted(maps.Keys(foreignObjects(t.Before, s))), isKept)
-		if len(objects) == 0 {
-			continue
+		used := slices.DeleteFunc(slices.Sorted(maps.Keys(foreignObjects(t.Before, s))), isKept)
+		if len(used) > 0 {
+			globals := Globals(s) // the name may appear only in a comment, or as a field
+			used = slices.DeleteFunc(used, func(object string) bool { return !slices.Contains(globals, object) })
 		}
-		globals := Globals(s) // the name may appear only in a comment, or as a field
-		if objects = slices.DeleteFunc(objects, func(object string) bool { return !slices.Contains(globals, object) }); len(objects) == 0 {
+		for _, module := range t.Before.Modules(s.Name) {
+			if affected[module] && !slices.Contains(used, module) && slices.Contains(t.After.Modules(s.Name), module) {
+				used = append(used, module)
+			}
+		}
+		if len(used) == 0 {
 			continue
 		}
 		if len(users) == dependentsMax {
 			users = append(users, "and more")
 			break
 		}
-		users = append(users, fmt.Sprintf("%s (uses %s)", s.Name, strings.Join(objects, ", ")))
+		users = append(users, fmt.Sprintf("%s (uses %s)", s.Name, strings.Join(used, ", ")))
 	}
 	if len(users) == 0 {
 		return nil

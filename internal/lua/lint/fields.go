@@ -23,7 +23,26 @@ const (
 
 type fieldSet struct {
 	object string             // empty for a helper's parameter, which may be any object
-	in     command.MethodKind // 0 for a helper
+	in     command.MethodKind // 0 or kindParameter for a helper
+}
+
+// kindParameter marks an assignment to a helper's parameter other than self. The checker does not
+// know whether the helper ever gets an object.
+const kindParameter = kindMigrate + 1
+
+// unlessHelper ends a finding that holds only if those assignments are to other tables.
+const unlessHelper = ", unless a helper that assigns such a field is given the object"
+
+// withoutDoubtful turns the findings that end in unlessHelper into notes.
+func withoutDoubtful(findings []luafsm.Finding) (certain []luafsm.Finding, notes []string) {
+	for _, f := range findings {
+		if strings.HasSuffix(f.Text, unlessHelper) {
+			notes = append(notes, "not checked: "+f.String())
+		} else {
+			certain = append(certain, f)
+		}
+	}
+	return certain, notes
 }
 
 // has reports whether the script may set an object's field, other than in the given kinds of method.
@@ -63,7 +82,11 @@ func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
 	if c.sets[name] == nil {
 		c.sets[name] = map[fieldSet]bool{}
 	}
-	c.sets[name][fieldSet{object, c.fn.within().method}] = true
+	in := c.fn.within().method
+	if in == 0 && object == "" && rootName(field.Object) != "self" {
+		in = kindParameter
+	}
+	c.sets[name][fieldSet{object, in}] = true
 }
 
 // mayBeObject reports whether e may well be an object, rather than some other table. The name is
@@ -99,16 +122,26 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 		seen[field] = true
 		was, _ := t.Before.Methods(r.object)
 		is, _ := t.After.Methods(r.object)
-		if was == nil || was[r.member] != 0 || is[r.member] != 0 || t.Before.HasField(r.object, r.member) || slices.Contains(t.Migrated[r.object].Added, r.member) {
+		if was == nil || was[r.member] != 0 || is[r.member] != 0 || slices.Contains(t.Migrated[r.object].Added, r.member) {
 			continue
 		}
-		switch name := r.object + "." + r.member; {
-		case len(found) == brokenCallsMax:
+		var lacking string
+		if !t.Before.HasField(r.object, r.member) {
+			lacking = r.object
+		} else if own := r.fn.within().object; own != nil && own.name == r.object && !t.Migrated[r.object].Raised {
+			lacking = t.Before.Lacking(r.object, r.member) // its instances run this method too
+		}
+		switch name := lacking + "." + r.member; {
+		case lacking == "" || len(found) == brokenCallsMax:
 		case !maySet(t, r.object, r.member, cache):
 			found = append(found, r.finding(src, name+" is nil, and no script sets it"))
+		case !maySet(t, r.object, r.member, cache, kindParameter):
+			found = append(found, r.finding(src, name+" is nil, and no script sets it"+unlessHelper))
 		case t.Migrated[r.object].Raised: // reported as forgotten, if init sets it
 		case !maySet(t, r.object, r.member, cache, kindInit, kindMigrate):
 			found = append(found, r.finding(src, name+" is nil, and only init or migrate sets it; neither runs at the same version"))
+		case !maySet(t, r.object, r.member, cache, kindInit, kindMigrate, kindParameter):
+			found = append(found, r.finding(src, name+" is nil, and stays so"+unlessHelper))
 		}
 	}
 	return found
@@ -117,8 +150,8 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 // maySet reports whether a script may set an object's field after the deploy. It parses only the
 // scripts that define the object or are their modules, and those that have both names.
 //
-// Assignments in the excepted kinds of method don't count, unless the script also sets such a
-// field to nil, and so expects that.
+// Assignments in the excepted kinds of method don't count. Those of init still do if the script
+// also sets such a field to nil, and so expects that.
 func maySet(t *luafsm.Trial, object, field string, cache checkerCache, except ...command.MethodKind) bool {
 	_, owner := t.After.Methods(object)
 	for _, s := range t.After.Scripts() {
@@ -127,7 +160,10 @@ func maySet(t *luafsm.Trial, object, field string, cache checkerCache, except ..
 			continue
 		}
 		c := cache.walked(s)
-		if c == nil || len(except) > 0 && c.cleared[field] {
+		if c != nil && !own && !slices.ContainsFunc(c.reaching, func(r reference) bool { return r.object == object }) {
+			continue // the name is only a part of its text
+		}
+		if c == nil || slices.Contains(except, kindInit) && c.cleared[field] {
 			return true
 		}
 		if c.sets.has(t.After, object, field, except...) || c.sets.has(t.After, object, computedField) || own && len(c.sets[computedInHelper]) > 0 {

@@ -40,9 +40,12 @@ func (r reference) invokes(t *luafsm.Trial) bool {
 
 // opaqueFields returns a note for each script that uses fields of another script's object which
 // a migration may have changed in ways that removedFields can't see, and one for Trial.StillNil.
+// It adds what retiredFields is unsure of.
 func opaqueFields(t *luafsm.Trial) (notes []string) {
 	owners := checkerCache{}
 	for _, s := range t.After.Scripts() {
+		_, doubtful := withoutDoubtful(retiredFields(t, s))
+		notes = append(notes, doubtful...)
 		var fields []string
 		_, uses := migratedFields(t, s)
 		for _, r := range uses {
@@ -128,7 +131,7 @@ func migratedFields(t *luafsm.Trial, s command.Script) (src *luafsm.Source, uses
 func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	own := methodsByObject{} // the objects that lose fields, and get their methods from s
 	for object, fields := range t.Migrated {
-		if methods, script := t.After.Methods(object); len(fields.Removed) > 0 && (script == s.Name || slices.Contains(t.After.Defined(s.Name), object)) {
+		if methods, script := t.After.Methods(object); len(fields.Removed)+len(fields.InstancesLose) > 0 && (script == s.Name || slices.Contains(t.After.Defined(s.Name), object)) {
 			own[object] = methods
 		}
 	}
@@ -142,15 +145,26 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	c := checkAmong(src, own)
 	for _, r := range c.usesAfterMigration() {
 		fields := t.Migrated[r.object]
-		if c.objects[r.object] == nil || r.fn.within().method == kindInit || r.invokes(t) || !slices.Contains(fields.Removed, r.member) {
+		if c.objects[r.object] == nil || r.fn.within().method == kindInit || r.invokes(t) {
 			continue
+		}
+		removed := r.object + "." + r.member
+		if !slices.Contains(fields.Removed, r.member) {
+			if !fields.InstancesLose[r.member] {
+				continue
+			}
+			removed = r.member + " from instances of " + r.object
 		}
 		past := []command.MethodKind{kindMigrate}
 		if !fields.Raised { // otherwise a field of init is reported as forgotten
 			past = append(past, kindInit)
 		}
-		if !c.sets.has(t.After, r.object, r.member, past...) && !c.sets.has(t.After, r.object, computedField, past...) && len(found) < brokenCallsMax {
-			found = append(found, r.finding(src, "the migration removes "+r.object+"."+r.member+", and no method sets it again"))
+		switch text := "the migration removes " + removed + ", and no method sets it again"; {
+		case len(found) == brokenCallsMax, c.sets.has(t.After, r.object, computedField, past...):
+		case !c.sets.has(t.After, r.object, r.member, past...):
+			found = append(found, r.finding(src, text))
+		case !c.sets.has(t.After, r.object, r.member, append(past, kindParameter)...):
+			found = append(found, r.finding(src, text+unlessHelper))
 		}
 	}
 	return found

@@ -40,7 +40,10 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	cache := checkerCache{}
 	for _, s := range scripts {
 		if slices.Contains(t.After.Scripts(), s) { // an outdated startup file is skipped
-			warnings = slices.Concat(warnings, retiredFields(t, s), unsetFields(t, s, cache), unstartedTimers(t, s))
+			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
+			unset, doubtful := withoutDoubtful(unsetFields(t, s, cache))
+			warnings = slices.Concat(warnings, retired, unset, unstartedTimers(t, s))
+			notes = append(notes, doubtful...)
 		}
 		defined := t.After.Defined(s.Name)
 		for _, object := range defined {
