@@ -53,6 +53,7 @@ type Schedule struct {
 
 	replacedAt time.Time // when this node last replaced a backup that had disappeared
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
+	nowhere    bool      // at the latest poll, every node reported the last backup as elsewhere
 	unreadable bool      // the latest attempt to read a backup again failed
 	rolledBack error     // set if the latest attempt found a backup that is ahead of the cluster
 	undecided  bool      // at the latest poll, the voters' states differed and none had a majority
@@ -125,6 +126,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	}
 	s.undecided = slices.ContainsFunc(status.Nodes, func(n client.StatusNode) bool { return n.Undecided })
 	s.doubtful = s.doubtful || s.undecided
+	s.nowhere = !slices.ContainsFunc(status.Nodes, s.mayHoldLast)
 	self := responsible(status)
 	switch {
 	case self == nil:
@@ -225,7 +227,7 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 	due := !s.checkedThisInterval(now)
 	at := slices.IndexFunc(stored, func(n Name) bool { return s.Store.Location(n.String()) == s.last.Location })
 	switch {
-	case at < 0 && s.wasHere(stored):
+	case at < 0 && (s.wasHere(stored) || s.nowhere && s.elsewhere):
 		return s.replaceMissing(ctx, files, cluster, now)
 	case at < 0 && due:
 		return s.renew(ctx, files, cluster, now, "")
@@ -296,6 +298,15 @@ func (s *Schedule) withoutAhead(ctx context.Context, files []File, cluster strin
 func (s *Schedule) wasHere(stored []Name) bool {
 	return s.intact.Name != "" && s.Store.Location(s.intact.Name) == s.last.Location &&
 		!slices.ContainsFunc(stored, func(n Name) bool { return n.Time.UnixMilli() > s.last.TakenMs })
+}
+
+// mayHoldLast reports whether the last backup may be in a node's store. A node that is down may
+// have it on its own disk.
+func (s *Schedule) mayHoldLast(n client.StatusNode) bool {
+	if n.Backup == nil {
+		return n.Leader == ""
+	}
+	return !n.Backup.Elsewhere || n.Backup.Location != s.last.Location
 }
 
 // replaceMissing reports that the last backup has disappeared, and takes a new one. It does

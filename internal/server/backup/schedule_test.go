@@ -242,6 +242,19 @@ func TestMissingBackupIsReplaced(t *testing.T) {
 	r.advanceAndCheck(time.Hour, "backup_corrupt: ", 62)
 }
 
+// A new leader replaces a backup that no node has any more, although it never saw that backup itself.
+func TestBackupThatNoNodeHasIsReplaced(t *testing.T) {
+	r := newScheduleCluster(t, 2)
+	r.advanceAndCheck(0, "", 0)
+	before := r.awaitSettled()
+	r.check(os.Remove(before.Backup.Location))
+	r.check(r.client.TransferLeadership(r.Context(), ""))
+	for r.awaitSettled().Leader == before.Leader {
+		time.Sleep(10 * time.Millisecond)
+	}
+	r.advanceAndCheck(time.Minute, "backup_corrupt: ", 1)
+}
+
 // A new leader with its own backup directory does not report the backup on the old leader's disk as missing.
 func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 	r := newScheduleCluster(t, 2)
