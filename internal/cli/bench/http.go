@@ -14,17 +14,27 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // resultBytesMax limits one call's result in a response.
 const resultBytesMax = wire.FrameBytesMax
 
+// callLine returns the call as a line of a batch.
+func callLine(o Options) ([]byte, error) {
+	call, err := client.EncodeArgs(append([]any{o.Object, o.Method}, o.Args...)...)
+	if err != nil {
+		return nil, err
+	}
+	return jsonvalue.AppendExact(nil, call, nil)
+}
+
 // post sends batches of Pipeline calls over HTTP until the run ends. Each call is recorded
 // with the latency of its batch.
 func (w *worker) post(ctx context.Context, addr string, transport *http.Transport) {
 	defer w.r.open.Done()
-	line, err := json.Marshal(append([]any{w.r.o.Object, w.r.o.Method}, w.r.o.Args...))
+	line, err := callLine(w.r.o)
 	if err != nil {
 		w.failed(0, err)
 		return

@@ -48,3 +48,10 @@ func TestRefusedBatchHadNoEffect(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCallLineKeepsNumericKeys(t *testing.T) {
+	line, err := callLine(Options{Object: "kv", Method: "set", Args: []any{map[any]any{5.0: true}}})
+	if want := `["kv","set",{"$map":[[5,true]]}]`; string(line) != want {
+		t.Errorf("got %s, %v; want %s", line, err, want)
+	}
+}
