@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 )
 
 func newAt() *cobra.Command {
@@ -153,7 +154,12 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 	for _, text := range warnings {
 		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
 	}
-	m, meta, err := p.Backup(ctx, index, file)
+	var m *luafsm.Machine
+	var meta raft.SnapshotMeta
+	err := createWhole(file, func(tmp string) (err error) {
+		m, meta, err = p.Backup(ctx, index, tmp)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -128,21 +128,17 @@ func backupToStore(ctx context.Context, c *client.Client, store backup.Store, na
 }
 
 // backupTo writes a backup to a temporary file, verifies it and moves it to path.
-func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) (client.BackupInfo, error) {
+func backupTo(ctx context.Context, c *client.Client, path string, bar *tty.Bar) (info client.BackupInfo, err error) {
 	removeAbandoned(ctx, backup.Dir(filepath.Dir(path)))
-	f, err := os.CreateTemp(filepath.Dir(path), persist.ScratchPattern)
-	if err != nil {
-		return client.BackupInfo{}, usage("%v", err)
-	}
-	defer os.Remove(f.Name())
-	info, err := receiveBackup(ctx, c, f, bar)
-	if err := cmp.Or(err, f.Close()); err != nil {
-		return info, err
-	}
-	if err := nameNew(f.Name(), path, os.Link); err != nil {
-		return info, err
-	}
-	return info, persist.OSFS().SyncDir(filepath.Dir(path))
+	err = createWhole(path, func(tmp string) error {
+		f, err := os.OpenFile(tmp, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		info, err = receiveBackup(ctx, c, f, bar)
+		return cmp.Or(err, f.Close())
+	})
+	return info, err
 }
 
 // removeAbandoned deletes the temporary files that killed backups left in dir. This is best
@@ -178,18 +174,4 @@ func receiveBackup(ctx context.Context, c *client.Client, f *os.File, bar *tty.B
 		return info, fmt.Errorf("backup checksum mismatch: received %x, but the node reported %x", meta.Sum, info.Sum)
 	}
 	return info, nil
-}
-
-// nameNew makes the file at tmp available at path, and fails if path exists. It uses a hard
-// link, which never replaces a file. On file systems without links, such as FAT, it checks
-// that path is absent and then renames tmp.
-func nameNew(tmp, path string, link func(from, to string) error) error {
-	err := link(tmp, path)
-	if err == nil || errors.Is(err, os.ErrExist) {
-		return err
-	}
-	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		return cmp.Or(err, fmt.Errorf("%s: %w", path, os.ErrExist))
-	}
-	return os.Rename(tmp, path)
 }

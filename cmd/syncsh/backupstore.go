@@ -117,7 +117,7 @@ func ofDataDirectory(f backup.File) bool {
 func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []backup.File) (name string, err error) {
 	choice := backup.Choose(ctx, store, files)
 	for _, err := range choice.Ignored {
-		b.warn(fmt.Sprintf("ignoring an older backup that can't be read: %v", err))
+		b.warn(fmt.Sprintf("ignoring a backup that can't be read, and that is older only by its modification time: %v", err))
 	}
 	if choice.File != "" {
 		b.warnIgnored("files that can't be read as backups", choice.Foreign)

@@ -65,6 +65,11 @@ func addKey(file string, key secure.Key) error {
 	if err != nil {
 		return err
 	}
+	unlock, err := wholefile.Lock(file)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	info, err := os.Stat(file)
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/cli/wholefile"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
@@ -114,6 +115,11 @@ func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error)
 		return t, err
 	}
 	c.Close()
+	unlock, err := lockLogins()
+	if err != nil {
+		return t, err
+	}
+	defer unlock()
 	logins, err := readLogins()
 	if err != nil {
 		return t, err
@@ -124,6 +130,11 @@ func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error)
 
 // forgetLogin removes the named login, or the most recent login if the name is empty.
 func forgetLogin(_ context.Context, who string) (client.Target, error) {
+	if unlock, err := lockLogins(); err == nil {
+		defer unlock()
+	} else if _, missing := os.Stat(loginsFile()); missing == nil { // without the file, there is no such login
+		return client.Target{}, err
+	}
 	logins, err := readLogins()
 	if err != nil {
 		return client.Target{}, err
@@ -263,20 +274,27 @@ func readLogins() (logins []client.Target, err error) {
 	return logins, nil
 }
 
-func writeLogins(logins []client.Target) error {
+// lockLogins must be called before the logins are read in order to change them.
+func lockLogins() (unlock func(), err error) {
 	file := loginsFile()
 	if file == "" {
-		return usage("saved logins: neither XDG_CONFIG_HOME nor HOME is set")
+		return nil, usage("saved logins: neither XDG_CONFIG_HOME nor HOME is set")
 	}
+	if err = os.MkdirAll(filepath.Dir(file), 0o700); err == nil {
+		unlock, err = wholefile.Lock(file)
+	}
+	if err != nil {
+		return nil, usage("saved logins: %v", err)
+	}
+	return unlock, nil
+}
+
+func writeLogins(logins []client.Target) error {
 	var text strings.Builder
 	for _, l := range logins {
 		text.WriteString(l.String() + "\n")
 	}
-	err := os.MkdirAll(filepath.Dir(file), 0o700)
-	if err == nil {
-		err = replaceFile(file, text.String(), nil)
-	}
-	if err != nil {
+	if err := replaceFile(loginsFile(), text.String(), nil); err != nil {
 		return usage("saved logins: %v", err)
 	}
 	return nil
