@@ -366,7 +366,7 @@ var (
 	// position matches the start of an error message, such as "lock.lua:12: ".
 	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
 	// mistake matches the errors that a misspelt name or a wrong argument causes in client code.
-	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|module \S+ not found|.*(called with a colon|can't be assigned))`)
+	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|module \S+ not found|client \S+ has been killed|.*(called with a colon|can't be assigned))`)
 	// misnamed matches those of them that are about a name, and names the names in them.
 	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to \w+ a nil value`)
 	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)

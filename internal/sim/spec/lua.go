@@ -256,7 +256,7 @@ func (p *testRun) user(l *lua.LState) int {
 		}
 		c, err := p.world.NewUser(name, permissions)
 		if err != nil {
-			l.RaiseError("%v", err)
+			l.RaiseError("bad argument to t:user: %v", err)
 		}
 		p.clients[key] = p.newProgram(l, c, p.reach(l, userCreated))
 		p.users = append(p.users, testUser{p.where(l), c.Rights()})
