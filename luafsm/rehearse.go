@@ -134,12 +134,17 @@ func (m *Machine) FinishMigrations(scripts []command.Script, stop func() error) 
 		if o := m.roots.named(name.String()); o != nil {
 			d := m.prog.class(o)
 			if g, _ := readMigration(halted, nil, o.name); d != nil && slices.ContainsFunc(scripts, func(s command.Script) bool { return s.Name == d.script }) {
-				err = &command.Error{Code: command.CodeScript, Message: fmt.Sprintf("%s; the migration of %s would halt at step %d", g.err, o.name, g.steps+1)}
+				err = &command.Error{Code: command.CodeScript, Message: WouldHalt(command.Migration{Object: o.name, Steps: uint64(g.steps), Error: g.err})}
 			}
 		}
 		return err == nil
 	})
 	return err
+}
+
+// WouldHalt describes a migration that has halted in a rehearsal.
+func WouldHalt(g command.Migration) string {
+	return fmt.Sprintf("%s; the migration of %s would halt at step %d", g.Error, g.Object, g.Steps+1)
 }
 
 // Prototype is Outline.Prototype for the current state.

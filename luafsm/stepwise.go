@@ -187,6 +187,9 @@ func (u *upgrade) beginSteps(o *object, g migration) error {
 			if resumed {
 				u.m.putMigration(o.name, nil)
 				u.finished = append(u.finished, o)
+				if u.m.current.dry { // a logged deploy's result is replicated, and must not change
+					u.lineAbout(o, "its halted migration finishes")
+				}
 			}
 			return nil
 		}
@@ -211,7 +214,7 @@ func (u *upgrade) resume(o *object, d *definition) error {
 	switch {
 	case !halted:
 		if u.m.current.dry && u.deploysCodeOf(d) { // a logged deploy's result is replicated, and must not change
-			u.lineAbout(o, "its migration is still running")
+			u.lineAbout(o, "its migration is still running; no step was tried in advance")
 			u.stepwise++
 		}
 	case u.deploys(d.script) && g.waits == "":

@@ -218,19 +218,26 @@ func (m *Machine) idleMigrations(before *Version, changed map[string]bool) (line
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.prog.defs)) {
 		was, is := before.roots.named(name), m.roots.named(name)
-		if was == nil || is == nil || was.version == is.version || is.migrating {
+		if was == nil || is == nil || is.migrating {
+			continue
+		}
+		from := was.version
+		if halted, resumed := readMigration(m.store.Section(sectionHalted), before.state, name); resumed {
+			from = int(halted.from)
+		}
+		if from == is.version {
 			continue
 		}
 		switch d := m.prog.class(is); {
 		case d == nil || d.migrate == nil || len(d.migrate.fn.Proto.Code) <= 1: // an empty function only returns
 		case !changed[name]:
-			line := fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, was.version)
+			line := fmt.Sprintf("  %s: migrate from version %d changed nothing in its state", name, from)
 			if instances[name] > 0 {
 				line += fmt.Sprintf(", nor in its instances (%d)", instances[name])
 			}
 			lines = append(lines, line)
 		case instances[name] > 0 && !busy[name]:
-			lines = append(lines, fmt.Sprintf("  %s: migrate from version %d changed nothing in its instances (%d)", name, was.version, instances[name]))
+			lines = append(lines, fmt.Sprintf("  %s: migrate from version %d changed nothing in its instances (%d)", name, from, instances[name]))
 		}
 	}
 	return lines

@@ -70,6 +70,9 @@ func (p *Past) Exists(ctx context.Context, object string, path []lua.LValue, ind
 // changes is like Blame, but leaves Command unset and may return more than n changes.
 func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to raft.Index, n int) (found []Changed, err error) {
 	var next *luafsm.Digest // digest at the start of the following interval
+	unfinished := func(from, to raft.Index) {
+		p.doubt("the changes by the unfinished stepwise migration of %s are not listed; 'syncsh diff %d %d %[1]s' shows them", object, from, to)
+	}
 	for to > 0 && len(found) < n {
 		m, err := p.startWhole(to-1, object)
 		if err != nil {
@@ -81,6 +84,9 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		migrating, settled := m.Migrating(object), from // settled is the last index without a migration
 		err = p.play(ctx, m, to, func(e raft.Entry) error {
 			changes := changesIn(e, m)
+			if migrating && !m.Has(object) { // it was dropped
+				unfinished(settled, e.First()-1)
+			}
 			if migrating && len(changes) > 0 {
 				changes[0].Migrated = true
 			}
@@ -98,7 +104,7 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		if next != nil {
 			p.compare(from, m, *next)
 		} else if p.Migrating = migrating; migrating {
-			p.doubt("the changes by the unfinished stepwise migration of %s are not listed; 'syncsh diff %d %d %[1]s' shows them", object, settled, to)
+			unfinished(settled, to)
 		}
 		slices.Reverse(here)
 		found = append(found, here...)

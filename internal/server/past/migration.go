@@ -11,7 +11,7 @@ import (
 )
 
 // A Migration reports what the rehearsed scripts' migrate methods, and the init methods of their
-// new objects, do to the existing objects at the end of a rehearsal.
+// new objects, do to the state at the end of a rehearsal.
 //
 // The replay alone can't show this: it migrates the state at its start, which is often empty.
 // But it provides a reference. Migrating after the calls should give the same state as
@@ -100,6 +100,25 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 	return nil, nil
 }
 
+// stillHalted describes the migrations that remain halted after a deploy, which d describes. It
+// returns an error if one of them runs a module among the scripts, as that deploy would.
+func stillHalted(m *luafsm.Machine, d *command.Description, scripts []command.Script) (lines []string, err error) {
+	v := m.Publish()
+	defer v.Release()
+	halted := v.Migrations().Migrations
+	if len(halted) == 0 {
+		return nil, nil
+	}
+	given := withDependents(d.Scripts, scripts)
+	for _, g := range halted {
+		if prototype, _ := d.Object(m.Prototype(g.Object)); given[prototype.Script] {
+			return nil, &command.Error{Code: command.CodeScript, Message: luafsm.WouldHalt(g)}
+		}
+		lines = append(lines, "still halted: "+luafsm.WouldHalt(g))
+	}
+	return lines[:min(len(lines), effectsShown)], nil
+}
+
 // resumedBy returns the objects whose unfinished migration was finished by code of the scripts.
 func resumedBy(ctx context.Context, scripts []command.Script, before, after *luafsm.Version) (objects []command.Object, err error) {
 	names := luafsm.Resumed(before, after)
@@ -130,13 +149,20 @@ func (s *migrated) compare(r replay) *Migration {
 	}
 	// A migration can write to any object. The migrated ones come first, because a summary is short.
 	existing := slices.Concat(s.objects, slices.DeleteFunc(slices.Clone(before.Objects()), func(name string) bool { return rose[name] }))
-	g := &Migration{Changes: luafsm.Summarize(before, after, existing), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Resumed: s.resumed}
+	all := slices.Concat(existing, slices.DeleteFunc(after.Objects(), func(name string) bool { return before.HasValue(name, nil) }))
+	shown := all
+	if len(s.objects) == 0 { // a new object's own fields are no change
+		shown = existing
+	}
+	g := &Migration{Changes: luafsm.Summarize(before, after, shown), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Resumed: s.resumed}
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
 	set, timed := 0, map[string]bool{}
-	for _, name := range existing {
+	for _, name := range shown {
 		set += s.timersSet[name]
+	}
+	for _, name := range all {
 		timed[name] = s.timersSet[name]+r.timersSet[name] == 0
 		if g.Compared && !timed[name] {
 			g.Untimed = append(g.Untimed, name)
@@ -151,16 +177,18 @@ func (s *migrated) compare(r replay) *Migration {
 		reference = replayed.Publish()
 		defer reference.Release()
 		timers := pendingTimers(replayed)
-		g.Differences = luafsm.SummarizeRenumbered(reference, after, existing, counterparts(timers, s.timers))
+		g.Differences = luafsm.SummarizeRenumbered(reference, after, all, counterparts(timers, s.timers))
 		if len(g.Differences) == 0 && len(timers) > 0 {
-			g.Renumbered = luafsm.Summarize(reference, after, existing)
+			g.Renumbered = luafsm.Summarize(reference, after, all)
 		}
 		g.Differences = append(g.Differences, timersOf(timers, timed).differences(timersOf(s.timers, timed))...)
 	}
 	fewerInAll := countValues(after) < countValues(before)
+	moved := !fewerInAll && g.Compared && len(g.Differences) == 0 // any missing data is where the replay has it
 	for _, name := range existing {
 		switch l := (Loss{name, before.CountValues(name), after.CountValues(name), reference.CountValues(name)}); {
 		case l.After >= l.Before:
+		case rose[name] && moved && !r.shrunk[name]:
 		case (rose[name] || fewerInAll) && (l.After == 0 || l.After < l.Replayed):
 			g.Losses = append(g.Losses, l)
 		case !rose[name]:

@@ -50,6 +50,9 @@ const (
 // callLimits are the settings that limit a logged call. The quota is none: it limits the state.
 var callLimits = []string{"call_bytes", instructionSetting, "message_bytes", "nesting", "string_bytes"}
 
+// deployLimits are the settings that limit only a deploy.
+var deployLimits = []string{"deploy_instructions", "script_bytes"}
+
 // setups records the scripts and settings under which the calls of a rehearsal ran.
 type setups struct {
 	today   luafsm.Setup
@@ -137,7 +140,7 @@ func (s *setups) periodOf(then luafsm.Setup) *period {
 			p.lacks = append(p.lacks, script.Name)
 		}
 	}
-	for _, name := range callLimits {
+	for _, name := range slices.Concat(callLimits, deployLimits) {
 		if settingOf(s.today, name) < settingOf(then, name) {
 			p.changed = append(p.changed, settingPrefix+name)
 		}

@@ -148,6 +148,11 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	if r.Deployed, err = NewNode("", end.Publish(), nil).Describe(ctx); err != nil {
 		return nil, err
 	}
+	halted, err := stillHalted(end, &r.Deployed, scripts)
+	if err != nil {
+		return nil, err
+	}
+	r.Report = append(r.Report, halted...)
 	given := scripts
 	scripts = slices.Concat(scripts, end.Modules(scripts))
 	if r.Pending, err = p.firePending(ctx, end, &r.Deployed, to, !r.Migrates); err != nil {
