@@ -261,7 +261,12 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	if err != nil {
 		return gossip.BootstrapState{}, err
 	}
-	return gossip.DecodeState(b)
+	state, err := gossip.DecodeState(b)
+	if err != nil && n.recovered.HasData() { // a node with data never bootstraps again
+		n.log.Warn("ignoring a corrupt file that a member no longer needs", "file", bootstrapFile, "err", err)
+		return gossip.BootstrapState{}, nil
+	}
+	return state, err
 }
 
 // machineOptions returns the state machine's options. They log the output of replicated
