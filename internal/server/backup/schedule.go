@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -226,10 +227,12 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 	}
 	due := !s.checkedThisInterval(now)
 	at := slices.IndexFunc(stored, func(n Name) bool { return s.Store.Location(n.String()) == s.last.Location })
+	gone := s.nowhere && s.elsewhere
+	moved := s.Store.Location(filepath.Base(s.last.Location)) != s.last.Location // the destination has changed
 	switch {
-	case at < 0 && (s.wasHere(stored) || s.nowhere && s.elsewhere):
+	case at < 0 && (s.wasHere(stored) || gone && !moved):
 		return s.replaceMissing(ctx, files, cluster, now)
-	case at < 0 && due:
+	case at < 0 && (due || gone):
 		return s.renew(ctx, files, cluster, now, "")
 	case at < 0: // it may be on another node's disk
 		return nil

@@ -255,6 +255,14 @@ func TestBackupThatNoNodeHasIsReplaced(t *testing.T) {
 	r.advanceAndCheck(time.Minute, "backup_corrupt: ", 1)
 }
 
+// Once all nodes have a new destination, it gets a backup at once, and the old one is not reported as missing.
+func TestNewDestinationGetsABackup(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	r.store.Dir = Dir(t.TempDir())
+	r.advanceAndCheck(time.Minute, "", 1)
+}
+
 // A new leader with its own backup directory does not report the backup on the old leader's disk as missing.
 func TestBackupOnAnotherDiskIsNotMissing(t *testing.T) {
 	r := newScheduleCluster(t, 2)
