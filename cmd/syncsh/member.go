@@ -69,6 +69,9 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 		} else if err == nil {
 			if name == "promote" && m.Role == "voter" {
 				already = "is already a voter"
+				if !m.Alive { // its replacement may have the same name, and not have joined yet
+					already += ", but is down"
+				}
 			}
 			err = memberError(do(c, ctx, m.ID), m)
 		}

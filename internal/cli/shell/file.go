@@ -10,12 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
 // readBufferBytes is the size of a file's read buffer. Each refill yields to other tasks.
@@ -118,6 +120,11 @@ func (f *file) read(format lua.LValue) (lua.LValue, error) {
 	case lua.LString("n"):
 		var n float64
 		_, err := fmt.Fscan(f.r, &n)
+		if bad, ok := errors.AsType[*strconv.NumError](err); ok { // Go reads 0x10, but then requires an exponent
+			if n, ok := lualib.ParseNumber(bad.Num); ok {
+				return lua.LNumber(n), nil
+			}
+		}
 		return lua.LNumber(n), err
 	}
 	line, err := f.r.ReadString('\n')

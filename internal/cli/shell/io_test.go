@@ -51,6 +51,7 @@ func TestFiles(t *testing.T) {
 		{`local f = io.open("a", "wb") print(f:write("one\r\n", 2, " ", 0.5, "\nrest"), f:close(), io.type(f), tostring(f), io.type(5))`, "true\ttrue\tclosed file\tfile (closed)\tnil"},
 		{`local f = io.open("a") print(f:read("*l", "*n", "*n", 1, 0, "*a")) print(f:read("*a"), f:read(0), f:read())`, "one\t2\t0.5\t\n\t\trest\n\tnil\tnil"},
 		{`local f = io.open("a", "r+") f:read(1) f:write("N") print(f:seek(), f:seek("set"), f:read(), f:seek("cur"), f:seek("end"))`, "2\t0\toNe\t5\t15"},
+		{`local f = io.open("hex", "w+") f:write("0x10 12") f:seek("set") print(f:read("*n", "*n")) f:close()`, "16\t12"},
 		{`io.output("a") io.write(("x"):rep(70000), "\n\n") io.close() io.output(io.stdout) for l in io.lines("a") do io.write(#l, ";") end`, "70000;0;"},
 		{`io.input("a") print(#io.read(), io.input():close(), pcall(io.read))`, "70000\ttrue\tfalse\tmain.lua:1: attempt to use a closed file"},
 		{`local f = io.tmpfile() f:setvbuf("full") f:write("b") f:seek("set") print(f:read("*a"))`, "b"},

@@ -246,6 +246,7 @@ func (t *timer) stop() {
 }
 
 func (s *Session) luaTimer(l *lua.LState, repeat bool) int {
+	s.must(l, s.mayChange("a timer"))
 	d, fn := Seconds(l, 1), l.CheckFunction(2)
 	options, ok := l.Get(3).(*lua.LTable)
 	renewal := ok && lua.LVAsBool(options.RawGetString("renewal"))

@@ -118,6 +118,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	var fn *lua.LFunction
 	if l.Get(2) != lua.LNil {
 		fn = l.CheckFunction(2)
+		s.must(l, s.mayChange("a watch's callback"))
 	}
 	w := &subscription{
 		s: s, proc: s.sched.current.proc, name: WatchName(t.WatchOptions), fn: fn, onError: t.onError, news: news{value: lua.LNil},

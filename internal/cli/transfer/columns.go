@@ -204,6 +204,8 @@ func (c *column) appendCell(b []byte, cell string) ([]byte, error) {
 			return codec.AppendBool(b, v), nil
 		}
 		err = errors.New("is not a boolean: true, false, yes, no, 1 or 0")
+	case c.typ == typeJSON && c.required && text == "null":
+		err = errors.New("is null, but the method requires a value")
 	case c.typ == typeJSON:
 		var v any
 		var args []byte

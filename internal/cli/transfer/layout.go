@@ -74,6 +74,10 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 			return best, err
 		}
 	}
+	endsInDelimiter := func(r record) bool { return len(r.cells) > 1 && filled(r.cells[1:]) == 0 }
+	if len(best.header) == 1 && len(candidates) > 1 && slices.ContainsFunc(best.below, endsInDelimiter) {
+		o.notef("the header has one column, but %q in the rows is taken as a delimiter and removed; pass another --delimiter to keep it", best.delimiter)
+	}
 	return best, best.check(sample, o)
 }
 
