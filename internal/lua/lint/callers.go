@@ -145,6 +145,8 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		var text string
 		onlyWarn := r.async || r.at != ""
 		was, _ := t.Before.Methods(r.object) // unlike before, also if s has changed
+		clientOnly := c.atClient(r.fn, nil, client)
+		atClient := clientOnly || c.mayRunAtClient(r.fn, used)
 		switch {
 		case r.member == "" || after[r.object] == nil:
 			continue
@@ -152,7 +154,8 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			text = r.object + " has no method '" + r.member + "'"
 		case r.passesSelf && was[r.member] != 0 && after[r.object][r.member] == 0:
 			text, onlyWarn = r.object+" has no method '"+r.member+"'", true
-		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && c.atClient(r.fn, nil, client):
+		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && atClient:
+			onlyWarn = onlyWarn || !clientOnly
 			text = r.object + ":" + r.member + privateAtClient
 		case r.forbidden(after[r.object][r.member], used) != "":
 			if !(isNew(r.object) && (r.called || r.watched)) && (was[r.member] == 0 || r.forbidden(was[r.member], used) != "") {
@@ -168,7 +171,7 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			ignored = append(ignored, r.finding(src, r.surplusText(t.After, isIgnored)))
 			continue
 		case r.counted && was[r.member] != 0 && r.args < t.After.Required(r.object, r.member):
-			checked := t.After.Strict(r.object, r.member) && c.atClient(r.fn, nil, client)
+			checked := t.After.Strict(r.object, r.member) && atClient
 			omittedBefore := r.args < t.Before.Required(r.object, r.member)
 			onlyWarn = onlyWarn || r.indirect || omittedBefore || changed
 			// The call may well still work if it did without an earlier argument, or if only an

@@ -112,6 +112,9 @@ func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.Str
 // warning, because scripts with such a mistake have always been accepted.
 func (c *checker) methodOfDefinition(e *ast.AttrGetExpr, name *ast.StringExpr) {
 	o, kind := c.methodTable(e.Object)
+	if !c.dry && o != nil && kind != 0 {
+		c.taken = append(c.taken, reference{fn: c.fn, object: o.name, member: name.Value, line: name.Line()})
+	}
 	if c.dry || c.fn.chunk || o == nil || kind == 0 || !o.complete() || o.prototype != "" || c.fields[name.Value] {
 		return
 	}

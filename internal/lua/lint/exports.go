@@ -66,6 +66,10 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		}
 		script, called := e.module+".lua", tokens.beginsArguments(end)
 		operand := !called && (tokens.is(i-1, operators...) || tokens.is(end, operators...))
+		if outer, lost := e.lostOuter(t); lost && !optional[outer.key()] && !guarded[outer.key()] {
+			found, explained[e.key()] = append(found, e.missing(s, tokens[end-1].Pos, called)), true
+			continue
+		}
 		if now, known := t.After.Export(script, e.path); !known {
 			continue
 		} else if now != lua.LTNil {
@@ -83,12 +87,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 		if tokens.tests(i, end) {
 			optional[key] = true
 		}
-		what, at := "field", tokens[end-1].Pos
-		if called || was == lua.LTFunction {
-			what = "function"
-		}
-		f := luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column,
-			Text: fmt.Sprintf("module %s has no %s '%s'", e.module, what, strings.Join(e.path, "."))}
+		f := e.missing(s, tokens[end-1].Pos, called || was == lua.LTFunction)
 		needed := called || operand || tokens.is(end, '[')
 		switch {
 		case !declares && (called || !optional[key]) && (was != lua.LTNil || needed && changed && e.certain):
@@ -145,6 +144,28 @@ func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding
 		}
 	}
 	return found
+}
+
+// missing returns the finding that e does not exist.
+func (e export) missing(s command.Script, at ast.Position, isFunction bool) luafsm.Finding {
+	what := "field"
+	if isFunction {
+		what = "function"
+	}
+	text := fmt.Sprintf("module %s has no %s '%s'", e.module, what, strings.Join(e.path, "."))
+	return luafsm.Finding{File: s.Name, Line: at.Line, Col: at.Column, Text: text}
+}
+
+// lostOuter returns the table or string on the path to e that the deploy removes or gives another type.
+func (e export) lostOuter(t *luafsm.Trial) (outer export, lost bool) {
+	for n := 1; n < len(e.path); n++ {
+		was, _ := t.Before.Export(e.module+".lua", e.path[:n])
+		now, known := t.After.Export(e.module+".lua", e.path[:n])
+		if known && now != was && now != lua.LTTable && (was == lua.LTTable || was == lua.LTString) {
+			return export{module: e.module, path: e.path[:n]}, true
+		}
+	}
+	return export{}, false
 }
 
 // wrongType explains why e, which has the type now after the deploy, can't be called or be an
@@ -227,8 +248,14 @@ func (l tokenList) exportAt(i int, variables map[string]export) (e export, end i
 	default:
 		e, end = variables[l[i].Str], i+1
 	}
-	for ; l.is(end, '.', ':') && l.is(end+1, syntax.TIdent); end += 2 {
-		e.path = append(slices.Clip(e.path), l[end+1].Str)
+	for {
+		switch {
+		case l.is(end, '.', ':') && l.is(end+1, syntax.TIdent):
+			e.path, end = append(slices.Clip(e.path), l[end+1].Str), end+2
+		case l.is(end, '[') && l.is(end+1, syntax.TString) && l.is(end+2, ']'):
+			e.path, end = append(slices.Clip(e.path), l[end+1].Str), end+3
+		default:
+			return e, end
+		}
 	}
-	return e, end
 }

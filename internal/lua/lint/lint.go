@@ -127,6 +127,7 @@ type checker struct {
 	replaced   map[int]bool    // those of them that get more than a default
 	fields     map[string]bool // field names that any script assigns
 	globals    map[string]bool // global names that this script assigns
+	taken      []reference     // the methods that are taken from a definition, as in Stock.query.left
 	sets       fieldSets
 	cleared    map[string]bool // the keys that are set to nil in any table, except by migrate
 	pending    []pending

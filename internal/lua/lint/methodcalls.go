@@ -117,6 +117,13 @@ func (c *checker) checkMethodCalls(used methodUse) {
 			}
 		}
 	}
+	for _, r := range c.taken { // a client sends a replicated method's call in this form too
+		d := c.callees[callee{object: r.object, name: r.member}]
+		sent := d.fn != nil && d.kind == command.Replicated && used[r.fn][command.Local] != ""
+		if sent && d.object.has("strict") && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
+			c.ignored = append(c.ignored, r.finding(c.src, r.object+":"+r.member+privateAtClient))
+		}
+	}
 	for _, call := range c.made {
 		warn := func(text string) {
 			if text != "" {

@@ -184,9 +184,10 @@ func (c *checker) usesAfterMigration() (uses []reference) {
 // reachedFrom returns the names of a method and of the members that it uses, directly or indirectly.
 func (c *checker) reachedFrom(method string) map[string]bool {
 	reached := map[string]bool{method: true}
+	uses := slices.Concat(c.reaching, c.taken)
 	for grew := true; grew; {
 		grew = false
-		for _, r := range c.reaching {
+		for _, r := range uses {
 			if r.member != "" && reached[r.fn.within().name] && !reached[r.member] {
 				reached[r.member], grew = true, true
 			}
