@@ -52,6 +52,14 @@ func (n *Node) countClient() bool {
 	return false
 }
 
+// refusingClients describes the condition of the alarm too_many_clients, or returns "".
+func (n *Node) refusingClients() string {
+	if n.refusedClients.Load() == 0 || n.clients.Load() < int64(n.usersLimit()) {
+		return ""
+	}
+	return fmt.Sprintf("the node has %d clients, the maximum, and refuses new ones", n.usersLimit())
+}
+
 // admitClient takes a client slot for a native protocol connection; calling leave frees it.
 // Administrators may also use reserved slots. If those are full, their oldest connection is
 // evicted, since without a cluster key every client is an administrator.

@@ -30,6 +30,7 @@ var conditions = []struct {
 	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
+	{wire.AlarmTooManyClients, (*loop).refusingClients},
 }
 
 func (l *loop) checkConditions() {

@@ -222,6 +222,9 @@ func TestUsersLeaveRoomForAdministrators(t *testing.T) {
 	if _, err := dialWith(client.Config{Addrs: []string{addr}, User: "anna", Secret: secret}); client.CodeOf(err) != client.CodeDenied {
 		t.Errorf("one more user: %v", err)
 	}
+	if status, err := admin.NodeStatus(t.Context()); err != nil || len(status.Alarms) != 1 || status.Alarms[0].Name != "too_many_clients" {
+		t.Errorf("status while users are refused: %+v, %v", status, err)
+	}
 	oldest, other := net.Pipe()
 	// Some connection slots are reserved for administrators. Fill them with unauthenticated
 	// connections, which the node must evict when an administrator connects.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -31,7 +32,7 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 		return false
 	}
 	if rec.Configuration().OnlyVoter(n.id) {
-		n.log.Warn("the host crashed; calls acknowledged shortly before the crash may be lost")
+		n.alarm(wire.AlarmCallsLost, "the host crashed; calls acknowledged shortly before the crash may be lost")
 		return false
 	}
 	n.log.Warn("the log may be missing acknowledged entries because the host crashed; this node will not vote until a leader has restored them. If a majority of the voters log this warning, no leader can be elected: see 'syncsh recover --help'")

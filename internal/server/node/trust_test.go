@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -58,6 +59,10 @@ func TestAsyncMark(t *testing.T) {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	n = startNode(t, cfg)
 	await(t, n) // the only voter must lead despite the marker, because no other node can
+	var status wire.NodeStatus
+	if n.addAlarms(&status); len(status.Alarms) != 1 || status.Alarms[0].Name != wire.AlarmCallsLost {
+		t.Errorf("alarms after the crash: %+v", status.Alarms)
+	}
 	stop(t, n)
 	if got := readAsyncMarker(data); got != "" {
 		t.Fatalf("a clean stop left the mark %q", got)
