@@ -100,7 +100,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 	return nil, nil
 }
 
-// stillHalted describes the migrations that remain halted after a deploy, which d describes. It
+// stillHalted warns of the migrations that are halted after a deploy, which d describes. It
 // returns an error if one of them runs a module among the scripts, as that deploy would.
 func stillHalted(m *luafsm.Machine, d *command.Description, scripts []command.Script) (lines []string, err error) {
 	v := m.Publish()
@@ -114,7 +114,7 @@ func stillHalted(m *luafsm.Machine, d *command.Description, scripts []command.Sc
 		if prototype, _ := d.Object(m.Prototype(g.Object)); given[prototype.Script] {
 			return nil, &command.Error{Code: command.CodeScript, Message: luafsm.WouldHalt(g)}
 		}
-		lines = append(lines, "still halted: "+luafsm.WouldHalt(g))
+		lines = append(lines, command.Warning+luafsm.WouldHalt(g))
 	}
 	return lines[:min(len(lines), effectsShown)], nil
 }

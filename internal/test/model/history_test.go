@@ -79,12 +79,21 @@ func checkBlame(r *run, p *past.Past) error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("blame of %v: indexes %v; want %v", path, got, want)
 	}
-	// Blame must warn that it leaves out an unfinished migration, if and only if there is one.
+	// Blame must warn that it leaves out an unfinished migration, if there is one. Otherwise it may do
+	// so only if a drop may have ended one: it looks at whole entries, which hold several commands.
 	doubts := len(p.Doubts)
 	p.Doubts = slices.DeleteFunc(p.Doubts, func(text string) bool { return strings.Contains(text, "unfinished stepwise migration") })
 	warned := len(p.Doubts) < doubts
-	if _, available := path.valueAfter(r.steps[len(r.steps)-1]); warned == available {
-		return fmt.Errorf("blame of %v: warns of an unfinished migration: %v; the object is available: %v", path, warned, available)
+	var migrating, migrated, dropped bool
+	for _, s := range r.steps {
+		_, available := path.valueAfter(s)
+		exists := s.objects[path.object].Code != command.CodeNotFound
+		dropped = dropped || migrated && !exists
+		migrating = !available
+		migrated = migrated || migrating
+	}
+	if warned != migrating && !(warned && dropped) {
+		return fmt.Errorf("blame of %v: warns of an unfinished migration: %v; migrating: %v; dropped after one: %v", path, warned, migrating, dropped)
 	}
 	return nil
 }
