@@ -40,6 +40,9 @@ node.`,
 			if len(args) == 2 {
 				err = c.SetSetting(ctx, args[0], value)
 			}
+			if len(args) == 2 && err == nil && args[0] == "events" && value == 0 {
+				warn(cmd, "any events that are already retained are dropped only as new ones are emitted")
+			}
 			if len(args) == 2 && err == nil {
 				warnOfOvercommit(ctx, cmd, c, args[0])
 				warnOfIdleSetting(ctx, cmd, c, args[0], value)

@@ -141,7 +141,7 @@ func health(s *client.Status) Check {
 	c := Check{Name: "cluster", Of: s.Cluster, Status: OK, Seen: fmt.Sprintf("leader %s, voters %d, failures tolerated %d", s.Leader, s.Voters, s.Tolerates)}
 	switch {
 	case s.Health == client.Degraded:
-		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "calls still succeed; see below for what is wrong"
+		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "there is still a leader; see below for what is wrong"
 	case s.Health != client.Healthy:
 		c.Status, c.Seen, c.Advice = Fail, string(s.Health)+": "+s.Why, "see below; calls need a quorum: a majority of the voters must be up, be connected and have disk space"
 	case s.Tolerates == 0 && s.Voters > 1:

@@ -24,7 +24,7 @@ func port(ctx context.Context, addr string, conf client.Config) []Check {
 	}
 	if errors.Is(terr, syscall.EADDRINUSE) {
 		if name := nodeAt(ctx, addr, conf); name != "" {
-			tcp.Seen, terr = "node "+name+" is listening", nil
+			tcp.Seen, terr = "node "+name+" is listening, so no other can start there", nil
 			if uerr == nil {
 				udp.Seen = "free, though node " + name + " listens on TCP"
 				udp.Status, udp.Advice = Warn, "other nodes can't discover a node without gossip: start it with 'syncsh node'"

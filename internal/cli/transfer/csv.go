@@ -106,6 +106,7 @@ func (f *csvFile) next() (Row, error) {
 		if err != nil {
 			return Row{}, &RowError{f.line, err}
 		}
+		f.warnIfShifted(cells)
 		if isTotal(cells[0]) {
 			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
 		}
@@ -201,6 +202,15 @@ func (f *csvFile) warnIfMerged(cells []string) {
 	}
 	f.options.notef(`lines %d to %d look like %d rows, but quotes join them, so they are imported as one; if a " is part of the text, quote its cell and double it`,
 		f.line, f.line+len(lines)-1, rows)
+}
+
+// warnIfShifted warns about a row that differs from the header in width, but only by empty cells at
+// its end. An unquoted delimiter causes that if the last column is empty.
+func (f *csvFile) warnIfShifted(cells []string) {
+	if len(cells) != len(f.header) && len(f.header) > 1 {
+		f.options.noteOncef("line %d has %d cells, but the header has %d; check that its cells are not shifted, as by an unquoted %q; later such rows are not listed",
+			f.line, len(cells), len(f.header), f.delimiter)
+	}
 }
 
 // handleApostrophes removes the apostrophes that an export adds, or warns that they are
