@@ -19,7 +19,8 @@ type csvFile struct {
 	limit   *io.LimitedReader // bounds the size of the current row
 	line    int               // line number of the most recent record
 	columns []column
-	key     column // the Options.Key column; index is -1 if there is none
+	names   map[string]bool // of the columns, in lower case
+	key     column          // the Options.Key column; index is -1 if there is none
 	from    int
 	options *Options
 	merges  int // the number of rows that looked like several
@@ -40,6 +41,10 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	f.handleApostrophes(l.headerLine, named.header)
 	if f.columns, f.key, err = columnsOf(named, o); err != nil {
 		return nil, err
+	}
+	f.names = map[string]bool{}
+	for _, c := range f.columns {
+		f.names[strings.ToLower(c.name)] = true
 	}
 	if l.padded {
 		o.notef("the header has a space after each delimiter, so leading spaces are removed from all cells, except inside quotes")
@@ -80,6 +85,10 @@ func (f *csvFile) next() (Row, error) {
 		if err == nil && f.line > f.headerLine && f.line < f.from && f.from <= f.lastLine(cells) {
 			f.options.notef("line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
 		}
+		reordered := err == nil && len(cells) > 1 && !f.repeatsHeader(cells) && f.hasHeaderNames(cells, equal)
+		if reordered && f.headerLine < f.line && f.line < f.from {
+			f.options.noteOncef("line %d, which is skipped, repeats the header in another order; all rows are read in the order of line %d", f.line, f.headerLine)
+		}
 		// Skip blank rows, and rows before the line where the import resumes. Do not skip a
 		// malformed row that extends past that line, such as one with an unclosed quote.
 		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && filled(cells) == 0 {
@@ -93,7 +102,7 @@ func (f *csvFile) next() (Row, error) {
 			f.options.noteOncef("line %d declares a delimiter, so it is skipped, like any later such line", f.line)
 			continue
 		}
-		if err == nil && len(cells) > 1 && f.hasHeaderNames(cells, equal) {
+		if reordered {
 			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
 		}
 		var args []byte
@@ -245,16 +254,19 @@ func withoutEmptyEnd(cells []string) []string {
 	return cells
 }
 
-// resemblesHeader reports whether at least half of the columns have their own name in cells, as
-// in the header of a similar file.
+// resemblesHeader reports whether cells has the names of at least half of the columns, as the
+// header of a similar file does. A single name counts only in its own column.
 func (f *csvFile) resemblesHeader(cells []string) bool {
-	same := 0
+	inPlace, moved := 0, 0
 	for _, c := range f.columns {
-		if strings.EqualFold(columnName(cells[c.index]), c.name) {
-			same++
+		if name := columnName(cells[c.index]); strings.EqualFold(name, c.name) {
+			inPlace++
+		} else if f.names[strings.ToLower(name)] {
+			moved++
 		}
 	}
-	return 2*same >= len(f.columns)
+	same := inPlace + moved
+	return 2*same >= len(f.columns) && (inPlace > 0 || moved > 1)
 }
 
 // hasHeaderNames reports whether cells are the header's names in any order. The rows below
