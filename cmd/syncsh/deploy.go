@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -233,14 +234,18 @@ func deployFirst(ctx context.Context, c *client.Client, given []command.Script) 
 		return deploy.Run(ctx, c, scripts.Default())
 	}
 	err = deploy.AtStart(ctx, c, "local", given, func(line string) {
-		if deploy.IsWarning(line) {
+		if deploy.IsWarning(line) || withoutEffect.MatchString(line) {
 			fmt.Fprintln(tty.Stderr, line)
 		} else {
 			report = append(report, line)
 		}
 	})
-	if err == nil {
-		err = repl.FollowMigrations(ctx, c, given, report, tty.Stderr)
+	if err == nil { // an earlier run may have left a migration unfinished, so wait whatever the report says
+		err = repl.FollowMigrations(ctx, c, given, []string{command.InSteps}, tty.Stderr)
 	}
 	return report, err
 }
+
+// withoutEffect matches the notes of a report about code that does not run. Piped input needs them
+// too, although it gets no banner with the rest of the report.
+var withoutEffect = regexp.MustCompile(` has changed, |: to change it, |: no deployed script requires |` + regexp.QuoteMeta(command.RemovesObject))

@@ -11,6 +11,7 @@ import (
 
 // firstResults describes the first values in a function's return statements.
 type firstResults struct {
+	some   bool  // there is at least one
 	copies bool  // one is copy(...)
 	params []int // the positions of the parameters among them, not counting self
 	others bool  // one is none of those, nor a constant
@@ -22,6 +23,7 @@ func (c *checker) noteReturn(s *ast.ReturnStmt) {
 		return
 	}
 	results := &c.fn.results
+	results.some = true
 	switch e := s.Exprs[0].(type) {
 	case *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr, *ast.NumberExpr, *ast.StringExpr:
 		return

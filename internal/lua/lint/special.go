@@ -96,6 +96,8 @@ func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 			out = append(out, d.finding("%s:migrate: the first argument is the old version, not the cursor; write migrate(from, %s)", d.object.name, params[0]))
 		case d.name == "migrate" && len(params) > 2 && params[2] != "..." && d.object.has("stepwise"): // otherwise see Cursors
 			out = append(out, d.finding("%s:migrate gets only the old version and one cursor, so '%s' is always nil; the cursor may be a table", d.object.name, params[2]))
+		case d.name == "migrate" && len(params) == 2 && d.object.has("stepwise") && len(d.fn.Stmts) > 0 && d.body != nil && !d.body.results.some:
+			out = append(out, d.finding("%s:migrate takes a cursor, but never returns one, so it ends after one step", d.object.name))
 		}
 	}
 	return out[:min(len(out), findingsMax)]

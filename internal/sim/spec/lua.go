@@ -204,6 +204,9 @@ func (p *testRun) kill(l *lua.LState) int {
 			return 0
 		}
 	}
+	if l.Get(3).Type() == lua.LTString { // as from unpack, which the check for surplus arguments allows
+		p.session.Warn(l, "t:kill: only one node is killed; call it for each")
+	}
 	return onNode(l, p.world.Kill)
 }
 
