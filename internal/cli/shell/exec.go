@@ -38,7 +38,11 @@ func (c Chunk) check() error {
 		return nil
 	}
 	if flag := lint.CommentedFlag(code); flag != "" {
-		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, flag)}
+		meant := "--read-only"
+		if strings.HasPrefix(flag, "--dry") {
+			meant = "--dry-run"
+		}
+		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, meant)}
 	}
 	if len(statements) == 0 {
 		return &UsageError{Text: "the code has no statements; a comment runs to the end of its line, so were line breaks lost?"}

@@ -151,8 +151,8 @@ func parses(chunk string) bool {
 // A misspelt one counts only at the end of the chunk, since it may be an ordinary comment elsewhere.
 var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b|--(dry_?run|read_?only)$`)
 
-// CommentedFlag returns --dry-run or --read-only if it starts a comment in a valid chunk, and
-// otherwise "".
+// CommentedFlag returns --dry-run or --read-only, as it is spelt, if it starts a comment in a valid
+// chunk, and otherwise "".
 func CommentedFlag(source string) string {
 	// An @ is legal in a string or a comment, and nowhere else. So if putting one in a flag's
 	// place breaks the syntax, that flag was what started the comment.

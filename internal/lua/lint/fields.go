@@ -116,7 +116,10 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 	seen := map[callee]bool{}
 	for _, r := range checkAmong(src, foreignObjects(t.After, s)).usesAfterMigration() {
 		field := callee{object: r.object, name: r.member}
-		if seen[field] || r.fn.within().method == kindInit && maySet(t, r.object, r.member, cache) || r.called || r.watched || r.async || r.alternative || r.member == "async" {
+		if r.fn.within().method == kindInit && maySet(t, r.object, r.member, cache) {
+			continue // init may read what it has just set
+		}
+		if seen[field] || r.called || r.watched || r.async || r.alternative || r.member == "async" {
 			continue
 		}
 		seen[field] = true
