@@ -127,14 +127,24 @@ async function twenty(value: string): Promise<Mirror[]> {
   return all;
 }
 
-{ // Streams share a connection. None is reloaded for another, and one request brings all up to date.
+/**
+ * Waits for the request that closes an item of the shared stream. Returns false if the client exceeds the given number of
+ * connections first: a busy host has then made it reconnect, which closes the item too, so the scenario must be repeated.
+ */
+async function deletesItem(connections: number): Promise<boolean> {
+  await eventually(() => count(/^DELETE stream/) || count(/^GET stream/) > connections);
+  return count(/^DELETE stream/) > 0;
+}
+
+// Streams share a connection. None is reloaded for another, and one request brings all up to date.
+for (let deleted = false; !deleted;) {
   const all = await twenty("shared");
   assert(streams.size <= 1 && count(/^POST (mirror|live)/) < 100); // 20, unless a busy host causes reconnections
   requests.length = 0;
   await kv.set("other", 1);
   assert(count(/^POST sync/) < 10);
   all[0]!.close();
-  await eventually(() => count(/^DELETE stream/));
+  deleted = await deletesItem(0);
   await reset();
 }
 
@@ -165,19 +175,22 @@ async function twenty(value: string): Promise<Mirror[]> {
   await reset();
 }
 
-{ // A mirror whose closing was lost is closed when its next message arrives.
+// A mirror whose closing was lost is closed when its next message arrives.
+for (let deleted = false; !deleted;) {
   const [kept, closed] = await Promise.all([admin.mirror("kv", patient), admin.mirror("kv", patient)]);
   intercept = (request) => request.startsWith("DELETE") && ((intercept = undefined), new Response("", { status: 502 }));
   closed.close();
-  await eventually(() => count(/^DELETE stream/));
+  deleted = await deletesItem(1);
   kept.close();
   await reset();
 }
 
-{ // A subscription that is not read delays no other stream, holds a limited backlog, and loses nothing.
+// A subscription that is not read delays no other stream, holds a limited backlog, and loses nothing.
+for (let deleted = false; !deleted;) {
+  await kv.set("key", "unheard");
   const m = await admin.mirror("kv", "data", "key", patient), events = admin.events("loud"), bytes = 60_000, total = 160;
   for (let i = 0; i < total; i++) await new Notes(admin).shout("loud", bytes + i);
-  await eventually(() => count(/^DELETE stream/));
+  deleted = await deletesItem(1);
   await kv.set("key", "heard");
   await eventually(() => m.getSnapshot().value === "heard");
   for (let i = 0; i < total; i++) assert.equal((await events.next()).value?.values[0].length, bytes + i);
