@@ -185,8 +185,12 @@ func (q *consumer) process(ctx context.Context, work func(context.Context, Job) 
 		}
 		late, cancel := q.linger(ctx)
 		defer cancel()
-		for {
-			_, err := q.c.call(late, q.object, method, args...)
+		for settled := false; ; { // whether an earlier attempt may have ended the reservation
+			results, err := q.c.call(late, q.object, method, args...)
+			if !settled && len(results) > 0 && results[0] == false {
+				q.c.warn("%s:%s came after the job's reservation had ended, so it has no effect; the job may be delivered again", q.object, method)
+			}
+			settled = settled || mayHaveHappened(err)
 			q.c.warnOfRefusal(q.object, method, err, "the job is delivered again when its reservation expires")
 			if !q.c.outage(err) || valid.Err() != nil || !q.c.pause(late, min(q.ttl/20, retryMax)) {
 				return

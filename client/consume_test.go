@@ -154,3 +154,28 @@ func TestRetryAfterOverridesDelay(t *testing.T) {
 		t.Errorf("got %v with %v jobs left", err, left)
 	}
 }
+
+// A job whose reservation ends while it is being processed can't be acknowledged, which is reported.
+func TestLateAckIsReported(t *testing.T) {
+	c, stop := connect("queue")
+	defer stop()
+	status, err := c.NodeStatus(t.Context())
+	check(err)
+	var warned atomic.Bool
+	consumer, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, OnWarning: func(text string) {
+		warned.Store(strings.HasPrefix(text, "queue:ack came after"))
+	}})
+	check(err)
+	defer consumer.Close()
+	call(t, c, "queue", "put", "a")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err = consumer.Consume(ctx, "queue", client.ConsumeOptions{}, func(_ context.Context, job client.Job) error {
+		call(t, c, "queue", "release", job.Receipt)
+		cancel()
+		return nil
+	})
+	if !warned.Load() {
+		t.Errorf("got no warning, and the error %v", err)
+	}
+}

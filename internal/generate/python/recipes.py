@@ -309,6 +309,8 @@ class ReservedJob(_Lease):
             try:
                 timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
                 self._lost = not self._cluster._run([self._object, *call], "write", 1, timeout)
+                if self._lost:
+                    _warn_once(f"{self._object}:{call[0]} came after the job's reservation had ended, so it has no effect; the job may be delivered again")
             except SyncshError as e:
                 self._lost = True  # the reservation expires by itself
                 if e.code == "script":  # an invalid delay

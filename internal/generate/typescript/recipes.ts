@@ -267,7 +267,12 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
       lease.stop();
       settledBy ??= { method, delay: args[0] };
       const failed = (e: unknown) => _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
-      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(() => {}, failed));
+      const responded = (valid: unknown) => {
+        if (valid !== false) return;
+        lost.abort(lockLost(`the reservation of job ${id} has ended`));
+        _warnOnce(`${object}:${method} came after the job's reservation had ended, so it has no effect; the job may be delivered again`);
+      };
+      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(responded, failed));
     };
     const fail = async (given?: number) => {
       const after = given === undefined ? delay : given;

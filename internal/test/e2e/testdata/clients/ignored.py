@@ -45,7 +45,7 @@ def expect(want):
 
 
 with contextlib.redirect_stderr(Stderr()):
-    cluster = LocalNode("ignored.lua", "counter", "kv", "lock")
+    cluster = LocalNode("ignored.lua", "counter", "kv", "lock", "queue")
     warned.wait()
 
 with cluster:
@@ -74,6 +74,10 @@ with cluster:
     assert "fail() ignores its delay" in logged.get_nowait()
     with job:
         assert "a second `with job:` has no effect" in logged.get_nowait()
+    Queue(cluster).put("a")
+    with next(iter(Queue(cluster).consume())) as job:
+        Queue(cluster).release(job.receipt)
+    assert job.lost and "queue:ack came after" in logged.get_nowait()
 
     def generator(*_):
         yield

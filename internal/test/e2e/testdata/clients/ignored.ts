@@ -73,6 +73,12 @@ await queue.put("a");
 await queue.consume((job) => (retried.abort(), assert.rejects(job.fail(NaN), RangeError)), { delay: 0, signal: retried.signal });
 assert.equal(await queue.empty(), false);
 
+// A job whose reservation has ended can't be acknowledged.
+const released = new AbortController();
+await queue.consume((job) => (released.abort(job), queue.release(job.receipt)), { signal: released.signal });
+expect("queue:ack came after");
+assert.ok(released.signal.reason.signal.aborted);
+
 // A job is settled once.
 for (const [work, warning] of [[() => {}, "fail() has no effect after"], [(job: ReservedJob) => job.fail(30), "fail() ignores its delay"]] as const) {
   const once = new AbortController(), seen: ReservedJob[] = [];
