@@ -240,10 +240,15 @@ func deployFirst(ctx context.Context, c *client.Client, given []command.Script) 
 			report = append(report, line)
 		}
 	})
-	if err == nil { // an earlier run may have left a migration unfinished, so wait whatever the report says
-		err = repl.FollowMigrations(ctx, c, given, []string{command.InSteps}, tty.Stderr)
+	if err != nil {
+		return report, err
 	}
-	return report, err
+	for _, line := range deploy.KeptModules(given) {
+		fmt.Fprintln(tty.Stderr, line)
+	}
+	// An earlier run may have left a migration unfinished, so wait whatever the report says. The
+	// files are not compared with the cluster afterwards, because outdated ones were skipped.
+	return report, repl.FollowMigrations(ctx, c, nil, []string{command.InSteps}, tty.Stderr)
 }
 
 // withoutEffect matches the notes of a report about code that does not run. Piped input needs them

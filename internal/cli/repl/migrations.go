@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +36,7 @@ func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
 		return nil
 	}
+	targets := map[string]uint64{} // by object: the version that it was seen migrating to
 	for printed := (time.Time{}); ; {
 		list, err := c.Migrations(ctx)
 		switch {
@@ -45,8 +47,11 @@ func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 			return &client.Error{Code: client.CodeScript, Message: Progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
 				"; the object stays unavailable until the migration resumes: when you deploy a corrected script or, if it exceeded the state quota, when there is room"}
 		case list.Pending == 0:
-			return checkNotDropped(ctx, c, scripts)
+			return checkOutcome(ctx, c, scripts, targets, stalls.warnings)
 		default:
+			for _, m := range list.Migrations {
+				targets[m.Object] = m.To
+			}
 			i := slices.IndexFunc(list.Migrations, func(m client.Migration) bool { return m.Error == "" })
 			if i >= 0 && time.Since(printed) >= migrationProgress {
 				fmt.Fprintf(w, "%s, %s left\n", Progress(list.Migrations[i]), tty.Count(int(list.Pending), "object"))
@@ -89,16 +94,28 @@ func (d *stallDetector) observe(migrations []client.Migration) {
 	}
 }
 
-// checkNotDropped returns an error if a script is no longer deployed. Dropping an object removes
-// its script and ends its migration, which then looks as if it had finished.
-func checkNotDropped(ctx context.Context, c *client.Client, scripts []command.Script) error {
+// checkOutcome compares the cluster with the deployed scripts and the target versions, once no
+// migration is left. A drop also ends a migration, which then looks as if it had finished.
+func checkOutcome(ctx context.Context, c *client.Client, scripts []command.Script, targets map[string]uint64, warnings io.Writer) error {
+	const meanwhile = " while the migration was running"
 	d, err := c.Describe(ctx)
 	if err != nil {
 		return fmt.Errorf("the scripts were deployed and the migration has ended, but its outcome is unknown: %w", err)
 	}
 	for _, s := range scripts {
-		if _, ok := deploy.Deployed(&d, s.Name); !ok {
-			return &client.Error{Code: client.CodeNotFound, Message: s.Name + " was removed by a drop while the migration was running"}
+		switch current, ok := deploy.Deployed(&d, s.Name); {
+		case !ok:
+			return &client.Error{Code: client.CodeNotFound, Message: s.Name + " was removed by a drop" + meanwhile}
+		case current != s:
+			fmt.Fprintln(warnings, command.Warning+s.Name+" was replaced by another deploy"+meanwhile)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(targets)) {
+		switch o, ok := d.Object(name); {
+		case !ok:
+			fmt.Fprintln(warnings, command.Warning+name+" was dropped"+meanwhile)
+		case uint64(o.Version) < targets[name]:
+			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("%s has version %d, not %d: it was dropped%s", name, o.Version, targets[name], meanwhile)}
 		}
 	}
 	return nil

@@ -135,10 +135,16 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 		return c.Session.Run(ctx, s.Name, s.Source, nil)
 	}
 	c.CameFrom(arg)
-	if err = c.deploy(ctx, c.sender(), read); err == nil && c.reloader != nil {
+	if err := c.deploy(ctx, c.sender(), read); err != nil {
+		return err
+	}
+	for _, line := range deploy.KeptModules(read) {
+		fmt.Fprintln(c.out, line)
+	}
+	if c.reloader != nil {
 		c.reloader.add(arg)
 	}
-	return err
+	return nil
 }
 
 // CameFrom records the file that a script was loaded from, so that .edit can update it.
