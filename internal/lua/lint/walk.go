@@ -5,6 +5,7 @@ import (
 
 	"github.com/yuin/gopher-lua/ast"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
@@ -144,6 +145,9 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 				c.dry = dry
 				if l.object != nil && dry {
 					l.object.held++
+				}
+				if c.fn.within().method == command.Local { // on a client, object returns the instance itself
+					l.object = nil
 				}
 				l.keeps = i == 0 && c.fn.chunk && c.makesIterator(call)
 			}

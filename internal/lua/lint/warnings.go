@@ -62,6 +62,8 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			if !replaces {
 				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
 			}
+		case !strings.HasSuffix(s.Name, ".lua"):
+			warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: "require can't find this module; name it " + s.Name + ".lua"})
 		case !isLoaded(s, t.After): // not a warning, since its users may be deployed next
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}

@@ -109,6 +109,7 @@ func TestWarningsField(t *testing.T) {
 		{200, `/"warnings":.*credentials were not checked`, "GET /v1/call/counter/get", "", "Authorization: Basic YTpi"},
 		{200, `/"warnings":.*X-Idempotency-Key is ignored`, "POST /v1/call/counter/inc", "", "X-Idempotency-Key: 1.1"},
 		{200, `/"warnings":.*single line`, "PUT /v1/scripts/one.lua", "local O = object 'one' -- its methods", "Content-Type: application/x-www-form-urlencoded"},
+		{200, `/"warnings":.*name it m.lua`, "PUT /v1/scripts/m", "return {}", ""},
 		{200, `/"warnings":.*header is empty`, "PUT /v1/scripts/m.lua", "return {}", "Idempotency-Key: "},
 		{200, `/"warnings":.*header is empty`, "POST /v1/calls", `{"create":"c","prototype":"kv"}`, "Idempotency-Key: "},
 
