@@ -93,7 +93,7 @@ func tryAlone(scripts []command.Script, settings map[string]float64) (rejected, 
 	if len(trial.Discarded) > 0 {
 		broken = append(broken, lint.Discarded(&trial, lint.Arguments(scripts))...)
 	}
-	return nil, slices.Concat(broken, lint.Undefined(scripts, trial.After), lint.UnknownToClients(scripts, trial.After), lint.HiddenRequires(scripts, trial.After))
+	return nil, slices.Concat(broken, lint.Unresolved(scripts, trial.After), lint.HiddenRequires(scripts, trial.After))
 }
 
 var position = regexp.MustCompile(`^([^\s:]+):(\d+):(?:(\d+):)? (.*)`)

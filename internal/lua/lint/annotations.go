@@ -14,7 +14,7 @@ import (
 // Annotations reports problems in the scripts' annotations, which editors and typed clients
 // use. Only a strict object's annotations can fail a deploy.
 func Annotations(scripts []command.Script) []luafsm.Finding {
-	return annotations(definitions(scripts))
+	return annotations(definitions(scripts, scriptCache{}))
 }
 
 func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding) {
@@ -40,11 +40,12 @@ func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding)
 
 // Unchecked returns a note for each strict object whose local methods annotate their parameters.
 // That is no mistake, since help and editors show the types, but nothing enforces them.
-func Unchecked(scripts []command.Script) (notes []string) {
-	if !slices.ContainsFunc(scripts, func(s command.Script) bool { return strings.Contains(s.Source, "strict") }) {
-		return nil
-	}
-	all, _ := definitions(scripts)
+func Unchecked(scripts []command.Script) []string {
+	all, _ := definitions(scripts, scriptCache{})
+	return uncheckedMethods(all)
+}
+
+func uncheckedMethods(all []defined) (notes []string) {
 	methods := map[string][]string{}
 	for _, d := range all {
 		if d.object != nil && d.object.has("strict") && d.kind == command.Local && !d.special() && d.fn != nil && looksCheckable(d.src.Doc(d.fn.Line())) {

@@ -18,11 +18,13 @@ import (
 // Arguments reports surplus arguments and wrong options in calls to built-in functions. The
 // state machine ignores them, and must continue to for the scripts that are already deployed.
 // It also checks calls to the methods that the scripts define.
-func Arguments(scripts []command.Script) []luafsm.Finding { return argumentsAmong(scripts, Called{}) }
+func Arguments(scripts []command.Script) []luafsm.Finding {
+	return argumentsAmong(scripts, Called{}, scriptCache{})
+}
 
 // argumentsAmong is like Arguments, but also checks the calls of deployed objects.
-func argumentsAmong(scripts []command.Script, called Called) (out []luafsm.Finding) {
-	all, parsed := definitions(slices.Concat(called.Scripts, scripts))
+func argumentsAmong(scripts []command.Script, called Called, cache scriptCache) (out []luafsm.Finding) {
+	all, parsed := definitions(slices.Concat(called.Scripts, scripts), cache)
 	signatures := &signature.Lazy{Scripts: slices.Concat(parsed, called.modules)}
 	callees := map[callee]defined{}
 	for _, d := range all {
@@ -40,8 +42,8 @@ func argumentsAmong(scripts []command.Script, called Called) (out []luafsm.Findi
 		}
 	}
 	for _, s := range scripts {
-		src, f := luafsm.Parse(s)
-		if f != nil {
+		src := cache.source(s)
+		if src == nil {
 			continue // Check reports scripts that fail to parse
 		}
 		c := newChecker(src, map[string]*checked{}, anyObject)

@@ -188,7 +188,7 @@ func (c *checker) spot(name string, line int) luafsm.Finding {
 
 // occurrence returns which occurrence of name note recorded last on the line, counting from 0.
 func (c *checker) occurrence(name string, line int) int {
-	return max(c.seen[fmt.Sprintf("%d %s", line, name)]-1, 0)
+	return max(c.seen[nameOnLine{name, line}]-1, 0)
 }
 
 // wrongCall explains why a caller of the given kind cannot call the method. It returns ""

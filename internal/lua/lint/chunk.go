@@ -62,7 +62,7 @@ func ChunkWarnings(source string, args int, called Called) (warnings []string) {
 	for _, f := range EscapesIn(source) {
 		warn(f.Line, "%s", f.Text)
 	}
-	for _, f := range argumentsAmong([]command.Script{chunkScript(source)}, called) {
+	for _, f := range argumentsAmong([]command.Script{chunkScript(source)}, called, scriptCache{}) {
 		warn(f.Line, "%s", f.Text)
 	}
 	return warnings

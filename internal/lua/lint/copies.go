@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -230,7 +229,7 @@ func (c *checker) stmtWithCopies(s ast.Stmt) {
 		if l.copy.written == nil {
 			c.note(l.name, s.Line()) // for the column; the walk below notes it again
 			at := c.spot(l.name, s.Line())
-			c.seen[fmt.Sprintf("%d %s", s.Line(), l.name)]--
+			c.seen[nameOnLine{l.name, s.Line()}]--
 			at.Text = "'" + l.name + "' is a copy of the state, so this change does not reach the object; "
 			l.copy.written = &at
 		}

@@ -71,10 +71,10 @@ func (c *checker) shorthand(e ast.Expr) (*checked, command.MethodKind) {
 
 // definitions returns what the scripts define. It skips those that fail to parse, which
 // Check reports.
-func definitions(scripts []command.Script) (all []defined, parsed []command.Script) {
+func definitions(scripts []command.Script, cache scriptCache) (all []defined, parsed []command.Script) {
 	objects := map[string]*checked{}
 	for _, s := range scripts {
-		if src, f := luafsm.Parse(s); f == nil {
+		if src := cache.source(s); src != nil {
 			c := newChecker(src, objects, anyObject)
 			c.collect()
 			c.walk() // the first pass does not yet know which variables are reassigned

@@ -108,9 +108,9 @@ func (c *checker) mayBeObject(e ast.Expr) (name string, ok bool) {
 
 // unsetFields finds the uses in s of fields of existing objects that are nil and will stay so,
 // because no script sets them. Such a field is misspelt, or an earlier migration has removed it.
-func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found []luafsm.Finding) {
-	src, f := luafsm.Parse(s)
-	if f != nil {
+func unsetFields(t *luafsm.Trial, s command.Script, cache scriptCache) (found []luafsm.Finding) {
+	src := cache.source(s)
+	if src == nil {
 		return nil
 	}
 	seen := map[callee]bool{}
@@ -155,7 +155,7 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache checkerCache) (found [
 //
 // Assignments in the excepted kinds of method don't count. Those of init still do if the script
 // also sets such a field to nil, and so expects that.
-func maySet(t *luafsm.Trial, object, field string, cache checkerCache, except ...command.MethodKind) bool {
+func maySet(t *luafsm.Trial, object, field string, cache scriptCache, except ...command.MethodKind) bool {
 	_, owner := t.After.Methods(object)
 	for _, s := range t.After.Scripts() {
 		own := s.Name == owner || slices.Contains(t.After.Modules(owner), s.Name)

@@ -62,7 +62,7 @@ func findErrors(scripts []command.Script, known func(object string) bool, usualF
 	}
 	for _, c := range all {
 		c.run()
-		if len(c.findings) == 0 { // look for errors that only the compiler finds
+		if usualFormOnly && len(c.findings) == 0 { // Check also has the errors that only the compiler finds
 			if f := c.src.Compile(); f != nil {
 				c.findings = append(c.findings, *f)
 			}
@@ -154,7 +154,7 @@ type checker struct {
 	owners     map[ast.Expr]string          // the object whose methods an expression has
 	bodies     map[ast.Expr]*checkedFunc    // the function that a function expression or a helper's name denotes
 	forClients []pending                    // a module's uses of client-only globals
-	seen       map[string]int               // occurrences of each identifier per line, for finding columns
+	seen       map[nameOnLine]int           // occurrences of each identifier per line, for finding columns
 	dry        bool                         // first pass: only collect definitions
 	applied    ast.Expr                     // the callee of the innermost call
 	accessed   *ast.AttrGetExpr             // the innermost field access
@@ -190,7 +190,7 @@ func (c *checker) collect() {
 
 func (c *checker) walk() {
 	c.fn = &checkedFunc{chunk: true}
-	c.vars, c.declared, c.seen, c.looked = nil, 0, map[string]int{}, map[string]bool{}
+	c.vars, c.declared, c.seen, c.looked = nil, 0, map[nameOnLine]int{}, map[string]bool{}
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}
 	c.bodies, c.forClients = map[ast.Expr]*checkedFunc{}, nil
 	c.block(c.src.Chunk)
@@ -225,5 +225,10 @@ func (c *checker) reportAtClients(name string, line int, format string, args ...
 	}
 }
 
+type nameOnLine struct {
+	name string
+	line int
+}
+
 // note counts an occurrence of an identifier, so that report can find its column.
-func (c *checker) note(name string, line int) { c.seen[fmt.Sprintf("%d %s", line, name)]++ }
+func (c *checker) note(name string, line int) { c.seen[nameOnLine{name, line}]++ }

@@ -9,11 +9,11 @@ import (
 
 // objectsAtLoad reports the objects that scripts use while they load, when every object is nil.
 // These are only warnings, because a script works as long as it doesn't depend on the value.
-func objectsAtLoad(scripts []command.Script, isObject func(name string) bool) (out []luafsm.Finding) {
+func objectsAtLoad(scripts []command.Script, isObject func(name string) bool, cache scriptCache) (out []luafsm.Finding) {
 	var all []*checker
 	defined := map[string]bool{}
 	for _, s := range scripts {
-		if c := walked(s); c != nil {
+		if c := cache.walked(s); c != nil {
 			all = append(all, c)
 			for name := range c.objects {
 				defined[name] = true
@@ -31,11 +31,17 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool) (o
 	return out[:min(len(out), findingsMax)]
 }
 
-// Undefined reports the methods that the scripts define inside a function, and that don't exist
+// Unresolved reports the methods and names that don't exist once the scripts are loaded.
+func Unresolved(scripts []command.Script, loaded luafsm.Outline) []luafsm.Finding {
+	cache := scriptCache{}
+	all, _ := definitions(scripts, cache)
+	return append(undefinedMethods(all, loaded), unknownToClients(scripts, loaded, cache)...)
+}
+
+// undefinedMethods reports the methods that the scripts define inside a function, and that don't exist
 // once they are loaded. The usual cause is a misplaced "end". A definition that the top level
 // skips is taken to be deliberate.
-func Undefined(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Finding) {
-	all, _ := definitions(scripts)
+func undefinedMethods(all []defined, loaded luafsm.Outline) (out []luafsm.Finding) {
 	for _, d := range all {
 		if d.nested && d.object != nil && d.kind != 0 && loaded.Lacks(d.object.name, d.name) {
 			out = append(out, d.neverDefined())

@@ -15,7 +15,7 @@ import (
 // taken to be ready for both versions.
 func removedFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	src, uses := migratedFields(t, s)
-	owners := checkerCache{}
+	owners := scriptCache{}
 	for _, r := range uses {
 		fields := t.Migrated[r.object]
 		added := func(other reference) bool {
@@ -42,7 +42,7 @@ func (r reference) invokes(t *luafsm.Trial) bool {
 // a migration may have changed in ways that removedFields can't see, and one for Trial.StillNil.
 // It adds what retiredFields is unsure of.
 func opaqueFields(t *luafsm.Trial) (notes []string) {
-	owners := checkerCache{}
+	owners := scriptCache{}
 	for _, s := range t.After.Scripts() {
 		_, doubtful := withoutDoubtful(retiredFields(t, s))
 		notes = append(notes, doubtful...)
@@ -66,7 +66,7 @@ func opaqueFields(t *luafsm.Trial) (notes []string) {
 
 // mayBeRetired reports whether r uses a field of a migrated object that is nil for now, so that the
 // trial can't show its removal, and that the object's new script doesn't set.
-func mayBeRetired(t *luafsm.Trial, r reference, owners checkerCache) bool {
+func mayBeRetired(t *luafsm.Trial, r reference, owners scriptCache) bool {
 	f := t.Migrated[r.object]
 	if !f.Raised || r.member == "" || r.called || r.member == "async" ||
 		slices.Contains(f.Kept, r.member) || slices.Contains(f.Added, r.member) || slices.Contains(f.Removed, r.member) {
@@ -74,27 +74,6 @@ func mayBeRetired(t *luafsm.Trial, r reference, owners checkerCache) bool {
 	}
 	owner := owners.of(t, r.object)
 	return owner == nil || !owner.sets.has(t.After, r.object, r.member, kindMigrate)
-}
-
-// checkerCache caches the checkers of scripts, by their names.
-type checkerCache map[string]*checker
-
-// of returns the checker of the script that defines an object after the deploy, or nil.
-func (o checkerCache) of(t *luafsm.Trial, object string) *checker {
-	_, script := t.After.Methods(object)
-	if at := slices.IndexFunc(t.After.Scripts(), named(script)); at >= 0 {
-		return o.walked(t.After.Scripts()[at])
-	}
-	return nil
-}
-
-func (o checkerCache) walked(s command.Script) *checker {
-	c, cached := o[s.Name]
-	if !cached {
-		c = walked(s)
-		o[s.Name] = c
-	}
-	return c
 }
 
 // migratedFields returns the uses in s of the fields of other scripts' objects that a deploy

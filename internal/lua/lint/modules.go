@@ -20,6 +20,9 @@ type Require struct {
 // Requires returns the modules that must be deployed with a script. It excludes modules
 // that local methods load at run time, because the client resolves those.
 func Requires(s command.Script) []Require {
+	if !strings.Contains(s.Source, "require") {
+		return nil
+	}
 	src, f := luafsm.Parse(s)
 	if f != nil {
 		return nil
@@ -69,10 +72,7 @@ func HiddenRequires(scripts []command.Script, loaded luafsm.Outline) (out []luaf
 }
 
 // IsModule reports whether a script ends by returning a value, as a module does.
-func IsModule(s command.Script) bool {
-	src, f := luafsm.Parse(s)
-	return f == nil && returnsValue(src.Chunk)
-}
+func IsModule(s command.Script) bool { return scriptCache{}.isModule(s) }
 
 // returnsValue reports whether a block ends by returning one value, either directly or from
 // a nested block.

@@ -97,11 +97,11 @@ func (c *checker) reportUnknown(id *ast.IdentExpr, name, hint string) {
 	}
 }
 
-// UnknownToClients reports the names in local methods that are neither objects nor built in. Check
+// unknownToClients reports the names in local methods that are neither objects nor built in. Check
 // accepts them, because a client may define globals of its own.
-func UnknownToClients(scripts []command.Script, loaded luafsm.Outline) (out []luafsm.Finding) {
+func unknownToClients(scripts []command.Script, loaded luafsm.Outline, cache scriptCache) (out []luafsm.Finding) {
 	for _, s := range scripts {
-		c := walked(s)
+		c := cache.walked(s)
 		if c == nil {
 			continue
 		}

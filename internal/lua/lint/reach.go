@@ -32,11 +32,11 @@ func (m moduleField) field(name string) moduleField {
 // They are only warnings, since the method may never take the branch that has the call.
 //
 // If deployed is not nil, the calls of its objects are checked too.
-func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline) (out []luafsm.Finding) {
-	if !slices.ContainsFunc(scripts, IsModule) {
+func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline, cache scriptCache) (out []luafsm.Finding) {
+	if !slices.ContainsFunc(scripts, cache.isModule) {
 		return nil
 	}
-	all := walkedTogether(scripts, deployed)
+	all := walkedTogether(scripts, deployed, cache)
 	used := useThroughModules(all)
 	for _, c := range all {
 		own := c.methodUse() // Check reports what the script's own methods use
@@ -61,10 +61,10 @@ func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline) (out
 }
 
 // walkedTogether is like walked, for scripts that know each other's objects and the deployed ones.
-func walkedTogether(scripts []command.Script, deployed *luafsm.Outline) (all []*checker) {
+func walkedTogether(scripts []command.Script, deployed *luafsm.Outline, cache scriptCache) (all []*checker) {
 	objects := map[string]*checked{}
 	for _, s := range scripts {
-		if src, f := luafsm.Parse(s); f == nil {
+		if src := cache.source(s); src != nil {
 			c := newChecker(src, objects, noObject)
 			c.collect()
 			all = append(all, c)
@@ -125,18 +125,6 @@ func useThroughModules(all []*checker) methodUse {
 // inMachine names a method that uses f in the state machine, or returns "" if none does.
 func (u methodUse) inMachine(f *checkedFunc) string {
 	return cmp.Or(u[f][command.Replicated], u[f][command.QueryOnly], u[f][kindInit], u[f][kindMigrate])
-}
-
-// walked returns a checker that has made both passes over s, or nil if s does not parse.
-func walked(s command.Script) *checker {
-	src, f := luafsm.Parse(s)
-	if f != nil {
-		return nil
-	}
-	c := newChecker(src, map[string]*checked{}, noObject)
-	c.collect()
-	c.walk()
-	return c
 }
 
 // returned returns the expression of the script's final return statement, or nil. Of

@@ -26,7 +26,7 @@ func Results(scripts []command.Script) []luafsm.Finding {
 
 // ResultsOf is like Results, for the objects that are wanted.
 func ResultsOf(scripts []command.Script, wanted func(object string) bool) (out []luafsm.Finding) {
-	all, _ := definitions(scripts)
+	all, _ := definitions(scripts, scriptCache{})
 	c := counter{functions: map[callee]defined{}, counts: map[*ast.FunctionExpr]int{}, unknown: 1}
 	upper := counter{functions: c.functions, counts: map[*ast.FunctionExpr]int{}, unknown: many}
 	for _, d := range all {

@@ -14,7 +14,7 @@ import (
 // Cursors reports each migrate that expects to run in steps but won't. It is not part of
 // Warnings, because a deploy that runs such a migrate says so in its own report.
 func Cursors(scripts []command.Script) (out []luafsm.Finding) {
-	all, _ := definitions(scripts)
+	all, _ := definitions(scripts, scriptCache{})
 	for _, d := range all {
 		if d.object == nil || !d.special() || d.name != "migrate" || d.fn == nil || d.object.has("stepwise") {
 			continue
@@ -36,9 +36,9 @@ func notCallable(special string) string {
 }
 
 // Migrating returns the objects that have a migrate method. It leaves out those whose method is
-// never defined, according to the warnings of Undefined.
+// never defined, according to the warnings of Unresolved.
 func Migrating(scripts []command.Script, warnings []luafsm.Finding) (objects []string) {
-	all, _ := definitions(scripts)
+	all, _ := definitions(scripts, scriptCache{})
 	for _, d := range all {
 		if d.object != nil && d.special() && d.name == "migrate" && !slices.Contains(warnings, d.neverDefined()) && !slices.Contains(objects, d.object.name) {
 			objects = append(objects, d.object.name)

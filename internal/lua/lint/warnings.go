@@ -12,11 +12,11 @@ import (
 // Warnings reports what scripts say to no effect, although they load. Unlike the findings of
 // Check, warnings don't fail a deploy.
 func Warnings(scripts []command.Script) []luafsm.Finding {
-	return warningsAmong(scripts, nil)
+	return warningsAmong(scripts, nil, scriptCache{})
 }
 
 // warningsAmong is Warnings for a cluster that has the deployed code, if that is not nil.
-func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.Finding {
+func warningsAmong(scripts []command.Script, deployed *luafsm.Outline, cache scriptCache) []luafsm.Finding {
 	isObject := func(name string) bool {
 		if deployed == nil {
 			return false
@@ -24,20 +24,29 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline) []luafsm.
 		methods, _ := deployed.Methods(name)
 		return methods != nil
 	}
-	all, parsed := definitions(scripts)
-	return slices.Concat(annotations(all, parsed), specialMethods(all), unusedDefinitions(all), Escapes(scripts), argumentsAmong(scripts, calledByScripts(scripts, deployed)),
-		strictComments(scripts), forbiddenInModules(scripts, deployed),
-		objectsAtLoad(scripts, isObject), acceptedErrors(scripts))
+	all, parsed := definitions(scripts, cache)
+	return slices.Concat(
+		annotations(all, parsed),
+		specialMethods(all),
+		unusedDefinitions(all),
+		Escapes(scripts),
+		argumentsAmong(scripts, calledByScripts(scripts, deployed), cache),
+		strictComments(scripts),
+		forbiddenInModules(scripts, deployed, cache),
+		objectsAtLoad(scripts, isObject, cache),
+		acceptedErrors(scripts),
+	)
 }
 
 // Report returns the lines that the linter adds to the report of a deploy, given its trial and
 // the scripts that it carries: their warnings, the calls that it would break, what is left
 // unchecked, and modules that nothing requires.
 func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
-	related := WithRelated(scripts, t.After.Scripts())
-	warnings := slices.Concat(warningsAmong(related, &t.After), Undefined(scripts, t.After), UnknownToClients(scripts, t.After))
+	cache := scriptCache{}
+	related := withModules(withUsers(scripts, t.After.Scripts(), cache), t.After.Scripts())
+	all, _ := definitions(scripts, cache)
+	warnings := slices.Concat(warningsAmong(related, &t.After, cache), undefinedMethods(all, t.After), unknownToClients(scripts, t.After, cache))
 	var notes []string
-	cache := checkerCache{}
 	for _, s := range scripts {
 		if slices.Contains(t.After.Scripts(), s) { // an outdated startup file is skipped
 			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
@@ -58,7 +67,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 		replaces := slices.ContainsFunc(t.Before.Scripts(), named(s.Name)) // an empty script is how objects are retired
 		switch {
 		case !slices.Contains(t.After.Scripts(), s) || len(defined) > 0:
-		case !IsModule(s):
+		case !cache.isModule(s):
 			if !replaces {
 				warnings = append(warnings, luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: NoObject})
 			}
@@ -79,7 +88,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, line)
 		}
 	}
-	return slices.Concat(lines, broken, Unchecked(scripts), opaqueFields(t), untrackedCalls(t), notes)
+	return slices.Concat(lines, broken, uncheckedMethods(all), opaqueFields(t), untrackedCalls(t), notes)
 }
 
 // brokenAnnotations returns the new warnings about the annotations of related scripts that the
@@ -114,7 +123,7 @@ const NoObject = "the script defines no object, and is not a module"
 // WithRelated adds the deployed scripts that may declare the types of the scripts: their users, and
 // the modules of both.
 func WithRelated(scripts, deployed []command.Script) []command.Script {
-	return withModules(withUsers(scripts, deployed), deployed)
+	return withModules(withUsers(scripts, deployed, scriptCache{}), deployed)
 }
 
 // withModules adds the deployed modules that scripts require, directly or indirectly, because
@@ -133,10 +142,10 @@ func withModules(scripts, deployed []command.Script) []command.Script {
 }
 
 // withUsers adds the deployed scripts that require one of the scripts, directly or indirectly.
-func withUsers(scripts, deployed []command.Script) []command.Script {
+func withUsers(scripts, deployed []command.Script, cache scriptCache) []command.Script {
 	all := slices.Clone(scripts)
 	for i := 0; i < len(all); i++ {
-		if !IsModule(all[i]) {
+		if !cache.isModule(all[i]) {
 			continue
 		}
 		for _, s := range deployed {
