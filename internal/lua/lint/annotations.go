@@ -35,7 +35,7 @@ func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding)
 	for _, f := range signature.Check(scripts, methods) {
 		out = append(out, luafsm.Finding{File: f.Script, Line: f.Line, Col: f.Col, Text: f.Text})
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // Unchecked returns a note for each strict object whose local methods annotate their parameters.
@@ -76,13 +76,13 @@ func strictComments(scripts []command.Script) (out []luafsm.Finding) {
 			continue
 		}
 		for i, line := range strings.Split(strings.TrimPrefix(s.Source, "\ufeff"), "\n") {
-			if strictComment.MatchString(line) && len(out) < findingsMax {
+			if strictComment.MatchString(line) {
 				out = append(out, luafsm.Finding{File: s.Name, Line: i + 1, Col: strings.IndexByte(line, '@') + 1,
 					Text: `@strict has no effect; write object("name", {strict = true})`})
 			}
 		}
 	}
-	return out
+	return limited(out, findingsMax)
 }
 
 func definesStrict(s command.Script) bool {

@@ -57,7 +57,7 @@ func argumentsAmong(scripts []command.Script, called Called, cache scriptCache) 
 		c.checkTopLevel(used)
 		out = append(out, c.ignored...)
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // builtinName returns the name that e would have as a built-in function or library, such as

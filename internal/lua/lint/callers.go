@@ -37,6 +37,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 	if len(affected) == 0 {
 		return nil, nil
 	}
+	counts := map[string]int{} // of the warnings, by prefix
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
 		found, failing, doubtful := brokenMethodCalls(t, s, changed)
@@ -53,17 +54,19 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
 		}
-		ignored = append(ignored, doubtful[:min(len(doubtful), brokenCallsMax-len(ignored))]...)
+		ignored = append(ignored, limited(doubtful, max(brokenCallsMax-len(ignored), 0))...)
 		found = append(found, removedFields(t, s)...)
 		for i, f := range slices.Concat(found, failing) {
 			prefix := command.BrokenCall
 			if i >= len(found) {
 				prefix = failingCall
 			}
-			if len(warnings) == brokenCallsMax {
-				return append(warnings, prefix+"and more"), ignored
+			// Each kind has its own limit, or failing calls could hide one that must stop a rollback.
+			if counts[prefix]++; counts[prefix] <= brokenCallsMax {
+				warnings = append(warnings, prefix+f.String())
+			} else if counts[prefix] == brokenCallsMax+1 {
+				warnings = append(warnings, prefix+"and more")
 			}
-			warnings = append(warnings, prefix+f.String())
 		}
 	}
 	return warnings, ignored

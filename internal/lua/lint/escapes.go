@@ -26,11 +26,11 @@ func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 		if !strings.Contains(s.Source, `\`) {
 			continue
 		}
-		text := strings.TrimPrefix(s.Source, "\ufeff")
+		text, earlier := strings.TrimPrefix(s.Source, "\ufeff"), len(out)
 		for _, quoted := range quotedStrings(text) {
 			for _, m := range escape.FindAllStringIndex(text[quoted[0]:quoted[1]], -1) {
 				before, found := text[:quoted[0]+m[0]], text[quoted[0]+m[0]:quoted[0]+m[1]]
-				if advice := escapeAdvice(found); advice != "" && len(out) < findingsMax {
+				if advice := escapeAdvice(found); advice != "" && len(out)-earlier <= findingsMax {
 					out = append(out, luafsm.Finding{
 						File: s.Name, Line: strings.Count(before, "\n") + 1, Col: len(before) - strings.LastIndexByte(before, '\n'),
 						Text: fmt.Sprintf(`Lua 5.1 has no %s escape and reads "%s" as "%s"; %s`, found[:2], found, found[1:], advice),
@@ -39,7 +39,7 @@ func Escapes(scripts []command.Script) (out []luafsm.Finding) {
 			}
 		}
 	}
-	return out
+	return limited(out, findingsMax)
 }
 
 // EscapesIn is like Escapes, for a piece of Lua that is not a script.

@@ -94,7 +94,7 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			found, explained[key] = append(found, f), true
 		case optional[key] || tokens.is(i-1, syntax.TNot) || tokens.asksType(i):
 			explained[key] = true
-		case changed && e.certain && len(reads) < findingsMax:
+		case changed && e.certain && len(reads) <= findingsMax:
 			reads = append(reads, read{e, f})
 		}
 	}

@@ -135,7 +135,7 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache scriptCache) (found []
 			lacking = t.Before.Lacking(r.object, r.member) // its instances run this method too
 		}
 		switch name := lacking + "." + r.member; {
-		case lacking == "" || len(found) == brokenCallsMax:
+		case lacking == "" || len(found) > brokenCallsMax:
 		case !maySet(t, r.object, r.member, cache):
 			found = append(found, r.finding(src, name+" is nil, and no script sets it"))
 		case !maySet(t, r.object, r.member, cache, kindParameter):
@@ -147,7 +147,7 @@ func unsetFields(t *luafsm.Trial, s command.Script, cache scriptCache) (found []
 			found = append(found, r.finding(src, name+" is nil, and stays so"+unlessHelper))
 		}
 	}
-	return found
+	return limited(found, brokenCallsMax)
 }
 
 // maySet reports whether a script may set an object's field after the deploy. It parses only the

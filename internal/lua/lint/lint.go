@@ -31,7 +31,7 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	if known == nil {
 		known = noObject
 	}
-	return findErrors(scripts, known, true)
+	return limited(findErrors(scripts, known, true), findingsMax)
 }
 
 // acceptedErrors returns what Check would report if all methods were defined in the usual form.
@@ -40,10 +40,16 @@ func acceptedErrors(scripts []command.Script) []luafsm.Finding {
 	if len(found) == 0 {
 		return nil
 	}
-	rejected := Check(scripts, anyObject)
-	return slices.DeleteFunc(found, func(f luafsm.Finding) bool {
-		return slices.ContainsFunc(rejected, func(r luafsm.Finding) bool { return r.File == f.File && r.Line == f.Line && r.Col == f.Col })
-	})
+	rejected := map[luafsm.Finding]bool{}
+	for _, f := range findErrors(scripts, anyObject, true) {
+		rejected[withoutText(f)] = true
+	}
+	return limited(slices.DeleteFunc(found, func(f luafsm.Finding) bool { return rejected[withoutText(f)] }), findingsMax)
+}
+
+func withoutText(f luafsm.Finding) luafsm.Finding {
+	f.Text = ""
+	return f
 }
 
 func findErrors(scripts []command.Script, known func(object string) bool, usualFormOnly bool) (out []luafsm.Finding) {
@@ -72,8 +78,7 @@ func findErrors(scripts []command.Script, known func(object string) bool, usualF
 	slices.SortStableFunc(out, func(a, b luafsm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Col, b.Col))
 	})
-	out = slices.Compact(out)
-	return out[:min(len(out), findingsMax)]
+	return slices.Compact(out)
 }
 
 func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
@@ -168,8 +173,6 @@ type checker struct {
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
-
-const findingsMax = 100
 
 func newChecker(src *luafsm.Source, objects map[string]*checked, known func(object string) bool) *checker {
 	return &checker{src: src, objects: objects, known: known, fields: map[string]bool{}, assigned: map[int]bool{}, asMethod: map[*ast.FunctionExpr]defined{}}

@@ -28,7 +28,7 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool, ca
 			}
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // Unresolved reports the methods and names that don't exist once the scripts are loaded.
@@ -47,7 +47,7 @@ func undefinedMethods(all []defined, loaded luafsm.Outline) (out []luafsm.Findin
 			out = append(out, d.neverDefined())
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 func (d defined) neverDefined() luafsm.Finding {

@@ -139,14 +139,14 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 			past = append(past, kindInit)
 		}
 		switch text := "the migration removes " + removed + ", and no method sets it again"; {
-		case len(found) == brokenCallsMax, c.sets.has(t.After, r.object, computedField, past...):
+		case len(found) > brokenCallsMax, c.sets.has(t.After, r.object, computedField, past...):
 		case !c.sets.has(t.After, r.object, r.member, past...):
 			found = append(found, r.finding(src, text))
 		case !c.sets.has(t.After, r.object, r.member, append(past, kindParameter)...):
 			found = append(found, r.finding(src, text+unlessHelper))
 		}
 	}
-	return found
+	return limited(found, brokenCallsMax)
 }
 
 // usesAfterMigration returns the uses of objects' members in all methods but those that migrate reaches.
@@ -198,9 +198,9 @@ func unstartedTimers(t *luafsm.Trial, s command.Script) (found []luafsm.Finding)
 		started[callee{object: r.object, name: r.member}] = true
 	}
 	for _, r := range c.timersOf("init") {
-		if isMigrated(r.object) && !started[callee{object: r.object, name: r.member}] && len(found) < brokenCallsMax {
+		if isMigrated(r.object) && !started[callee{object: r.object, name: r.member}] && len(found) <= brokenCallsMax {
 			found = append(found, r.finding(c.src, "init sets a new timer for "+r.object+":"+r.member+", but does not run again; set it in migrate too"))
 		}
 	}
-	return found
+	return limited(found, brokenCallsMax)
 }

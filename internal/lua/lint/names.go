@@ -115,7 +115,7 @@ func unknownToClients(scripts []command.Script, loaded luafsm.Outline, cache scr
 			}
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // otherClientNames lists what clients have beyond luastd.ClientUsages and the names of standard Lua.

@@ -57,7 +57,7 @@ func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline, cach
 		c.checkHelpers(used)
 		out = append(out, c.findings...)
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // walkedTogether is like walked, for scripts that know each other's objects and the deployed ones.

@@ -23,7 +23,7 @@ func Cursors(scripts []command.Script) (out []luafsm.Finding) {
 			out = append(out, d.finding("migrate has the parameter '%s', but runs only once, without a cursor; add stepwise = true to the options of %s", params[1], d.object.name))
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // callsSpecial reports whether a member's name can only mean init or migrate.
@@ -66,7 +66,7 @@ func specialMethods(all []defined) (out []luafsm.Finding) {
 			out = append(out, d.finding("%s:%s is a %s method, which a deploy never runs; did you mean %s?", d.object.name, d.name, d.kind, special))
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // unusedDefinitions reports a migrate that can't run, and parameters that never get their argument.
@@ -100,7 +100,7 @@ func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 			out = append(out, d.finding("%s:migrate takes a cursor, but never returns one, so it ends after one step", d.object.name))
 		}
 	}
-	return out[:min(len(out), findingsMax)]
+	return limited(out, findingsMax)
 }
 
 // hiddenByAsync returns the warning about a field or method that is named async.

@@ -67,7 +67,7 @@ func (c *checker) checkTopLevel(used methodUse) {
 		}
 	}
 	for _, w := range c.topWrites {
-		if len(used[w.fn]) != 1 || used[w.fn][command.Local] == "" || len(c.ignored) >= findingsMax {
+		if len(used[w.fn]) != 1 || used[w.fn][command.Local] == "" || len(c.ignored) > findingsMax {
 			continue
 		}
 		reads := readers[w.variable]

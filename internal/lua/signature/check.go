@@ -42,6 +42,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 	anyStrict := slices.ContainsFunc(functions, isStrict)
 	for i, s := range c.scripts {
 		from := len(c.faults)
+		c.spare = max(from+faultsPerScriptMin-faultsMax, 0)
 		own, private := byScript[s.name], map[string]bool{}
 		hasMethods, strict := slices.ContainsFunc(own, func(f Method) bool { return f.Kind != 0 }), slices.ContainsFunc(own, isStrict)
 		for _, r := range s.runs {
@@ -52,10 +53,14 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		}
 		for _, r := range s.runs {
 			c.hiddenFields(s, r, private)
+			c.builtinNames(s, r)
 			if strict || anyStrict && !hasMethods { // a module may declare a strict object's types
 				c.tails(s, r)
 				overridden.run(s, r)
 			}
+		}
+		for _, at := range s.looseChoices {
+			c.report(s, at, "this choice belongs to no type: it must follow its annotation without a blank line")
 		}
 		if strict {
 			c.inlineTypes(s, scripts[i], own)
@@ -75,14 +80,19 @@ type checker struct {
 	*resolver
 	strict bool // faults fail a deploy
 	faults []Fault
+	spare  int // faults that may be kept beyond faultsMax
 	read   int // bytes of code and annotations examined for functions
 }
 
 // faultsMax limits the faults that a checker keeps.
 const faultsMax = 1000
 
+// faultsPerScriptMin is how many faults of each script Check keeps beyond that limit: enough to
+// report the first, and that there are more.
+const faultsPerScriptMin = 2
+
 func (c *checker) report(s *script, at position, format string, args ...any) {
-	if len(c.faults) < faultsMax {
+	if len(c.faults) < faultsMax+c.spare {
 		text := fmt.Sprintf(format, args...)
 		c.faults = append(c.faults, Fault{s.name, at.line, at.col, strings.ToValidUTF8(text[:min(len(text), 400)], "")})
 	}
@@ -233,6 +243,9 @@ func (c *checker) param(s *script, a *annotation, f Method, params []*annotation
 	name := a.fields[0].Name
 	switch i := slices.Index(f.Params, name); {
 	case i < 0 && name == "self":
+		if !c.strict && slices.Contains([]Kind{Boolean, Number, Integer, String}, a.fields[0].Type.Kind) {
+			c.report(s, a.nameAt, "@%s: self is the object, so this type is not checked; name a parameter", a.tag)
+		}
 	case i < 0 && c.strict:
 		c.report(s, a.nameAt, "@%s: the method has no parameter '%s'", a.tag, name)
 	case i < 0:
@@ -250,9 +263,23 @@ func (c *checker) secondParam(s *script, a *annotation, f Method, params []*anno
 		return
 	}
 	rest, ok := strings.CutPrefix(a.fields[0].Doc, ",")
-	if i := slices.Index(f.Params, firstWord(trimSpace(rest))); ok && i >= 0 && params[i] == nil {
+	name := firstWord(trimSpace(rest))
+	if !ok && !c.strict && len(a.tails) > 0 { // without the comma it is a guess, which must not fail a deploy
+		name, ok = declaredParam(rest)
+	}
+	if i := slices.Index(f.Params, name); ok && i >= 0 && params[i] == nil {
 		c.report(s, a.position, "@%s: parameter '%s' needs a ---@param line of its own", a.tag, f.Params[i])
 	}
+}
+
+// declaredParam returns the name in a remark that reads like the rest of a @param line, as
+// "y integer" and "..." do.
+func declaredParam(remark string) (name string, ok bool) {
+	parts := strings.Fields(remark)
+	if len(parts) != 2 {
+		return remark, remark == "..."
+	}
+	return strings.TrimSuffix(parts[0], "?"), looksLikeType(firstWord(parts[1]))
 }
 
 // functionName matches "function a.name(" and "name = function".

@@ -15,6 +15,8 @@ type script struct {
 	code   []string // by line number, without comments
 	runs   []*run
 	groups map[int][]*run // by the line of code that they belong to
+
+	looseChoices []position // the "---|" lines that follow no annotation
 }
 
 // A run is a sequence of comments on consecutive lines.
@@ -101,6 +103,9 @@ func readScript(source command.Script) *script {
 			}
 		}
 		r.annotations, _ = parseRun(lines)
+		if at, ok := firstLooseChoice(lines); ok {
+			s.looseChoices = append(s.looseChoices, at)
+		}
 		for _, c := range lines {
 			if a, ok := nearMiss(c); ok {
 				r.misses = append(r.misses, a)

@@ -31,7 +31,7 @@ var (
 	// punctuation matches the usual ways to start a remark directly after a type.
 	punctuation = regexp.MustCompile(`^[,;:.](\s|$)`)
 	// moreSyntax matches a tail that starts like a type or an operator.
-	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|:\s*\{|<:|(extends|implements)\s|or\s+["'])`)
+	moreSyntax = regexp.MustCompile(`^([,;]\s*)?([&{"']|:\s*\{|:\s*["'][^"']*["']\s*\||<:|(extends|implements)\s|or\s+["'])`)
 	// bound matches a tail that starts with a comparison, as in ">= 0" and "(< 100)".
 	bound = regexp.MustCompile(`^[,;(]?\s*([<>]=?|[~!]=|≤|≥)\s*-?\d`)
 	// interval matches a tail that starts with a range, as in "1..10", "(1-10)", "from 1 to 10",
@@ -135,6 +135,32 @@ func (c *checker) hiddenFields(s *script, r *run, private map[string]bool) {
 			c.report(s, a.position, "@field %s does not hide %s from clients; only ---@private above a strict object's method does", a.visibility, a.fields[0].Name)
 		}
 	}
+}
+
+// builtinNames reports the declarations that no annotation can refer to, because their name means a
+// built-in type.
+func (c *checker) builtinNames(s *script, r *run) {
+	for _, a := range r.annotations {
+		if _, isBuiltin := builtin[a.name]; isBuiltin {
+			c.report(s, a.position, "@%s %s has no effect, because %[2]s always means the built-in type; choose another name", a.tag, a.name)
+		}
+	}
+}
+
+// literalChoice matches the start of a line such as `---| "left"`.
+var literalChoice = regexp.MustCompile(`^\s*\|[>+\s]*(["']|-?\d)`)
+
+// firstLooseChoice returns the position of a choice that comes before any annotation in a run.
+func firstLooseChoice(lines []comment) (at position, ok bool) {
+	for _, c := range lines {
+		if isAnnotation(c) {
+			break
+		}
+		if isChoice(c) && literalChoice.MatchString(c.text) {
+			return position{c.line, c.col + 1}, true
+		}
+	}
+	return at, false
 }
 
 // inlineType matches a comment that gives the type of the value beside it.
