@@ -67,12 +67,14 @@ func ownRandom(L *lua.LState) int {
 	default:
 		throwf(L, "wrong number of arguments")
 	}
-	low, high, last := int64(1), checkInt(L, 1), 1
+	from, to, last := 1.0, checkNumber(L, 1), 1
 	if L.GetTop() == 2 {
-		low, high, last = high, checkInt(L, 2), 2
+		from, to, last = to, checkNumber(L, 2), 2
 	}
 	const exact = 1 << 53
-	if low > high || low < -exact || high > exact {
+	low, high := lualib.ClampInt(from), lualib.ClampInt(to) // to ±exact
+	outside := (from > exact || to < -exact) && !execOf(L).limits.has(quirkRandomOutsideInterval)
+	if low > high || outside {
 		badArgument(L, last, "interval is empty or too large")
 	}
 	return luastd.Push(L, lua.LNumber(r.Int(low, high)))

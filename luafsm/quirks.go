@@ -113,6 +113,8 @@ const (
 	quirkHandlerAlwaysCalled quirk = 4
 	// An iterator from pairs that has reached the end returns nothing when a second loop uses it.
 	quirkSpentIterators quirk = 4
+	// If an interval lies wholly beyond 2^53, random returns 2^53, which is outside it.
+	quirkRandomOutsideInterval quirk = 4
 	// A traceback names a method only if Lua code called it by name.
 	quirkUnnamedMethods quirk = 4
 	// Errors about users and permissions have their old wording.

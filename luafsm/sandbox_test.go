@@ -260,3 +260,19 @@ func TestPairsServesASecondLoop(t *testing.T) {
 		r.expect("twice", show(r.call("t", "twice")), want)
 	}
 }
+
+// random never returns a number outside its interval, except when it replays machine version 3.
+func TestRandomStaysInItsInterval(t *testing.T) {
+	const script = `local T = object "t"
+		function T.replicated:draw(m, n)
+			local ok, drawn = pcall(random, m, n)
+			return not ok and "error" or m <= drawn and drawn <= n and "inside" or "outside"
+		end`
+	for beyond, r := range map[string]*rig{"error": newRig(t), "outside": newRigV3(t)} {
+		r.mustDeploy("t.lua", script)
+		r.expect("above", show(r.call("t", "draw", 1e16, 1e17)), beyond)
+		r.expect("below", show(r.call("t", "draw", -1e17, -1e16)), beyond)
+		r.expect("reversed", show(r.call("t", "draw", 2e16, 1e16)), beyond)
+		r.expect("overlapping", show(r.call("t", "draw", 1.0, 1e17)), "inside")
+	}
+}
