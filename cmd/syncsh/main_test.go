@@ -73,12 +73,15 @@ func (m testRunner) Run() int {
 //
 // "cutoff FILE" removes the last byte of FILE.
 //
+// "capture NAME REGEXP" sets a variable to the group that REGEXP matches in the last standard output.
+//
 // The variable $NOBODY holds an address at which nothing listens.
 func TestScripts(t *testing.T) {
 	cmds := map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"exits":   cmdExits,
 		"late":    cmdLate,
 		"cutoff":  cmdCutoff,
+		"capture": cmdCapture,
 		"cluster": withCluster((*testCluster).bootstrap),
 		"lie":     withCluster((*testCluster).sendInvalidRaftMessage),
 		"secured": cmdSecured,
@@ -282,4 +285,12 @@ func deployWhenReady(ctx context.Context, n *node.Node, scripts []client.Script)
 	defer c.Close()
 	_, _, err = c.Deploy(ctx, scripts)
 	return err
+}
+
+func cmdCapture(ts *testscript.TestScript, _ bool, args []string) {
+	m := regexp.MustCompile(args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
+	if m == nil {
+		ts.Fatalf("no match for %s in stdout", args[1])
+	}
+	ts.Setenv(args[0], m[1])
 }

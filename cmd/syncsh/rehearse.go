@@ -203,7 +203,7 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 			warnings = append(warnings, "the deploy also removes data from "+tty.Count(more, "more object"))
 		}
 		for _, l := range g.Unproven[:min(len(g.Unproven), lossesShown)] {
-			warnings = append(warnings, fmt.Sprintf("migrate removes data from %s: %s before and %d after it; the replay began with the same migration, so it can't show whether that is intended", l.Object, tty.Count(l.Before, "value"), l.After))
+			warnings = append(warnings, fmt.Sprintf("migrate removes data from %s: %s; the replay began with the same migration, so it can't show whether that is intended", l.Object, extentOf(l)))
 		}
 		if more := len(g.Unproven) - lossesShown; more > 0 {
 			warnings = append(warnings, "migrate also removes data from "+tty.Count(more, "more object"))
@@ -380,23 +380,42 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	case g.Compared && !g.CreatesOnly:
 		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
 	}
+	if len(g.Shared) > 0 {
+		fmt.Fprintf(w, "not checked: the data that %s had at the start, because the replay ran the same migrate on it; read the changes above\n", someObjects(g.Shared))
+	}
 	if len(g.Untimed) > 0 {
-		names := g.Untimed[0]
-		if more := len(g.Untimed) - 1; more > 0 {
-			names += " and " + tty.Count(more, "more object")
-		}
-		fmt.Fprintf(w, "not compared: when the timers of %s are due, because init or migrate sets some\n", names)
+		fmt.Fprintf(w, "not compared: when the timers of %s are due, because init or migrate sets some\n", someObjects(g.Untimed))
 	}
 	culprit := "migrate"
 	if g.CreatesOnly {
 		culprit = "init"
 	}
 	for _, l := range g.Losses[:min(len(g.Losses), lossesShown)] {
-		fmt.Fprintf(w, "%s loses data: %s has %s before and %d after it; the replay has %d\n", culprit, l.Object, tty.Count(l.Before, "value"), l.After, l.Replayed)
+		if l.Dropped > 0 {
+			fmt.Fprintf(w, "%s loses data: it removes %s from %s that the replay keeps\n", culprit, tty.Count(l.Dropped, "value"), l.Object)
+			continue
+		}
+		fmt.Fprintf(w, "%s loses data: %s has %s; the replay has %d\n", culprit, l.Object, extentOf(l), l.Replayed)
 	}
 	if more := len(g.Losses) - lossesShown; more > 0 {
 		fmt.Fprintf(w, "%s loses data in %s\n", culprit, tty.Count(more, "more object"))
 	}
+}
+
+// someObjects names the first of the objects, and counts the others.
+func someObjects(names []string) string {
+	if more := len(names) - 1; more > 0 {
+		return names[0] + " and " + tty.Count(more, "more object")
+	}
+	return names[0]
+}
+
+// extentOf describes how much a migration removes.
+func extentOf(l past.Loss) string {
+	if l.Dropped > 0 {
+		return tty.Count(l.Dropped, "value") + " that it keeps nowhere else in the object"
+	}
+	return fmt.Sprintf("%s before and %d after it", tty.Count(l.Before, "value"), l.After)
 }
 
 func writeDifference(w io.Writer, d *past.Difference) error {

@@ -34,6 +34,7 @@ type (
 		Forgotten   []string   `json:"fields_missing"`           // set by init, but nil after the migration
 		Untimed     []string   `json:"timers_untimed,omitempty"` // objects whose timers' due times are not compared
 		Renumbered  []string   `json:"taken_for_timer_ids,omitempty"`
+		Shared      []string   `json:"migrated_in_replay_too,omitempty"` // objects whose earlier data the comparison can't check
 	}
 	pendingJSON struct {
 		Fired       int                `json:"fired"`
@@ -59,6 +60,7 @@ type (
 		Before   int    `json:"values_before"`
 		After    int    `json:"values_after"`
 		Replayed int    `json:"values_replayed"`
+		Dropped  int    `json:"values_dropped,omitempty"`
 	}
 	methodJSON struct {
 		Method      string           `json:"method"`
@@ -104,7 +106,7 @@ func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
 	}
 	if g := r.Migration; g != nil {
-		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed, g.Renumbered}
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed, g.Renumbered, g.Shared}
 		for _, l := range g.Losses {
 			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
 		}

@@ -34,8 +34,9 @@ type Migration struct {
 	// Shrunk lists the objects that have fewer values afterwards although they are not migrated,
 	// and that are not among the Losses. Their data may have moved to another object.
 	Shrunk []Loss
-	// Unproven lists the migrated objects that have fewer values afterwards, but for which the replay
-	// is no independent reference: it began by running the same migrate on their data.
+	// Shared lists the migrated objects for which the replay is no independent reference: it began by
+	// running the same migrate on their data. Unproven lists those from which that removes values.
+	Shared   []string
 	Unproven []Loss
 	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
 	// InitFails lists the objects for which this is unknown, because init fails on an instance.
@@ -51,9 +52,13 @@ type Migration struct {
 // afterwards than before, and either none at all or fewer than in the replay. A field that the new scripts no
 // longer use is missing from the replay too, so removing it is no loss. An object that is not
 // migrated itself counts only if all objects together also have fewer values.
+//
+// Added values can make up for lost ones in those numbers. So it is also a loss if the migration
+// removes values that the replay has, and keeps them nowhere in the object.
 type Loss struct {
 	Object                  string
 	Before, After, Replayed int // numbers of strings, numbers and booleans
+	Dropped                 int // set only if those numbers don't show the loss
 }
 
 // A migrated holds the final state of a rehearsal before and after its migration.
@@ -186,7 +191,16 @@ func (s *migrated) compare(r replay) *Migration {
 	fewerInAll := countValues(after) < countValues(before)
 	moved := !fewerInAll && g.Compared && len(g.Differences) == 0 // any missing data is where the replay has it
 	for _, name := range existing {
-		switch l := (Loss{name, before.CountValues(name), after.CountValues(name), reference.CountValues(name)}); {
+		if r.hadData[name] {
+			g.Shared = append(g.Shared, name)
+		}
+		switch l := (Loss{Object: name, Before: before.CountValues(name), After: after.CountValues(name), Replayed: reference.CountValues(name)}); {
+		case l.After >= l.Before && rose[name]:
+			if l.Dropped = droppedFromBoth(before, reference, after, name); l.Dropped > 0 {
+				g.Losses = append(g.Losses, l)
+			} else if l.Dropped = r.dropped[name]; l.Dropped > 0 {
+				g.Unproven = append(g.Unproven, l)
+			}
 		case l.After >= l.Before:
 		case rose[name] && moved && !r.shrunk[name]:
 		case (rose[name] || fewerInAll) && (l.After == 0 || l.After < l.Replayed):
@@ -198,6 +212,19 @@ func (s *migrated) compare(r replay) *Migration {
 		}
 	}
 	return g
+}
+
+// droppedFromBoth counts the values that an object has before its migration and in the replay, but
+// not after the migration.
+func droppedFromBoth(before, replayed, after *luafsm.Version, object string) (n int) {
+	wanted := luafsm.Dropped(replayed, after, object)
+	if len(wanted) == 0 {
+		return 0
+	}
+	for value, times := range luafsm.Dropped(before, after, object) {
+		n += min(times, wanted[value])
+	}
+	return n
 }
 
 func countValues(v *luafsm.Version) (n int) {

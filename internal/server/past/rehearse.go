@@ -297,7 +297,9 @@ func (p *Past) firstClock() (clock int64) {
 // A replay is a separate state that runs the rehearsed scripts.
 type replay struct {
 	machine   *luafsm.Machine // nil if the scripts could not be deployed
-	shrunk    map[string]bool // the objects that lost values in that deploy
+	hadData   map[string]bool // the objects that had values when that deploy migrated them
+	shrunk    map[string]bool // those that had fewer afterwards
+	dropped   map[string]int  // how many of their values it removed without keeping them elsewhere
 	timersSet map[string]int  // by that deploy, for each object
 }
 
@@ -324,9 +326,13 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	before, after := m.Publish(), second.Publish()
 	defer before.Release()
 	defer after.Release()
-	r := replay{second, map[string]bool{}, timersSet(second, m.NewestTimer())}
+	r := replay{second, map[string]bool{}, map[string]bool{}, map[string]int{}, timersSet(second, m.NewestTimer())}
 	for _, name := range slices.Concat(luafsm.Migrated(before, after), luafsm.Resumed(before, after)) {
-		r.shrunk[name] = after.CountValues(name) < before.CountValues(name)
+		values := before.CountValues(name)
+		r.hadData[name], r.shrunk[name] = values > 0, after.CountValues(name) < values
+		for _, n := range luafsm.Dropped(before, after, name) {
+			r.dropped[name] += n
+		}
 	}
 	return r, nil
 }
