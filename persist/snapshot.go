@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"runtime"
 	"slices"
 	"strings"
@@ -64,6 +65,14 @@ func appendSnapshotHead(b []byte, m raft.SnapshotMeta) []byte {
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(p)))
 	b = append(b, p...)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
+}
+
+// StartsLikeSnapshot reports whether r begins as a snapshot or backup of any format does. It
+// checks nothing else, so the file may be corrupt.
+func StartsLikeSnapshot(r io.Reader) bool {
+	var magic [len(snapshotMagic)]byte
+	_, err := io.ReadFull(r, magic[:])
+	return err == nil && string(magic[:]) == snapshotMagic
 }
 
 // readSnapshotHead reads the header of a snapshot file and returns the offset of the first

@@ -73,6 +73,9 @@ stored are not changed.`,
 				if id, _ := persist.ReadIdentity(found.path); id.NodeID != 0 {
 					return usage("%s is a data directory, not a directory of backups; to start a new cluster from it, use 'syncsh recover'", args[0])
 				}
+				if snapshots, _ := filepath.Glob(filepath.Join(found.path, "*"+backup.Suffix)); len(snapshots) > 0 {
+					return usage("%s has log segments, so no backup is chosen from it; name a snapshot, such as %s", args[0], snapshots[len(snapshots)-1])
+				}
 				return usage("%s has no backups", args[0])
 			}
 			v, err := found.verify(barFS(bar, "check", found.path, 2, 3))

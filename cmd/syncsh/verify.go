@@ -103,6 +103,9 @@ func (b foundBackup) verify(fs persist.FS) (*restore.Report, error) {
 
 // verifyPath checks a file or a data directory. A nil fs means the OS file system.
 func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
+	if isFile(path) && strings.HasSuffix(path, ".wal") {
+		return nil, usage("%s is a log segment, which can't be checked alone; name its data directory", path)
+	}
 	if isFile(path) {
 		if v, err = restore.VerifyFile(path, fs); err == nil && v.OK {
 			v.Notes = append(v.Notes, persist.SnapshotFileNotes(path, raft.Index(v.Snapshots[0].Index))...)

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"path"
 	"slices"
@@ -47,8 +46,8 @@ type Choice struct {
 // log index, and clusters by the time of their latest backup.
 func Choose(ctx context.Context, s Store, files []File) Choice {
 	var backups []Backup
-	var custom []File
-	var foreign, nested []string
+	var custom, others []File
+	var nested []string
 	for _, f := range files {
 		switch n, generated := parseName(f.Name); {
 		case generated:
@@ -59,9 +58,10 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 		case strings.HasSuffix(f.Name, Suffix) || hasHeader(ctx, s, f):
 			custom = append(custom, f)
 		default:
-			foreign = append(foreign, f.Name)
+			others = append(others, f)
 		}
 	}
+	custom, foreign := withNamesakes(custom, others)
 	c := Choice{Others: max(len(backups)+len(custom)-1, 0), Foreign: foreign, Nested: nested}
 	identified, unreadable := identify(ctx, s, custom, latestOfEachCluster(backups))
 	backups = append(backups, identified...)
@@ -84,6 +84,23 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 	return c
 }
 
+// withNamesakes adds to the backups that the user named the other files that have the extension of
+// one, such as ".bak". Those are probably backups too, but empty or unreadable.
+func withNamesakes(custom, others []File) (all []File, foreign []string) {
+	extensions := map[string]bool{}
+	for _, f := range custom {
+		extensions[path.Ext(f.Name)] = true
+	}
+	for _, f := range others {
+		if extension := path.Ext(f.Name); extension != "" && extensions[extension] {
+			custom = append(custom, f)
+		} else {
+			foreign = append(foreign, f.Name)
+		}
+	}
+	return custom, foreign
+}
+
 // laterThan returns the last of a cluster's backups that were taken after its highest one, or "".
 // There is one if the cluster was put back to an earlier state. Only generated names have a
 // reliable time, but copying can only make the highest one seem later. A manual backup may overlap another.
@@ -104,13 +121,14 @@ func hiddenOrTemporary(name string) bool {
 	return scratch || strings.HasPrefix(name, ".") || strings.HasSuffix(name, partialSuffix)
 }
 
-// hasHeader reports whether a file starts like a backup, of this or a later format.
+// hasHeader reports whether a file starts like a backup, even if the rest of its header is corrupt.
 func hasHeader(ctx context.Context, s Store, f File) bool {
-	if f.Size == 0 { // it may be a pipe, which would block
+	r, _, err := s.Open(ctx, f.Name)
+	if err != nil {
 		return false
 	}
-	_, err := readHeader(ctx, s, f.Name)
-	return err == nil || errors.Is(err, persist.ErrFormat)
+	defer r.Close()
+	return persist.StartsLikeSnapshot(r)
 }
 
 // identify reads the headers of backups that the user named. A header has no cluster id, but

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -54,6 +55,9 @@ func (d Dir) Put(_ context.Context, name string, content *io.SectionReader) erro
 }
 
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
+	if info, err := os.Stat(d.Location(name)); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
+		return nil, 0, fmt.Errorf("%s is not a regular file", d.Location(name))
+	}
 	f, err := os.Open(d.Location(name))
 	if err != nil {
 		return nil, 0, err
