@@ -148,8 +148,10 @@ func (r *run) finalCheck(ctx context.Context, report *Report, before float64, sk
 	switch {
 	case err != nil:
 		return err
-	case skip != "":
+	case skip != "" && before+r.step*float64(report.Acknowledged+report.Unknown) >= exactMax: // our own calls took it out of range
 		report.CheckDetail = "value after the run: " + skip
+	case skip != "":
+		report.Check, report.CheckDetail = CheckFailed, "value after the run: "+skip+"; did another client change it?"
 	default:
 		report.compare(before, after, r.step)
 	}
@@ -260,9 +262,12 @@ func step(o Options) float64 {
 	return n
 }
 
+// exactMax is the end of the range in which float64 represents every integer.
+const exactMax = 1 << 53
+
 // exact reports whether n is an integer that float64 represents exactly. Rounding would
 // make the final check fail spuriously.
-func exact(n float64) bool { return n == math.Trunc(n) && math.Abs(n) <= 1<<53 }
+func exact(n float64) bool { return n == math.Trunc(n) && math.Abs(n) <= exactMax }
 
 func number(v any) (float64, bool) {
 	switch v := v.(type) {

@@ -131,6 +131,20 @@ func TestCheckFails(t *testing.T) {
 	}
 }
 
+// If the counter ends at a value that the calls can't explain, the check fails and is not skipped.
+func TestUnusableFinalValueFails(t *testing.T) {
+	k := &counterNode{}
+	k.overrideResponse = func(n int64, r wire.Request, b []byte) ([]byte, bool) {
+		if n == 50 {
+			k.value.Add(1 << 60)
+		}
+		return nil, false
+	}
+	if r, err := k.runLoad(t, 2, 2); !errors.Is(err, ErrCheck) || r.Check != CheckFailed {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
 // The report must print the counter's increase with all its digits, even if it is a million or
 // more, so that the user can compare it with the number of calls.
 func TestReportOfMillions(t *testing.T) {

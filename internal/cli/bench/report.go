@@ -110,8 +110,8 @@ func (r *Report) WriteText(w io.Writer) error {
 		line(q.name, "%.3f ms", float64(q.us)/1000)
 	}
 	line("errors", "%s", r.errorsText())
-	switch r.Check {
-	case CheckSkipped, CheckIncomplete:
+	switch {
+	case r.step == 0: // nothing was compared
 		line("check", "%s: %s", r.Check, r.CheckDetail)
 	default:
 		line("check", "%s: %d acknowledged, grew by %s, %d unknown", r.Check, r.Acknowledged, r.grewText(), r.Unknown)
