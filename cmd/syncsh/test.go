@@ -98,7 +98,7 @@ func runTests(ctx context.Context, conf *spec.Config, paths []string, json bool)
 	began := time.Now()
 	each := conf.Lines
 	if json {
-		each = nil
+		each, conf.Stdout = nil, tty.Stderr
 	}
 	report, err := conf.Run(ctx, files, each)
 	if err != nil {

@@ -63,6 +63,9 @@ func (s *Session) openIO(l *lua.LState) *ioLibrary {
 	stdout, stderr := s.conf.Out, s.conf.Err
 	if s.conf.World != nil { // a test spec captures the output of print, but not of io.write
 		stdout, stderr = tty.Stdout, tty.Stderr
+		if s.conf.WorldOut != nil {
+			stdout = s.conf.WorldOut
+		}
 	}
 	b.input, b.output = b.value(stdin), b.value(b.standard(stdout))
 	lib.RawSetString("stdin", b.input)

@@ -41,11 +41,13 @@ type Config struct {
 	Pretty *Pretty
 	// World is the simulation that the session runs in, if any.
 	World World
+	// WorldOut, if set, replaces standard output for io.write in a World.
+	WorldOut io.Writer
 	// Instructions limits how many Lua instructions the session may run. 0 means no limit.
 	Instructions int
 	// Open, if set, is called before any code runs, to define additional globals.
 	Open func(s *Session, l *lua.LState)
-	// NilField, if set, is called when code reads object.name and gets nil.
+	// NilField, if set, is called when code reads object.name and gets nil, or starts to watch it.
 	NilField func(l *lua.LState, object, name string)
 	// Required, if set, is called when require has found a module in a file.
 	Required func(module, file, source string)

@@ -134,6 +134,11 @@ func (s *Session) luaWatch(l *lua.LState) int {
 			s.Warn(l, "watch: "+text)
 		}
 	}
+	if len(t.Path) == 1 && s.conf.NilField != nil {
+		if name, ok := t.Path[0].(string); ok {
+			s.conf.NilField(l, t.Object, name)
+		}
+	}
 	if t.Method != "" && fn == nil {
 		query, err := client.EncodeQuery(t.Object, t.Method, t.Args...)
 		s.must(l, err)

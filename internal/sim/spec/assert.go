@@ -348,7 +348,9 @@ func (p *testRun) fails(l *lua.LState) int {
 		l.Error(raised, 0)
 	case !p.fits(raised, want):
 		p.raise(l, 0, "got error %s%s", text, wanted(want))
-	case want != "" && onlyByName(text, want):
+	case crash.MatchString(text) && onlyInNames(text, want):
+		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method, only because it contains '"+want+"': "+text)
+	case misnamed.MatchString(text) && onlyInNames(text, want):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
 	case want == "" && p.failedAssert != "" && strings.HasSuffix(text, p.failedAssert):
 		p.session.Warn(l, "t:fails accepted a failed assert of the spec; if it is the expected error, pass a part of it as the first argument: "+text)
@@ -368,17 +370,17 @@ var (
 	// mistake matches the errors that a misspelt name or a wrong argument causes in client code.
 	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|module \S+ not found|client \S+ has been killed|.*(called with a colon|can't be assigned))`)
 	// misnamed matches those of them that are about a name, and names the names in them.
-	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to \w+ a nil value`)
+	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to [a-z ]+ a nil value`)
 	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)
 	isWord   = regexp.MustCompile(`^\w+$`)
 	// crash matches the errors that Lua itself raises in a method, as opposed to the method's own.
 	crash = regexp.MustCompile(`^script: \S+\.lua:[\d:]+ (attempt to (index|call|compare|concatenate|perform|get length)|bad argument #)`)
 )
 
-// onlyByName reports whether an error is about a misspelt or misused name, and want is only a part
-// of that name, as when a test for "denied" uses the unknown variable denied_client.
-func onlyByName(text, want string) bool {
-	return misnamed.MatchString(text) && isWord.MatchString(want) && !strings.Contains(names.ReplaceAllString(text, ""), want)
+// onlyInNames reports whether want is only a part of a name in an error, as when a test for "denied"
+// uses the unknown variable denied_client.
+func onlyInNames(text, want string) bool {
+	return isWord.MatchString(want) && !strings.Contains(names.ReplaceAllString(text, ""), want)
 }
 
 // fits reports whether an error has the wanted code or contains the wanted string. The file name is
@@ -408,6 +410,9 @@ func (p *testRun) eventually(l *lua.LState) int {
 	fn, within := l.CheckFunction(2), eventuallyDefault
 	if l.Get(3) != lua.LNil {
 		within = shell.Seconds(l, 3)
+	}
+	if kind := l.Get(4).Type(); kind == lua.LTNumber || kind == lua.LTBool || kind == lua.LTTable {
+		p.session.Warn(l, "t:eventually: the third argument is only a message, but is a "+kind.String()+"; compare inside the function")
 	}
 	for end := p.world.Elapsed() + within; ; {
 		values, err := shell.Call(l, fn)

@@ -38,6 +38,7 @@ type Config struct {
 	Limit   time.Duration  // virtual time limit per test
 	Verbose bool
 	Out     io.Writer
+	Stdout  io.Writer // if set, it replaces standard output for a spec's io.write
 
 	memo luafsm.Memo // shared by all worlds
 }

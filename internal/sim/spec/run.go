@@ -165,7 +165,7 @@ func (c *Config) runTest(ctx context.Context, f *File, name string, seed uint64,
 	}
 	p.session = shell.New(shell.Config{
 		Cluster: p.connect(w.NewClient("spec")), World: p.world, Out: p, Err: p, Warn: p.warn, Instructions: instructionsMax, Open: p.open,
-		NilField: p.checkField, Required: p.checkRequired,
+		NilField: p.checkField, Required: p.checkRequired, WorldOut: c.Stdout,
 	})
 	began := w.Elapsed()
 	err := p.session.Task(ctx, func(l *lua.LState) error {
