@@ -102,7 +102,10 @@ export class Cluster {
   }
 
   /** Removes an object and its state. */
-  async drop(object: string): Promise<void> {
+  async drop(object: string, ...options: never[]): Promise<void> {
+    // A caller in JavaScript may expect { dryRun: true } to work, and a drop can't be undone.
+    const [first]: unknown[] = options;
+    if (typeof first === "object" && first !== null) throw new globalThis.TypeError("drop takes no options; for a dry run, use 'syncsh drop --dry-run'");
     await this.#run("write", object, { drop: object }, 0, this.#timeout, this.#thisCaller());
   }
 

@@ -95,6 +95,7 @@ expect("onChange never runs");
 
 // A program that only follows a callback must learn that the mirror has ended.
 await cluster.create("gone", "kv");
+await assert.rejects(cluster.drop("gone", { dryRun: true } as never), /takes no options/);
 (await cluster.mirror("gone")).onChange(() => {});
 await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.drop("gone")]);
 expect("the mirror of gone has failed");
