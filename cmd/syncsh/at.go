@@ -56,6 +56,7 @@ new cluster.`,
 		if file != "" && len(args) > 1 {
 			return usage("--backup can't be combined with a Lua argument")
 		}
+		ignoresInput := len(args) == 1 && (f.json || file != "")
 		var v *luafsm.Version
 		interactive := false
 		err := f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
@@ -89,6 +90,9 @@ new cluster.`,
 			interactive = true
 			return nil
 		})
+		if ignoresInput && tty.HasPipedInput() { // checked last, to give the pipe's writer time to start
+			fmt.Fprintln(tty.Stderr, "syncsh: warning: standard input was not read; to run it as Lua, pass - after the time")
+		}
 		if !interactive {
 			return err
 		}

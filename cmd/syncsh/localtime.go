@@ -19,6 +19,9 @@ func localTimeDoubt(text string, at, now time.Time, tz string) string {
 	if now.Location().String() == "UTC" && !meansUTC.MatchString(tz) {
 		return fmt.Sprintf("TZ=%s is not the name of a time zone on this host, so %s is read as UTC; add an offset, as in 2026-12-17T07:34+01:00", tz, text)
 	}
+	if written, _ := parseTime(text, sameWallClockInUTC(now)); !written.Equal(sameWallClockInUTC(at)) {
+		return fmt.Sprintf("%s does not exist, because the clocks were set forward, and is read as %s", text, at.Format(time.RFC3339))
+	}
 	if isAmbiguous(at) {
 		return fmt.Sprintf("%s occurs twice, because the clocks were set back, and is read as %s; add an offset to choose", text, at.Format(time.RFC3339))
 	}
@@ -36,4 +39,9 @@ func isAmbiguous(at time.Time) bool {
 		}
 	}
 	return false
+}
+
+func sameWallClockInUTC(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.Add(time.Duration(offset) * time.Second).UTC()
 }

@@ -25,6 +25,9 @@ func TestLocalTimeDoubt(t *testing.T) {
 		{berlin, "Europe/Berlin", "2026-10-25 02:30", "occurs twice"},
 		{berlin, "Europe/Berlin", "2026-10-25T02:30+01:00", ""},
 		{berlin, "Europe/Berlin", "2026-10-25 03:00", ""},
+		{berlin, "Europe/Berlin", "2026-03-29 02:30", "does not exist"},
+		{berlin, "Europe/Berlin", "2026-03-29 03:00", ""},
+		{berlin, "Europe/Berlin", "00:30", ""},
 	} {
 		now := time.Date(2026, 12, 17, 12, 0, 0, 0, c.zone)
 		at, _ := parseTime(c.text, now)

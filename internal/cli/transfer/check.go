@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -156,8 +157,8 @@ func (o *Options) checkFields(row Row) {
 			continue
 		}
 		for _, f := range declared {
-			if f.Optional && !slices.Contains(names, f.Name) && resembles(name, f.Name) {
-				o.noteOncef("line %d has the field %q, which %s does not declare; did you mean %q?", row.Line, name, o.Method, f.Name)
+			if f.Optional && !slices.Contains(names, f.Name) && resembles(name, f.Name) && o.isFirst("misspelt "+f.Name) {
+				o.notef("line %d has the field %q, which %s does not declare; did you mean %q?", row.Line, name, o.Method, f.Name)
 			}
 		}
 	}
@@ -176,8 +177,20 @@ func (o *Options) checkNulls(row Row) {
 
 // resembles reports whether name is probably a misspelling of field.
 func resembles(name, field string) bool {
-	closest, edits := api.Closest(strings.ToLower(name), []string{strings.ToLower(field)})
+	name, field = strings.Map(dropInvisible, strings.ToLower(name)), strings.ToLower(field)
+	if name == field || len(field) > 2 && signature.Resembles(name, field) {
+		return true
+	}
+	closest, edits := api.Closest(name, []string{field})
 	return closest != "" && edits <= len(field)/4
+}
+
+// dropInvisible is a mapping for strings.Map that removes characters such as a zero-width space.
+func dropInvisible(r rune) rune {
+	if unicode.Is(unicode.Cf, r) {
+		return -1
+	}
+	return r
 }
 
 // checkTypes warns if the method's annotations name a type that is unknown. A user who may see

@@ -80,7 +80,8 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case o.Key == "" && (!exported || o.NoKey):
 		return typedArgs(o, row)
 	case o.Key == "" && len(o.Params) == 1 && o.Params[0].Name != "...":
-		if isPosition := key == float64(line); !isPosition && !isAmong(key, fields) {
+		isPosition := key == float64(line) && row != true // a set has its members as keys
+		if !isPosition && !isAmong(key, fields) {
 			o.noteOncef("%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
 		}
 		return typedArgs(o, row)

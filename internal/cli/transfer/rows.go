@@ -56,7 +56,7 @@ type Options struct {
 	// Note, if set, receives warnings.
 	Note func(text string)
 
-	noted       map[string]bool // the formats that noteOncef has used
+	noted       map[string]bool // the warnings that isFirst has seen
 	foundHeader int             // the line of the CSV header, or 0
 	crLines     bool            // the lines end with a carriage return alone
 	foundExport bool            // the latest JSON row is an exported entry, whose key is passed too
@@ -70,10 +70,16 @@ func (o *Options) notef(format string, args ...any) {
 
 // noteOncef is like notef, for a warning that many rows may cause. It reports only the first.
 func (o *Options) noteOncef(format string, args ...any) {
-	if !o.noted[format] {
-		o.noted[format] = true
+	if o.isFirst(format) {
 		o.notef(format, args...)
 	}
+}
+
+// isFirst reports whether a warning occurs for the first time, and records that it has.
+func (o *Options) isFirst(warning string) bool {
+	first := !o.noted[warning]
+	o.noted[warning] = true
+	return first
 }
 
 // Row holds the arguments of one call.
