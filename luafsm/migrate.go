@@ -70,7 +70,10 @@ func sameHelpers(a, b *method) bool {
 		case isFunction:
 			seen[v] = true
 			g := w.(*lua.LFunction)
-			if f.IsG || g.IsG {
+			if f.IsG != g.IsG || f != g && (isShared[f] || isShared[g]) {
+				return false
+			}
+			if f.IsG { // any other Go function is created anew for each program
 				continue
 			}
 			if !sameCode(f.Proto, g.Proto) || len(f.Upvalues) != len(g.Upvalues) {
@@ -83,6 +86,11 @@ func sameHelpers(a, b *method) bool {
 			seen[v] = true
 			other, ok := state.TableOf(w)
 			if !ok || t.Count(nil) != other.Count(nil) {
+				return false
+			}
+			if meta, otherMeta := t.Metatable(), other.Metatable(); meta != nil && otherMeta != nil {
+				todo = append(todo, pair{meta.UserData(), otherMeta.UserData()})
+			} else if meta != otherMeta {
 				return false
 			}
 			t.Each(nil, func(key, value lua.LValue) bool {

@@ -79,6 +79,15 @@ var sharedFunctions = func() map[string]*lua.LFunction {
 	return out
 }()
 
+// isShared is the set of the values of sharedFunctions.
+var isShared = func() map[*lua.LFunction]bool {
+	set := map[*lua.LFunction]bool{}
+	for _, f := range sharedFunctions {
+		set[f] = true
+	}
+	return set
+}()
+
 var stringMethods = func() map[string]*lua.LFunction {
 	out := map[string]*lua.LFunction{}
 	for n := range libraries["string"].functions {
