@@ -121,7 +121,10 @@ func stillHalted(m *luafsm.Machine, d *command.Description, scripts []command.Sc
 		}
 		lines = append(lines, command.Warning+luafsm.WouldHalt(g))
 	}
-	return lines[:min(len(lines), effectsShown)], nil
+	if len(lines) > effectsShown {
+		lines = append(lines[:effectsShown], command.Warning+"more migrations would halt than are shown")
+	}
+	return lines, nil
 }
 
 // resumedBy returns the objects whose unfinished migration was finished by code of the scripts.

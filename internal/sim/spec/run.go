@@ -259,16 +259,19 @@ func (p *testRun) print(text string) {
 
 func (p *testRun) warn(text string) { p.out.warnings = addWarning(p.out.warnings, text) }
 
-// addWarning appends a warning, unless the list already has one for the same line or is full.
-// Warnings about one line may differ from seed to seed.
+// addWarning appends a warning, unless the list already has one for the same line. Warnings about
+// one line may differ from seed to seed. A full list ends by saying that there are more.
 func addWarning(list []string, text string) []string {
 	at := position.FindString(text)
 	_, cause, ofWorker := strings.Cut(text, "after this error: ") // which observeCatch may have reported
 	same := func(other string) bool {
 		return other == text || at != "" && strings.HasPrefix(other, at) || ofWorker && strings.Contains(other, cause)
 	}
-	if len(list) >= warningsMax || slices.ContainsFunc(list, same) {
+	if len(list) > warningsMax || slices.ContainsFunc(list, same) {
 		return list
+	}
+	if len(list) == warningsMax {
+		text = "this test has more warnings than are shown; fix these and run it again"
 	}
 	return append(list, text)
 }
