@@ -56,7 +56,7 @@ new cluster.`,
 		if file != "" && len(args) > 1 {
 			return usage("--backup can't be combined with a Lua argument")
 		}
-		ignoresInput := len(args) == 1 && (f.json || file != "")
+		ignoresInput := len(args) == 1 && f.json && file == ""
 		var v *luafsm.Version
 		interactive := false
 		err := f.with(cmd.Context(), func(ctx context.Context, p *asked) error {
