@@ -157,10 +157,10 @@ func TestManyCalls(t *testing.T) {
 		fmt.Fprintf(&b, "function A.query:x%d() h() end\n", i)
 	}
 	got := Check([]command.Script{{Name: "t.lua", Source: b.String()}}, nil)
-	if len(got) != findingsMax {
-		t.Fatalf("%d findings, want %d", len(got), findingsMax)
+	if len(got) != findingsMax+1 || got[findingsMax].Text != moreFindings {
+		t.Fatalf("%d findings, want %d and the marker", len(got), findingsMax)
 	}
-	for i, f := range got {
+	for i, f := range got[:findingsMax] {
 		want := luafsm.Finding{File: "t.lua", Line: 4, Col: 3 + 6*i, Text: "a:m is a replicated method: a query can't call it; a:x0 makes this call indirectly"}
 		if f != want {
 			t.Fatalf("got %v, want %v", f, want)
