@@ -317,10 +317,12 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	s := &Status{Health: Healthy, Cluster: first.Cluster, Term: newest.Term, Nodes: []StatusNode{}}
 	s.Index = StatusIndex{first.Commit, first.Applied}
 	able, withData := 0, 0
+	outvoted := map[string]bool{} // by id
 	var caughtUp, caughtUpNow []api.Voter
 	for i, m := range first.Members {
 		n := statusNode(m, answers[i])
 		s.Nodes = append(s.Nodes, n)
+		outvoted[n.ID] = isOutvoted(answers[i], answers)
 		s.Index.Commit = max(s.Index.Commit, n.Commit)
 		if a := answers[i]; a != nil && a.State != nil && (s.State == nil || n.Applied >= s.Index.Applied) {
 			s.State = a.State
@@ -343,7 +345,7 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 			// follows the current leader.
 			if n.Alive && !n.Diverged && n.LogMissing == "" && n.Leader != "" && n.Leader == newest.Leader && n.Term == newest.Term {
 				able++
-				if !n.CatchingUp && n.DiskFull == "" {
+				if !n.CatchingUp && n.DiskFull == "" && !outvoted[n.ID] {
 					v := api.Voter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected}
 					caughtUpNow = append(caughtUpNow, v)
 					if !slices.ContainsFunc(n.Alarms, func(a Alarm) bool { return a.Name == wire.AlarmMemberUnreachable }) {
@@ -358,15 +360,34 @@ func aggregate(first *NodeStatus, answers []*timed) *Status {
 	s.Tolerates = api.Tolerates(caughtUp, majority)
 	s.ToleratesNow = api.Tolerates(caughtUpNow, majority)
 	s.addMachine(first.Members, answers)
-	s.judge(able < majority, s.Voters > 0 && withData < majority, first.Waits)
+	s.judge(able < majority, s.Voters > 0 && withData < majority, first.Waits, outvoted)
 	slices.SortFunc(s.Nodes, func(x, y StatusNode) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID)) })
 	return s
+}
+
+// isOutvoted reports whether at least as many members contradict a member's digest as confirm it.
+// The nodes notice that themselves, but only when they next exchange digests.
+func isOutvoted(member *timed, all []*timed) bool {
+	if member == nil || member.DigestIndex == 0 {
+		return false
+	}
+	agree, disagree := 0, 0
+	for _, other := range all {
+		switch {
+		case other == nil || other.Diverged || other.Cluster != member.Cluster || other.DigestIndex != member.DigestIndex:
+		case other.Digest == member.Digest:
+			agree++
+		default:
+			disagree++
+		}
+	}
+	return disagree > 0 && disagree >= agree
 }
 
 // judge sets the cluster's health, which all CLI commands report. The alone flag is set if
 // the leader has no quorum, and dataLost is set if a quorum of voters have lost their data
 // directories. If there is no cluster yet, the waits argument says why.
-func (s *Status) judge(alone, dataLost bool, waits string) {
+func (s *Status) judge(alone, dataLost bool, waits string, outvoted map[string]bool) {
 	var worst, bad []string
 	switch {
 	case s.Cluster == "":
@@ -393,6 +414,8 @@ func (s *Status) judge(alone, dataLost bool, waits string) {
 			bad = append(bad, n.Name+" does not follow "+s.Leader)
 		case n.Diverged || len(n.Alarms) > 0:
 			bad = append(bad, n.Name+" has an alarm")
+		case outvoted[n.ID]:
+			bad = append(bad, n.Name+" has another digest than its peers")
 		case n.CatchingUp && s.Leader != "":
 			bad = append(bad, n.Name+" is catching up")
 		}

@@ -155,3 +155,29 @@ func TestToleratesNeedsConnections(t *testing.T) {
 		}
 	}
 }
+
+// A member whose digest contradicts the others' is not healthy, even before it has noticed.
+func TestStatusComparesDigests(t *testing.T) {
+	members := []Member{{Name: "a", ID: "1", Role: "voter"}, {Name: "b", ID: "2", Role: "voter"}, {Name: "c", ID: "3", Role: "voter"}}
+	for _, c := range []struct {
+		digest    string
+		index     uint64
+		why       string
+		tolerates int
+	}{
+		{"right", 10, "", 1},
+		{"earlier", 9, "", 1},
+		{"wrong", 10, "c has another digest than its peers", 0},
+	} {
+		var answers []*timed
+		for _, m := range members {
+			s := &NodeStatus{Name: m.Name, Cluster: "x", Role: "follower", Leader: "a", Term: 1, Members: members, Digest: "right", DigestIndex: 10}
+			answers = append(answers, &timed{NodeStatus: s})
+		}
+		answers[0].Role = "leader"
+		answers[2].Digest, answers[2].DigestIndex = c.digest, c.index
+		if s := aggregate(answers[0].NodeStatus, answers); s.Why != c.why || s.Healthy != (c.why == "") || s.Tolerates != c.tolerates {
+			t.Errorf("%s: %s (%s), tolerates %d", c.digest, s.Health, s.Why, s.Tolerates)
+		}
+	}
+}
