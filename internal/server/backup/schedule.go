@@ -58,6 +58,7 @@ type Schedule struct {
 	unreadable bool      // the latest attempt to read a backup again failed
 	rolledBack error     // set if the latest attempt found a backup that is ahead of the cluster
 	undecided  bool      // at the latest poll, the voters' states differed and none had a majority
+	tainted    bool      // at the latest poll, a node that had diverged may have taken the last backup
 	doubtful   bool      // the voters' states have been undecided since this node last took a backup of a decided state
 }
 
@@ -127,6 +128,7 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 	}
 	s.undecided = slices.ContainsFunc(status.Nodes, func(n client.StatusNode) bool { return n.Undecided })
 	s.doubtful = s.doubtful || s.undecided
+	s.tainted = slices.ContainsFunc(status.Nodes, s.mayHaveTainted)
 	s.nowhere = !slices.ContainsFunc(status.Nodes, s.mayHoldLast)
 	self := responsible(status)
 	switch {
@@ -152,6 +154,12 @@ func (s *Schedule) step(ctx context.Context, status *client.Status, now time.Tim
 		s.retryAt = now.Add(s.backoff)
 		s.node.BackupFailed(err)
 	}
+}
+
+// mayHaveTainted reports whether the last backup is from a time when n's state was wrong.
+func (s *Schedule) mayHaveTainted(n client.StatusNode) bool {
+	d := n.Divergence
+	return d != nil && n.Backup != nil && d.After < s.last.Index && s.last.Index < d.HealedBy
 }
 
 // standBy checks that this node can list its destination while another node takes the
@@ -259,6 +267,10 @@ func (s *Schedule) attempt(ctx context.Context, cluster string, self *client.Sta
 			s.node.BackupCorrupt(fmt.Errorf("twice in a row, the newest backup could not be read: %w", err))
 		}
 		s.unreadable = true
+		return s.renew(ctx, files, cluster, now, "")
+	}
+	if s.tainted && own == nil { // a repaired node has forgotten the digest that would settle it
+		s.node.BackupCorrupt(fmt.Errorf("%s was taken while a node's state had diverged, so it may hold that state", s.last.Location))
 		return s.renew(ctx, files, cluster, now, "")
 	}
 	// If the node that took the last backup was killed before it could prune, there may be

@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/scripts"
@@ -443,4 +444,32 @@ func TestNoBackupExpiresWhileUndecided(t *testing.T) {
 	}
 	r.advanceAndCheck(time.Minute, "", 120, 121)
 	r.advanceAndCheck(time.Hour, "", 120, 121)
+}
+
+// A node that no longer has its digest for the last backup's index can't compare the two. If a node
+// had diverged at that index, the backup is replaced at once, and only once.
+func TestBackupOfADivergedStateIsReplaced(t *testing.T) {
+	r := newScheduleCluster(t, 1)
+	r.advanceAndCheck(0, "", 0)
+	s := r.schedules[0]
+	index := s.last.Index
+	for remembered := true; remembered; {
+		for range 1000 {
+			r.write()
+		}
+		own, err := s.node.DigestAt(r.Context(), index)
+		r.check(err)
+		remembered = own != nil
+	}
+	for _, divergence := range []wire.Divergence{
+		{After: index, At: index + 1, HealedBy: index + 2}, // later than the backup
+		{After: index - 1, At: index, HealedBy: index + 1},
+		{After: index - 1, At: index, HealedBy: index + 1},
+	} {
+		status := r.awaitSettled()
+		status.Nodes[0].Divergence = &divergence
+		r.now = r.now.Add(time.Minute)
+		s.step(r.Context(), status, r.now)
+	}
+	r.advanceAndCheck(time.Minute, "backup_corrupt", 0, 2)
 }
