@@ -104,9 +104,14 @@ func (b *Bootstrap) Decide(name string, self Meta, members []Member) Decision {
 // current generation. See Bootstrap for the protocol.
 func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 	set := []Member{me}
+	var mismatched []Member
 	for _, m := range others {
-		if m.Alive && m.Meta.Cluster == "" && !m.Meta.HasData && !m.Meta.Observer && m.Meta.Expect == self.Expect {
+		switch {
+		case !m.Alive || m.Meta.Cluster != "" || m.Meta.HasData || m.Meta.Observer:
+		case m.Meta.Expect == self.Expect:
 			set = append(set, m)
+		default:
+			mismatched = append(mismatched, m)
 		}
 	}
 	slices.SortFunc(set, func(a, b Member) int { return cmp.Compare(a.Meta.ID, b.Meta.ID) })
@@ -115,7 +120,11 @@ func (b *Bootstrap) decideOpen(self Meta, me Member, others []Member) Decision {
 		if d, ok := b.publish(self); ok {
 			return d
 		}
-		return wait("waiting for %d nodes, found %d: %s", self.Expect, len(set), names(set))
+		hint := ""
+		if len(mismatched) > 0 {
+			hint = fmt.Sprintf(" (not counted, because %s differs: %s)", cmp.Or(b.ExpectName, "--expect"), names(mismatched))
+		}
+		return wait("waiting for %d nodes, found %d: %s%s", self.Expect, len(set), names(set), hint)
 	}
 	rest := set[self.Expect:]
 	set = set[:self.Expect]

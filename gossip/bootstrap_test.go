@@ -41,6 +41,15 @@ func TestBootstrapOfOne(t *testing.T) {
 	}
 }
 
+// Nodes that expect different sizes don't count each other, and the reason says so.
+func TestBootstrapNamesOtherExpectations(t *testing.T) {
+	ms := []Member{newMember(1, 3), newMember(2, 3), newMember(3, 5)}
+	const want = "waiting for 3 nodes, found 2: n1 n2 (not counted, because --expect differs: n3)"
+	if d := bootstrapStep(NewBootstrap(BootstrapState{}), &ms[0], ms); d.Reason != want {
+		t.Errorf("got %+v", d)
+	}
+}
+
 func TestBootstrapOfThree(t *testing.T) {
 	ms := []Member{newMember(3, 3), newMember(1, 3), newMember(2, 3), newMember(4, 3)}
 	var bs []*Bootstrap
