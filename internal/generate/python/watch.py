@@ -24,6 +24,8 @@ def _check_path(object: Any, path: tuple[Any, ...]) -> None:
         raise TypeError(f"expected the name of an object, not a {type(object).__name__}")
     if any(isinstance(key, (list, tuple, dict)) for key in path):
         raise TypeError("a path's keys are strings, numbers or booleans: pass each as an argument of its own")
+    if any(isinstance(key, int) and abs(key) > 2**53 and float(key) != key for key in path):
+        raise ValueError("a path has an integer that Lua can't represent exactly: pass such a key as a string")
 
 
 def _url_path(object: str, path: typing.Iterable[Any]) -> str:

@@ -105,6 +105,11 @@ with cluster:
         cluster.call("counter", "inc")
     expect("does not affect calls on cluster")
     cluster.create("gone", "kv")
+    try:
+        cluster.watch("gone", "data", 2**60 + 1)
+        raise AssertionError("an inexact key was accepted")
+    except ValueError:
+        pass
     with cluster.mirror("gone") as mirror:
         mirror.on_change(print)
         cluster.drop("gone")
