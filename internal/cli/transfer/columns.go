@@ -253,7 +253,9 @@ func (c *column) number(text string) (float64, error) {
 	case c.decimal != ".":
 		text = strings.Replace(text, ",", ".", 1)
 	}
-	if whole, fraction, _ := strings.Cut(text, "."); strings.TrimLeft(whole, "+-") != "" && strings.Trim(fraction, "0") == "" {
+	whole, fraction, _ := strings.Cut(text, ".")
+	hasFraction := strings.Trim(fraction, "0") != "" // which a large number loses when it is parsed
+	if strings.TrimLeft(whole, "+-") != "" && !hasFraction {
 		text = whole // as in 12.0, so that its precision is checked
 	}
 	n, err := strconv.ParseFloat(text, 64)
@@ -266,7 +268,7 @@ func (c *column) number(text string) (float64, error) {
 		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
 	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):
 		return 0, errors.New("is in scientific notation, so the spreadsheet may have rounded it; format the column as text and save again")
-	case c.typ == typeInteger && (n != math.Trunc(n) || math.Abs(n) > 1<<53):
+	case c.typ == typeInteger && (hasFraction || math.Abs(n) > 1<<53):
 		return 0, errors.New("is not an integer up to 2^53")
 	}
 	return n, nil

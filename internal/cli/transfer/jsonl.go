@@ -81,7 +81,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 		return typedArgs(o, row)
 	case o.Key == "" && len(o.Params) == 1 && o.Params[0].Name != "...":
 		isPosition := key == float64(line) && row != true // a set has its members as keys
-		if !isPosition && !isAmong(key, fields) {
+		if !isPosition && !o.keyIsAField(key, fields) {
 			o.noteOncef("%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
 		}
 		return typedArgs(o, row)
@@ -89,7 +89,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case column == nil:
 		return nil, fmt.Errorf("the row has no field %q (required by --key)", o.Key)
 	default:
-		if exported && !isAmong(key, fields) {
+		if exported && !o.keyIsAField(key, fields) {
 			o.noteOncef("--key %s replaces the exported keys, which are not imported; omit --key to keep them", o.Key)
 		}
 		key = column
@@ -98,13 +98,19 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	return typedArgs(o, key, row)
 }
 
-// isAmong reports whether an exported key is also one of its entry's fields.
-func isAmong(key any, fields map[string]any) bool {
+// keyIsAField reports whether one and the same field has equalled the exported key in all the rows
+// that it was asked about, so that the keys can be recovered.
+func (o *Options) keyIsAField(key any, fields map[string]any) bool {
 	switch key.(type) {
 	case string, float64:
-		return slices.Contains(slices.Collect(maps.Values(fields)), key)
+	default:
+		return false
 	}
-	return false
+	if o.keyFields == nil {
+		o.keyFields = slices.AppendSeq([]string{}, maps.Keys(fields))
+	}
+	o.keyFields = slices.DeleteFunc(o.keyFields, func(name string) bool { return fields[name] != key })
+	return len(o.keyFields) > 0
 }
 
 // declaresNumber reports whether a parameter, or one of its fields, is annotated as a number.

@@ -57,6 +57,7 @@ type Options struct {
 	Note func(text string)
 
 	noted       map[string]bool // the warnings that isFirst has seen
+	keyFields   []string        // see keyIsAField
 	foundHeader int             // the line of the CSV header, or 0
 	crLines     bool            // the lines end with a carriage return alone
 	foundExport bool            // the latest JSON row is an exported entry, whose key is passed too
