@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A Discarded is a warning about an init or migrate that returned a result in a dry run. The result
@@ -39,6 +41,25 @@ func (p *program) noteDiscarded(d *definition, mt *method, first, second lua.LVa
 	if len(p.discarded) == discardedMax || slices.ContainsFunc(p.discarded, isSame) {
 		return
 	}
+	text := discardedText(d, mt, first, second)
+	p.discarded = append(p.discarded, Discarded{Finding{File: mt.script, Line: mt.line, Col: 1, Text: text}, mt.fn.Proto.LastLineDefined})
+}
+
+// noteGivenUp reports a migration step that ends with nil and a reason, as if that made it fail. Only
+// a dry run has a report, so the warning is printed too. Neither changes a result or a charge.
+func (p *program) noteGivenUp(o *object, first, reason lua.LValue) {
+	d := p.class(o)
+	p.noteDiscarded(d, d.migrate, first, reason)
+	if p.x.print != nil {
+		p.x.print(o.name, command.Warning+discardedText(d, d.migrate, first, reason))
+	}
+}
+
+// Discarded returns the warnings about the results of the migration steps that the current scripts
+// have run on this Machine.
+func (m *Machine) Discarded() []Discarded { return slices.Clone(m.prog.discarded) }
+
+func discardedText(d *definition, mt *method, first, second lua.LValue) string {
 	results := brief(nil, first, 1)
 	if second != lua.LNil {
 		results += ", " + brief(nil, second, 1)
@@ -50,6 +71,5 @@ func (p *program) noteDiscarded(d *definition, mt *method, first, second lua.LVa
 	case mt == d.migrate:
 		advice += ", or add stepwise = true if it is a cursor"
 	}
-	text := fmt.Sprintf("%s:%s returned %s, %s", d.name, mt.name, results, advice)
-	p.discarded = append(p.discarded, Discarded{Finding{File: mt.script, Line: mt.line, Col: 1, Text: text}, mt.fn.Proto.LastLineDefined})
+	return fmt.Sprintf("%s:%s returned %s, %s", d.name, mt.name, results, advice)
 }

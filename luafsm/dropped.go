@@ -1,49 +1,43 @@
 package luafsm
 
 import (
+	"math"
+
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// Dropped returns the strings and numbers that an object has lost between two versions, and how
-// often each was lost. A value is lost if its path has become nil, and the object no longer has it
-// anywhere, not even as a key. So a value that was moved, or converted in place, is not lost.
+// Dropped returns the strings and numbers that an object has in one version and nowhere in another,
+// not even as a key, and how often each occurs. A key whose value is true counts as a value, because
+// that is how a set holds its members.
 //
 // Its memory grows with the object, so it is meant for offline tools and not for a node.
-func Dropped(before, after *Version, object string) map[lua.LValue]int {
+func Dropped(from, to *Version, object string) map[lua.LValue]int {
 	dropped := map[lua.LValue]int{}
-	var collect func(was, is lua.LValue)
-	collect = func(was, is lua.LValue) {
-		old, isTable := state.TableOf(was)
-		if !isTable {
-			if is == lua.LNil && (was.Type() == lua.LTString || was.Type() == lua.LTNumber) {
-				dropped[was]++
-			}
-			return
+	eachEntry(from, lua.LNil, objectIn(from, object), func(key, value lua.LValue) {
+		if value == lua.LTrue {
+			value = key
 		}
-		current, _ := state.TableOf(is)
-		old.Each(before.state, func(key, value lua.LValue) bool {
-			if current == nil {
-				collect(value, lua.LNil)
-			} else {
-				collect(value, current.Get(after.state, key))
-			}
+		n, isNumber := value.(lua.LNumber)
+		if value.Type() == lua.LTString || isNumber && !math.IsNaN(float64(n)) { // a map can't look up NaN
+			dropped[value]++
+		}
+	})
+	eachEntry(to, lua.LNil, objectIn(to, object), func(key, value lua.LValue) {
+		delete(dropped, key)
+		delete(dropped, value)
+	})
+	return dropped
+}
+
+// eachEntry visits an entry and, if its value is a table, all the entries below it.
+func eachEntry(v *Version, key, value lua.LValue, visit func(key, value lua.LValue)) {
+	visit(key, value)
+	if t, ok := state.TableOf(value); ok {
+		t.Each(v.state, func(key, value lua.LValue) bool {
+			eachEntry(v, key, value, visit)
 			return true
 		})
 	}
-	collect(objectIn(before, object), objectIn(after, object))
-
-	var acquit func(key, value lua.LValue) bool
-	acquit = func(key, value lua.LValue) bool {
-		delete(dropped, key)
-		if t, ok := state.TableOf(value); ok {
-			t.Each(after.state, acquit)
-		} else {
-			delete(dropped, value)
-		}
-		return len(dropped) > 0
-	}
-	acquit(lua.LNil, objectIn(after, object))
-	return dropped
 }

@@ -64,7 +64,7 @@ type program struct {
 
 	loading *Source // the script whose chunk is running
 
-	discarded []Discarded // set only by a dry run, at most one for each method
+	discarded []Discarded // from a dry run or a migration step, at most one for each method
 }
 
 // A namespace is the value of X.replicated, X.query or, with kindLocal, X itself.

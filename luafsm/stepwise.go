@@ -128,11 +128,13 @@ func (p *program) step(o *object, g *migration) error {
 			cursor, err = x.store.DecodeValue(&dec, state.Limits{Depth: x.limits.nesting})
 			x.must(err)
 		}
-		call(x.L, d.migrate.fn, 1, o.table.UserData(), lua.LNumber(g.from), cursor)
-		if cursor = x.L.Get(-1); lua.LVAsBool(cursor) {
+		call(x.L, d.migrate.fn, 2, o.table.UserData(), lua.LNumber(g.from), cursor)
+		if cursor = x.L.Get(-2); lua.LVAsBool(cursor) {
 			next, err = x.appendValue(nil, nil, cursor, cursorBytesMax)
+		} else if reason := x.L.Get(-1); reason != lua.LNil {
+			p.noteGivenUp(o, cursor, reason)
 		}
-		if x.L.Pop(1); errors.As(err, new(*failure)) {
+		if x.L.Pop(2); errors.As(err, new(*failure)) {
 			x.raise(err)
 		} else if err != nil {
 			throwf(x.L, "%s:migrate: the cursor it returned: %v", o.name, err)

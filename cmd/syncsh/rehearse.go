@@ -193,6 +193,11 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 		if more := len(g.Forgotten) - forgottenShown; more > 0 {
 			warnings = append(warnings, "the migration also lacks "+tty.Count(more, "more field"))
 		}
+		for _, d := range g.GivenUp {
+			if !slices.Contains(r.Report, command.LintWarning(d.File, d.Line, d.Col, d.Text)) { // as it does for the first step
+				warnings = append(warnings, d.Text)
+			}
+		}
 		if len(g.Differences) > 0 && len(g.Losses) == 0 {
 			warnings = append(warnings, "the state after the deploy differs from the one that the replay with the new scripts arrives at")
 		}

@@ -41,6 +41,8 @@ type Migration struct {
 	// Forgotten lists the paths that the new init sets, but that are nil after the migration.
 	// InitFails lists the objects for which this is unknown, because init fails on an instance.
 	Forgotten, InitFails []string
+	// GivenUp has the warnings about steps that ended their migration with nil and a reason.
+	GivenUp []luafsm.Discarded
 	// AlsoForgotten counts the other instances that lack each path of Forgotten.
 	AlsoForgotten map[string]int
 	// Resumed is set if the scripts finish a migration that had begun. The previous version's init
@@ -70,6 +72,7 @@ type migrated struct {
 	cancelled        int                // timers
 	timersSet        map[string]int     // by object
 	timers           []command.TimerSet // pending after the migration
+	givenUp          []luafsm.Discarded
 }
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
@@ -100,7 +103,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 		delete(oldInit, cmp.Or(o.Prototype, o.Name)) // it is already that of the new version
 	}
 	if len(objects) > 0 || len(after.Objects()) > len(before.Objects()) {
-		return &migrated{before, after, objects, len(resumed) > 0, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, newest), pendingTimers(m)}, nil
+		return &migrated{before, after, objects, len(resumed) > 0, oldInit, m.InitFields(), m.TimersGone(timers), timersSet(m, newest), pendingTimers(m), m.Discarded()}, nil
 	}
 	return nil, nil
 }
@@ -162,7 +165,7 @@ func (s *migrated) compare(r replay) *Migration {
 	if len(s.objects) == 0 { // a new object's own fields are no change
 		shown = existing
 	}
-	g := &Migration{Changes: luafsm.Summarize(before, after, shown), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Resumed: s.resumed}
+	g := &Migration{Changes: luafsm.Summarize(before, after, shown), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Resumed: s.resumed, GivenUp: s.givenUp}
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
@@ -197,37 +200,28 @@ func (s *migrated) compare(r replay) *Migration {
 		if r.hadData[name] {
 			g.Shared = append(g.Shared, name)
 		}
-		switch l := (Loss{Object: name, Before: before.CountValues(name), After: after.CountValues(name), Replayed: reference.CountValues(name)}); {
-		case l.After >= l.Before && rose[name]:
-			if l.Dropped = droppedFromBoth(before, reference, after, name); l.Dropped > 0 {
-				g.Losses = append(g.Losses, l)
-			} else if l.Dropped = r.dropped[name]; l.Dropped > 0 {
-				g.Unproven = append(g.Unproven, l)
-			}
-		case l.After >= l.Before:
-		case rose[name] && moved && !r.shrunk[name]:
-		case (rose[name] || fewerInAll) && (l.After == 0 || l.After < l.Replayed):
+		l := Loss{Object: name, Before: before.CountValues(name), After: after.CountValues(name), Replayed: reference.CountValues(name)}
+		shrinks := l.After < l.Before && !(rose[name] && moved && !r.shrunk[name])
+		dropped := 0
+		if rose[name] && len(g.Differences) > 0 {
+			dropped = droppedFromBoth(before, reference, after, name)
+		}
+		switch {
+		case shrinks && (rose[name] || fewerInAll) && (l.After == 0 || l.After < l.Replayed):
 			g.Losses = append(g.Losses, l)
-		case !rose[name]:
+		case dropped > 0:
+			l.Dropped = dropped
+			g.Losses = append(g.Losses, l)
+		case shrinks && !rose[name]:
 			g.Shrunk = append(g.Shrunk, l)
-		case r.shrunk[name]:
+		case shrinks && r.shrunk[name]:
+			g.Unproven = append(g.Unproven, l)
+		case r.dropped[name] > 0:
+			l.Dropped = r.dropped[name]
 			g.Unproven = append(g.Unproven, l)
 		}
 	}
 	return g
-}
-
-// droppedFromBoth counts the values that an object has before its migration and in the replay, but
-// not after the migration.
-func droppedFromBoth(before, replayed, after *luafsm.Version, object string) (n int) {
-	wanted := luafsm.Dropped(replayed, after, object)
-	if len(wanted) == 0 {
-		return 0
-	}
-	for value, times := range luafsm.Dropped(before, after, object) {
-		n += min(times, wanted[value])
-	}
-	return n
 }
 
 func countValues(v *luafsm.Version) (n int) {

@@ -299,7 +299,7 @@ type replay struct {
 	machine   *luafsm.Machine // nil if the scripts could not be deployed
 	hadData   map[string]bool // the objects that had values when that deploy migrated them
 	shrunk    map[string]bool // those that had fewer afterwards
-	dropped   map[string]int  // how many of their values it removed without keeping them elsewhere
+	dropped   map[string]int  // for each object, the result of unreplaced
 	timersSet map[string]int  // by that deploy, for each object
 }
 
@@ -330,9 +330,7 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	for _, name := range slices.Concat(luafsm.Migrated(before, after), luafsm.Resumed(before, after)) {
 		values := before.CountValues(name)
 		r.hadData[name], r.shrunk[name] = values > 0, after.CountValues(name) < values
-		for _, n := range luafsm.Dropped(before, after, name) {
-			r.dropped[name] += n
-		}
+		r.dropped[name] = unreplaced(before, after, name)
 	}
 	return r, nil
 }
