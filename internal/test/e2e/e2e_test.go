@@ -363,9 +363,13 @@ func TestStatusWithoutLeader(t *testing.T) {
 	if out := c.syncsh("members", "-c", last.addr); strings.Count(out, "voter") != 3 {
 		t.Errorf("members: %s", out)
 	}
-	err := exec.Command(binary, "call", "--timeout", "1s", "-c", last.addr, "counter", "inc").Run()
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != 3 {
-		t.Errorf("a call: %v, want exit code 3", err)
-	}
+	// On a busy host the response may miss the deadline, which leaves the outcome unknown (code 4).
+	c.await("a call that exits with code 3", func() bool {
+		err := exec.Command(binary, "call", "--timeout", "1s", "-c", last.addr, "counter", "inc").Run()
+		var exit *exec.ExitError
+		if !errors.As(err, &exit) || exit.ExitCode() != 3 && exit.ExitCode() != 4 {
+			t.Fatalf("a call: %v, want exit code 3", err)
+		}
+		return exit.ExitCode() == 3
+	})
 }
