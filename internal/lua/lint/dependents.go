@@ -15,7 +15,7 @@ const dependentsMax = 10
 // Dependents returns a note that names the scripts which use a module or another script's object,
 // if a deploy changes its code. No search can show that they keep working.
 func Dependents(t *luafsm.Trial) (notes []string) {
-	affected := mayRequireChanged(t)
+	affected := loadsChanged(t)
 	isKept := func(object string) bool {
 		_, was := t.Before.Methods(object)
 		return !affected[was]
@@ -45,4 +45,26 @@ func Dependents(t *luafsm.Trial) (notes []string) {
 		return nil
 	}
 	return []string{"not run: the methods of " + strings.Join(users, ", ") + "; their source was only searched, so try them with 'syncsh test' or 'syncsh rehearse'"}
+}
+
+// loadsChanged returns the names of the changed scripts, and of those that have loaded one,
+// directly or indirectly.
+func loadsChanged(t *luafsm.Trial) map[string]bool {
+	affected, users := map[string]bool{}, map[string][]string{}
+	var todo []string
+	for _, s := range t.After.Scripts() {
+		if !slices.Contains(t.Before.Scripts(), s) {
+			todo = append(todo, s.Name)
+		}
+		for _, module := range t.After.Modules(s.Name) {
+			users[module] = append(users[module], s.Name)
+		}
+	}
+	for ; len(todo) > 0; todo = todo[1:] {
+		if !affected[todo[0]] {
+			affected[todo[0]] = true
+			todo = append(todo, users[todo[0]]...)
+		}
+	}
+	return affected
 }

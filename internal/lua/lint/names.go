@@ -55,6 +55,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 			l.object.other++
 		}
 		c.noteTopRead(e)
+		c.useOfBuiltin(e, l)
 		if l.copy != nil {
 			c.readCopy(l, e)
 		}
@@ -87,6 +88,32 @@ func (c *checker) use(e *ast.IdentExpr) {
 		return
 	}
 	c.reportUnknown(e, e.Value, cmp.Or(c.ownHint(e.Value), luacode.NameHint(e.Value)))
+}
+
+// useOfBuiltin warns if replicated code calls an unavailable built-in function through a variable,
+// unless it may have tested the variable first.
+func (c *checker) useOfBuiltin(e *ast.IdentExpr, l *local) {
+	if c.applied != e {
+		l.unavailable = ""
+	} else if l.unavailable != "" && !c.assigned[l.n] && c.inMachine() {
+		c.ignore(e.Value, e.Line(), l.unavailable)
+	}
+}
+
+// unavailable returns the error for calling e, if it names a function that replicated code lacks.
+func (c *checker) unavailable(e ast.Expr) string {
+	suffix := ""
+	if field, ok := e.(*ast.AttrGetExpr); ok {
+		key, isName := field.Key.(*ast.StringExpr)
+		if !isName {
+			return ""
+		}
+		e, suffix = field.Object, "."+key.Value
+	}
+	if id, ok := e.(*ast.IdentExpr); ok && c.find(id.Value) == nil && id.Value != "require" { // a script has require while it loads
+		return luafsm.Missing(id.Value + suffix)
+	}
+	return ""
 }
 
 // reportUnknown reports a name that replicated code lacks. It starts with the identifier id.

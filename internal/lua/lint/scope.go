@@ -23,6 +23,9 @@ type local struct {
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.
 	builtin string
+	// unavailable is the error for calling the variable, if it holds a function that replicated code
+	// lacks. Any other use clears it, because that may be a test, as in "if f then".
+	unavailable string
 	// imported is set if the variable holds a module, or one of its fields.
 	imported moduleField
 	// These are set if the variable holds X.replicated or X.query:

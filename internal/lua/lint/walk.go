@@ -123,16 +123,19 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	c.discardedOptions(s)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	builtins := make([]string, len(s.Names))
+	unavailable := make([]string, len(s.Names))
 	imported := make([]moduleField, len(s.Names))
 	for i := range min(len(s.Names), len(s.Exprs)) {
 		imported[i] = c.moduleFieldOf(s.Exprs[i])
 		builtins[i] = c.builtinName(s.Exprs[i])
+		unavailable[i] = c.unavailable(s.Exprs[i])
 		held[i] = c.placeOf(s.Exprs[i])
 	}
 	for i, n := range s.Names {
 		l := c.declare(n, 0)
 		l.holds = held[i]
 		l.builtin = builtins[i]
+		l.unavailable = unavailable[i]
 		l.imported = imported[i]
 		if i < len(s.Exprs) {
 			l.function, _ = s.Exprs[i].(*ast.FunctionExpr)
