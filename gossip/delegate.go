@@ -111,7 +111,7 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 
 func (g *Gossip) logRefused(err error) {
 	if e := (*foreignError)(nil); errors.As(err, &e) {
-		g.log.warn("refused a node from another cluster", "node", e.name, "addr", e.addr, "cluster", e.theirs, "own", e.ours)
+		g.log.warn("refused a node from another cluster", "peer", e.name, "addr", e.addr, "cluster", e.theirs, "own", e.ours)
 		return
 	}
 	g.log.warn("refused a node", "err", err)

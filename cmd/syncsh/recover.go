@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -150,14 +152,27 @@ func recoveryNotes(c *persist.Contents, foreign []*persist.ForeignError) []strin
 	for _, f := range foreign {
 		notes = append(notes, f.Error())
 	}
+	if files := operatorFiles(c); len(files) > 0 {
+		notes = append(notes, "these are not the node's files, but move with its old ones, so move them back if you need them: "+strings.Join(files, ", "))
+	}
 	members := c.Configuration()
 	switch self, _ := members.Member(c.Identity.NodeID); {
 	case members.OnlyVoter(self.ID):
-		notes = append(notes, "this node is already the only voter of its cluster, so it can start without a recovery")
+		notes = append(notes, "this node is already the only voter of its cluster, so it can start without a recovery, unless it has lost calls")
 	case self.Role != raft.Voter:
 		notes = append(notes, "this node is not a voter, so no call waited for it, and its log may be far behind")
 	}
 	return notes
+}
+
+// operatorFiles returns what else a recovery would move out of the directory, such as a key or backups.
+func operatorFiles(c *persist.Contents) []string {
+	names, _ := c.OtherFiles() // the directory has just been listed, and the recovery lists it again
+	return slices.DeleteFunc(names, func(name string) bool {
+		isOwn := node.NoteChecks[name] != nil || slices.Contains([]string{"async", "building", "built"}, name) || strings.HasSuffix(name, ".tmp")
+		stays := name == "lost+found" || strings.HasPrefix(name, "replaced-by-")
+		return isOwn || stays
+	})
 }
 
 func writePlan(w io.Writer, c *persist.Contents, notes []string) {
