@@ -10,14 +10,16 @@ import (
 
 // Dropped returns the strings and numbers that an object has in one version and nowhere in another,
 // not even as a key, and how often each occurs. A key whose value is true counts as a value, because
-// that is how a set holds its members.
+// that is how a set holds its members. If withKeys is set, so does every string key.
 //
 // Its memory grows with the object, so it is meant for offline tools and not for a node.
-func Dropped(from, to *Version, object string) map[lua.LValue]int {
+func Dropped(from, to *Version, object string, withKeys bool) map[lua.LValue]int {
 	dropped := map[lua.LValue]int{}
 	eachEntry(from, lua.LNil, objectIn(from, object), func(key, value lua.LValue) {
 		if value == lua.LTrue {
 			value = key
+		} else if withKeys && key.Type() == lua.LTString {
+			dropped[key]++
 		}
 		n, isNumber := value.(lua.LNumber)
 		if value.Type() == lua.LTString || isNumber && !math.IsNaN(float64(n)) { // a map can't look up NaN

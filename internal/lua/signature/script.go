@@ -17,6 +17,7 @@ type script struct {
 	groups map[int][]*run // by the line of code that they belong to
 
 	looseChoices []position // the "---|" lines that follow no annotation
+	tableRows    []position // the choices that are ignored because they end with "|"
 }
 
 // A run is a sequence of comments on consecutive lines.
@@ -103,6 +104,7 @@ func readScript(source command.Script) *script {
 			}
 		}
 		r.annotations, _ = parseRun(lines)
+		s.tableRows = append(s.tableRows, choicesLikeRows(lines)...)
 		if at, ok := firstLooseChoice(lines); ok {
 			s.looseChoices = append(s.looseChoices, at)
 		}

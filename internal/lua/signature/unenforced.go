@@ -163,6 +163,19 @@ func firstLooseChoice(lines []comment) (at position, ok bool) {
 	return at, false
 }
 
+// rowOfLiterals matches a line such as `---| "left" |`, which isChoice takes for a row of a table.
+var rowOfLiterals = regexp.MustCompile(`^\s*(\|\s*("[^"]*"|'[^']*'|-?\d+)\s*)+\|\s*$`)
+
+// choicesLikeRows returns the positions of such lines that directly follow an annotation or a choice.
+func choicesLikeRows(lines []comment) (found []position) {
+	for i := 1; i < len(lines); i++ {
+		if c, above := lines[i], lines[i-1]; c.form == docForm && (isAnnotation(above) || isChoice(above)) && !isChoice(c) && rowOfLiterals.MatchString(c.text) {
+			found = append(found, position{c.line, c.col + 1})
+		}
+	}
+	return found
+}
+
 // inlineType matches a comment that gives the type of the value beside it.
 var inlineType = regexp.MustCompile(`^[-\s]*@(type|as)\b`)
 

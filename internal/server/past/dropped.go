@@ -10,15 +10,15 @@ import (
 
 // This file finds the values that a migration loses although the object does not shrink.
 
-// droppedFromBoth counts the values that an object has before its migration and in the replay, but
-// not after the migration. It returns 0 if each may have been converted: if the new methods take
-// cents instead of euros, the replay of the old calls has the amounts that migrate has multiplied.
+// droppedFromBoth counts the values and keys that an object has before its migration and in the
+// replay, but not after the migration. It returns 0 if each may have been converted: if the new methods
+// take cents instead of euros, the replay of the old calls has the amounts that migrate has multiplied.
 func droppedFromBoth(before, replayed, after *luafsm.Version, object string) int {
-	lost := intersect(luafsm.Dropped(before, after, object), luafsm.Dropped(replayed, after, object))
+	lost := intersect(luafsm.Dropped(before, after, object, true), luafsm.Dropped(replayed, after, object, true))
 	if len(lost) == 0 {
 		return 0
 	}
-	converted := intersect(luafsm.Dropped(after, before, object), luafsm.Dropped(after, replayed, object))
+	converted := intersect(luafsm.Dropped(after, before, object, true), luafsm.Dropped(after, replayed, object, true))
 	if len(converted) >= len(lost) {
 		return 0
 	}
@@ -52,8 +52,8 @@ func isCommonplace(value lua.LValue) bool {
 // unreplaced counts the values that a migration removes from an object, if fewer distinct values
 // take their place. A conversion, as from euros to cents, yields a new value for each old one.
 func unreplaced(before, after *luafsm.Version, object string) int {
-	dropped := luafsm.Dropped(before, after, object)
-	if len(dropped) == 0 || len(luafsm.Dropped(after, before, object)) >= len(dropped) {
+	dropped := luafsm.Dropped(before, after, object, false)
+	if len(dropped) == 0 || len(luafsm.Dropped(after, before, object, false)) >= len(dropped) {
 		return 0
 	}
 	return total(dropped)
