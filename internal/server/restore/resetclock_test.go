@@ -70,8 +70,12 @@ func (m *clockedMachine) state(object string) string {
 func TestResetClock(t *testing.T) {
 	// Set the clock far into the future, to a Unix time that starts with the digits 7777. The
 	// regular expression futureTimePattern can then tell these timestamps from all other numbers in
-	// an object's state.
-	futureTime, futureTimePattern := time.Unix(7_777_000_000, 0), regexp.MustCompile(`7\.?777\d*(e\+09|\b)`)
+	// an object's state. It matches only at the start of a number, because the current time can have
+	// these digits in the middle.
+	futureTime, futureTimePattern := time.Unix(7_777_000_000, 0), regexp.MustCompile(`[^\d.]7\.?777`)
+	if present := "at:1.798504777739e+09 ms:1798504777739 s:1798507777.7777"; futureTimePattern.MatchString(present) {
+		t.Fatalf("the pattern takes a time in %q for one in the future", present)
+	}
 	m := &clockedMachine{luafsm.NewCurrent(luafsm.Options{}), t, futureTime}
 	m.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
 	m.apply(command.AppendCreate(nil, 0, 0, "doors", "lock"))
