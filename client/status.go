@@ -105,6 +105,8 @@ type StatusNode struct {
 	LogMissing string `json:"log_missing,omitempty"` // the file that is missing from the data directory
 	Via        string `json:"via,omitempty"`         // the node that relayed this status, if the client can't reach the member
 
+	// Stranger is the name and address of a node of another cluster that this node has recently refused.
+	Stranger string `json:"stranger,omitempty"`
 	// Disconnected holds the IDs of the members that this node has no connection to at the moment.
 	Disconnected []string `json:"disconnected,omitempty"`
 	// PeerRoundTripsMs is the round-trip time from this node to each other member, by name.
@@ -455,6 +457,7 @@ func statusNode(m Member, a *timed) StatusNode {
 		CatchingUp: a.CatchingUp, Deploying: a.Deploying, LogMissing: a.LogMissing, Via: a.via, Backup: a.Backup, Memory: a.Memory,
 		Arch: a.Arch, Machine: a.Machine, MachineMax: a.MachineMax, FilesMax: a.FilesMax, Keys: a.Keys, Calls: a.Calls,
 		ElectionTimeoutMs: a.ElectionTimeoutMs, LeaseReads: a.LeaseReads, Insecure: a.Insecure, Certificate: a.Certificate, Overcommitted: a.Overcommitted,
+		Stranger: a.Stranger,
 	}
 	for _, peer := range a.Members {
 		if peer.Disconnected {

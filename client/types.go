@@ -243,6 +243,8 @@ type Migration = command.Migration
 //
 //		Overcommitted bool // the limits of the memory budget add up to more than the node has
 //
+//		Stranger string // a node of another cluster that gossip has recently refused
+//
 //		LogWrites       uint64  // writes to the log since the node started
 //		LogWriteSeconds float64 // their total duration, including fsync
 //

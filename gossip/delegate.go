@@ -79,7 +79,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	err := d.g.admit(n)
 	if err != nil {
-		d.g.logRefused(err)
+		d.g.recordRefusal(err)
 	}
 	return err
 }
@@ -104,13 +104,17 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 		refused = &foreignError{n.Name, nodeAddr(n), meta.Cluster, own.Cluster}
 	}
 	if refused != nil {
-		d.g.logRefused(refused)
+		d.g.recordRefusal(refused)
 	}
 	return refused
 }
 
-func (g *Gossip) logRefused(err error) {
+// recordRefusal logs why a node was refused, and remembers a node of another cluster for Stranger.
+func (g *Gossip) recordRefusal(err error) {
 	if e := (*foreignError)(nil); errors.As(err, &e) {
+		g.mu.Lock()
+		g.stranger, g.strangerAt = e, time.Now()
+		g.mu.Unlock()
 		g.log.warn("refused a node from another cluster", "peer", e.name, "addr", e.addr, "cluster", e.theirs, "own", e.ours)
 		return
 	}
@@ -139,7 +143,7 @@ func (d delegate) AckPayload() []byte { return []byte(d.g.Meta().Cluster) }
 // appear alive.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, cluster []byte) {
 	if own := d.g.Meta(); foreign(own, Meta{Cluster: string(cluster)}) {
-		d.g.logRefused(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
+		d.g.recordRefusal(&foreignError{n.Name, nodeAddr(n), fmt.Sprintf("%.32s", cluster), own.Cluster})
 		d.g.transport.shunned.Store(nodeAddr(n), time.Now().Add(shunMax))
 	}
 }

@@ -104,6 +104,9 @@ type Gossip struct {
 	encoded []byte
 	members map[string]Member // the other members, by name
 	closed  bool
+
+	stranger   *foreignError // the last node that was refused because it belongs to another cluster
+	strangerAt time.Time
 }
 
 // Start starts gossiping. On success it takes ownership of cfg.Port.
@@ -260,6 +263,21 @@ func (g *Gossip) Members() []Member {
 	}
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Meta.ID, b.Meta.ID), cmp.Compare(a.Name, b.Name)) })
 	return list
+}
+
+// strangerShownFor is how long Stranger reports a node after its last refusal. A node that keeps
+// trying to join is refused at least once per seekWaitMax.
+const strangerShownFor = 3 * seekWaitMax
+
+// Stranger returns the name and address of a node of another cluster that has recently tried to
+// join this member, or that this member has tried to join. It returns "" if there is none.
+func (g *Gossip) Stranger() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stranger == nil || time.Since(g.strangerAt) > strangerShownFor {
+		return ""
+	}
+	return g.stranger.name + " at " + g.stranger.addr
 }
 
 // HandleStream takes ownership of a connection whose preamble had wire.RoleGossip. The

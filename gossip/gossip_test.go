@@ -278,6 +278,9 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 			t.Error("the line does not name both clusters")
 		}
 	}
+	if first, second := n1.Stranger(), n2.Stranger(); first != "n2 at "+n2.addr || second != "n1 at "+n1.addr {
+		t.Errorf("n1 reports the stranger %q, and n2 reports %q", first, second)
+	}
 	awaitPeer(t, n3, "n3 meets both", func() bool { return n3.aliveNames() == "n1 n2 n3" })
 	awaitPeer(t, n1, "n3 is let in", func() bool { return n1.aliveNames() == "n1 n3" })
 	if got := n2.aliveNames(); strings.Contains(got, "n1") {
@@ -290,6 +293,14 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	}
 	if got := n3.aliveNames(); got != "n1 n3" {
 		t.Errorf("after it joined a cluster n3 still sees %s", got)
+	}
+
+	// A refusal that is not repeated expires.
+	quiet := startPeer(t, "n4", inCluster(testClusterID('c')))
+	quiet.recordRefusal(&foreignError{name: "n5"})
+	quiet.strangerAt = time.Now().Add(-2 * strangerShownFor)
+	if got := quiet.Stranger(); got != "" {
+		t.Errorf("an old refusal is reported: %q", got)
 	}
 }
 

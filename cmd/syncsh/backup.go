@@ -58,10 +58,12 @@ automatic backups, see 'syncsh node --backup-to'.`,
 				return err
 			}
 			// The backup exists, so a failure of this lookup must not fail the command.
-			if status, err := c.NodeStatus(ctx); err == nil && status.Undecided {
-				text := undecidedWarning(info.Node, "backup")
-				warn(cmd, text)
-				result["warnings"] = append(warnings, text)
+			if status, err := c.NodeStatus(ctx); err == nil {
+				for _, text := range doubtsAboutCopy(status, "backup") {
+					warn(cmd, text)
+					warnings = append(warnings, text)
+					result["warnings"] = warnings
+				}
 			}
 			maps.Copy(result, map[string]any{"file": location, "index": info.Index, "bytes": info.Bytes, "sum": fmt.Sprintf("%x", info.Sum), "node": info.Node})
 			return f.print(result, "%s: the state after index %d, %d bytes, from %s", location, info.Index, info.Bytes, info.Node)

@@ -142,7 +142,7 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 		b.warn(fmt.Sprintf("%s has backups of %d clusters; using %s, but only its modification time shows that it is the newest, and copying changes that time",
 			store.Location(""), len(choice.Latest), choice.File))
 	} else if len(choice.Latest) > 1 {
-		fmt.Fprintf(tty.Stderr, "%s has backups of %d clusters; using the newest, %s\n", store.Location(""), len(choice.Latest), choice.File)
+		b.warn(fmt.Sprintf("%s has backups of %d clusters; using the newest, %s", store.Location(""), len(choice.Latest), choice.File))
 	}
 	b.others = choice.Others
 	return choice.File, nil

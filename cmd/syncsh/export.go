@@ -65,8 +65,10 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 					tty.Count(x.Apostrophes, "cell"))
 			}
 			if err == nil {
-				if status, err := c.NodeStatus(ctx); err == nil && status.Undecided {
-					warn(cmd, undecidedWarning(status.Name, "export"))
+				if status, err := c.NodeStatus(ctx); err == nil {
+					for _, text := range doubtsAboutCopy(status, "export") {
+						warn(cmd, text)
+					}
 				}
 			}
 			switch {

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -249,6 +250,13 @@ func TestPlantedFaultsVerify(t *testing.T) {
 		}
 	}
 
+	// A boot id other than the current one means that the host has crashed.
+	if out, _ := exec.Command("syncsh", "verify", dir).Output(); bytes.Contains(out, []byte("may lack")) && runtime.GOOS == "linux" {
+		t.Errorf("a crash of the process alone loses nothing, but verify prints:\n%s", out)
+	}
+	c.check(os.WriteFile(filepath.Join(dir, "async"), []byte("an earlier boot\n"), 0o600))
+	c.check(checkFaultReported(0, `may lack acknowledged calls`, "verify", dir))
+
 	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", earlyCopy))
 	c.corruptInTurn(filepath.Join(earlyCopy, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", earlyCopy) })
 
@@ -424,6 +432,30 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	awaitWarning(`durability: async on n2, fsync on n1`, c.addrs[0])
 	c.run("member", "remove", "n2")
 	awaitWarning(`address \S+: node n2 is not a member`, c.addrs...)
+	for _, args := range [][]string{{"snapshot"}, {"backup", t.TempDir()}, {"export", "kv.data"}} {
+		out, err := exec.Command("syncsh", append(args, "--stale", "-c", c.addrs[1])...).CombinedOutput()
+		if err != nil || !bytes.Contains(out, []byte("n2 was removed from the cluster")) {
+			t.Errorf("%s from a removed node: %v\n%s", args[0], err, out)
+		}
+	}
+}
+
+// Nodes that each bootstrap with --expect 1 form separate clusters, although --join connects them.
+// Each is healthy, so the status must name the other.
+func TestPlantedFaultsSeparateClusters(t *testing.T) {
+	t.Parallel()
+	c, other := newFaultCluster(t, 1, node.Config{}), newFaultCluster(t, 1, node.Config{})
+	other.nodes[0].Kill()
+	c.nodes[0].Kill() // a node refuses to start if a join address has already responded from another cluster
+	other.confs[0].Name, other.confs[0].Data, other.confs[0].Join = "other", t.TempDir(), c.addrs
+	other.restart(0)
+	other.run("status", "--wait", patience.String())
+	c.restart(0)
+	for _, command := range []string{"status", "doctor"} {
+		c.eventually(func() error {
+			return checkFaultReported(0, `refuses to join with other at \S+, which belongs to another cluster`, command, "-c", c.addrs[0])
+		})
+	}
 }
 
 // A node was moved by copying its data directory, and the original has started again. Both are

@@ -32,16 +32,23 @@ half of --timeout, or with --stale, the snapshot has what the node has applied.`
 		if err == nil && f.conf.Mode != client.Stale && (status.Leader == "" || status.CatchingUp) {
 			warnings = append(warnings, status.Name+" has no leader or is catching up, so the snapshot may lack acknowledged calls")
 		}
-		if err == nil && status.Undecided {
-			warnings = append(warnings, undecidedWarning(status.Name, "snapshot"))
+		if err == nil {
+			warnings = append(warnings, doubtsAboutCopy(status, "snapshot")...)
 		}
 		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
 	})
 	return cmd
 }
 
-// undecidedWarning is the warning about a copy of the state that a node made while it had the
-// alarm undecided.
-func undecidedWarning(node, what string) string {
-	return "the voters' states differ and none has a majority, so this " + what + " from " + node + " may hold a wrong state; see 'syncsh status'"
+// doubtsAboutCopy returns the reasons why a snapshot, backup or export from a node may not
+// hold the cluster's state.
+func doubtsAboutCopy(node *client.NodeStatus, what string) (warnings []string) {
+	if node.Undecided {
+		warnings = append(warnings, "the voters' states differ and none has a majority, so this "+what+" from "+node.Name+
+			" may hold a wrong state; see 'syncsh status'")
+	}
+	if node.Role == "removed" {
+		warnings = append(warnings, node.Name+" was removed from the cluster, so this "+what+" lacks all calls since then")
+	}
+	return warnings
 }

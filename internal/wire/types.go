@@ -239,6 +239,8 @@ type NodeStatus struct {
 
 	Overcommitted bool `msgpack:"overcommitted,omitempty" json:"overcommitted,omitempty"` // the limits of the memory budget add up to more than the node has
 
+	Stranger string `msgpack:"stranger,omitempty" json:"stranger,omitempty"` // a node of another cluster that gossip has recently refused
+
 	LogWrites       uint64  `msgpack:"log_writes,omitempty" json:"log_writes,omitempty"`               // writes to the log since the node started
 	LogWriteSeconds float64 `msgpack:"log_write_seconds,omitempty" json:"log_write_seconds,omitempty"` // their total duration, including fsync
 

@@ -72,6 +72,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks := append([]Check{health(s)}, alarms(s.Nodes)...)
 	checks = append(checks, divergences(s.Nodes)...)
 	checks = append(checks, voters(s)...)
+	checks = append(checks, strangers(s.Nodes)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
 	checks = append(checks, reach(ctx, o.Client, s, own, keys)...)
 	s.Nodes = withIDs(s.Nodes) // the remaining checks only display the names
@@ -103,8 +104,8 @@ func cluster(ctx context.Context, o Options) []Check {
 
 // Mismatches returns the checks that find a setup inconsistent, which a cluster's health does
 // not reflect: addresses in conf that don't lead to the cluster s, past divergences, too few voters,
-// members whose settings should agree but differ, keys that no member has, and certificates that expire
-// soon. conf.Timeout must be set.
+// nodes of another cluster, members whose settings should agree but differ, keys that no member has, and
+// certificates that expire soon. conf.Timeout must be set.
 func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (checks []Check) {
 	if s.Cluster == "" {
 		return nil
@@ -116,8 +117,8 @@ func Mismatches(ctx context.Context, conf client.Config, s *client.Status) (chec
 	if keys, err := secure.ReadKeys(conf.KeyFile); err == nil { // a login has no key file
 		checks = append(checks, unknownKeys(keys, s.Nodes)...)
 	}
-	return slices.Concat(checks, divergences(s.Nodes), voters(s), leaseReads(s.Nodes), authentication(s.Nodes), expiringCertificates(s.Nodes),
-		missingCertificates(s.Nodes), backups(s.Nodes))
+	return slices.Concat(checks, divergences(s.Nodes), voters(s), strangers(s.Nodes), leaseReads(s.Nodes), authentication(s.Nodes),
+		expiringCertificates(s.Nodes), missingCertificates(s.Nodes), backups(s.Nodes))
 }
 
 // nearest merges two statuses. For each node it keeps the clock sample with the shorter
@@ -170,6 +171,18 @@ func voters(s *client.Status) []Check {
 	return nil
 }
 
+// strangers warns of nodes that were meant to be in one cluster, but are in several. Each of
+// those clusters is healthy by itself.
+func strangers(nodes []client.StatusNode) []Check {
+	for _, n := range nodes {
+		if n.Stranger != "" {
+			return []Check{{"join", n.Name, Warn, "it refuses to join with " + n.Stranger + ", which belongs to another cluster",
+				"to make them one cluster, restart the nodes of one with empty data directories and without --expect; otherwise correct --join"}}
+		}
+	}
+	return nil
+}
+
 func alarms(nodes []client.StatusNode) (checks []Check) {
 	for _, n := range nodes {
 		for _, a := range n.Alarms {
@@ -205,8 +218,7 @@ func reach(ctx context.Context, conf client.Config, s *client.Status, own *clien
 			continue
 		}
 		if n.Via != "" {
-			checks = append(checks, Check{"reach", of + "/tcp", Warn, "not reachable from this host, but reachable from " + n.Via,
-				"this is normal with a port-forward or tunnel; clients here can't fail over to this address"})
+			checks = append(checks, relayed(ctx, conf, n))
 			continue
 		}
 		if n.ID == own.ID && !slices.Equal(conf.Addrs, []string{n.Addr}) {
@@ -227,6 +239,17 @@ func reach(ctx context.Context, conf client.Config, s *client.Status, own *clien
 		checks = append(checks, tcp, ping(ctx, n, keys))
 	}
 	return checks
+}
+
+// relayed explains why a member's status could be had only through another member.
+func relayed(ctx context.Context, conf client.Config, n client.StatusNode) Check {
+	of := n.Name + " " + n.Addr + "/tcp"
+	if _, err := statusAt(ctx, n.Addr, conf); client.CodeOf(err) == client.CodeDenied {
+		return Check{"reach", of, Warn, "it rejects the credentials that " + n.Via + " accepts: " + err.Error(),
+			"clients with these credentials can't fail over to it: compare the nodes' key files"}
+	}
+	return Check{"reach", of, Warn, "not reachable from this host, but reachable from " + n.Via,
+		"this is normal with a port-forward or tunnel; clients here can't fail over to this address"}
 }
 
 // unreachableAdvice returns the remedy for a member that does not respond. If it has lost its

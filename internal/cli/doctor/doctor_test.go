@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 	"github.com/syncsh/syncsh/persist"
@@ -407,5 +408,27 @@ func TestKeysAndUnreachableMembers(t *testing.T) {
 	}
 	if got := unchecked(nodes); len(got) != 1 || got[0].Status != Skip || got[0].Of != "n3" {
 		t.Errorf("n3 is down: %+v", got)
+	}
+}
+
+// A member that rejects the client's key is reachable, so the advice must not blame the network.
+func TestRelayedMember(t *testing.T) {
+	keyFile := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(keyFile, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	secured, err := node.Start(node.Config{Name: "n2", Addr: "127.0.0.1:0", Single: true, KeyFile: keyFile})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer secured.Kill()
+	for addr, want := range map[string]string{
+		secured.Addr():          "it rejects the credentials that n1 accepts",
+		wiretest.Addrs(t, 1)[0]: "not reachable from this host",
+	} {
+		check := relayed(t.Context(), client.Config{Timeout: 5 * time.Second}, client.StatusNode{Name: "n2", Addr: addr, Via: "n1"})
+		if !strings.HasPrefix(check.Seen, want) {
+			t.Errorf("%q, want %q", check.Seen, want)
+		}
 	}
 }

@@ -187,5 +187,19 @@ func (l *loop) bootStatus() wire.NodeStatus {
 		Version: l.cfg.Build, Durability: l.cfg.Durability, UptimeSeconds: time.Since(l.started).Seconds(),
 		Arch: runtime.GOOS + "/" + runtime.GOARCH, Waits: l.waits, ClockMs: l.cfg.Now().UnixMilli(), FilesMax: FilesMax(), Keys: l.keys().Marks(),
 		LeaseReads: l.cfg.LeaseReads, Insecure: l.cfg.Insecure, Certificate: l.certificateStatus(), Overcommitted: l.overcommitted.Load(),
+		Stranger: l.stranger(),
 	}
+}
+
+// stranger names a node of another cluster that gossip has recently refused, or returns "".
+func (n *Node) stranger() string {
+	select {
+	case <-n.gossipStarted:
+	default:
+		return ""
+	}
+	if n.gossip == nil {
+		return ""
+	}
+	return n.gossip.Stranger()
 }

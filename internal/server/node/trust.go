@@ -13,11 +13,11 @@ import (
 // be on disk: in async mode, and after a crash until the node has caught up.
 const asyncFile = "async"
 
-// mayLack reports whether the log may be missing acknowledged entries because the host
-// crashed while the node ran in async mode. A changed boot id indicates a host crash. If
-// only the process crashes, nothing is lost, since the operating system has the data.
-func (n *Node) mayLack() bool {
-	was, err := n.dir.ReadNote(asyncFile)
+// MayLackEntries reports whether a data directory's log may be missing acknowledged entries
+// because the host crashed while the node ran in async mode. A changed boot id indicates a host
+// crash. If only the process crashes, nothing is lost, since the operating system has the data.
+func MayLackEntries(readNote func(name string) ([]byte, error)) bool {
+	was, err := readNote(asyncFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
@@ -28,7 +28,7 @@ func (n *Node) mayLack() bool {
 // distrust reports whether raft must treat the log as possibly incomplete. A sole voter has
 // no leader to recover from, so it accepts the loss, which async mode allows.
 func (n *Node) distrust(rec *persist.Recovered) bool {
-	if !n.mayLack() {
+	if !MayLackEntries(n.dir.ReadNote) {
 		return false
 	}
 	if rec.Configuration().OnlyVoter(n.id) {
