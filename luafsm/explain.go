@@ -88,8 +88,11 @@ func (q *Querier) isQuery(v *Version, object, method string) bool {
 }
 
 func addPrint(e *command.Explanation, text string) {
-	if len(e.Prints) < explainPrintsMax {
+	switch {
+	case len(e.Prints) < explainPrintsMax:
 		e.Prints = append(e.Prints, text)
+	case len(e.Prints) == explainPrintsMax:
+		e.Prints = append(e.Prints, "(further output is not shown)")
 	}
 }
 

@@ -45,7 +45,7 @@ func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 		case err != nil:
 		case list.Pending == 0 && len(list.Migrations) > 0:
 			return &client.Error{Code: client.CodeScript, Message: Progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
-				"; the object stays unavailable until the migration resumes: when you deploy a corrected script or, if it exceeded the state quota, when there is room"}
+				"; the scripts are deployed, but the object stays unavailable until the migration resumes: when you deploy a corrected script or, if it exceeded the state quota, when there is room"}
 		case list.Pending == 0:
 			return checkOutcome(ctx, c, scripts, targets, stalls.warnings)
 		default:

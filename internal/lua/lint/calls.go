@@ -80,8 +80,8 @@ func (c *checker) functionCall(e *ast.FuncCallExpr) {
 		if c.fn.chunk && loadMissing[f.Value] {
 			c.report(f.Value, f.Line(), "%s: not available while the script is loaded; call it in a method", f.Value)
 		}
-		if kind, _ := c.fn.context(); kind == command.Local && machineOnly[f.Value] {
-			c.ignore(f.Value, f.Line(), f.Value+": not available in local methods")
+		if machineOnly[f.Value] {
+			c.noteClientsLack(f.Value, f.Line(), f.Value+": not available in local methods")
 		}
 		c.writes(e)
 		c.effect(e, f)

@@ -159,6 +159,7 @@ type checker struct {
 	owners     map[ast.Expr]string          // the object whose methods an expression has
 	bodies     map[ast.Expr]*checkedFunc    // the function that a function expression or a helper's name denotes
 	forClients []pending                    // a module's uses of client-only globals
+	lacking    []pending                    // calls of functions that client code lacks
 	seen       map[nameOnLine]int           // occurrences of each identifier per line, for finding columns
 	dry        bool                         // first pass: only collect definitions
 	applied    ast.Expr                     // the callee of the innermost call

@@ -131,5 +131,8 @@ func missing(name string) string {
 	if luafsm.IsModule(name) {
 		return fmt.Sprintf("%s: not a global; write local %s = require(%q)", name, name, name)
 	}
+	if strings.HasPrefix(name, "string.") && laterLua[name] != "" { // luafsm recommends a local method, which lacks it too
+		return name + ": not available in replicated code; " + laterLua[name]
+	}
 	return luafsm.Missing(name)
 }

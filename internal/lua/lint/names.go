@@ -2,8 +2,6 @@ package lint
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -84,7 +82,7 @@ func (c *checker) use(e *ast.IdentExpr) {
 		return
 	}
 	if hint := missing(e.Value); hint != "" {
-		c.absent(e, e.Value, e.Line(), hint)
+		c.absent(e, e.Value, e.Value, e.Line(), hint)
 		return
 	}
 	c.reportUnknown(e, e.Value, cmp.Or(c.ownHint(e.Value), luacode.NameHint(e.Value)))
@@ -122,38 +120,6 @@ func (c *checker) reportUnknown(id *ast.IdentExpr, name, hint string) {
 	if !c.dry {
 		c.pending[len(c.pending)-1].unknown = name
 	}
-}
-
-// unknownToClients reports the names in local methods that are neither objects nor built in. Check
-// accepts them, because a client may define globals of its own.
-func unknownToClients(scripts []command.Script, loaded luafsm.Outline, cache scriptCache) (out []luafsm.Finding) {
-	for _, s := range scripts {
-		c := cache.walked(s)
-		if c == nil {
-			continue
-		}
-		client := c.clientOnly()
-		for _, p := range c.pending {
-			if p.unknown == "" || !client[p.fn] || c.globals[p.unknown] || isClientGlobal(p.unknown) || slices.Contains(otherClientNames, p.unknown) {
-				continue
-			}
-			if methods, _ := loaded.Methods(p.unknown); methods == nil {
-				out = append(out, p.f)
-			}
-		}
-	}
-	return limited(out, findingsMax)
-}
-
-// otherClientNames lists what clients have beyond luastd.ClientUsages and the names of standard Lua.
-var otherClientNames = []string{"_", "_GOPHER_LUA_VERSION", "arg", "args", "channel"}
-
-// HiddenName returns a warning if a built-in name of client code can hide an object, or else "".
-func HiddenName(object string) string {
-	if !isClientGlobal(object) && !slices.Contains(otherClientNames, object) {
-		return ""
-	}
-	return fmt.Sprintf("%s is a built-in name, which can hide the object in the REPL, client scripts and local methods; choose another name", object)
 }
 
 // ownHint suggests self.name or self:name() if the method's object has such a member.
@@ -196,7 +162,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	full := id.Value + "." + k.Value
 	isLib, has := luafsm.IsLibrary(id.Value, k.Value)
 	has = has || id.Value == "_G" && luafsm.IsGlobal(k.Value)
-	hint := luafsm.Missing(full)
+	hint := missing(full)
 	if hint == "" && !isLib { // the whole table may be unavailable
 		hint = missing(id.Value)
 	}
@@ -208,7 +174,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 	c.note(id.Value, id.Line())
 	c.note(k.Value, k.Line())
 	if hint != "" {
-		c.absent(e, id.Value, id.Line(), hint)
+		c.absent(e, id.Value, full, id.Line(), hint)
 	} else {
 		c.reportUnknown(id, full, "")
 	}
@@ -217,7 +183,9 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 // absent checks a use of a standard Lua name that is nil in replicated code. Portable
 // libraries test whether such a name exists before they call it. A call is therefore
 // reported only if no test precedes it and the calling code is known to be used.
-func (c *checker) absent(e ast.Expr, name string, line int, hint string) {
+//
+// The expression e is written as full, and starts with the identifier name.
+func (c *checker) absent(e ast.Expr, name, full string, line int, hint string) {
 	if c.applied != e {
 		c.looked[hint] = true
 	}
@@ -226,4 +194,9 @@ func (c *checker) absent(e ast.Expr, name string, line int, hint string) {
 	}
 	c.report(name, line, "%s", hint)
 	c.pending[len(c.pending)-1].runs = true
+	if luafsm.IsModule(name) {
+		c.noteClientsLack(name, line, hint)
+	} else if advice, lacking := laterLua[full]; lacking {
+		c.noteClientsLack(name, line, full+": not available in local methods; "+advice)
+	}
 }

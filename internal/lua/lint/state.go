@@ -251,9 +251,6 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 // effects are functions that only replicated code may call.
 var effects = map[string]bool{"emit": true, "after": true, "cancel": true}
 
-// machineOnly lists the other functions that client code lacks.
-var machineOnly = map[string]bool{"caller": true, "index": true, "random": true}
-
 func (c *checker) effect(e *ast.FuncCallExpr, f *ast.IdentExpr) {
 	if !effects[f.Value] || c.dry || c.fn.chunk {
 		return
