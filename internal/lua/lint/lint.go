@@ -34,14 +34,16 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	return limited(findErrors(scripts, known, true), findingsMax)
 }
 
-// acceptedErrors returns what Check would report if all methods were defined in the usual form.
+// acceptedErrors returns what Check would report if all methods were defined in the usual form, and
+// no built-in name were made local.
 func acceptedErrors(scripts []command.Script) []luafsm.Finding {
-	found := findErrors(scripts, anyObject, false)
+	mayBeObject := func(name string) bool { return missing(name) == "" }
+	found := findErrors(scripts, mayBeObject, false)
 	if len(found) == 0 {
 		return nil
 	}
 	rejected := map[luafsm.Finding]bool{}
-	for _, f := range findErrors(scripts, anyObject, true) {
+	for _, f := range findErrors(scripts, mayBeObject, true) {
 		rejected[withoutText(f)] = true
 	}
 	return limited(slices.DeleteFunc(found, func(f luafsm.Finding) bool { return rejected[withoutText(f)] }), findingsMax)

@@ -4,6 +4,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // This file describes the variables and functions that are in scope during the walk.
@@ -26,6 +27,9 @@ type local struct {
 	// unavailable is the error for calling the variable, if it holds a function that replicated code
 	// lacks. Any other use clears it, because that may be a test, as in "if f then".
 	unavailable string
+	// transparent is set if the variable always holds the built-in of the same name, so that its uses
+	// are checked as uses of that.
+	transparent bool
 	// imported is set if the variable holds a module, or one of its fields.
 	imported moduleField
 	// These are set if the variable holds X.replicated or X.query:
@@ -83,11 +87,21 @@ const (
 
 func (c *checker) find(name string) *local {
 	for i := len(c.vars) - 1; i >= 0; i-- {
-		if c.vars[i].name == name {
-			return c.vars[i]
+		if l := c.vars[i]; l.name == name && !l.transparent {
+			return l
 		}
 	}
 	return nil
+}
+
+// repeatsBuiltin reports whether "local name = value" only makes a built-in name local, as scripts
+// do in their first lines. Check has always accepted any use of such a variable.
+func (c *checker) repeatsBuiltin(name string, value ast.Expr) bool {
+	id, ok := value.(*ast.IdentExpr)
+	if !ok || id.Value != name || c.dry || c.usualFormOnly || !c.fn.chunk || c.find(name) != nil {
+		return false
+	}
+	return name != "require" && name != "object" && (luafsm.IsGlobal(name) || missing(name) != "")
 }
 
 func (c *checker) declare(name string, line int) *local {

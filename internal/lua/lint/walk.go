@@ -111,7 +111,13 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		c.note(n, s.Line())
 	}
 	from := make([]*local, len(s.Exprs))
+	repeated := make([]bool, len(s.Names))
 	for i, e := range s.Exprs {
+		if i < len(s.Names) && c.repeatsBuiltin(s.Names[i], e) { // this is no test of whether it exists
+			repeated[i] = true
+			c.note(s.Names[i], e.Line())
+			continue
+		}
 		if from[i] = c.variableOf(withoutDefault(e)); from[i] != nil {
 			from[i].copy.quiet = true
 		}
@@ -133,6 +139,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	}
 	for i, n := range s.Names {
 		l := c.declare(n, 0)
+		l.transparent = repeated[i] && !c.assigned[l.n]
 		l.holds = held[i]
 		l.builtin = builtins[i]
 		l.unavailable = unavailable[i]
