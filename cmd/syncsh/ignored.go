@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/backup"
 )
 
 // warnOfIgnoredInput makes cmd and its subcommands warn about flags and environment variables
@@ -191,6 +193,11 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 		ignored("on the deploy itself, which goes through the leader", "read", "stale")
 	case !cmd.HasParent() && !cmd.Flags().Changed("data") && os.Getenv("SYNCSH_DATA") != "":
 		warnings = append(warnings, "SYNCSH_DATA has no effect on the REPL's own node, which keeps its state in memory; pass --data")
+	case !cmd.HasParent(): // the REPL's own node has no log for these
+		data := flagValue(cmd, "data")
+		if text := cmp.Or(backup.DataWarning(data), backup.MistakenData(data)); text != "" {
+			warnings = append(warnings, text)
+		}
 	case name == "scripts" && flagValue(cmd, "library") == "true":
 		ignored("with --library, which uses no cluster", clusterFlags...)
 	case name == "watch" && len(args) > 0 && !cmd.Flags().Changed("topic"):

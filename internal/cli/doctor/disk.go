@@ -42,6 +42,9 @@ func disk(data string) (checks []Check) {
 	if text := backup.DataWarning(data); text != "" {
 		checks = append(checks, Check{"data", data, Warn, text, "a node would use this path as it is written, and so do the checks below"})
 	}
+	if text := backup.MistakenData(data); text != "" {
+		checks = append(checks, Check{"data", data, Warn, text, "check --data"})
+	}
 	dir, err := existing(data)
 	if err != nil {
 		return append(checks, Check{"data", data, Fail, err.Error(), "set --data to a directory that exists or can be created"})

@@ -52,6 +52,28 @@ func DataWarning(data string) string {
 	return unexpanded("the data directory", data)
 }
 
+// MistakenData returns a warning if a node would start empty in data, although the directory holds
+// data in another form, or "".
+func MistakenData(data string) string {
+	hasIdentity := func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, persist.IdentityFile))
+		return err == nil
+	}
+	if data == "" || hasIdentity(data) {
+		return ""
+	}
+	entries, _ := os.ReadDir(data) // opening the directory reports any error
+	for _, e := range entries {
+		switch path := filepath.Join(data, e.Name()); {
+		case hasIdentity(path):
+			return fmt.Sprintf("a node starts empty in %s; the data directory inside it, %s, is not used", data, path)
+		case strings.HasSuffix(e.Name(), Suffix) && !strings.HasPrefix(e.Name(), "snapshot-"): // a node refuses those without an identity
+			return fmt.Sprintf("a node starts empty in %s; to start from a backup such as %s, run 'syncsh restore'", data, e.Name())
+		}
+	}
+	return ""
+}
+
 // unexpanded returns a warning if location was written for a shell that never saw it, or "".
 func unexpanded(what, location string) string {
 	switch path, err := filepath.Abs(location); {

@@ -106,9 +106,13 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	cfg.Logger, cfg.Names = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Names, node.FlagNames)
 	cfg.Advice = cmp.Or(cfg.Advice, cfg.Logger)
 	cfg.Deploying = len(cfg.Scripts) > 0
+	mistaken := backup.MistakenData(cfg.Data) // before the start makes it a data directory
 	n, err := node.StartContext(ctx, cfg.Config)
 	if err != nil {
 		return nil, err
+	}
+	if mistaken != "" {
+		cfg.Advice.Warn(mistaken)
 	}
 	cfg.advise()
 	s := &Service{cfg: cfg, node: n, done: make(chan struct{}), ready: make(chan struct{}), deployed: make(chan struct{})}
