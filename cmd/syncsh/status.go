@@ -179,6 +179,7 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 	within, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	missing, hasLeader := "no node has responded", false
+	answered := false
 	var failed *client.Error
 	for {
 		s, err := f.statusOf(within)
@@ -186,8 +187,9 @@ func (f *clientFlags) awaitHealthy(ctx context.Context, wait time.Duration, tole
 		switch code := client.CodeOf(err); {
 		case err == nil && lacking(s, tolerates) == "":
 			return s, nil
+		case err == nil && (within.Err() == nil || !answered): // the deadline makes the members seem unresponsive
+			missing, hasLeader, answered = lacking(s, tolerates), s.Leader != "", true
 		case err == nil:
-			missing, hasLeader = lacking(s, tolerates), s.Leader != ""
 		case code.Retry() != command.Elsewhere:
 			return nil, err
 		case within.Err() == nil && errors.As(err, &failed):

@@ -13,14 +13,26 @@ groups:
         annotations:
           summary: No leader, so no calls are taken
           description: No majority of the voters reaches each other, or no node tells anything. See syncsh status.
+      - alert: SyncshSeveralLeaders # a deposed leader steps down within seconds, so these are separate clusters
+        expr: sum by (job, namespace, cluster) (syncsh_is_leader) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes are leaders, each of its own cluster"
+          description: "They accept different calls. See syncsh doctor with all addresses. If you meant to run several clusters, give their targets different labels."
       - alert: SyncshDiverged
         expr: syncsh_diverged == 1
         labels: {severity: critical}
         annotations:
           summary: The state of {{ $labels.instance }} differs
           description: "It is not that of a majority of the voters. See docs/SAFETY.md, when a replica differs."
-      - alert: SyncshDivergedRecently # a repair can take less time than lies between two scrapes
-        expr: syncsh_divergences_total > 0 unless syncsh_divergences_total == syncsh_divergences_total offset 1h
+      # A repair can take less time than lies between two scrapes. The counter starts at 0 after a restart, so
+      # it may have risen before the first scrape, or back to its earlier value.
+      - alert: SyncshDivergedRecently
+        expr: |
+          increase(syncsh_divergences_total[1h]) > 0
+          or syncsh_divergences_total > 0 unless syncsh_divergences_total offset 1h
+          or syncsh_divergences_total > 0 and resets(syncsh_log_writes_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: The state of {{ $labels.instance }} diverged within the last hour

@@ -86,6 +86,50 @@ tests:
             exp_annotations:
               summary: The state of n1 diverged within the last hour
               description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
+  - name: a second divergence after a restart
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_divergences_total{job="shop",instance="n1"}', values: '0x4 1x119 0x9 1x120'}
+    alert_rule_test:
+      - {alertname: SyncshDivergedRecently, eval_time: 130m, exp_alerts: []}
+      - alertname: SyncshDivergedRecently
+        eval_time: 136m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: The state of n1 diverged within the last hour
+              description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
+      - {alertname: SyncshDivergedRecently, eval_time: 200m, exp_alerts: []}
+  - name: a restart and a second divergence between two scrapes
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_divergences_total{job="shop",instance="n1"}', values: '1x200'}
+      - {series: 'syncsh_log_writes_total{job="shop",instance="n1"}', values: '0+10x99 0+10x100'}
+    alert_rule_test:
+      - {alertname: SyncshDivergedRecently, eval_time: 99m, exp_alerts: []}
+      - alertname: SyncshDivergedRecently
+        eval_time: 101m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n1}
+            exp_annotations:
+              summary: The state of n1 diverged within the last hour
+              description: "Check the host's memory and disk. See docs/SAFETY.md, when a replica differs."
+      - {alertname: SyncshDivergedRecently, eval_time: 165m, exp_alerts: []}
+  - name: the nodes of shop are separate clusters, and the leadership of blog changes
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_is_leader{job="shop",instance="n1"}', values: '1x10'}
+      - {series: 'syncsh_is_leader{job="shop",instance="n2"}', values: '1x10'}
+      - {series: 'syncsh_is_leader{job="blog",instance="n1"}', values: '1x5 0x4'}
+      - {series: 'syncsh_is_leader{job="blog",instance="n2"}', values: '0x4 1x5'}
+    alert_rule_test:
+      - alertname: SyncshSeveralLeaders
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: 2 nodes are leaders, each of its own cluster
+              description: "They accept different calls. See syncsh doctor with all addresses. If you meant to run several clusters, give their targets different labels."
   - name: n3 is cut off and says that all others are gone
     interval: 15s
     input_series:

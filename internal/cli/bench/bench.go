@@ -126,6 +126,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		report.CheckDetail = "no call succeeded"
 		return report, fmt.Errorf("%w: %w", ErrNothing, last)
 	}
+	if idle := r.idleWorkers(); idle > 0 && o.Warn != nil && ctx.Err() == nil {
+		o.Warn(fmt.Sprintf("%d of the %d clients had no call acknowledged during the run; the cluster may admit fewer connections", idle, o.Clients))
+	}
 	// Check the acknowledged calls even after an interrupt.
 	if err := r.finalCheck(context.WithoutCancel(ctx), report, before, skip != ""); err != nil {
 		report.Check, report.CheckDetail = CheckIncomplete, err.Error()
@@ -205,6 +208,18 @@ func (r *run) connect(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+// idleWorkers counts the workers that added nothing to the measured rate.
+func (r *run) idleWorkers() (idle int) {
+	for _, w := range r.workers {
+		w.mu.Lock()
+		if w.inWindow == 0 {
+			idle++
+		}
+		w.mu.Unlock()
+	}
+	return idle
 }
 
 func (r *run) close() {

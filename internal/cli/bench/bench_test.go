@@ -359,3 +359,21 @@ func TestSingulars(t *testing.T) {
 		t.Errorf("%v\n%s%s", err, &text, r.CheckDetail)
 	}
 }
+
+// A client that the cluster does not serve during the run must not count as load without a word.
+func TestIdleClientsAreReported(t *testing.T) {
+	k := &counterNode{overrideResponse: func(n int64, _ wire.Request, b []byte) ([]byte, bool) {
+		if n == 1 {
+			time.Sleep(2 * time.Second) // blocks one connection until after the run
+		}
+		return b, false
+	}}
+	var warnings []string
+	_, err := Run(t.Context(), Options{
+		Config: client.Config{Addrs: []string{k.start(t)}, Timeout: wiretest.Patience}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
+		Duration: 50 * time.Millisecond, Warn: func(text string) { warnings = append(warnings, text) },
+	})
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "of the 2 clients had no call acknowledged") {
+		t.Errorf("%v, warnings %q", err, warnings)
+	}
+}

@@ -66,8 +66,11 @@ var nodeFiles = regexp.MustCompile(`^(identity|lock|bootstrap|async|diverged|\d+
 
 // permissions fails if this user can't open the node's files, as after a run under sudo.
 func permissions(files persist.FS, data string) []Check {
-	names, _ := files.List(data) // it need not exist, and space reports other errors
 	var denied []string
+	names, err := files.List(data) // it need not exist, and space reports other errors
+	if errors.Is(err, fs.ErrPermission) {
+		denied = append(denied, "the directory")
+	}
 	for _, name := range names {
 		if !nodeFiles.MatchString(name) {
 			continue

@@ -49,4 +49,11 @@ func TestPermissions(t *testing.T) {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
+	if got := permissions(unlistableFS{persist.OSFS()}, data); len(got) != 1 || got[0].Status != Fail {
+		t.Errorf("a directory that can't be listed: %v", got)
+	}
 }
+
+type unlistableFS struct{ persist.FS }
+
+func (unlistableFS) List(string) ([]string, error) { return nil, fs.ErrPermission }

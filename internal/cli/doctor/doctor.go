@@ -67,6 +67,9 @@ func Run(ctx context.Context, o Options) *Report {
 	if o.Data != "" {
 		r.add(disk(o.Data)...)
 	}
+	if o.Addr != "" && o.Data != "" {
+		r.add(occupant(ctx, o)...)
+	}
 	r.add(cluster(ctx, o)...)
 	return r
 }

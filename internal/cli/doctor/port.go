@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"syscall"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/persist"
 )
 
 // port checks that addr is either free or in use by a syncsh node.
@@ -36,6 +38,26 @@ func port(ctx context.Context, addr string, conf client.Config) []Check {
 	portError(&tcp, terr)
 	portError(&udp, uerr)
 	return []Check{tcp, udp}
+}
+
+// occupant warns if the node at o.Addr is not the one that o.Data belongs to.
+func occupant(ctx context.Context, o Options) []Check {
+	if l, err := net.Listen("tcp", o.Addr); !errors.Is(err, syscall.EADDRINUSE) {
+		if err == nil {
+			l.Close()
+		}
+		return nil
+	}
+	s, err := statusAt(ctx, o.Addr, o.Client)
+	if err != nil {
+		return nil // port reports what listens there
+	}
+	id, err := persist.ReadIdentity(o.Data)
+	if errors.Is(err, fs.ErrPermission) || id.NodeID.String() == s.ID { // permissions reports the former
+		return nil
+	}
+	return []Check{{"port", o.Addr, Warn, "node " + s.Name + " is listening there, but " + o.Data + " is not its data directory",
+		"a node with this --data can't start there: choose another --addr"}}
 }
 
 func portError(c *Check, err error) {

@@ -86,12 +86,16 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 			return nil, key, missing(f.Name, "for the method's parameter "+rowParam.Name)
 		}
 	}
+	typedBy := map[int]string{} // the name in the --type that applies to each column
 	for _, name := range slices.Sorted(maps.Keys(o.Types)) {
 		i, ok := find(name)
 		if !ok {
 			return nil, key, missing(name, "for --type")
 		}
-		columns[i].typ = o.Types[name]
+		if other, twice := typedBy[i]; twice && o.Types[other] != o.Types[name] {
+			o.notef("--type %s=%s has no effect, because --type %s=%s names the same column", other, o.Types[other], name, o.Types[name])
+		}
+		columns[i].typ, typedBy[i] = o.Types[name], name
 	}
 	for i, c := range columns {
 		if !found[i] && slices.ContainsFunc(otherTypes(rowParam.Type, c.name, o.Declared, 0), o.excludesStrings) {
