@@ -33,6 +33,30 @@ func Dropped(from, to *Version, object string, withKeys bool) map[lua.LValue]int
 	return dropped
 }
 
+// Members returns the keys whose value is true, anywhere in an object. Like Dropped, it is meant
+// for offline tools.
+func Members(v *Version, object string) map[lua.LValue]bool {
+	members := map[lua.LValue]bool{}
+	eachEntry(v, lua.LNil, objectIn(v, object), func(key, value lua.LValue) {
+		if value == lua.LTrue {
+			members[key] = true
+		}
+	})
+	return members
+}
+
+// Numbers returns the numbers that an object stores as values. Like Dropped, it is meant for offline
+// tools.
+func Numbers(v *Version, object string) map[float64]bool {
+	numbers := map[float64]bool{}
+	eachEntry(v, lua.LNil, objectIn(v, object), func(_, value lua.LValue) {
+		if n, ok := value.(lua.LNumber); ok {
+			numbers[float64(n)] = true
+		}
+	})
+	return numbers
+}
+
 // eachEntry visits an entry and, if its value is a table, all the entries below it.
 func eachEntry(v *Version, key, value lua.LValue, visit func(key, value lua.LValue)) {
 	visit(key, value)

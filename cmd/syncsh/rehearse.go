@@ -208,7 +208,10 @@ func rehearsalWarnings(r *past.Rehearsal) (warnings []string) {
 			warnings = append(warnings, "the deploy also removes data from "+tty.Count(more, "more object"))
 		}
 		for _, l := range g.Unproven[:min(len(g.Unproven), lossesShown)] {
-			warnings = append(warnings, fmt.Sprintf("migrate removes data from %s: %s; the replay began with the same migration, so it can't show whether that is intended", l.Object, extentOf(l)))
+			warnings = append(warnings, fmt.Sprintf("migrate removes data from %s: %s; the replay can't show whether that is intended", l.Object, extentOf(l)))
+		}
+		if len(g.StaleIDs) > 0 {
+			warnings = append(warnings, "migrate replaces timers, but "+someObjects(g.StaleIDs)+" still seems to store their old ids, for which cancel does nothing")
 		}
 		if more := len(g.Unproven) - lossesShown; more > 0 {
 			warnings = append(warnings, "migrate also removes data from "+tty.Count(more, "more object"))
@@ -388,6 +391,9 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	if len(g.Shared) > 0 {
 		fmt.Fprintf(w, "not checked: the data that %s had at the start, because the replay ran the same migrate on it; read the changes above\n", someObjects(g.Shared))
 	}
+	if len(g.Converted) > 0 {
+		fmt.Fprintf(w, "not checked: whether the values that migrate adds to %s make up for those that it removes; read the changes above\n", someObjects(g.Converted))
+	}
 	if len(g.Untimed) > 0 {
 		fmt.Fprintf(w, "not compared: when the timers of %s are due, because init or migrate sets some\n", someObjects(g.Untimed))
 	}
@@ -418,7 +424,7 @@ func someObjects(names []string) string {
 // extentOf describes how much a migration removes.
 func extentOf(l past.Loss) string {
 	if l.Dropped > 0 {
-		return tty.Count(l.Dropped, "value") + " that it keeps nowhere else in the object"
+		return tty.Count(l.Dropped, "value") + " that it keeps nowhere else"
 	}
 	return fmt.Sprintf("%s before and %d after it", tty.Count(l.Before, "value"), l.After)
 }

@@ -298,8 +298,6 @@ func (p *Past) firstClock() (clock int64) {
 type replay struct {
 	machine   *luafsm.Machine // nil if the scripts could not be deployed
 	hadData   map[string]bool // the objects that had values when that deploy migrated them
-	shrunk    map[string]bool // those that had fewer afterwards
-	dropped   map[string]int  // for each object, the result of unreplaced
 	timersSet map[string]int  // by that deploy, for each object
 }
 
@@ -326,11 +324,9 @@ func (p *Past) deployedCopy(ctx context.Context, m *luafsm.Machine, scripts []co
 	before, after := m.Publish(), second.Publish()
 	defer before.Release()
 	defer after.Release()
-	r := replay{second, map[string]bool{}, map[string]bool{}, map[string]int{}, timersSet(second, m.NewestTimer())}
+	r := replay{second, map[string]bool{}, timersSet(second, m.NewestTimer())}
 	for _, name := range slices.Concat(luafsm.Migrated(before, after), luafsm.Resumed(before, after)) {
-		values := before.CountValues(name)
-		r.hadData[name], r.shrunk[name] = values > 0, after.CountValues(name) < values
-		r.dropped[name] = unreplaced(before, after, name)
+		r.hadData[name] = before.CountValues(name) > 0
 	}
 	return r, nil
 }
