@@ -223,7 +223,7 @@ end
 ---@return scheduler.Worker worker
 function Scheduler:run(name, work)
   check_name("run(name, work)", name)
-  if type(work) ~= "function" and type(work) ~= "table" then -- it would claim every run, and do nothing
+  if not guards.is_callable(work) then -- it would claim every run, and do nothing
     fail("run(name, work)", "work must be a function, not " .. type(work))
   end
   local scheduler, worker, stopped = self, {runs = 0}, false

@@ -136,11 +136,18 @@ function guards.computed(handle, field, get)
   end})
 end
 
+-- Returns whether `f` may be callable. A table without a metatable, such as one of options, is not.
+---@param f any
+---@return boolean
+function guards.is_callable(f)
+  return type(f) == "function" or type(f) == "table" and getmetatable(f) ~= nil
+end
+
 -- Rejects a misplaced argument now. Otherwise it would go unnoticed until the callback is due.
 ---@param name string
 ---@param f any
 function guards.check_callback(name, f)
-  if f and type(f) ~= "function" and type(f) ~= "table" then -- a table may be callable
+  if f and not guards.is_callable(f) then
     error(name .. " must be a function, not a " .. type(f), 0)
   end
 end

@@ -95,7 +95,7 @@ end
 ---@param delay? number
 ---@return table worker
 function workers.run(queue, watch, work, seconds, delay)
-  if type(work) ~= "function" and type(work) ~= "table" then -- it would fail every job
+  if not guards.is_callable(work) then -- it would fail every job
     error("run(work, seconds, delay): work must be a function, not " .. type(work), 0)
   end
   seconds = seconds or 30

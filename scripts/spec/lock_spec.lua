@@ -86,5 +86,6 @@ end)
 
 test("hold rejects a wait in the place of on_lost", function(t)
   t:fails("on_lost must be a function", function() lock:hold("door", "ann", 30, 60) end)
+  t:fails("on_lost must be a function", function() lock:hold("door", "ann", 30, {wait = 60}) end)
   t:equal(lock:is_acquired("door"), nil)
 end)
