@@ -238,6 +238,7 @@ func (w *subscription) deliver(e client.WatchEvent, done func()) {
 		w.index = max(w.index, e.Index)
 		w.news.tell(e)
 		if e.Err == nil || w.onError == nil {
+			w.warnOfProblem(e.Err)
 			done()
 			return
 		}

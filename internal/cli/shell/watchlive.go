@@ -90,10 +90,19 @@ func (w *subscription) value(l *lua.LState) lua.LValue {
 		return w.news.read()
 	}
 	e := w.currentResult(l)
+	w.warnOfProblem(e.Err)
 	if e.Index == w.live.watched.Index && w.live.watched.Kind == client.WatchResult {
 		return w.news.read() // already converted
 	}
 	return firstValue(e)
+}
+
+// warnOfProblem warns, in a spec, of an error that the query of a watch without a callback raises.
+// The watch's value is then nil, which an assertion may well expect.
+func (w *subscription) warnOfProblem(problem *command.Error) {
+	if problem != nil && w.fn == nil && w.onError == nil && w.s.conf.Warn != nil {
+		w.s.warnOnce(fmt.Sprintf("watch of %s: %s; its value is nil; pass on_error if that is expected", w.name, harmless(ErrorText(problem, false))))
+	}
 }
 
 // currentProblem implements w.problem.

@@ -358,6 +358,8 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec; if it is the expected one, pass a part of it as the first argument: "+text)
 	case (want == "" || want == command.CodeScript.String()) && crash.MatchString(text):
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method; if it is the expected one, pass a part of its message as the first argument: "+text)
+	case want == "" && strings.HasPrefix(text, command.CodeBudget.String()+": "):
+		p.session.Warn(l, "t:fails accepted an exceeded limit, which may be a bug in the method; if it is the expected error, pass \"budget\" as the first argument: "+text)
 	case p.assertions == assertions && p.inSpec(fn) && hasAssertion(fn.Proto):
 		p.session.Warn(l, "t:fails: the error came before the assertions in the function, so they did not run; move them after t:fails")
 	}
@@ -368,14 +370,20 @@ var (
 	// position matches the start of an error message, such as "lock.lua:12: ".
 	position = regexp.MustCompile(`\S+\.lua:\d+(:\d+)?: `)
 	// mistake matches the errors that a misspelt name or a wrong argument causes in client code.
-	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|module \S+ not found|client \S+ has been killed|.*(called with a colon|can't be assigned))`)
+	mistake = regexp.MustCompile(`^not_found: |^bad_argument: |^\S+\.lua:[\d:]+ (no object or variable|attempt to|bad argument|` + crashes + `|module \S+ not found|client \S+ has been killed|.*(called with a colon|can't be assigned))`)
 	// misnamed matches those of them that are about a name, and names the names in them.
 	misnamed = regexp.MustCompile(`no object or variable|has no method|called with a colon|attempt to [a-z ]+ a nil value`)
 	names    = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+[.:]\w+`)
 	isWord   = regexp.MustCompile(`^\w+$`)
 	// crash matches the errors that Lua itself raises in a method, as opposed to the method's own.
-	crash = regexp.MustCompile(`^script: \S+\.lua:[\d:]+ (attempt to (index|call|compare|concatenate|perform|get length)|bad argument #)`)
+	crash = regexp.MustCompile(`^script: (\S+\.lua:[\d:]+|\w+:\w+:) (` + crashes + `)`)
 )
+
+// crashes matches the starts of the errors that the runtime raises for a bug in a function.
+const crashes = `attempt to (index|call|compare|concatenate|perform|get length)|bad argument #|table index is (nil|NaN)|` +
+	`'for' \w+( value)? must be a number|invalid value \(|invalid key to 'next'|invalid (capture|replacement|pattern|option)|malformed pattern|` +
+	`wrong number of arguments|stack overflow|assignment to global|tables of the script can't be changed|a table sits in|` +
+	`query methods can't change state|tables with a metatable can't be replicated|\S+: not available in`
 
 // onlyInNames reports whether want is only a part of a name in an error, as when a test for "denied"
 // uses the unknown variable denied_client.
