@@ -49,7 +49,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		} else {
 			doubtful = append(doubtful, missingOwnFields(t, s)...)
 		}
-		failing = append(failing, lostPrototypes(t, s)...)
+		failing = append(failing, lostPrototypes(t, s, changed)...)
 		if affected[s.Name] && strings.Contains(s.Source, "require") {
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
@@ -241,9 +241,11 @@ func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Fi
 }
 
 // lostPrototypes finds the calls in s that create an instance of an object that the deploy leaves
-// without a definition.
-func lostPrototypes(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
-	isLost := func(object string) bool { return t.Before.Prototype(object) != "" && t.After.Prototype(object) == "" }
+// without a definition. Unless s is changed, the object must have had one before.
+func lostPrototypes(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
+	isLost := func(object string) bool {
+		return (changed || t.Before.Prototype(object) != "") && t.After.Prototype(object) == ""
+	}
 	if !slices.ContainsFunc(slices.Collect(luacode.Words(s.Source)), isLost) {
 		return nil
 	}
@@ -253,7 +255,11 @@ func lostPrototypes(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) 
 	}
 	for _, r := range checkAmong(src, nil).reaching {
 		if r.prototype && isLost(r.object) {
-			found = append(found, r.finding(src, "no script defines "+r.object+" any more, so it can't have new instances"))
+			text := "no script defines " + r.object + ", so it can't have instances"
+			if t.Before.Prototype(r.object) != "" {
+				text = "no script defines " + r.object + " any more, so it can't have new instances"
+			}
+			found = append(found, r.finding(src, text))
 		}
 	}
 	return found

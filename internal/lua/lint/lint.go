@@ -34,7 +34,7 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	return limited(findErrors(scripts, known, true), findingsMax)
 }
 
-// acceptedErrors returns what Check would report if all methods were defined in the usual form, and
+// acceptedErrors returns what Check would report if all methods and helpers were defined in the usual form, and
 // no built-in name were made local.
 func acceptedErrors(scripts []command.Script) []luafsm.Finding {
 	mayBeObject := func(name string) bool { return missing(name) == "" }
@@ -174,6 +174,8 @@ type checker struct {
 	// accepted the bodies of other methods.
 	usualFormOnly bool
 
+	assignedHelpers assignedHelpers
+
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
 
@@ -188,6 +190,7 @@ func (c *checker) collect() {
 	c.replaced, c.sets = map[int]bool{}, fieldSets{}
 	c.cleared = map[string]bool{}
 	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
+	c.assignedHelpers = assignedHelpers{values: map[helperPlace][]ast.Expr{}, places: map[ast.Expr]helperPlace{}, targets: map[ast.Expr]bool{}}
 	c.dry = true
 	c.walk()
 	c.dry = false
@@ -199,6 +202,7 @@ func (c *checker) walk() {
 	c.vars, c.declared, c.seen, c.looked = nil, 0, map[nameOnLine]int{}, map[string]bool{}
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}
 	c.bodies, c.forClients = map[ast.Expr]*checkedFunc{}, nil
+	c.assignedHelpers.named = map[helperPlace]*local{}
 	c.block(c.src.Chunk)
 }
 

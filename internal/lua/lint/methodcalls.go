@@ -141,7 +141,7 @@ func (c *checker) checkMethodCalls(used methodUse) {
 		case exceeds(call.least, d.params()), !call.async && exceeds(call.args, d.params()):
 			warn(argumentText(name, len(d.params())+1, isIgnored, d.params()))
 		}
-		if from, _ := call.fn.context(); from == command.Local && checked && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
+		if from, _ := call.fn.context(); (from == command.Local || from == 0) && checked && signature.IsPrivate(d.src.Doc(d.fn.Line())) {
 			warn(name + privateAtClient)
 		}
 		if call.passesSelf { // Check rejects the same call with a colon, but has always accepted this

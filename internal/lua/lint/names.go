@@ -15,6 +15,7 @@ import (
 // assign checks the assignment target e. The value is nil if the right-hand side has no
 // expression for this target.
 func (c *checker) assign(e, value ast.Expr) {
+	c.noteHelperTarget(e, value)
 	id, ok := e.(*ast.IdentExpr)
 	if !ok {
 		c.expr(e)
@@ -61,12 +62,9 @@ func (c *checker) use(e *ast.IdentExpr) {
 			c.report(e.Value, e.Line(), "'%s' is an iterator created when the script was loaded, so it would keep its position between calls; call gmatch in the method", e.Value)
 		}
 		if l.body != nil {
-			c.bodies[e] = l.body
-			if c.refs[c.fn] == nil {
-				c.refs[c.fn] = map[*local]bool{}
-			}
-			c.refs[c.fn][l] = true
+			c.useHelper(e, l)
 		}
+		c.useAssignedHelper(e, e, "")
 		return
 	}
 	c.refer(e.Value, "", e.Line())
@@ -148,6 +146,7 @@ func (c *checker) attr(e *ast.AttrGetExpr) {
 		}
 		if isField {
 			c.note(k.Value, k.Line())
+			c.useAssignedHelper(e, e.Object, k.Value)
 			c.referToMember(e.Object, k.Value, k.Line())
 			if o, kind := c.receiver(e.Object); o != nil && kind == command.Local {
 				c.definitionField(e, o, k)

@@ -72,7 +72,16 @@ func specialMethods(all []defined) (out []luafsm.Finding) {
 // unusedDefinitions reports a migrate that can't run, and parameters that never get their argument.
 func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 	for _, d := range all {
-		if d.object == nil || d.fn == nil {
+		if d.fn == nil {
+			continue
+		}
+		if d.object == nil {
+			names := d.fn.ParList.Names
+			for i, name := range names {
+				if name != "_" && slices.Contains(names[:i], name) {
+					out = append(out, d.finding("%s has two parameters named '%s', so the first can't be used", d.name, name))
+				}
+			}
 			continue
 		}
 		params := d.params()

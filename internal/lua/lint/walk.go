@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -161,6 +162,10 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 				}
 				l.keeps = i == 0 && c.fn.chunk && c.makesIterator(call)
 			}
+			c.noteHelperValue(&ast.IdentExpr{Value: n}, "", s.Exprs[i])
+			if l.function != nil {
+				c.define(nil, n, l.function, false)
+			}
 		}
 	}
 }
@@ -170,6 +175,12 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	if d, ok := c.asMethod[f]; ok && inner.method == 0 {
 		*inner = checkedFunc{method: d.runsAs(), object: d.object, name: d.name, of: d.variable}
+	}
+	if place, ok := c.assignedHelpers.places[f]; ok && inner.method == 0 {
+		if l := c.helperAt(place); l != nil {
+			inner = l.body
+			c.helpers = append(c.helpers, inner)
+		}
 	}
 	inner.outer = c.fn
 	c.bodies[f] = inner
@@ -213,19 +224,7 @@ func (c *checker) expr(e ast.Expr) {
 		c.attr(e)
 		c.referThroughGlobals(e)
 	case *ast.TableExpr:
-		given := map[string]bool{}
-		for _, f := range e.Fields {
-			if k, ok := f.Key.(*ast.StringExpr); ok {
-				c.note(k.Value, k.Line())
-				if given[k.Value] {
-					c.ignore(k.Value, k.Line(), fmt.Sprintf("'%.64s' is given twice; only the last value counts", k.Value))
-				}
-				given[k.Value] = true
-			} else if f.Key != nil {
-				c.expr(f.Key)
-			}
-			c.expr(f.Value)
-		}
+		c.table(e)
 	case *ast.FuncCallExpr:
 		c.call(e)
 	case *ast.LogicalOpExpr:
@@ -251,6 +250,48 @@ func (c *checker) expr(e ast.Expr) {
 	case *ast.FunctionExpr:
 		c.function(e, &checkedFunc{literal: true}, false)
 	}
+}
+
+// table checks a table constructor, and warns of a constant key that it has twice.
+func (c *checker) table(e *ast.TableExpr) {
+	given := map[string]bool{}
+	for _, f := range e.Fields {
+		written, shown := constantKey(f.Key)
+		if shown != "" {
+			c.note(written, f.Key.Line())
+			if given[shown] {
+				c.ignore(written, f.Key.Line(), fmt.Sprintf("%.66s is given twice; only the last value counts", shown))
+			}
+			given[shown] = true
+		} else if f.Key != nil {
+			c.expr(f.Key)
+		}
+		c.expr(f.Value)
+	}
+}
+
+// constantKey returns a constant key as it is written, and in a form that is the same for equal keys.
+// Both are empty for any other key.
+func constantKey(key ast.Expr) (written, shown string) {
+	switch k := key.(type) {
+	case *ast.StringExpr:
+		return k.Value, "'" + k.Value + "'"
+	case *ast.TrueExpr:
+		return "true", "[true]"
+	case *ast.FalseExpr:
+		return "false", "[false]"
+	case *ast.NumberExpr:
+		if n, err := strconv.ParseFloat(k.Value, 64); err == nil {
+			return k.Value, "[" + strconv.FormatFloat(n, 'g', -1, 64) + "]"
+		}
+		return k.Value, "[" + k.Value + "]"
+	case *ast.UnaryMinusOpExpr:
+		if n, ok := k.Expr.(*ast.NumberExpr); ok {
+			written, shown = constantKey(n)
+			return written, "[-" + shown[1:]
+		}
+	}
+	return "", ""
 }
 
 func (c *checker) call(e *ast.FuncCallExpr) {
@@ -284,6 +325,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 	c.applied = e.Receiver
 	c.expr(e.Receiver)
 	c.note(e.Method, e.Line())
+	c.useAssignedHelper(nil, e.Receiver, e.Method)
 	c.referToMember(e.Receiver, e.Method, e.Line())
 	c.noteOwner(e.Receiver)
 	c.useModuleField(c.moduleFieldOf(e.Receiver).field(e.Method))
