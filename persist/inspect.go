@@ -103,6 +103,19 @@ var itemNames = [...]string{itemHardState: "hardstate", itemTruncate: "truncate"
 // The node may simply have created or retired a segment during the read.
 const livePasses = 5
 
+// InUse reports whether a process has locked a data directory. It changes nothing, but holds the
+// lock for a moment if it is free.
+func InUse(path string) (bool, error) {
+	lock, err := readOnly(OSFS()).Lock(filepath.Join(path, lockName))
+	switch {
+	case errors.Is(err, ErrLocked):
+		return true, nil
+	case err != nil:
+		return false, err
+	}
+	return false, lock.Close()
+}
+
 // Inspect reads a data directory as Load would, without modifying it, and continues past
 // corruption where it can. Corruption is reported in Contents; an error means that the
 // directory could not be read at all.

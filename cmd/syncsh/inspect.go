@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -177,6 +178,10 @@ func lookInto(path string, o persist.InspectOptions) (*persist.Contents, error) 
 		return nil, startError(err)
 	case c.Identity.NodeID == 0 && len(c.Damage) == 0:
 		return nil, notDataDirectory(path)
+	}
+	if !c.InUse && node.MayLackEntries(c.ReadNote) {
+		c.Notes = append(c.Notes, "the node ran with --durability async and did not stop cleanly, and this host has restarted since or is another one, "+
+			"so the log may lack acknowledged calls")
 	}
 	return c, nil
 }

@@ -256,6 +256,9 @@ func TestPlantedFaultsVerify(t *testing.T) {
 	}
 	c.check(os.WriteFile(filepath.Join(dir, "async"), []byte("an earlier boot\n"), 0o600))
 	c.check(checkFaultReported(0, `may lack acknowledged calls`, "verify", dir))
+	if out, _ := exec.Command("syncsh", "inspect", dir).Output(); !bytes.Contains(out, []byte("may lack acknowledged calls")) {
+		t.Errorf("inspect does not mention the crash:\n%s", out)
+	}
 
 	c.check(checkFaultReported(0, `2 segments|"segments":2`, "verify", earlyCopy))
 	c.corruptInTurn(filepath.Join(earlyCopy, "000001.wal"), func() error { return checkFaultReported(1, `000001\.wal`, "verify", earlyCopy) })

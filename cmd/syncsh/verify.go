@@ -114,10 +114,6 @@ func verifyPath(path string, fs persist.FS) (v *restore.Report, err error) {
 		return nil, lookErr
 	} else {
 		v, err = restore.VerifyDir(path, c, restore.Checks{Entry: checkEntry, Notes: node.NoteChecks})
-		if err == nil && node.MayLackEntries(c.ReadNote) {
-			v.Notes = append(v.Notes, "the node ran with --durability async and did not stop cleanly, and this host has restarted since or is another one, "+
-				"so the log may lack acknowledged calls")
-		}
 	}
 	return v, startError(err)
 }

@@ -203,12 +203,14 @@ func space(dir, data string) Check {
 	if err != nil {
 		return Check{"disk space", data, Warn, err.Error(), "check the free space yourself: a node with a full disk rejects writes"}
 	}
-	used, usedErr := usedBytes(data)
-	history, historyErr := usedBytes(filepath.Join(data, persist.HistoryDir))
-	if err := cmp.Or(usedErr, historyErr); err != nil {
-		return Check{"disk space", data, Warn, err.Error(), "make the directory readable"}
+	used, usedErr := nodeBytes(data)
+	history, historyErr := nodeBytes(filepath.Join(data, persist.HistoryDir))
+	c := judgeSpace(data, free, used, history)
+	if err := cmp.Or(usedErr, historyErr); err != nil && c.Status == OK {
+		c.Status, c.Advice = Warn, "make the directory readable"
+		c.Seen = fmt.Sprintf("%s free, but the size of the node's files is unknown: %v", tty.Size(free), err)
 	}
-	return judgeSpace(data, free, used-min(history, used), history)
+	return c
 }
 
 // judgeSpace checks whether there is enough free space. Space used by history counts as
@@ -228,19 +230,18 @@ func judgeSpace(data string, free, used, history uint64) Check {
 	return c
 }
 
-// usedBytes returns the total size of the files in a directory, or 0 if it does not exist.
-func usedBytes(data string) (sum uint64, err error) {
-	err = filepath.WalkDir(data, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil {
-			if errors.Is(err, fs.ErrNotExist) { // a running node may delete files concurrently
-				return nil
-			}
-			return err
-		}
-		if st, err := d.Info(); err == nil && st.Mode().IsRegular() {
+// nodeBytes returns the total size of a node's own files in a directory, or 0 if it does not exist.
+// The node neither deletes other files when space runs low, nor needs room to rewrite them.
+func nodeBytes(dir string) (sum uint64, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	for _, e := range entries {
+		// A running node may delete files concurrently.
+		if st, err := e.Info(); err == nil && st.Mode().IsRegular() && nodeFiles.MatchString(e.Name()) {
 			sum += uint64(st.Size())
 		}
-		return nil
-	})
+	}
 	return sum, err
 }

@@ -1,10 +1,12 @@
 package doctor
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/persist"
@@ -57,3 +59,26 @@ func TestPermissions(t *testing.T) {
 type unlistableFS struct{ persist.FS }
 
 func (unlistableFS) List(string) ([]string, error) { return nil, fs.ErrPermission }
+
+// Only the node's own files count, also through a link. Others in history/ are never deleted, so
+// they are not free space.
+func TestSpaceCountsOnlyNodeFiles(t *testing.T) {
+	data, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	for name, size := range map[string]int{
+		"000002.wal": 3 << 10, "lost+found/000009.wal": 1 << 20,
+		"history/000001.wal": 2 << 10, "history/archive.tar.gz": 1 << 20, "history/old/000001.wal": 1 << 20,
+	} {
+		file := filepath.Join(data, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, make([]byte, size), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink(data, link); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{data, link} {
+		if c := space(path, path); !strings.Contains(c.Seen, "3.0 KiB used by the node, 2.0 KiB by its history") {
+			t.Errorf("%s: %+v", path, c)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"syscall"
 
@@ -40,24 +39,38 @@ func port(ctx context.Context, addr string, conf client.Config) []Check {
 	return []Check{tcp, udp}
 }
 
-// occupant warns if the node at o.Addr is not the one that o.Data belongs to.
+// occupant warns if a node can't start with both o.Addr and o.Data, because different processes
+// are using them, or a process is using only one.
 func occupant(ctx context.Context, o Options) []Check {
-	if l, err := net.Listen("tcp", o.Addr); !errors.Is(err, syscall.EADDRINUSE) {
-		if err == nil {
-			l.Close()
-		}
-		return nil
-	}
-	s, err := statusAt(ctx, o.Addr, o.Client)
+	locked, err := persist.InUse(o.Data)
 	if err != nil {
-		return nil // port reports what listens there
+		return nil // disk reports a directory that can't be read
 	}
-	id, err := persist.ReadIdentity(o.Data)
-	if errors.Is(err, fs.ErrPermission) || id.NodeID.String() == s.ID { // permissions reports the former
-		return nil
+	var s *client.NodeStatus
+	if isTaken(o.Addr) {
+		s, err = statusAt(ctx, o.Addr, o.Client)
 	}
-	return []Check{{"port", o.Addr, Warn, "node " + s.Name + " is listening there, but " + o.Data + " is not its data directory",
-		"a node with this --data can't start there: choose another --addr"}}
+	denied := client.CodeOf(err) == client.CodeDenied
+	id, _ := persist.ReadIdentity(o.Data) // likewise
+	switch {
+	case denied && locked:
+		return []Check{{"port", o.Addr, Skip, "could not check that the node there is the one that uses " + o.Data, "pass that node's --key-file"}}
+	case denied, s != nil && (!locked || s.ID != id.NodeID.String()):
+		return []Check{{"port", o.Addr, Warn, "a node is listening there, but " + o.Data + " is not its data directory",
+			"a node with this --data can't start there: choose another --addr"}}
+	case s == nil && locked:
+		return []Check{{"data", o.Data, Warn, "it is in use, but no node responds at " + o.Addr,
+			"no other node can start with it; to check the running one, pass its --addr"}}
+	}
+	return nil
+}
+
+func isTaken(addr string) bool {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		l.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
 }
 
 func portError(c *Check, err error) {
