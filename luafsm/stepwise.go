@@ -223,7 +223,7 @@ func (u *upgrade) resume(o *object, d *definition) error {
 		u.later = append(u.later, func() error { return u.beginSteps(o, g) })
 	case !u.m.limits.has(quirkHaltedStays):
 		u.m.retryMigration(o.name, g)
-		u.lineAbout(o, "retrying its halted migration")
+		u.lineAbout(o, command.Retrying)
 		if u.deploysCodeOf(d) {
 			u.stepwise++
 		}

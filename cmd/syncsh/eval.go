@@ -30,6 +30,8 @@ func newEval() *cobra.Command {
 		name := "eval"
 		if args[0] == "-" {
 			in, name = os.Stdin, "stdin"
+		} else if strings.HasSuffix(args[0], ".lua") && isFile(args[0]) {
+			warn(cmd, "eval takes Lua code, not a file name; to run the file, use 'syncsh run'")
 		}
 		s := f.session(c)
 		defer s.Close()

@@ -5,6 +5,9 @@ import "github.com/syncsh/syncsh/internal/codec"
 // InSteps is the suffix of the line in a deploy report that announces a stepwise migration.
 const InSteps = "migrating in steps"
 
+// Retrying is the suffix of the line in a deploy report about a halted migration that is tried again.
+const Retrying = "retrying its halted migration"
+
 // AppendListMigrations appends a query whose result has one value, a MigrationList.
 func AppendListMigrations(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(ListMigrations))

@@ -33,7 +33,13 @@ func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 }
 
 func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer, stalls *stallDetector) error {
-	if !slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, command.InSteps) }) {
+	announces := func(suffix string) bool {
+		return slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, suffix) })
+	}
+	if !announces(command.InSteps) {
+		if announces(command.Retrying) {
+			fmt.Fprintln(w, "not checked: whether the halted migration now succeeds, since it is not of these scripts; see 'syncsh status'")
+		}
 		return nil
 	}
 	targets := map[string]uint64{} // by object: the version that it was seen migrating to

@@ -188,7 +188,7 @@ func (c *checker) protectedMethod(e *ast.FuncCallExpr) {
 	}
 	p := c.placeOf(field.Object)
 	k, named := field.Key.(*ast.StringExpr)
-	if d := c.class(p.object); named && p.root && d != nil && d.complete() && !c.fields[k.Value] {
+	if d := c.class(p.object); named && p.root && d != nil && d.complete() && !c.mayHoldFunction(k.Value) {
 		if _, defined := d.methods[k.Value]; !defined {
 			c.ignore(k.Value, k.Line(), fmt.Sprintf("%s has no method '%s', and the protected call hides that error", p.object.name, k.Value))
 		}

@@ -45,11 +45,11 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
 		if !changed {
 			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
-			failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), retired)
+			failing = append(failing, retired...)
 		} else {
 			doubtful = append(doubtful, missingOwnFields(t, s)...)
 		}
-		failing = append(failing, lostPrototypes(t, s, changed)...)
+		failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), lostPrototypes(t, s, changed))
 		if affected[s.Name] && strings.Contains(s.Source, "require") {
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
@@ -155,7 +155,7 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			continue
 		case (before[r.object][r.member] != 0 || (r.async || r.watched) && isNew(r.object)) && after[r.object][r.member] == 0: // also as a value, as in pcall(stock.take, stock)
 			text = r.object + " has no method '" + r.member + "'"
-		case r.passesSelf && was[r.member] != 0 && after[r.object][r.member] == 0:
+		case after[r.object][r.member] == 0 && (r.passesSelf && was[r.member] != 0 || r.called && changed && !c.mayHoldFunction(r.member)):
 			text, onlyWarn = r.object+" has no method '"+r.member+"'", true
 		case t.After.Private(r.object, r.member) && (changed || !t.Before.Private(r.object, r.member)) && atClient:
 			onlyWarn = onlyWarn || !clientOnly
@@ -204,9 +204,28 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	return found, failing, ignored
 }
 
+// membersUsedBefore returns the members of other scripts' objects that the named script used before
+// the deploy.
+func membersUsedBefore(t *luafsm.Trial, script string) map[callee]bool {
+	at := slices.IndexFunc(t.Before.Scripts(), named(script))
+	if at < 0 {
+		return nil
+	}
+	old := t.Before.Scripts()[at]
+	src, f := luafsm.Parse(old)
+	if f != nil {
+		return nil
+	}
+	used := map[callee]bool{}
+	for _, r := range checkAmong(src, foreignObjects(t.Before, old)).reaching {
+		used[callee{object: r.object, name: r.member}] = true
+	}
+	return used
+}
+
 // fieldsTurnedMethods finds the uses in s of a field of another script's object, where the deploy adds
-// a method of that name. A script that also calls the method is taken to be testing for it. The
-// positions in reported are left out.
+// a method of that name. A script that also calls the method is taken to be testing for it, and one
+// that is new to the name to mean the method. The positions in reported are left out.
 func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Finding) (found []luafsm.Finding) {
 	after, added := foreignObjects(t.After, s), map[callee]bool{}
 	for object, methods := range after {
@@ -230,8 +249,9 @@ func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Fi
 			delete(added, callee{object: r.object, name: r.member})
 		}
 	}
+	usedBefore := membersUsedBefore(t, s.Name)
 	for _, r := range uses {
-		if added[callee{object: r.object, name: r.member}] {
+		if member := (callee{object: r.object, name: r.member}); added[member] && usedBefore[member] {
 			found = append(found, r.finding(src, r.object+"."+r.member+" is used as a field, but becomes a method"))
 		}
 	}

@@ -99,7 +99,7 @@ func (c *checker) dotted(e *ast.FuncCallExpr, receiver ast.Expr, method *ast.Str
 	switch kind, exists := o.methods[method.Value]; {
 	case kind == 0 && c.callsSpecial(method.Value):
 		c.ignore(method.Value, method.Line(), notCallable(method.Value))
-	case !exists && o.script == c.src.Name && o.complete() && !c.fields[method.Value]: // a warning, since Check has always accepted this
+	case !exists && o.script == c.src.Name && o.complete() && !c.mayHoldFunction(method.Value): // a warning, since Check has always accepted this
 		c.ignore(method.Value, method.Line(), p.object.name+" has no method '"+method.Value+"'")
 	case kind != 0 && (len(e.Args) == 0 || !c.placeOf(e.Args[0]).root):
 		path := luacode.Path(receiver)

@@ -79,12 +79,7 @@ func ArgumentsTaken(source string) int {
 }
 
 func argumentsTaken(stmts []ast.Stmt, tokens []ast.Token) (taken int) {
-	uses := 0
-	for _, t := range tokens {
-		if t.Type == luaparse.T3Comma {
-			uses++
-		}
-	}
+	uses := ownVarargs(tokens)
 	for _, s := range stmts {
 		var targets int
 		var values []ast.Expr
@@ -103,6 +98,28 @@ func argumentsTaken(stmts []ast.Stmt, tokens []ast.Token) (taken int) {
 		return math.MaxInt
 	}
 	return taken
+}
+
+// ownVarargs counts the uses of "..." outside any function, which has its own.
+func ownVarargs(tokens []ast.Token) (uses int) {
+	depth := 0 // of the blocks inside the outermost function, including its body
+	for _, t := range tokens {
+		switch t.Type {
+		case luaparse.TFunction:
+			depth++
+		case luaparse.TIf, luaparse.TDo:
+			if depth > 0 {
+				depth++
+			}
+		case luaparse.TEnd:
+			depth = max(depth-1, 0)
+		case luaparse.T3Comma:
+			if depth == 0 {
+				uses++
+			}
+		}
+	}
+	return uses
 }
 
 func endsInVarargs(values []ast.Expr) bool {
@@ -131,7 +148,7 @@ func missingArgument(stmts []ast.Stmt, tokens []ast.Token, args int) (name strin
 // isTested reports whether a variable appears anywhere as a condition, or in a test of equality.
 func isTested(name string, tokens []ast.Token) bool {
 	for i := 1; i+1 < len(tokens); i++ {
-		if tokens[i].Type != luaparse.TIdent || tokens[i].Str != name {
+		if !tokenList(tokens).isVariable(i, name) {
 			continue
 		}
 		after := []int{luaparse.TOr, luaparse.TAnd, luaparse.TThen, luaparse.TEqeq, luaparse.TNeq}

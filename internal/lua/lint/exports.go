@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
@@ -40,6 +41,8 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			bare[token.Str]++
 		}
 	}
+	usedFields := sync.OnceValue(func() map[moduleField]bool { return moduleFieldsUsed(walked(s)) })
+	declared := tokens.declarations()
 	variables := map[string]export{}
 	optional := map[string]bool{}  // the fields whose presence the script has tested
 	explained := map[string]bool{} // the fields that don't belong in absent
@@ -58,10 +61,13 @@ func brokenModuleCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 			explained[e.key()], guarded[e.key()] = true, true
 			continue
 		}
-		declares := tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && tokens.endsStatement(end) &&
-			(tokens.is(i-3, syntax.TLocal) || len(e.path) == 0 && !tokens.is(i-3, '.', ','))
+		e.certain = e.certain || len(e.path) > 0 && usedFields()[moduleField{e.module + ".lua", e.path[0]}]
+		name := declared[i]
+		if name == "" && len(e.path) == 0 && tokens.is(i-1, '=') && tokens.is(i-2, syntax.TIdent) && !tokens.is(i-3, '.', ',') {
+			name = tokens[i-2].Str
+		}
+		declares := name != "" && (tokens.endsStatement(end) || declared[i] != "" && tokens.is(end, ','))
 		if declares {
-			name := tokens[i-2].Str
 			variables[name] = export{e.module, e.path, e.certain && bare[name] == 1}
 		}
 		script, called := e.module+".lua", tokens.beginsArguments(end)
@@ -122,12 +128,7 @@ func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding
 	}
 	tokens := tokenList(luacode.Tokens(strings.TrimPrefix(s.Source, "\ufeff")))
 	variables := map[string]export{table.Value: {module: strings.TrimSuffix(s.Name, ".lua")}}
-	used := map[moduleField]bool{} // unlike the tokens, this respects a variable that hides the table
-	for _, fn := range c.bodies {
-		for _, field := range fn.uses {
-			used[field] = true
-		}
-	}
+	used := moduleFieldsUsed(c)
 	tested := map[string]bool{}
 	for i, token := range tokens {
 		e, end := tokens.exportAt(i, variables)
@@ -144,6 +145,21 @@ func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding
 		}
 	}
 	return found
+}
+
+// moduleFieldsUsed returns the fields of modules that a script's functions use. Unlike a search of
+// the tokens, it respects a variable that hides a module. The checker may be nil.
+func moduleFieldsUsed(c *checker) map[moduleField]bool {
+	used := map[moduleField]bool{}
+	if c == nil {
+		return used
+	}
+	for _, fn := range c.bodies {
+		for _, field := range fn.uses {
+			used[field] = true
+		}
+	}
+	return used
 }
 
 // missing returns the finding that e does not exist.
@@ -206,6 +222,11 @@ func (l tokenList) is(i int, types ...int) bool {
 	return i >= 0 && i < len(l) && slices.Contains(types, l[i].Type)
 }
 
+// isVariable reports whether token i is the variable with this name, and not a field or a string.
+func (l tokenList) isVariable(i int, name string) bool {
+	return l.is(i, syntax.TIdent) && l[i].Str == name && !l.is(i-1, '.', ':')
+}
+
 func (l tokenList) beginsArguments(i int) bool { return l.is(i, '(', '{', syntax.TString) }
 
 // operators are those that fail on nil.
@@ -233,6 +254,53 @@ func (l tokenList) asksType(i int) bool {
 func (l tokenList) endsStatement(i int) bool {
 	return i >= len(l) || l.is(i, ';', syntax.EOF, syntax.TIdent, syntax.TLocal, syntax.TFunction, syntax.TReturn,
 		syntax.TIf, syntax.TElse, syntax.TElseIf, syntax.TFor, syntax.TWhile, syntax.TRepeat, syntax.TDo, syntax.TEnd)
+}
+
+// declarations maps the first token of each value in a local statement to its variable.
+func (l tokenList) declarations() map[int]string {
+	declared := map[int]string{}
+	for i := range l {
+		if !l.is(i, syntax.TLocal) {
+			continue
+		}
+		var names []string
+		next := i
+		for more := true; more && l.is(next+1, syntax.TIdent); more = l.is(next, ',') {
+			names, next = append(names, l[next+1].Str), next+2
+		}
+		if !l.is(next, '=') {
+			continue
+		}
+		for _, name := range names {
+			declared[next+1] = name
+			if next = l.afterOperand(next + 1); !l.is(next, ',') {
+				break
+			}
+		}
+	}
+	return declared
+}
+
+// afterOperand returns the index of the token after a literal, a table constructor or a variable
+// that starts at token i, including the fields, indexes and arguments that follow it.
+func (l tokenList) afterOperand(i int) int {
+	if !l.is(i, '(', '{') {
+		i++
+	}
+	for depth := 0; i < len(l); i++ {
+		switch {
+		case l.is(i, '(', '{', '['):
+			depth++
+		case depth > 0 && l.is(i, ')', '}', ']'):
+			depth--
+		case depth > 0, l.is(i, syntax.TString):
+		case l.is(i, '.', ':'):
+			i++
+		default:
+			return i
+		}
+	}
+	return i
 }
 
 // exportAt reads a call of require or one of the variables at token i, and the fields after

@@ -83,7 +83,8 @@ func (c *checker) noteSet(field *ast.AttrGetExpr, value ast.Expr) {
 		c.sets[name] = map[fieldSet]bool{}
 	}
 	in := c.fn.within().method
-	if in == 0 && object == "" && rootName(field.Object) != "self" {
+	isParameter := object == "" && !c.placeOf(field.Object).root && rootName(field.Object) != "self"
+	if isParameter && in != kindInit && in != kindMigrate { // the helper may be written inside a method
 		in = kindParameter
 	}
 	c.sets[name][fieldSet{object, in}] = true

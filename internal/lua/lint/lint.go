@@ -175,6 +175,7 @@ type checker struct {
 	usualFormOnly bool
 
 	assignedHelpers assignedHelpers
+	functionFields  map[string]bool // see mayHoldFunction
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
@@ -188,7 +189,7 @@ func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
 	c.replaced, c.sets = map[int]bool{}, fieldSets{}
-	c.cleared = map[string]bool{}
+	c.cleared, c.functionFields = map[string]bool{}, map[string]bool{}
 	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
 	c.assignedHelpers = assignedHelpers{values: map[helperPlace][]ast.Expr{}, places: map[ast.Expr]helperPlace{}, targets: map[ast.Expr]bool{}}
 	c.dry = true

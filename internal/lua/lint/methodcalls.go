@@ -63,7 +63,7 @@ func (c *checker) noteMethodCall(receiver ast.Expr, method string, line int, arg
 	if !p.root || c.dry {
 		return
 	}
-	r := &reference{fn: c.fn, object: rootName(receiver), member: method, line: line, nth: c.occurrence(method, line), async: async}
+	r := &reference{fn: c.fn, object: cmp.Or(p.name, rootName(receiver)), member: method, line: line, nth: c.occurrence(method, line), async: async}
 	if p.object != nil {
 		r = &c.reaching[len(c.reaching)-1] // added by referToMember
 	}

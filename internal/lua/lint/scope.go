@@ -47,9 +47,10 @@ type checkedFunc struct {
 	chunk  bool
 	// literal is true for a function expression, as opposed to a function statement.
 	literal bool
-	inner   []*checkedFunc // nested functions
-	invokes []*checkedFunc // the local functions and function expressions that it calls directly
-	uses    []moduleField  // the fields of modules that it refers to
+	inner   []*checkedFunc  // nested functions
+	invokes []*checkedFunc  // the local functions and function expressions that it calls directly
+	uses    []moduleField   // the fields of modules that it refers to
+	stored  map[string]bool // see noteFunctionField
 
 	// For finding lost changes:
 	params  []*local // without the one that receives the object

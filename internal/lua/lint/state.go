@@ -20,6 +20,7 @@ type statePlace struct {
 	object *checked // the owning object; nil if no checked script defines it
 	root   bool     // the whole state, such as self
 	part   bool     // a value inside the state
+	name   string   // the global name through which the whole state was reached, if any
 }
 
 func (p statePlace) known() bool { return p.root || p.part }
@@ -35,7 +36,7 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 			return l.holds
 		}
 		if o := c.objects[e.Value]; o != nil || c.known(e.Value) {
-			return statePlace{object: o, root: true}
+			return statePlace{object: o, root: true, name: e.Value}
 		}
 	case *ast.AttrGetExpr:
 		if p := c.placeOf(e.Object); p.known() {
@@ -84,11 +85,39 @@ func (c *checker) understood(o *checked) {
 	}
 }
 
-// missing reports a call to a method that o does not have. Field names are accepted,
-// because a field may hold a function during a call.
+// mayHoldFunction reports whether an object may have a function in the named field, which is
+// possible during a call. Check has always assumed that of any field that the scripts assign.
+func (c *checker) mayHoldFunction(field string) bool {
+	if c.usualFormOnly {
+		return c.fields[field]
+	}
+	return c.functionFields[field] || c.fn.stored[field]
+}
+
+// noteFunctionField records an assignment that gives a function to a field of what may be an object.
+// A variable of unknown type counts only for the rest of the current function.
+func (c *checker) noteFunctionField(table ast.Expr, field string, value ast.Expr) {
+	if _, mayBe := c.mayBeObject(table); !mayBe {
+		return
+	}
+	switch value := value.(type) {
+	case nil, *ast.FunctionExpr: // nil for "function t:field()"
+		c.functionFields[field] = true
+	case *ast.IdentExpr:
+		if l := c.find(value.Value); l != nil && l.function != nil {
+			c.functionFields[field] = true
+		} else if c.fn.stored == nil {
+			c.fn.stored = map[string]bool{field: true}
+		} else {
+			c.fn.stored[field] = true
+		}
+	}
+}
+
+// missing reports a call to a method that o does not have.
 func (c *checker) missing(o *checked, method string, line int) {
 	d := c.class(o)
-	if d == nil || c.dry || c.fn.chunk || c.fields[method] || !d.complete() {
+	if d == nil || c.dry || c.fn.chunk || c.mayHoldFunction(method) || !d.complete() {
 		return
 	}
 	if _, ok := d.methods[method]; !ok {
@@ -125,6 +154,9 @@ func (c *checker) change(e, value ast.Expr) {
 			c.define(a.Object, k.Value, value, false)
 		}
 		c.fields[k.Value] = true
+	}
+	if isField {
+		c.noteFunctionField(a.Object, k.Value, value)
 	}
 	p := c.placeOf(a.Object)
 	if isField && c.dry && p.root && p.object != nil {
@@ -230,6 +262,7 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 	last := name[strings.LastIndexByte(name, '.')+1:]
 	if key, ok := e.Args[min(1, len(e.Args)-1)].(*ast.StringExpr); ok && name == "rawset" && c.dry {
 		c.fields[key.Value] = true
+		c.noteFunctionField(e.Args[0], key.Value, e.Args[len(e.Args)-1])
 	}
 	if name == "rawset" && len(e.Args) > 2 {
 		c.noteSet(&ast.AttrGetExpr{Object: e.Args[0], Key: e.Args[1]}, e.Args[2])

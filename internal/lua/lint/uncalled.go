@@ -58,8 +58,9 @@ func uncalled(stmts []ast.Stmt, tokens []ast.Token, onlyMain bool) (name string,
 			continue
 		}
 		mentions, recursive := 0, 0
-		for _, t := range tokens {
-			if t.Str != defined {
+		for i, t := range tokens {
+			// A field may also be reached through a string.
+			if t.Str != defined || !definesField(s) && !tokenList(tokens).isVariable(i, defined) {
 				continue
 			}
 			mentions++
@@ -99,6 +100,21 @@ func isDefinition(s ast.Stmt) bool {
 		})
 	}
 	return false
+}
+
+// definesField reports whether a statement that defines a function stores it in a table.
+func definesField(s ast.Stmt) bool {
+	var target ast.Expr
+	switch s := s.(type) {
+	case *ast.FuncDefStmt:
+		target = s.Name.Func
+	case *ast.AssignStmt:
+		target = s.Lhs[0]
+	default:
+		return false
+	}
+	_, isVariable := target.(*ast.IdentExpr)
+	return !isVariable
 }
 
 // definedFunction returns the function that a statement defines, if any, and the last part of

@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
 // LeftOut returns the files under the directories in paths that may hold tests but are not in
@@ -136,8 +138,18 @@ func (p *testRun) checkStrayTests(spec *lua.FunctionProto) {
 			continue
 		}
 		name := match[1] + match[2]
-		if mentions := regexp.MustCompile(`\b`+name+`\b`).FindAllString(p.file.Source, 2); len(mentions) == 1 {
+		if mentions(p.file.Source, name) == 1 {
 			p.warn(fmt.Sprintf("%s:%d: the function %s is never run; %s", p.file.Path, fn.LineDefined, name, advice))
 		}
 	}
+}
+
+// mentions counts the identifiers with this name in Lua code.
+func mentions(source, name string) (n int) {
+	for _, t := range luacode.Tokens(strings.TrimPrefix(source, "\ufeff")) {
+		if t.Type == parse.TIdent && t.Str == name {
+			n++
+		}
+	}
+	return n
 }

@@ -193,7 +193,11 @@ func (p *testRun) test(l *lua.LState) error {
 		return p.locate(err)
 	}
 	if p.loaded = true; p.name == "" {
+		p.file.tests = p.names
 		return nil
+	}
+	if len(p.names) > len(p.file.tests) && p.file.tests != nil {
+		p.warn(p.file.Path + ": some seeds define more tests, which are never run; the set of tests must not depend on randomness")
 	}
 	if p.run != nil && p.name == p.names[0] { // once per spec
 		p.checkStrayTests(proto)

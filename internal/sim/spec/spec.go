@@ -50,6 +50,7 @@ type File struct {
 	Warnings []string // about the choice of Scripts, and once they have run, the warnings of their deploy
 
 	found []string // the paths of the scripts that were neither given nor built in
+	tests []string // the names of the tests, once the run without a name has listed them
 }
 
 // Load reads specs, scripts and directories of specs, and chooses each spec's scripts. If
