@@ -115,7 +115,7 @@ func (c *checker) methodOfDefinition(e *ast.AttrGetExpr, name *ast.StringExpr) {
 	if !c.dry && o != nil && kind != 0 {
 		c.taken = append(c.taken, reference{fn: c.fn, object: o.name, member: name.Value, line: name.Line()})
 	}
-	if c.dry || c.fn.chunk || o == nil || kind == 0 || !o.complete() || o.prototype != "" || c.fields[name.Value] {
+	if c.dry || c.fn.chunk || o == nil || kind == 0 || !o.complete() || o.prototype != "" || c.mayHoldFunction(name.Value) {
 		return
 	}
 	switch actual, exists := o.methods[name.Value]; {

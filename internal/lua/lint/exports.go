@@ -132,7 +132,7 @@ func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding
 	tested := map[string]bool{}
 	for i, token := range tokens {
 		e, end := tokens.exportAt(i, variables)
-		if token.Str != table.Value || len(e.path) == 0 || !used[moduleField{s.Name, e.path[0]}] || c.fields[e.path[0]] {
+		if token.Str != table.Value || len(e.path) == 0 || !used[moduleField{s.Name, e.path[0]}] || c.moduleSets[e.path[0]] {
 			continue
 		}
 		name := e.path[0]
@@ -145,6 +145,16 @@ func missingOwnFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding
 		}
 	}
 	return found
+}
+
+// noteModuleSet records an assignment to a field, unless the table is evidently not the script's own.
+func (c *checker) noteModuleSet(table ast.Expr, field string) {
+	if id, ok := table.(*ast.IdentExpr); ok {
+		if l := c.find(id.Value); l != nil && l.constructed && !(l.fn.chunk && c.isReturned(l.name)) {
+			return
+		}
+	}
+	c.moduleSets[field] = true
 }
 
 // moduleFieldsUsed returns the fields of modules that a script's functions use. Unlike a search of

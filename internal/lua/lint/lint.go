@@ -176,6 +176,7 @@ type checker struct {
 
 	assignedHelpers assignedHelpers
 	functionFields  map[string]bool // see mayHoldFunction
+	moduleSets      map[string]bool // the fields that the script may set in the table that it returns
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
@@ -189,7 +190,7 @@ func noObject(string) bool  { return false }
 
 func (c *checker) collect() {
 	c.replaced, c.sets = map[int]bool{}, fieldSets{}
-	c.cleared, c.functionFields = map[string]bool{}, map[string]bool{}
+	c.cleared, c.functionFields, c.moduleSets = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	c.library, c.owners, c.globals = map[*ast.FuncCallExpr]string{}, map[ast.Expr]string{}, map[string]bool{}
 	c.assignedHelpers = assignedHelpers{values: map[helperPlace][]ast.Expr{}, places: map[ast.Expr]helperPlace{}, targets: map[ast.Expr]bool{}}
 	c.dry = true

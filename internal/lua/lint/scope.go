@@ -20,6 +20,8 @@ type local struct {
 	loops  int          // for a copy: the number of loops around the declaration
 	// function is set if the variable is declared with a function, in either form.
 	function *ast.FunctionExpr
+	// constructed is set if the variable is declared with a table constructor.
+	constructed bool
 	// keeps is true if the script's top level stored a stateful iterator in the variable.
 	keeps bool
 	// builtin is set if the variable holds a built-in function or library; see builtinName.

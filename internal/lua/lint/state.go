@@ -46,16 +46,22 @@ func (c *checker) placeOf(e ast.Expr) statePlace {
 	return statePlace{}
 }
 
-// visits returns the part of the state that a pairs or ipairs loop iterates over, and the
-// expression for its table. For table.range and next it returns only the expression, so that
-// they cause warnings but no errors. For other loops, the expression is nil.
+// visits returns the part of the state that a loop over pairs, ipairs, table.range or next iterates
+// over, and the expression for its table. For other loops, the expression is nil. Check does not
+// follow the last two, so that they cause warnings but no errors.
 func (c *checker) visits(exprs []ast.Expr) (statePlace, ast.Expr) {
-	if len(exprs) > 1 && c.builtinName(exprs[0]) == "next" {
-		return statePlace{}, exprs[1]
-	}
+	var table ast.Expr
 	call, ok := exprs[0].(*ast.FuncCallExpr)
-	if ok && len(call.Args) > 0 && c.builtinName(call.Func) == "table.range" {
-		return statePlace{}, call.Args[0]
+	if len(exprs) > 1 && c.builtinName(exprs[0]) == "next" {
+		table = exprs[1]
+	} else if ok && len(call.Args) > 0 && c.builtinName(call.Func) == "table.range" {
+		table = call.Args[0]
+	}
+	if table != nil {
+		if p := c.placeOf(table); p.known() && !c.usualFormOnly {
+			return statePlace{object: p.object, part: true}, table
+		}
+		return statePlace{}, table
 	}
 	if !ok || len(exprs) != 1 || len(call.Args) != 1 {
 		return statePlace{}, nil
@@ -157,6 +163,7 @@ func (c *checker) change(e, value ast.Expr) {
 	}
 	if isField {
 		c.noteFunctionField(a.Object, k.Value, value)
+		c.noteModuleSet(a.Object, k.Value)
 	}
 	p := c.placeOf(a.Object)
 	if isField && c.dry && p.root && p.object != nil {
@@ -263,6 +270,7 @@ func (c *checker) writes(e *ast.FuncCallExpr) {
 	if key, ok := e.Args[min(1, len(e.Args)-1)].(*ast.StringExpr); ok && name == "rawset" && c.dry {
 		c.fields[key.Value] = true
 		c.noteFunctionField(e.Args[0], key.Value, e.Args[len(e.Args)-1])
+		c.noteModuleSet(e.Args[0], key.Value)
 	}
 	if name == "rawset" && len(e.Args) > 2 {
 		c.noteSet(&ast.AttrGetExpr{Object: e.Args[0], Key: e.Args[1]}, e.Args[2])

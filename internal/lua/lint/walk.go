@@ -137,6 +137,9 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		builtins[i] = c.builtinName(s.Exprs[i])
 		unavailable[i] = c.unavailable(s.Exprs[i])
 		held[i] = c.placeOf(s.Exprs[i])
+		if p := c.placeOf(withoutDefault(s.Exprs[i])); p.part && !c.usualFormOnly { // as in "self.rows[k] or {}"
+			held[i] = p
+		}
 	}
 	for i, n := range s.Names {
 		l := c.declare(n, 0)
@@ -147,6 +150,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 		l.imported = imported[i]
 		if i < len(s.Exprs) {
 			l.function, _ = s.Exprs[i].(*ast.FunctionExpr)
+			_, l.constructed = s.Exprs[i].(*ast.TableExpr)
 			c.holdCopy(l, from[i], s.Exprs[i])
 			l.methodsOf, l.kind = c.receiver(s.Exprs[i])
 			if call, ok := s.Exprs[i].(*ast.FuncCallExpr); ok {
