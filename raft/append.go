@@ -174,13 +174,18 @@ func (r *Raft) handleAppend(m *Message) {
 	if !r.acceptLeader(m) || r.refuseWhileUntrusted(m) {
 		return
 	}
-	end := m.LogIndex
+	end, endTerm := m.LogIndex, m.LogTerm
 	if n := len(m.Entries); n > 0 {
-		end = m.Entries[n-1].Index
+		end, endTerm = m.Entries[n-1].Index, m.Entries[n-1].Term
 	}
 	if end <= r.commit {
 		// The append contains only committed entries, so it is stale. Those entries are the
-		// same in every leader's log.
+		// same in every leader's log, unless a quorum was put back to earlier copies of its
+		// logs. An acknowledgement would then count for entries that this member lacks.
+		if t, ok := r.log.term(r.commit); ok && endTerm > t {
+			r.alarm(AlarmLog, m.From, "append up to %d/%d conflicts with entries committed up to %d/%d", end, endTerm, r.commit, t)
+			return
+		}
 		r.ack(m, end)
 		return
 	}
