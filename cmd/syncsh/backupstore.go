@@ -135,7 +135,7 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 		return "", usage("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
 	}
 	if choice.Later != "" {
-		b.warn(fmt.Sprintf("using %s, which has the highest index, but %s was taken later; if the cluster's data was put back to an earlier copy, name that backup instead",
+		b.warn(fmt.Sprintf("using %s, which has the highest index, but %s is more recent; if the cluster's data was put back to an earlier copy, name that backup instead",
 			choice.File, choice.Later))
 	}
 	if choice.Undated {

@@ -103,13 +103,18 @@ func withNamesakes(custom, others []File) (all []File, foreign []string) {
 
 // laterThan returns the last of a cluster's backups that were taken after its highest one, or "".
 // There is one if the cluster was put back to an earlier state. Only generated names have a
-// reliable time, but copying can only make the highest one seem later. A manual backup may overlap another.
+// reliable time, but copying can only make the highest one seem later. If the user named both, their
+// modification times are all there is. A manual backup may overlap another.
 func laterThan(highest Backup, backups []Backup) (file string) {
 	last := highest.Time
+	_, highestGenerated := parseName(highest.File)
 	for _, b := range backups {
-		_, generated := parseName(b.File)
+		_, dated := parseName(b.File)
 		overlaps := (b.Manual || highest.Manual) && b.Time.Sub(highest.Time) < clockTolerance
-		if generated && !overlaps && b.Cluster == highest.Cluster && b.Time.After(last) {
+		if !dated && !highestGenerated {
+			dated, overlaps = true, b.Time.Sub(highest.Time) < clockTolerance
+		}
+		if dated && !overlaps && b.Cluster == highest.Cluster && b.Time.After(last) {
 			file, last = b.File, b.Time
 		}
 	}

@@ -39,7 +39,11 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 	p.expect(upTo)
 	found, err := p.changes(ctx, object, path, raft.Index(upTo), n)
 	if ctx.Err() == nil { // changes verifies all intervals but the newest
-		verified, stopped := p.Check(ctx, upTo)
+		last := upTo
+		if _, repaired := p.divergenceAt(raft.Index(upTo) - 1); upTo > 0 && repaired {
+			last-- // a snapshot that repaired the node confirms its own state, but not the calls before it
+		}
+		verified, stopped := p.Check(ctx, last)
 		p.Unverified, err = !verified, cmp.Or(stopped, err)
 	}
 	found = found[:min(n, len(found))]
