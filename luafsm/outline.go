@@ -97,6 +97,15 @@ func (o Outline) Lacking(name, field string) (lacking string) {
 	return lacking
 }
 
+// Replaced returns the position of a definition's init or migrate that a later one has replaced. The
+// script is "" if there is none.
+func (o Outline) Replaced(definition, method string) (script string, line int) {
+	if d := o.prog.defs[definition]; d != nil && d.replaced[method] != nil {
+		return d.replaced[method].script, d.replaced[method].line
+	}
+	return "", 0
+}
+
 // Lacks reports whether there is a definition with this name, and it does not have the method,
 // which may be init or migrate.
 func (o Outline) Lacks(definition, method string) bool {

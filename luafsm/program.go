@@ -49,6 +49,7 @@ type definition struct {
 	order     []*method // sorted by name
 	init      *method
 	migrate   *method
+	replaced  map[string]*method      // the first init and the first migrate, if a later one took its place
 	functions map[*lua.LFunction]bool // the methods' functions, including init and migrate
 }
 

@@ -560,8 +560,8 @@ func (s *Session) luaExit(l *lua.LState) int {
 	code := s.exitCode(l)
 	if err := s.unawaited.err(); code == 0 && err != nil {
 		s.failed.CompareAndSwap(nil, &err)
-	} else {
-		s.exit.CompareAndSwap(nil, &ExitError{code})
+	} else if !s.exit.CompareAndSwap(nil, &ExitError{code}) && *s.exit.Load() != (ExitError{code}) {
+		s.Warn(l, fmt.Sprintf("exit: the code %d is ignored, because the script is already exiting", code))
 	}
 	s.finishChanges()
 	s.cancel()

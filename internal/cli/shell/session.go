@@ -460,8 +460,16 @@ func (s *Session) warnOfAbandoned() {
 // uncaught handles an error from a timer or callback. It prints the error if
 // Config.KeepGoing is set, and ends the session otherwise.
 func (s *Session) uncaught(ctx context.Context, where string, err error) {
+	if s.exit.Load() != nil {
+		if err != nil && s.ctx.Err() == nil && ctx.Err() == nil { // exit is waiting for calls, and has decided the exit code
+			s.out.Lock()
+			defer s.out.Unlock()
+			fmt.Fprintf(s.conf.Err, "%s%s: %s\n", command.Warning, where, ErrorText(err, false))
+		}
+		return
+	}
 	err = s.failure(ctx, err)
-	if err == nil || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrClosed) || s.exit.Load() != nil {
+	if err == nil || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrClosed) {
 		return
 	}
 	if s.conf.KeepGoing {

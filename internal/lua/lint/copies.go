@@ -33,7 +33,26 @@ func LostChanges(source string, isObject func(name string) bool, isRemote func(o
 	c.collect()
 	c.dry, c.declared, c.fn = false, 0, &checkedFunc{client: true}
 	c.block(src.Chunk)
-	return c.fn.lostChanges("call a replicated method, or assign to the object's field in exec")
+	lost := c.fn.lostChanges(hintForClients)
+	for _, fn := range c.fn.inner {
+		lost = append(lost, fn.lostInClientCode()...)
+	}
+	return lost
+}
+
+const hintForClients = "call a replicated method, or assign to the object's field in exec"
+
+// lostInClientCode returns the lost changes in a function of client code and in its nested ones.
+// The methods of objects that the code defines are checked when they are deployed.
+func (f *checkedFunc) lostInClientCode() []luafsm.Finding {
+	if f.method != 0 {
+		return nil
+	}
+	lost := f.lostChanges(hintForClients)
+	for _, fn := range f.inner {
+		lost = append(lost, fn.lostInClientCode()...)
+	}
+	return lost
 }
 
 // copyingCall returns "object:method" if the path e starts at the result of a call that is

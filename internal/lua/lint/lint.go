@@ -31,7 +31,16 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	if known == nil {
 		known = noObject
 	}
-	return limited(findErrors(scripts, known, true), findingsMax)
+	found := findErrors(scripts, known, true)
+	isUnknown := func(f luafsm.Finding) bool { return strings.HasPrefix(f.Text, "unknown name ") }
+	if slices.ContainsFunc(found, isUnknown) { // it may be in a helper or a method of another form that only clients run
+		confirmed := map[luafsm.Finding]bool{}
+		for _, f := range findErrors(scripts, known, false) {
+			confirmed[withoutText(f)] = true
+		}
+		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return isUnknown(f) && !confirmed[withoutText(f)] })
+	}
+	return limited(found, findingsMax)
 }
 
 // acceptedErrors returns what Check would report if all methods and helpers were defined in the usual form, and

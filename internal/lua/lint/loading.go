@@ -1,6 +1,8 @@
 package lint
 
 import (
+	"slices"
+
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -35,7 +37,7 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool, ca
 func Unresolved(scripts []command.Script, loaded luafsm.Outline) []luafsm.Finding {
 	cache := scriptCache{}
 	all, _ := definitions(scripts, cache)
-	return append(undefinedMethods(all, loaded), unknownToClients(scripts, loaded, cache)...)
+	return slices.Concat(undefinedMethods(all, loaded), unknownToClients(scripts, loaded, cache), replacedSpecials(scripts, all, loaded))
 }
 
 // undefinedMethods reports the methods that the scripts define inside a function, and that don't exist

@@ -149,11 +149,23 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	return limited(found, brokenCallsMax)
 }
 
-// usesAfterMigration returns the uses of objects' members in all methods but those that migrate reaches.
+// usesAfterMigration returns the uses of objects' members in all methods and their helpers, except
+// those that migrate reaches.
 func (c *checker) usesAfterMigration() (uses []reference) {
-	migrating := c.reachedFrom("migrate")
+	migrating, used := c.reachedFrom("migrate"), c.methodUse()
+	runsAfterwards := func(f *checkedFunc) bool {
+		if method := f.within(); method.method != 0 {
+			return !migrating[method.name]
+		}
+		for kind, title := range used[f] {
+			if _, name, _ := strings.Cut(title, ":"); kind == kindInit || migrating[name] {
+				return false
+			}
+		}
+		return len(used[f]) > 0
+	}
 	for _, r := range c.reaching {
-		if method := r.fn.within(); r.member != "" && method.method != 0 && !migrating[method.name] {
+		if r.member != "" && runsAfterwards(r.fn) {
 			uses = append(uses, r)
 		}
 	}

@@ -57,7 +57,7 @@ type checkedFunc struct {
 	// For finding lost changes:
 	params  []*local // without the one that receives the object
 	results firstResults
-	client  bool // it is a chunk of client code
+	client  bool // it is a chunk of client code, or a function in one
 	copies  []*stateCopy
 	loops   int      // the number of loops around the current statement
 	testing bool     // the current expression is a condition, or the range of a loop

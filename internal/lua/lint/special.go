@@ -69,6 +69,28 @@ func specialMethods(all []defined) (out []luafsm.Finding) {
 	return limited(out, findingsMax)
 }
 
+// replacedSpecials reports an object's init or migrate that a module or a helper defines again. It leaves
+// out those that specialMethods finds in the text.
+func replacedSpecials(scripts []command.Script, all []defined, loaded luafsm.Outline) (out []luafsm.Finding) {
+	written := map[callee]int{}
+	for _, d := range all {
+		if d.special() {
+			written[callee{object: d.object.name, name: d.name}]++
+		}
+	}
+	for _, s := range scripts {
+		for _, object := range loaded.Defined(s.Name) {
+			for _, name := range []string{"init", "migrate"} {
+				if script, line := loaded.Replaced(object, name); script != "" && written[callee{object: object, name: name}] < 2 {
+					text := object + ":" + name + " is defined again later, so this definition never runs"
+					out = append(out, luafsm.Finding{File: script, Line: line, Col: 1, Text: text})
+				}
+			}
+		}
+	}
+	return limited(out, findingsMax)
+}
+
 // unusedDefinitions reports a migrate that can't run, and parameters that never get their argument.
 func unusedDefinitions(all []defined) (out []luafsm.Finding) {
 	for _, d := range all {

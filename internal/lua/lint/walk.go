@@ -186,7 +186,7 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 			c.helpers = append(c.helpers, inner)
 		}
 	}
-	inner.outer = c.fn
+	inner.outer, inner.client = c.fn, c.fn.client
 	c.bodies[f] = inner
 	c.fn.inner = append(c.fn.inner, inner)
 	if inner.method != 0 {

@@ -45,7 +45,8 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	cache := scriptCache{}
 	related := withModules(withUsers(scripts, t.After.Scripts(), cache), t.After.Scripts())
 	all, _ := definitions(scripts, cache)
-	warnings := slices.Concat(warningsAmong(related, &t.After, cache), undefinedMethods(all, t.After), unknownToClients(scripts, t.After, cache))
+	warnings := slices.Concat(warningsAmong(related, &t.After, cache), undefinedMethods(all, t.After), unknownToClients(scripts, t.After, cache),
+		replacedSpecials(scripts, all, t.After))
 	var notes []string
 	for _, s := range scripts {
 		if slices.Contains(t.After.Scripts(), s) { // an outdated startup file is skipped

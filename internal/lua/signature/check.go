@@ -113,6 +113,9 @@ func (c *checker) reportTag(s *script, a *annotation) {
 	c.report(s, a.position, "@%.64s: unknown annotation%s", a.tag, advice)
 }
 
+// foreignClassTags are what other documentation tools use for the fields and parents of a class.
+var foreignClassTags = []string{"attr", "attribute", "augments", "extends", "fld", "implements", "inherits", "ivar", "member", "prop", "property", "tfield"}
+
 func declares(tag string) bool { return tag == "class" || tag == "alias" || tag == "field" }
 
 // run checks the annotations in a run that have, or resemble, a wanted tag.
@@ -126,7 +129,9 @@ func (c *checker) run(s *script, r *run, wanted func(tag string) bool) {
 				c.reportFault(s, &a)
 			}
 		case !slices.Contains(tags, a.tag):
-			if tag := meant(a.tag); tag != "" && wanted(tag) {
+			// A strict object has always been allowed the tags of other tools, so they get only a warning.
+			isForeign := hasClass && !c.strict && wanted("field") && slices.Contains(foreignClassTags, a.tag)
+			if tag := meant(a.tag); tag != "" && wanted(tag) || isForeign {
 				c.reportTag(s, &a)
 			}
 		case wanted(a.tag):
