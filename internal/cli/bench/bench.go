@@ -210,14 +210,23 @@ func (r *run) connect(ctx context.Context) error {
 	return nil
 }
 
-// idleWorkers counts the workers that added nothing to the measured rate.
+// busyRounds is how often one worker's pipeline must have turned over before another counts as idle.
+// In a shorter run, a worker may simply not have had its turn.
+const busyRounds = 100
+
+// idleWorkers counts the workers that added nothing to the measured rate, although others did.
 func (r *run) idleWorkers() (idle int) {
+	var most uint64
 	for _, w := range r.workers {
 		w.mu.Lock()
 		if w.inWindow == 0 {
 			idle++
 		}
+		most = max(most, w.inWindow)
 		w.mu.Unlock()
+	}
+	if most < busyRounds*uint64(r.o.Pipeline) {
+		return 0
 	}
 	return idle
 }

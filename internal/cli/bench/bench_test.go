@@ -360,20 +360,23 @@ func TestSingulars(t *testing.T) {
 	}
 }
 
-// A client that the cluster does not serve during the run must not count as load without a word.
-func TestIdleClientsAreReported(t *testing.T) {
-	k := &counterNode{overrideResponse: func(n int64, _ wire.Request, b []byte) ([]byte, bool) {
-		if n == 1 {
-			time.Sleep(2 * time.Second) // blocks one connection until after the run
+// A client that the cluster does not serve is counted, unless the run was too short to tell.
+func TestIdleWorkers(t *testing.T) {
+	for _, c := range []struct {
+		acknowledged []uint64
+		want         int
+	}{
+		{[]uint64{500, 1}, 0},
+		{[]uint64{500, 0, 0}, 2},
+		{[]uint64{150, 0}, 0},
+		{[]uint64{0}, 0},
+	} {
+		r := &run{o: Options{Pipeline: 2}}
+		for _, n := range c.acknowledged {
+			r.workers = append(r.workers, &worker{inWindow: n})
 		}
-		return b, false
-	}}
-	var warnings []string
-	_, err := Run(t.Context(), Options{
-		Config: client.Config{Addrs: []string{k.start(t)}, Timeout: wiretest.Patience}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
-		Duration: 50 * time.Millisecond, Warn: func(text string) { warnings = append(warnings, text) },
-	})
-	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "of the 2 clients had no call acknowledged") {
-		t.Errorf("%v, warnings %q", err, warnings)
+		if got := r.idleWorkers(); got != c.want {
+			t.Errorf("%v: %d idle workers, want %d", c.acknowledged, got, c.want)
+		}
 	}
 }
