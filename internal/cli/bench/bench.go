@@ -126,13 +126,13 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		report.CheckDetail = "no call succeeded"
 		return report, fmt.Errorf("%w: %w", ErrNothing, last)
 	}
-	if idle := r.idleWorkers(); idle > 0 && o.Warn != nil && ctx.Err() == nil {
-		o.Warn(fmt.Sprintf("%d of the %d clients had no call acknowledged during the run; the cluster may admit fewer connections", idle, o.Clients))
-	}
 	// Check the acknowledged calls even after an interrupt.
 	if err := r.finalCheck(context.WithoutCancel(ctx), report, before, skip != ""); err != nil {
 		report.Check, report.CheckDetail = CheckIncomplete, err.Error()
 		return report, fmt.Errorf("%w: %w", ErrIncomplete, err)
+	}
+	if o.Warn != nil {
+		r.warnOfFullNodes(ctx)
 	}
 	if report.Check == CheckFailed {
 		return report, fmt.Errorf("%w: %s", ErrCheck, report.CheckDetail)
@@ -210,25 +210,15 @@ func (r *run) connect(ctx context.Context) error {
 	return nil
 }
 
-// busyRounds is how often one worker's pipeline must have turned over before another counts as idle.
-// In a shorter run, a worker may simply not have had its turn.
-const busyRounds = 100
-
-// idleWorkers counts the workers that added nothing to the measured rate, although others did.
-func (r *run) idleWorkers() (idle int) {
-	var most uint64
-	for _, w := range r.workers {
-		w.mu.Lock()
-		if w.inWindow == 0 {
-			idle++
+// warnOfFullNodes warns of each node that has too many clients. Its surplus clients keep reconnecting,
+// so they add little load, but get no errors.
+func (r *run) warnOfFullNodes(ctx context.Context) {
+	isFull := func(a client.Alarm) bool { return a.Name == wire.AlarmTooManyClients }
+	for _, w := range r.workers[:min(len(r.workers), len(r.o.Addrs))] {
+		if s, err := w.c.NodeStatus(ctx); err == nil && slices.ContainsFunc(s.Alarms, isFull) {
+			r.o.Warn(fmt.Sprintf("%s has the alarm %s, so fewer than %d clients may have been connected at once", s.Name, wire.AlarmTooManyClients, r.o.Clients))
 		}
-		most = max(most, w.inWindow)
-		w.mu.Unlock()
 	}
-	if most < busyRounds*uint64(r.o.Pipeline) {
-		return 0
-	}
-	return idle
 }
 
 func (r *run) close() {

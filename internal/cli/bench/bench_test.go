@@ -360,23 +360,32 @@ func TestSingulars(t *testing.T) {
 	}
 }
 
-// A client that the cluster does not serve is counted, unless the run was too short to tell.
-func TestIdleWorkers(t *testing.T) {
-	for _, c := range []struct {
-		acknowledged []uint64
-		want         int
-	}{
-		{[]uint64{500, 1}, 0},
-		{[]uint64{500, 0, 0}, 2},
-		{[]uint64{150, 0}, 0},
-		{[]uint64{0}, 0},
-	} {
-		r := &run{o: Options{Pipeline: 2}}
-		for _, n := range c.acknowledged {
-			r.workers = append(r.workers, &worker{inWindow: n})
+// A node that has too many clients causes no errors, so the report would claim more load than there was.
+func TestFullNodeIsReported(t *testing.T) {
+	for _, alarms := range [][]wire.Alarm{nil, {{Name: wire.AlarmTooManyClients}}} {
+		status, err := wire.EncodeNodeStatus(&wire.NodeStatus{Name: "n1", Alarms: alarms})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if got := r.idleWorkers(); got != c.want {
-			t.Errorf("%v: %d idle workers, want %d", c.acknowledged, got, c.want)
+		k := new(counterNode)
+		n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+			if r.Op == wire.OpStatus {
+				return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, codec.AppendBytes(codec.AppendArrayLen(nil, 1), status)))
+			}
+			return k.handle(c, r, b)
+		}}
+		addr, err := n.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(n.Stop)
+		var warnings []string
+		_, err = Run(t.Context(), Options{
+			Config: client.Config{Addrs: []string{addr}, Timeout: wiretest.Patience}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
+			Duration: time.Millisecond, Warn: func(text string) { warnings = append(warnings, text) },
+		})
+		if err != nil || len(warnings) != len(alarms) || len(alarms) > 0 && !strings.HasPrefix(warnings[0], "n1 has the alarm too_many_clients") {
+			t.Errorf("alarms %v: %v, warnings %q", alarms, err, warnings)
 		}
 	}
 }
