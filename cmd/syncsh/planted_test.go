@@ -433,13 +433,21 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	c.confs[1].Durability = "async"
 	c.restart(1)
 	awaitWarning(`durability: async on n2, fsync on n1`, c.addrs[0])
-	c.run("member", "remove", "n2")
+	// If n2 is the leader, the outcome of its removal may be unknown. With its id, a retry is safe.
+	members, err := c.client.Members(t.Context())
+	c.check(err)
+	n2, err := pickMember(members, "n2")
+	c.check(err)
+	c.eventually(func() error { return exec.Command("syncsh", "member", "remove", n2.ID, "-c", c.addrs[0]).Run() })
 	awaitWarning(`address \S+: node n2 is not a member`, c.addrs...)
 	for _, args := range [][]string{{"snapshot"}, {"backup", t.TempDir()}, {"export", "kv.data"}} {
-		out, err := exec.Command("syncsh", append(args, "--stale", "-c", c.addrs[1])...).CombinedOutput()
-		if err != nil || !bytes.Contains(out, []byte("n2 was removed from the cluster")) {
-			t.Errorf("%s from a removed node: %v\n%s", args[0], err, out)
-		}
+		c.eventually(func() error { // n2 may learn of its removal a moment later
+			out, err := exec.Command("syncsh", append(args, "--stale", "-c", c.addrs[1])...).CombinedOutput()
+			if err != nil || !bytes.Contains(out, []byte("n2 was removed from the cluster")) {
+				return fmt.Errorf("%s from a removed node: %v\n%s", args[0], err, out)
+			}
+			return nil
+		})
 	}
 }
 
