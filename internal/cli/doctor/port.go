@@ -51,7 +51,7 @@ func occupant(ctx context.Context, o Options) []Check {
 		s, err = statusAt(ctx, o.Addr, o.Client)
 	}
 	denied := client.CodeOf(err) == client.CodeDenied
-	id, _ := persist.ReadIdentity(o.Data) // likewise
+	id, _ := persist.ReadIdentity(o.Data) // disk reports an identity that this user may not read
 	switch {
 	case denied && locked:
 		return []Check{{"port", o.Addr, Skip, "could not check that the node there is the one that uses " + o.Data, "pass that node's --key-file"}}

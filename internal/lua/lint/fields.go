@@ -23,7 +23,7 @@ const (
 
 type fieldSet struct {
 	object string             // empty for a helper's parameter, which may be any object
-	in     command.MethodKind // 0 or kindParameter for a helper
+	in     command.MethodKind // 0 or kindParameter for a helper or a callback
 }
 
 // kindParameter marks an assignment to a helper's parameter other than self. The checker does not

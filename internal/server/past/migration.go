@@ -215,7 +215,8 @@ func (s *migrated) compare(r replay) *Migration {
 		}
 		l := Loss{Object: name, Before: before.CountValues(name), After: after.CountValues(name), Replayed: reference.CountValues(name)}
 		shrinks := l.After < l.Before && !(rose[name] && moved)
-		dropped, gone := 0, map[lua.LValue]int(nil)
+		var dropped int
+		var gone map[lua.LValue]int
 		if rose[name] {
 			gone = moves.gone(name)
 		}
