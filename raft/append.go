@@ -183,6 +183,7 @@ func (r *Raft) handleAppend(m *Message) {
 		// same in every leader's log, unless a quorum was put back to earlier copies of its
 		// logs. An acknowledgement would then count for entries that this member lacks.
 		if t, ok := r.log.term(r.commit); ok && endTerm > t {
+			r.contradicted = r.commit
 			r.alarm(AlarmLog, m.From, "append up to %d/%d conflicts with entries committed up to %d/%d", end, endTerm, r.commit, t)
 			return
 		}
@@ -198,6 +199,7 @@ func (r *Raft) handleAppend(m *Message) {
 			entries = entries[1:]
 		}
 		if t, _ := r.log.term(r.commit); prev != r.commit || prevTerm != t {
+			r.contradicted = r.commit
 			r.alarm(AlarmLog, m.From, "append after %d/%d conflicts with entries committed up to %d/%d", m.LogIndex, m.LogTerm, r.commit, t)
 			return
 		}

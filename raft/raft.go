@@ -26,6 +26,8 @@ type Raft struct {
 	snapshot  SnapshotMeta
 	configs   []configAt // ordered by index; the first comes from the snapshot or has an index <= log.base
 
+	contradicted Index // the commit index at the last AlarmLog; see Contradicted
+
 	// These fields track persistence. Saves are written in order.
 	lsn       LSN        // last Save issued
 	stored    LSN        // last durable Save

@@ -145,7 +145,7 @@ func (r *Raft) handleReadReply(m *Message) {
 		switch {
 		case p.id > ReadID(m.Round), m.Lease && !p.lease:
 			open = append(open, p)
-		case m.Reject:
+		case m.Reject, r.Contradicted():
 			r.lostReads = append(r.lostReads, p.id)
 		default:
 			r.answers = append(r.answers, ReadState{p.id, m.LogIndex})

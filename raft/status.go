@@ -56,6 +56,11 @@ func (r *Raft) Commit() Index { return r.commit }
 // modify them.
 func (r *Raft) Behind(i Index) []Entry { return r.log.after(i) }
 
+// Contradicted reports whether a leader's log conflicts with this member's committed entries.
+// That leader's read indexes say nothing about this member's state, so reads are lost. It ends when
+// the commit index advances, which takes a log that matches, or a snapshot that replaces it.
+func (r *Raft) Contradicted() bool { return r.contradicted != 0 && r.contradicted == r.commit }
+
 // Untrusted reports whether this member abstains from elections; see Initial.Untrusted.
 func (r *Raft) Untrusted() bool { return r.distrust.active }
 

@@ -49,7 +49,7 @@ func (l *loop) watchProgress() {
 		p.target, p.sampledAt, p.transferErr = r.Commit(), now, nil
 	}
 	p.lag = now - p.sampledAt
-	if p.lag > lagMax || l.Lags() {
+	if p.lag > lagMax || l.Lags() || r.Contradicted() {
 		p.served = false
 	}
 	l.confirmCaughtUp()
@@ -58,7 +58,7 @@ func (l *loop) watchProgress() {
 // confirmCaughtUp starts the barrier read, if one is needed and could succeed.
 func (l *loop) confirmCaughtUp() {
 	p := &l.progress
-	if p.served || p.reading || p.lag > lagMax || l.replica.Leader() == 0 {
+	if p.served || p.reading || p.lag > lagMax || l.replica.Leader() == 0 || l.replica.Contradicted() {
 		return
 	}
 	p.reading = true
@@ -137,6 +137,8 @@ func (l *loop) notReady(s *wire.NodeStatus) string {
 		return s.LogMissing
 	case s.Leader == "":
 		return "the node has no leader"
+	case l.replica.Contradicted():
+		return "the node's log contradicts the leader's"
 	case s.Diverged:
 		return "the node's state has diverged"
 	case s.CatchingUp:

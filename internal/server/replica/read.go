@@ -122,6 +122,8 @@ func (r *Replica) beginReads() {
 		case len(queries) == 0:
 		case r.Leader() == 0:
 			r.failReads(queries, command.CodeNoLeader, "no leader is known; an election may be in progress")
+		case r.Contradicted():
+			r.failReads(queries, command.CodeNoLeader, "this node's log contradicts the leader's; use another node")
 		default:
 			r.readRounds[ask()] = readRound{queries, r.mono, readKind(kind)}
 		}

@@ -136,6 +136,7 @@ type Core interface {
 	State() raft.State
 	Term() raft.Term
 	Leader() raft.ID // 0 if unknown
+	Contradicted() bool
 	Commit() raft.Index
 	Configuration() raft.Configuration // the current one, which may be uncommitted
 	Untrusted() bool                   // the member takes no part in elections
