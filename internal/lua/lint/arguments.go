@@ -50,6 +50,7 @@ func argumentsAmong(scripts []command.Script, called Called, cache scriptCache) 
 		c.callees = callees
 		c.signatures = signatures
 		c.collect()
+		c.followHelpers()
 		c.walk()
 		c.noteLostChanges()
 		used := c.methodUse()
@@ -154,7 +155,7 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 		return
 	}
 	name := c.builtinName(e.Func)
-	if library, field, ok := strings.Cut(name, "."); ok && c.inMachine() && !luafsm.IsGlobal(library) && luafsm.ModuleLacks("syncsh."+library, field) {
+	if library, field, ok := strings.Cut(name, "."); ok && !c.fn.chunk && !luafsm.IsGlobal(library) && luafsm.ModuleLacks("syncsh."+library, field) {
 		c.ignore(field, e.Line(), fmt.Sprintf("module syncsh.%s has no function '%s'", library, field))
 	}
 	if name == "pcall" || name == "xpcall" {

@@ -97,6 +97,7 @@ func (c *checker) useAssignedHelper(e, variable ast.Expr, field string) {
 
 // useHelper records that the current function refers to the helper l, in the expression e.
 func (c *checker) useHelper(e ast.Expr, l *local) {
+	l.body.mentions++
 	if e != nil {
 		c.bodies[e] = l.body
 	}

@@ -78,6 +78,9 @@ func findErrors(scripts []command.Script, known func(object string) bool, usualF
 		all = append(all, c)
 	}
 	for _, c := range all {
+		if !usualFormOnly {
+			c.followHelpers()
+		}
 		c.run()
 		if usualFormOnly && len(c.findings) == 0 { // Check also has the errors that only the compiler finds
 			if f := c.src.Compile(); f != nil {
@@ -184,8 +187,9 @@ type checker struct {
 	usualFormOnly bool
 
 	assignedHelpers assignedHelpers
-	functionFields  map[string]bool // see mayHoldFunction
-	moduleSets      map[string]bool // the fields that the script may set in the table that it returns
+	helperUses      map[*ast.FunctionExpr]helperUse // nil without followHelpers
+	functionFields  map[string]bool                 // see mayHoldFunction
+	moduleSets      map[string]bool                 // the fields that the script may set in the table that it returns
 
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
@@ -234,6 +238,9 @@ func (c *checker) report(name string, line int, format string, args ...any) {
 	if !c.dry {
 		f := c.spot(name, line)
 		f.Text = fmt.Sprintf(format, args...)
+		if c.fn.inHelper() {
+			f.Text += " (" + c.fn.within().title() + " uses this function)"
+		}
 		c.pending = append(c.pending, pending{fn: c.fn, f: f})
 	}
 }

@@ -54,7 +54,6 @@ func forbiddenInModules(scripts []command.Script, deployed *luafsm.Outline, cach
 		}
 		isOwn := func(call helperCall) bool { return own[call.fn] != nil }
 		c.calls, c.effects, c.findings = slices.DeleteFunc(c.calls, isOwn), slices.DeleteFunc(c.effects, isOwn), nil
-		c.changes = nil // reported above
 		c.checkHelpers(used)
 		out = append(out, c.findings...)
 	}

@@ -42,7 +42,7 @@ func (r reference) forbidden(kind command.MethodKind, used methodUse) string {
 		return r.object + ":" + r.member + " is not a query, so it can't be watched"
 	}
 	o := &checked{name: r.object, methods: map[string]command.MethodKind{r.member: kind}}
-	if from, _ := r.fn.context(); from != 0 {
+	if from, _ := r.fn.context(); from != 0 && !r.fn.inHelper() {
 		return wrongCall(from, o, r.member)
 	}
 	return wrongUse(helperCall{fn: r.fn, object: o, method: r.member}, used)

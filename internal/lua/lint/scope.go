@@ -49,10 +49,17 @@ type checkedFunc struct {
 	chunk  bool
 	// literal is true for a function expression, as opposed to a function statement.
 	literal bool
-	inner   []*checkedFunc  // nested functions
-	invokes []*checkedFunc  // the local functions and function expressions that it calls directly
-	uses    []moduleField   // the fields of modules that it refers to
-	stored  map[string]bool // see noteFunctionField
+	inner   []*checkedFunc    // nested functions
+	invokes []*checkedFunc    // the local functions and function expressions that it calls directly
+	uses    []moduleField     // the fields of modules that it refers to
+	stored  map[string]bool   // see noteFunctionField
+	syntax  *ast.FunctionExpr // nil for the chunk
+
+	// For a helper; see followHelpers:
+	user        *checkedFunc // the method as part of which it is checked, if any
+	mentions    int          // how often the script refers to it
+	directCalls int          // how many of those references call it
+	receives    []statePlace // the state that all those calls pass
 
 	// For finding lost changes:
 	params  []*local // without the one that receives the object
@@ -72,12 +79,15 @@ func (f *checkedFunc) context() (command.MethodKind, *checked) {
 	return m.method, m.object
 }
 
-// within returns the innermost method that is f or encloses f. If there is none, it returns
-// an empty checkedFunc.
+// within returns the innermost method that is f, encloses f or is its user. If there is none, it
+// returns an empty checkedFunc.
 func (f *checkedFunc) within() *checkedFunc {
 	for ; f != nil; f = f.outer {
 		if f.method != 0 {
 			return f
+		}
+		if f.user != nil {
+			return f.user
 		}
 	}
 	return &checkedFunc{}

@@ -342,17 +342,10 @@ func (c *checker) checkEffects(used methodUse) {
 			e.at.Text = e.method + ": not available in query methods; " + name + " makes this call indirectly"
 			c.findings = append(c.findings, e.at)
 		}
-		// Check has always accepted this, and the assignments below. Clients have their own after.
+		// Check has always accepted this. Clients have their own after.
 		if name, ok := methods[command.Local]; ok && len(methods) == 1 && e.method != "after" && !c.usualFormOnly {
 			e.at.Text = e.method + ": not available in local methods; " + name + " makes this call indirectly"
 			c.findings = append(c.findings, e.at)
-		}
-	}
-	for _, change := range c.changes {
-		methods := used[change.fn]
-		if name, ok := methods[command.QueryOnly]; ok && len(methods) == 1 && !c.usualFormOnly {
-			change.at.Text = "query methods can't change state; " + name + " makes this assignment indirectly"
-			c.findings = append(c.findings, change.at)
 		}
 	}
 }

@@ -187,6 +187,8 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 		}
 	}
 	inner.outer, inner.client = c.fn, c.fn.client
+	use := c.helperUses[f]
+	inner.syntax, inner.user = f, use.method
 	c.bodies[f] = inner
 	c.fn.inner = append(c.fn.inner, inner)
 	if inner.method != 0 {
@@ -204,6 +206,9 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 			l.holds = statePlace{object: inner.object, root: true}
 		} else {
 			inner.params = append(inner.params, l)
+			if i < len(use.params) && !self {
+				l.holds = use.params[i]
+			}
 		}
 	}
 	c.block(f.Stmts)
@@ -307,6 +312,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 		c.applied = e.Func
 		c.expr(e.Func)
 		c.noteInvoked(e.Func)
+		c.noteHelperCall(e)
 		if o := c.definition(e); o != nil && c.dry && o.prototype == "" {
 			o.made++
 		}
