@@ -59,6 +59,8 @@ func (p *program) noteGivenUp(o *object, first, reason lua.LValue) {
 // have run on this Machine.
 func (m *Machine) Discarded() []Discarded { return slices.Clone(m.prog.discarded) }
 
+const doesNotFail = "which does not make it fail; call error instead"
+
 func discardedText(d *definition, mt *method, first, second lua.LValue) string {
 	results := brief(nil, first, 1)
 	if second != lua.LNil {
@@ -67,7 +69,7 @@ func discardedText(d *definition, mt *method, first, second lua.LValue) string {
 	advice := "which is ignored; assign to the fields of self"
 	switch {
 	case !lua.LVAsBool(first):
-		advice = "which does not make it fail; call error instead"
+		advice = doesNotFail
 	case mt == d.migrate:
 		advice += ", or add stepwise = true if it is a cursor"
 	}

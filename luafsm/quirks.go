@@ -128,6 +128,8 @@ const (
 	quirkNoActing quirk = 4
 	// A user's permissions can't be changed without new keys.
 	quirkPermissionsNeedKeys quirk = 4
+	// The state keeps no record of a migration step that ended with nil and a reason.
+	quirkGivenUpForgotten quirk = 4
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -45,7 +45,8 @@ type migration struct {
 	from, steps int64
 	cursor      string // msgpack; empty before the first step and after the last
 	err         string
-	waits       string // what blocked the last attempt at a step; see waits.go
+	waits       string     // what blocked the last attempt at a step; see waits.go
+	givenUp     lua.LValue // the reason that the last step returned, if any; see keyGivenUp
 }
 
 func readMigration(section *state.Table, view *state.Version, object string) (g migration, ok bool) {
@@ -56,7 +57,10 @@ func readMigration(section *state.Table, view *state.Version, object string) (g 
 	if !ok {
 		return g, false
 	}
-	return migration{numberOf(t, view, "from"), numberOf(t, view, "steps"), textOf(t, view, "cursor"), textOf(t, view, "error"), textOf(t, view, "waits")}, true
+	return migration{
+		from: numberOf(t, view, "from"), steps: numberOf(t, view, "steps"),
+		cursor: textOf(t, view, "cursor"), err: textOf(t, view, "error"), waits: textOf(t, view, "waits"),
+	}, true
 }
 
 // putMigration records an object's progress, or removes the record if g is nil.
@@ -132,6 +136,7 @@ func (p *program) step(o *object, g *migration) error {
 		if cursor = x.L.Get(-2); lua.LVAsBool(cursor) {
 			next, err = x.appendValue(nil, nil, cursor, cursorBytesMax)
 		} else if reason := x.L.Get(-1); reason != lua.LNil {
+			g.givenUp = reason
 			p.noteGivenUp(o, cursor, reason)
 		}
 		if x.L.Pop(2); errors.As(err, new(*failure)) {
@@ -196,6 +201,7 @@ func (u *upgrade) beginSteps(o *object, g migration) error {
 			return nil
 		}
 	}
+	u.m.forgetGivenUp()
 	u.m.putMigration(o.name, &g)
 	u.roots.put(o.withMigrating(true))
 	u.stepwise++
@@ -333,6 +339,7 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	m.begin()
 	if over = err == nil && next.cursor == ""; over {
 		m.putMigration(o.name, nil)
+		m.keepGivenUp(o.name, next.givenUp)
 		m.wakeTimers(o.name)
 	} else {
 		m.putMigration(o.name, &next)

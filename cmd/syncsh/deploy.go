@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -131,7 +132,6 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 	warnings = lint.Unreported(warnings, report)
 	writeWarnings(tty.Stderr, warnings)
 	report = o.withNotes(without(report, warnings), notes)
-	listWarnings(out, warnings, report)
 	for _, line := range report {
 		if deploy.IsWarning(line) {
 			fmt.Fprintln(tty.Stderr, line)
@@ -139,9 +139,11 @@ func (o *deployFlags) run(ctx context.Context, c *client.Client, args []string, 
 			fmt.Fprintln(tty.Stdout, line)
 		}
 	}
-	if err := repl.AwaitMigrations(ctx, c, given, report, tty.Stderr); err != nil {
+	var later strings.Builder // the warnings about the migrations
+	if err := repl.AwaitMigrations(ctx, c, given, report, tty.Stderr, io.MultiWriter(tty.Stderr, &later)); err != nil {
 		return err
 	}
+	listWarnings(out, warnings, slices.Concat(report, strings.Split(later.String(), "\n")))
 	if out["deployed"], out["report"] = deploy.ScriptNames(given), report; o.json {
 		return printJSON(out)
 	}

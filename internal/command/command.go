@@ -99,7 +99,8 @@ const (
 	ExecReadOnly QueryKind = 16 // [16, source, [arg...]]: runs a chunk of Lua as a query method
 	ExecDryRun   QueryKind = 17 // [17, source, [arg...]]: what an Exec would do (see Explanation)
 
-	PendingTimers QueryKind = 18 // some of the pending timers (see PendingQuery)
+	PendingTimers    QueryKind = 18 // some of the pending timers (see PendingQuery)
+	MigrationWarning QueryKind = 19 // [19]: a warning about how the latest stepwise migrations ended
 )
 
 // Head is the header of a command. It is encoded as [kind, session, serial, ...]. If the
@@ -253,7 +254,7 @@ func Split(cmd []byte) (h Head, fields []byte, err error) {
 }
 
 // queryLengths holds the minimum array length of each kind of query.
-var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2, ExecReadOnly: 3, ExecDryRun: 3, PendingTimers: 4}
+var queryLengths = [...]int{Query: 4, Get: 3, Describe: 1, Settings: 1, Explain: 4, Keys: 4, Users: 1, ListTimers: 1, ListMigrations: 1, Cancel: 2, Page: 10, CloseCursor: 2, Catalog: 5, ExplainAs: 5, Deployments: 2, ExecReadOnly: 3, ExecDryRun: 3, PendingTimers: 4, MigrationWarning: 1}
 
 // DecodeQueryKind reads the kind of a query and checks its number of fields; d is left at
 // the field after the kind.

@@ -28,11 +28,8 @@ const (
 
 // AwaitMigrations waits for the stepwise migrations in a deploy report to finish or halt,
 // and writes their progress to w. It fails if one of the deploy's scripts is dropped meanwhile.
-func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer) error {
-	return awaitMigrations(ctx, c, scripts, report, w, &stallDetector{warnings: w})
-}
-
-func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer, stalls *stallDetector) error {
+func AwaitMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w, warnings io.Writer) error {
+	stalls := stallDetector{warnings: warnings}
 	announces := func(suffix string) bool {
 		return slices.ContainsFunc(report, func(line string) bool { return strings.HasSuffix(line, suffix) })
 	}
@@ -53,7 +50,7 @@ func awaitMigrations(ctx context.Context, c *client.Client, scripts []command.Sc
 			return &client.Error{Code: client.CodeScript, Message: Progress(list.Migrations[0]) + ": " + list.Migrations[0].Error +
 				"; the scripts are deployed, but the object stays unavailable until the migration resumes: when you deploy a corrected script or, if it exceeded the state quota, when there is room"}
 		case list.Pending == 0:
-			return checkOutcome(ctx, c, scripts, targets, stalls.warnings)
+			return checkOutcome(ctx, c, scripts, targets, warnings)
 		default:
 			for _, m := range list.Migrations {
 				targets[m.Object] = m.To
@@ -104,9 +101,18 @@ func (d *stallDetector) observe(migrations []client.Migration) {
 // migration is left. A drop also ends a migration, which then looks as if it had finished.
 func checkOutcome(ctx context.Context, c *client.Client, scripts []command.Script, targets map[string]uint64, warnings io.Writer) error {
 	const meanwhile = " while the migration was running"
+	const unknown = "the scripts were deployed and the migration has ended, but its outcome is unknown: %w"
+	warning, err := c.MigrationWarning(ctx)
+	switch code := client.CodeOf(err); {
+	case code == client.CodeBadArgument, code == client.CodeDenied: // the node is too old to know
+	case err != nil:
+		return fmt.Errorf(unknown, err)
+	case warning != "":
+		fmt.Fprintln(warnings, command.Warning+warning)
+	}
 	d, err := c.Describe(ctx)
 	if err != nil {
-		return fmt.Errorf("the scripts were deployed and the migration has ended, but its outcome is unknown: %w", err)
+		return fmt.Errorf(unknown, err)
 	}
 	for _, s := range scripts {
 		switch current, ok := deploy.Deployed(&d, s.Name); {
@@ -130,7 +136,7 @@ func checkOutcome(ctx context.Context, c *client.Client, scripts []command.Scrip
 // FollowMigrations is like AwaitMigrations, but writes a failure to w as a warning, because
 // the input that follows may correct it. It fails only if it is interrupted.
 func FollowMigrations(ctx context.Context, c *client.Client, scripts []command.Script, report []string, w io.Writer) error {
-	err := AwaitMigrations(ctx, c, scripts, report, w)
+	err := AwaitMigrations(ctx, c, scripts, report, w, w)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -149,7 +155,7 @@ func (c *Console) followMigrations(ctx context.Context, scripts []command.Script
 		return FollowMigrations(ctx, cl, scripts, report, c.err)
 	}
 	go func() {
-		if err := awaitMigrations(c.background, cl, scripts, report, io.Discard, &stallDetector{warnings: c.err}); err != nil && c.background.Err() == nil {
+		if err := AwaitMigrations(c.background, cl, scripts, report, io.Discard, c.err); err != nil && c.background.Err() == nil {
 			fmt.Fprintln(c.err, command.Warning+err.Error())
 		}
 	}()

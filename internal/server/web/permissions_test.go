@@ -88,6 +88,7 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendPendingTimers(nil, command.PendingQuery{Limit: 1}), allReaders},
 	{wire.OpQuery, command.AppendPendingTimers(nil, command.PendingQuery{Object: "board", Limit: 1}), boardReaders},
 	{wire.OpQuery, command.AppendListMigrations(nil), allReaders},
+	{wire.OpQuery, command.AppendMigrationWarning(nil), allReaders},
 	{wire.OpQuery, command.AppendDeploymentsQuery(nil, true), allReaders},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return board", nil), "DA"},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecDryRun, "return board", nil), "DA"},

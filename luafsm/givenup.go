@@ -1,0 +1,49 @@
+package luafsm
+
+import (
+	"fmt"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// A migration step that returns nil and a reason ends its migration as a success, although its author
+// probably meant it to fail. The machine section records the first such step that a tick runs, so that
+// the waiting deploy can learn of it from any node.
+const keyGivenUp = "given_up"
+
+// keepGivenUp records the reason that an object's last step returned, which is Go's nil if there is none.
+// It stores only a string's text, because other values may hold functions.
+func (m *Machine) keepGivenUp(object string, reason lua.LValue) {
+	machine := m.store.Section(sectionMachine)
+	if reason == nil || m.limits.has(quirkGivenUpForgotten) || machine.GetString(nil, keyGivenUp) != lua.LNil {
+		return
+	}
+	text, _ := reason.(lua.LString)
+	t := m.store.NewTable(0, 2)
+	sure(t.SetString("object", lua.LString(object)), t.SetString("reason", lua.LString(clipError(string(text)))))
+	sure(machine.SetString(keyGivenUp, t.UserData()))
+}
+
+// forgetGivenUp removes the record before a migration begins, unless another is running, whose
+// deploy has yet to read it.
+func (m *Machine) forgetGivenUp() {
+	machine := m.store.Section(sectionMachine)
+	if running, _ := m.Migrations(); running == 0 && machine.GetString(nil, keyGivenUp) != lua.LNil {
+		sure(machine.SetString(keyGivenUp, lua.LNil))
+	}
+}
+
+// givenUpWarning returns the warning about the recorded step, or "" if there is none.
+func (v *Version) givenUpWarning() string {
+	t, ok := state.TableOf(v.state.Section(sectionMachine).GetString(v.state, keyGivenUp))
+	if !ok {
+		return ""
+	}
+	results := "nil and a reason"
+	if reason := textOf(t, v.state, "reason"); reason != "" {
+		results = fmt.Sprintf("nil, %q", reason)
+	}
+	return fmt.Sprintf("%s:migrate returned %s, %s", textOf(t, v.state, "object"), results, doesNotFail)
+}
