@@ -78,6 +78,9 @@ func objectFunction(L *lua.LState) int {
 
 func (x *exec) objectOptions(d *definition, t *state.Table) {
 	t.Each(x.view, func(k, v lua.LValue) bool {
+		if name, ok := k.(lua.LString); ok {
+			d.options = append(d.options, string(name))
+		}
 		if k == lua.LString("stepwise") && !x.limits.has(quirkNoSteps) {
 			d.stepwise = lua.LVAsBool(v)
 			return true

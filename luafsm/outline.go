@@ -119,6 +119,12 @@ func (o Outline) Lacks(definition, method string) bool {
 	}
 }
 
+// LacksOption reports whether there is a definition with this name, and it was not given the option.
+func (o Outline) LacksOption(definition, option string) bool {
+	d := o.prog.defs[definition]
+	return d != nil && !slices.Contains(d.options, option)
+}
+
 // Export returns the type of the value at a path in a module's table. The known result is false
 // if an __index function may supply the value, or if the path leads through a string or false.
 func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {

@@ -40,8 +40,9 @@ type definition struct {
 	name      string
 	prototype string // set by object(name, prototype); the object shares the prototype's methods
 	version   int
-	stepwise  bool // migrate runs in steps
-	strict    bool // annotations are enforced
+	stepwise  bool     // migrate runs in steps
+	strict    bool     // annotations are enforced
+	options   []string // the names of those that were set, for the linter
 	script    string
 	doc       string
 	line      int

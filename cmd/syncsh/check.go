@@ -24,7 +24,8 @@ func newCheck() *cobra.Command {
 		Long: `Does what a deploy to a new cluster would: checks file names, encoding, syntax
 and the static rules, loads the scripts and runs each init. Prints each finding as
 'file:line:col: message', and exits with 1 if there are any. It has no state to run
-migrate on: use 'syncsh deploy --dry-run' or 'syncsh rehearse' for that.
+migrate on: use 'syncsh deploy --dry-run' or 'syncsh rehearse' for that. It searches
+the other methods for common mistakes, but only 'syncsh test' runs them.
 
 Invalid annotations (such as a malformed ---@param) and escapes that Lua 5.1 lacks
 (\x, \u, \z) are only warnings, except for the annotations of a strict object. So

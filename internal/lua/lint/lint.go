@@ -163,6 +163,7 @@ type checker struct {
 	signatures *signature.Lazy    // of callees
 	made       []madeCall         // for Arguments: the calls of those methods
 	asyncCalls []asyncCall        // for Arguments
+	forwards   []forward
 	topReads   []topAccess
 	topWrites  []topAccess
 	requires   []Require

@@ -37,7 +37,38 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool, ca
 func Unresolved(scripts []command.Script, loaded luafsm.Outline) []luafsm.Finding {
 	cache := scriptCache{}
 	all, _ := definitions(scripts, cache)
-	return slices.Concat(undefinedMethods(all, loaded), unknownToClients(scripts, loaded, cache), replacedSpecials(scripts, all, loaded))
+	return unresolved(scripts, all, loaded, cache)
+}
+
+func unresolved(scripts []command.Script, all []defined, loaded luafsm.Outline, cache scriptCache) []luafsm.Finding {
+	return slices.Concat(
+		undefinedMethods(all, loaded),
+		unknownToClients(scripts, loaded, cache),
+		replacedSpecials(scripts, all, loaded),
+		nilOptions(scripts, loaded, cache),
+	)
+}
+
+// nilOptions reports each option of an object that is taken from a variable or a field which turns
+// out to be nil, as in {strict = config.stict}.
+func nilOptions(scripts []command.Script, loaded luafsm.Outline, cache scriptCache) (out []luafsm.Finding) {
+	for _, s := range scripts {
+		c := cache.walked(s)
+		if c == nil || !slices.Contains(loaded.Scripts(), s) {
+			continue
+		}
+		for _, name := range loaded.Defined(s.Name) {
+			o := c.objects[name]
+			for _, option := range []string{"stepwise", "strict", "version"} {
+				if o != nil && rootName(o.options[option]) != "" && loaded.LacksOption(name, option) {
+					line := o.options[option].Line()
+					text := "object " + name + ": the value of " + option + " is nil, so the option is not set"
+					out = append(out, luafsm.Finding{File: s.Name, Line: line, Col: c.src.Column(option, line, 0), Text: text})
+				}
+			}
+		}
+	}
+	return limited(out, findingsMax)
 }
 
 // undefinedMethods reports the methods that the scripts define inside a function, and that don't exist

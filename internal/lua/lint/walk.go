@@ -313,6 +313,7 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 		c.expr(e.Func)
 		c.noteInvoked(e.Func)
 		c.noteHelperCall(e)
+		c.noteForward(e)
 		if o := c.definition(e); o != nil && c.dry && o.prototype == "" {
 			o.made++
 		}

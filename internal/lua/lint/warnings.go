@@ -32,6 +32,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline, cache scr
 		Escapes(scripts),
 		argumentsAmong(scripts, calledByScripts(scripts, deployed), cache),
 		strictComments(scripts),
+		forwardedAnnotations(scripts, cache),
 		forbiddenInModules(scripts, deployed, cache),
 		objectsAtLoad(scripts, isObject, cache),
 		acceptedErrors(scripts),
@@ -45,8 +46,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 	cache := scriptCache{}
 	related := withModules(withUsers(scripts, t.After.Scripts(), cache), t.After.Scripts())
 	all, _ := definitions(scripts, cache)
-	warnings := slices.Concat(warningsAmong(related, &t.After, cache), undefinedMethods(all, t.After), unknownToClients(scripts, t.After, cache),
-		replacedSpecials(scripts, all, t.After))
+	warnings := slices.Concat(warningsAmong(related, &t.After, cache), unresolved(scripts, all, t.After, cache))
 	var notes []string
 	for _, s := range scripts {
 		if slices.Contains(t.After.Scripts(), s) { // an outdated startup file is skipped
