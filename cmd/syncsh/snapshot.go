@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 func newSnapshot() *cobra.Command {
@@ -32,10 +34,15 @@ half of --timeout, or with --stale, the snapshot has what the node has applied.`
 		if err == nil && f.conf.Mode != client.Stale && (status.Leader == "" || status.CatchingUp) {
 			warnings = append(warnings, status.Name+" has no leader or is catching up, so the snapshot may lack acknowledged calls")
 		}
+		out := map[string]any{"index": index}
 		if err == nil {
+			out["node"] = status.Name
 			warnings = append(warnings, doubtsAboutCopy(status, "snapshot")...)
 		}
-		return f.print(withWarnings(cmd, map[string]any{"index": index}, warnings), "snapshot at index %d", index)
+		if err == nil && len(f.conf.Addrs) > 1 && !f.json {
+			fmt.Fprintln(tty.Stderr, "only "+status.Name+" took a snapshot; for another node, pass its address alone")
+		}
+		return f.print(withWarnings(cmd, out, warnings), "snapshot at index %d", index)
 	})
 	return cmd
 }

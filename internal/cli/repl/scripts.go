@@ -128,7 +128,9 @@ func dotLoad(ctx context.Context, c *Console, arg string) error {
 	}
 	if s := read[0]; !deploy.DefinesObjects(s.Source) {
 		if deploy.OnlyModule(s) && c.Session.Refresh(ctx) == nil { // client code can run without a cluster
-			if _, deployed := deploy.Deployed(c.Session.Description(), s.Name); deployed {
+			// The module lib/money.lua is deployed as lib.money.lua.
+			sameFile := func(deployed command.Script) bool { return strings.HasSuffix("."+deployed.Name, "."+s.Name) }
+			if slices.ContainsFunc(c.Session.Description().Scripts, sameFile) {
 				fmt.Fprintf(c.err, "warning: %s is a module, so it runs here and is not deployed; use 'syncsh deploy', or load a script that requires it\n", s.Name)
 			}
 		}

@@ -23,6 +23,9 @@ const warningsMax = 100
 // guard are in between.
 const pcallLevel = 3
 
+// actingLevel is the same for acting_as, which has no guard.
+const actingLevel = 2
+
 // openUsages makes each function that syncsh adds to Lua warn about input that it ignores.
 func (s *Session) openUsages() {
 	for _, u := range slices.Concat(luastd.CommonUsages, luastd.ClientUsages) {
@@ -37,7 +40,7 @@ func (s *Session) openUsages() {
 func (s *Session) Checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		if u.Surplus(l.GetTop()) != "" {
-			s.Warn(l, u.Surplus(written(l)))
+			s.Warn(l, u.Surplus(s.written(l)))
 		}
 		if u.OptionsAt > 0 && !u.Checked {
 			s.checkOptions(l, u)
@@ -52,7 +55,7 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 	if len(args) <= len(m.Params) || slices.Contains(m.Params, "...") {
 		return
 	}
-	for i := len(m.Params); i < min(len(args), written(l)-1); i++ {
+	for i := len(m.Params); i < min(len(args), s.written(l)-1); i++ {
 		if args[i] != lua.LNil {
 			s.warnOfSurplus(l, object, m, i)
 			return
@@ -104,13 +107,18 @@ func (s *Session) warnOfSurplus(l *lua.LState, object string, m command.Method, 
 // written returns how many of the running function's arguments its caller spelled out. The
 // others are no mistake: it is common in Lua to drop the further results of a call, as in
 // json.encode(s:gsub(" ", "")), and the further arguments of a callback.
-func written(l *lua.LState) int {
+func (s *Session) written(l *lua.LState) int {
 	if n, ok := luacode.Written(l, 1); ok {
 		return n
 	}
-	if caller := luacode.Caller(l); caller.Exists() && caller.Function() == untraced {
+	switch caller := luacode.Caller(l); {
+	case !caller.Exists():
+	case caller.Function() == untraced:
 		n, _ := luacode.Written(l, pcallLevel)
 		return n - 1
+	case s.builtin("acting_as") == caller.Function():
+		n, _ := luacode.Written(l, actingLevel)
+		return n - 2 // the name and the function
 	}
 	return 0
 }
@@ -118,7 +126,7 @@ func written(l *lua.LState) int {
 func (s *Session) checkOptions(l *lua.LState, u luastd.Usage) {
 	options, ok := l.Get(u.OptionsAt).(*lua.LTable)
 	if !ok {
-		if text := u.WrongOptions(typeName(l.Get(u.OptionsAt))); text != "" && written(l) >= u.OptionsAt {
+		if text := u.WrongOptions(typeName(l.Get(u.OptionsAt))); text != "" && s.written(l) >= u.OptionsAt {
 			s.Warn(l, text)
 		}
 		return
@@ -132,7 +140,7 @@ func (s *Session) checkOptions(l *lua.LState, u luastd.Usage) {
 // text is empty. A warning is reported once, however often the line runs.
 func (s *Session) Warn(l *lua.LState, text string) {
 	if text != "" {
-		s.warnOnce(cmp.Or(host{l}.Place(1), host{l}.Place(pcallLevel)) + text)
+		s.warnOnce(cmp.Or(host{l}.Place(1), host{l}.Place(actingLevel), host{l}.Place(pcallLevel)) + text)
 	}
 }
 
