@@ -11,9 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/zeebo/xxh3"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -140,22 +138,12 @@ type unnamed struct {
 type SnapshotWriter struct {
 	unnamed
 	hash   xxh3.Hasher
-	enc    *zstd.Encoder
+	enc    *encoder
 	raw    []byte // uncompressed content of the current block
 	out    []byte // encoded block
 	blocks uint64
 	total  uint64
 }
-
-// encoders pools zstd encoders, each of which has a few hundred kilobytes of tables.
-var encoders = sync.Pool{New: func() any {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithLowerEncoderMem(true), zstd.WithWindowSize(snapshotBlockBytes), zstd.WithEncoderCRC(false))
-	if err != nil {
-		panic(fmt.Sprintf("persist: invalid compressor options: %v", err)) // the options are constant
-	}
-	return enc
-}}
 
 // CreateSnapshot starts a snapshot of the state as of the given index. The snapshot becomes
 // visible once Finish has returned nil.
@@ -173,7 +161,7 @@ func (d *Dir) createSnapshot(tmp string, meta raft.SnapshotMeta) (*SnapshotWrite
 	if err != nil {
 		return nil, err
 	}
-	w := &SnapshotWriter{unnamed: u, enc: encoders.Get().(*zstd.Encoder)}
+	w := &SnapshotWriter{unnamed: u, enc: encoders.Get().(*encoder)}
 	if w.put(head); w.err != nil {
 		w.Abort()
 		return nil, w.err
