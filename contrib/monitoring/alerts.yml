@@ -100,6 +100,12 @@ groups:
         annotations:
           summary: The leader keeps changing
           description: "Calls wait during each election. Look for an overloaded host, a slow disk or packet loss."
+      - alert: SyncshNodeRestarts # each outage of a crash loop may be too short for SyncshNodeDown
+        expr: changes(syncsh_start_time_seconds[30m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting"
+          description: "See its log, and whether the kernel kills it for lack of memory."
       - alert: SyncshSlowDisk
         expr: rate(syncsh_log_write_seconds_total[5m]) / rate(syncsh_log_writes_total[5m]) > 0.03
         for: 10m

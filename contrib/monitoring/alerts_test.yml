@@ -306,6 +306,15 @@ tests:
       - expr: count by (job) (ALERTS{alertname="SyncshLeaderChanges"})
         eval_time: 30m
         exp_samples: [{labels: '{job="shop"}', value: 1}]
+  - name: a crash loop, and a node that was restarted twice
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_start_time_seconds{job="shop",instance="n1"}', values: '1 _ 120 _ 240 _ 360 _ 480'}
+      - {series: 'syncsh_start_time_seconds{job="shop",instance="n2"}', values: '1 1 120 120 240x4'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="SyncshNodeRestarts"})
+        eval_time: 8m
+        exp_samples: [{labels: '{instance="n1"}', value: 1}]
   - name: a distant member, a rolling restart and one interrupted call are normal
     interval: 1m
     input_series:

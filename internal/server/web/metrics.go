@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -19,6 +20,9 @@ const (
 	durationBitsMin = 6
 	durationBitsMax = 24
 )
+
+// started is when this process started.
+var started = time.Now()
 
 // getMetrics handles GET /metrics. It exports the connected node's status and the call
 // counts behind `syncsh top`, without contacting any other node.
@@ -44,6 +48,7 @@ func (s *Server) getMetrics(w http.ResponseWriter, r *http.Request, a *account, 
 		open, runs := s.node.LiveQueries()
 		m.gauge("syncsh_live_queries", "Number of subscriptions to live queries.", float64(open))
 		m.counter("syncsh_live_query_runs_total", "Number of times that a live query has run.", float64(runs))
+		m.gauge("syncsh_start_time_seconds", "When the process started, in Unix time.", float64(started.Unix()))
 		m.process()
 	}
 	return s.answers.reply(w, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", m.text)
