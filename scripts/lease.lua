@@ -194,6 +194,7 @@ function Lease:hold(ttl, on_lost)
     end
   end)
   function handle:attach(key, value)
+    guards.check_colon(self, "attach")
     return lease:attach(id, key, value)
   end
   function handle:release()

@@ -367,6 +367,7 @@ function Registry:announce(service, id, data, ttl, on_lost)
     end
   end, {renewal = true})
   function handle:update(new)
+    guards.check_colon(self, "update")
     local before = data
     data = new
     local responded, result = pcall(function() return not over and register() ~= nil end)

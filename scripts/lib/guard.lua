@@ -152,4 +152,13 @@ function guards.check_callback(name, f)
   end
 end
 
+-- Rejects handle.method(x), which would take x for the handle and lose it.
+---@param handle any
+---@param method string
+function guards.check_colon(handle, method)
+  if handle ~= nil and (type(handle) ~= "table" or type(handle[method]) ~= "function") then
+    error(method .. " is called with a colon, as in handle:" .. method .. "(...)", 0)
+  end
+end
+
 return guards

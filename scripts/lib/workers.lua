@@ -9,6 +9,24 @@ local function is_seconds(n, least)
   return type(n) == "number" and n >= least and n <= 86400
 end
 
+local crash_codes = {not_found = true, bad_argument = true, denied = true}
+local crash_patterns = {"%d: attempt to ", "%d: bad argument ", "%d: no object or variable ", " called with a colon"}
+
+-- Returns whether a callback's error looks like a bug, rather than a job that fails on purpose.
+---@param problem any
+---@return boolean
+local function is_crash(problem)
+  if type(problem) == "table" then
+    return crash_codes[problem.code] == true
+  end
+  for _, pattern in ipairs(crash_patterns) do
+    if tostring(problem):find(pattern) then
+      return true
+    end
+  end
+  return false
+end
+
 -- Calls f with a watch on the number of ready jobs.
 local function with_changes(queue, watch, f)
   local changes = watch({object = queue, path = {"ready_count"}, signals = {"ready"}})
@@ -108,6 +126,7 @@ function workers.run(queue, watch, work, seconds, delay)
   end
   local worker = {done = 0, failed = 0, stopped = false}
   local taker, report, watching = {seconds = seconds}, guards.reporter(), nil
+  local crashed = false
   function worker:stop()
     self.stopped = true
     if watching then
@@ -138,9 +157,16 @@ function workers.run(queue, watch, work, seconds, delay)
       end
     end
     function job:ack() return settle("ack") end
-    function job:fail(after_seconds) return settle("fail", after_seconds) end
+    function job:fail(after_seconds)
+      guards.check_colon(self, "fail")
+      return settle("fail", after_seconds)
+    end
     guards.computed(job, "lost", function() return not valid and guard.lost() end)
     local ok, problem = pcall(work, job.value, job)
+    if not ok and not crashed and is_crash(problem) then
+      crashed = true
+      guards.warn("a job failed after this error: " .. tostring(problem))
+    end
     local settled, trouble = pcall(function() return ok and job:ack() or not ok and job:fail(delay or 1) end)
     guard.stop()
     if not settled then
