@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -66,32 +67,46 @@ func looksCheckable(doc string) bool {
 
 var functionParam = regexp.MustCompile(`@param\s+\S+\s+fun(ction)?\b`)
 
-var strictComment = regexp.MustCompile(`^\s*--+\s*@strict\b`)
+// decorator matches a comment that looks as if it set an option or a method's kind. In LuaLS,
+// "@version 5.1" is about Lua's version.
+var decorator = regexp.MustCompile(`^\s*--+\s*@(?:(strict|stepwise|replicated|query)(?:_sync)?\b|(version)[\s=(]+(\d+)\)?\s*$)`)
 
-// strictComments reports "---@strict", which looks like the option strict but is only a comment.
-// It skips the scripts that do set the option.
-func strictComments(scripts []command.Script) (out []luafsm.Finding) {
+// decorators reports such comments, unless the code does what they say.
+func decorators(scripts []command.Script, cache scriptCache) (out []luafsm.Finding) {
 	for _, s := range scripts {
-		if !strings.Contains(s.Source, "@strict") || definesStrict(s) {
-			continue
-		}
 		for i, line := range strings.Split(strings.TrimPrefix(s.Source, "\ufeff"), "\n") {
-			if strictComment.MatchString(line) {
-				out = append(out, luafsm.Finding{File: s.Name, Line: i + 1, Col: strings.IndexByte(line, '@') + 1,
-					Text: `@strict has no effect; write object("name", {strict = true})`})
+			m := decorator.FindStringSubmatch(line)
+			if m == nil || m[3] == "1" || cache.walked(s) == nil {
+				continue
+			}
+			tag := m[1] + m[2]
+			if code := cache.walked(s).insteadOf(tag, cmp.Or(m[3], "true"), i+1); code != "" {
+				out = append(out, luafsm.Finding{File: s.Name, Line: i + 1, Col: strings.IndexByte(line, '@') + 1, Text: "@" + tag + " has no effect; write " + code})
 			}
 		}
 	}
 	return limited(out, findingsMax)
 }
 
-func definesStrict(s command.Script) bool {
-	if c := walked(s); c != nil {
-		for _, o := range c.objects {
-			if o.has("strict") {
-				return true
-			}
+// insteadOf returns the code that does what the decorator on a line says, or "" if the script has it.
+func (c *checker) insteadOf(tag, value string, line int) string {
+	if tag == "replicated" || tag == "query" {
+		next := slices.IndexFunc(c.defined, func(d defined) bool { return d.value.Line() > line })
+		if next < 0 {
+			return ""
+		}
+		if d := c.defined[next]; d.object != nil && !d.special() && d.kind.String() != tag {
+			return "function " + d.variable + "." + tag + ":" + d.name + "(...)"
+		}
+		return ""
+	}
+	for _, o := range c.objects {
+		if o.has(tag) {
+			return ""
 		}
 	}
-	return false
+	if tag == "version" && len(c.objects) == 0 { // a module may state its own version
+		return ""
+	}
+	return `object("name", {` + tag + " = " + value + "})"
 }

@@ -31,7 +31,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline, cache scr
 		unusedDefinitions(all),
 		Escapes(scripts),
 		argumentsAmong(scripts, calledByScripts(scripts, deployed), cache),
-		strictComments(scripts),
+		decorators(scripts, cache),
 		forwardedAnnotations(scripts, cache),
 		forbiddenInModules(scripts, deployed, cache),
 		objectsAtLoad(scripts, isObject, cache),
