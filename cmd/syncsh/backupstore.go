@@ -119,6 +119,9 @@ func (b *foundBackup) choose(ctx context.Context, store backup.Store, files []ba
 	for _, err := range choice.Ignored {
 		b.warn(fmt.Sprintf("ignoring a backup that can't be read, and that is older only by its modification time: %v", err))
 	}
+	for _, file := range choice.Corrupt {
+		b.warn("can't tell whether the backups that you named belong to the cluster of " + file + ", which is corrupt or unreadable")
+	}
 	if choice.File != "" {
 		b.warnIgnored("files that can't be read as backups", choice.Foreign)
 	}

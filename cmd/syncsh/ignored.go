@@ -157,6 +157,9 @@ var withoutReads = []string{
 	"timers discard", "timers retry", "top", "transfer", "user add", "user permit", "user remove",
 }
 
+// withoutCaller lists the commands that read the state without running a method.
+var withoutCaller = []string{"backup", "export", "scripts", "scripts show", "timers", "user list"}
+
 // ignoredFlags returns a warning for each flag that is set but has no effect.
 func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	ignored := func(why string, flags ...string) {
@@ -179,6 +182,9 @@ func ignoredFlags(cmd *cobra.Command, args []string) (warnings []string) {
 	name := strings.TrimPrefix(cmd.CommandPath(), "syncsh ")
 	if name == "status" || name == "top" || name == "members" {
 		ignored("on 'syncsh "+name+"'", "as")
+	}
+	if slices.Contains(withoutCaller, name) || name == "settings" && len(args) < 2 || strings.HasPrefix(name, "generate ") && len(args) == 0 {
+		ignored("on what 'syncsh "+name+"' reads: it sets caller(), but the permissions are the login's", "as")
 	}
 	switch {
 	case slices.Contains(withoutReads, name):

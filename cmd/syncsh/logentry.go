@@ -207,6 +207,9 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 	case n > 0 && c.Snapshot != nil && r.from == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown without --from\n", c.Snapshot.Index)
 	}
+	if last := uint64(c.LastIndex()); !none && r.to > last {
+		fmt.Fprintf(tty.Stderr, "syncsh: the log ends at index %d, before --to\n", last)
+	}
 	return historyErr
 }
 

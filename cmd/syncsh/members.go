@@ -37,11 +37,8 @@ Exits with 3 if no node responds.`,
 			if watch && !f.json {
 				warnings = w // redrawn with the list
 			}
-			switch {
-			case len(m) == 0:
-				fmt.Fprintln(warnings, command.Warning+"this node has no cluster yet; 'syncsh status' says why")
-			case node.Leader == "" || node.Role == "removed":
-				fmt.Fprintln(warnings, command.Warning+node.Name+" has no leader or was removed, so this list may be out of date")
+			if text := api.MembersWarning(node); text != "" {
+				fmt.Fprintln(warnings, command.Warning+text)
 			}
 			if f.json {
 				return api.WriteJSON(w, m)

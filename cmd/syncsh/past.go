@@ -153,9 +153,7 @@ func (p *asked) momentAndTime(text string) (index uint64, ms int64, err error) {
 		if _, err := p.now(); err != nil { // the lost entries may precede that time too
 			return 0, 0, err
 		}
-		if at.Before(now) { // for "0s", as for "now", the end of the log is what is meant
-			fmt.Fprintf(tty.Stderr, "syncsh: this node's log ends at index %d, before %s; if the node was down or behind then, use another node's directory\n", index, text)
-		}
+		fmt.Fprintf(tty.Stderr, "syncsh: this node's log ends at index %d, before %s; if the node was down or behind then, use another node's directory\n", index, text)
 	}
 	return index, at.UnixMilli(), pastError(err)
 }

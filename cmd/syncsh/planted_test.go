@@ -467,6 +467,9 @@ func TestPlantedFaultsSeparateClusters(t *testing.T) {
 			return checkFaultReported(0, `refuses to join with other at \S+, which belongs to another cluster`, command, "-c", c.addrs[0])
 		})
 	}
+	c.eventually(func() error {
+		return checkFaultReported(0, "node other is not a member of this cluster", "doctor", "-c", c.addrs[0], "--addr", other.addrs[0])
+	})
 }
 
 // A node was moved by copying its data directory, and the original has started again. Both are

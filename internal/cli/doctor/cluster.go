@@ -74,6 +74,7 @@ func cluster(ctx context.Context, o Options) []Check {
 	checks = append(checks, voters(s)...)
 	checks = append(checks, strangers(s.Nodes)...)
 	checks = append(checks, addresses(ctx, o.Client, s)...)
+	checks = append(checks, outsider(ctx, o, s)...)
 	checks = append(checks, reach(ctx, o.Client, s, own, keys)...)
 	s.Nodes = withIDs(s.Nodes) // the remaining checks only display the names
 	checks = append(checks, clocks(s.Nodes), versions(s.Nodes), architectures(s.Nodes), durability(s.Nodes))

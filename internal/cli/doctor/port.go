@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"syscall"
 
 	"github.com/syncsh/syncsh/client"
@@ -63,6 +64,23 @@ func occupant(ctx context.Context, o Options) []Check {
 			"no other node can start with it; to check the running one, pass its --addr"}}
 	}
 	return nil
+}
+
+// outsider warns if the node at o.Addr is not a member of the cluster s, whose checks then say
+// nothing about it.
+func outsider(ctx context.Context, o Options, s *client.Status) []Check {
+	if o.Addr == "" || slices.Contains(o.Client.Addrs, o.Addr) || !isTaken(o.Addr) {
+		return nil
+	}
+	const advice = "it was not checked: pass its address as --connect, and check its --join, --expect and --key-file"
+	n, err := statusAt(ctx, o.Addr, o.Client)
+	switch {
+	case client.CodeOf(err) == client.CodeDenied:
+		return []Check{{"port", o.Addr, Warn, "the node there rejects the credentials that the cluster accepts", advice}}
+	case err == nil && (n.Cluster != s.Cluster || !slices.ContainsFunc(s.Nodes, func(m client.StatusNode) bool { return m.ID == n.ID })):
+		return []Check{{"port", o.Addr, Warn, "node " + n.Name + " is not a member of this cluster", advice}}
+	}
+	return nil // port reports another program
 }
 
 func isTaken(addr string) bool {

@@ -13,8 +13,8 @@ import (
 // actingColumnsMax limits the width of the name in the prompt.
 const actingColumnsMax = 40
 
-// looksLikeLua matches a name that is quoted, or followed by a semicolon or a comment.
-var looksLikeLua = regexp.MustCompile(`^["']|^\[\[|;$|\s--`)
+// looksLikeLua matches a name that is quoted, or followed by a semicolon, a comment, a call or a field.
+var looksLikeLua = regexp.MustCompile(`^["']|^\[\[|;$|\s--|\s\w+([({"]|[.:]\w)`)
 
 // dotAs implements .as NAME, and .as without a name, which stops acting for a user.
 func dotAs(ctx context.Context, c *Console, name string) error {
@@ -27,7 +27,7 @@ func dotAs(ctx context.Context, c *Console, name string) error {
 		return c.Session.Use(ctx, c.node)
 	}
 	if looksLikeLua.MatchString(name) {
-		return &shell.UsageError{Text: ".as takes the rest of the line as the name, so write it without quotes, a semicolon or a comment; for a name that contains those, use acting_as"}
+		return &shell.UsageError{Text: ".as takes the rest of the line as the name, so write it without quotes, a semicolon, a comment or code; for a name that contains those, use acting_as"}
 	}
 	if err := command.CheckActing(name); err != nil {
 		return &shell.UsageError{Text: err.Error()}

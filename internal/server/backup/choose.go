@@ -38,6 +38,7 @@ type Choice struct {
 	Later     string   // the last backup of File's cluster by time, if it has a lower index
 	Others    int      // number of backups besides File
 	Ignored   []error  // why older files could not be ranked
+	Corrupt   []string // backups with a generated name whose header was needed, but is unreadable
 	Foreign   []string // files that have neither the name nor the header of a backup
 	Nested    []string // subdirectories, which are not searched
 }
@@ -64,6 +65,11 @@ func Choose(ctx context.Context, s Store, files []File) Choice {
 	custom, foreign := withNamesakes(custom, others)
 	c := Choice{Others: max(len(backups)+len(custom)-1, 0), Foreign: foreign, Nested: nested}
 	identified, unreadable := identify(ctx, s, custom, latestOfEachCluster(backups))
+	for _, b := range backups {
+		if unreadable[b.File] != nil {
+			c.Corrupt = append(c.Corrupt, b.File)
+		}
+	}
 	backups = append(backups, identified...)
 	var newest Backup
 	if c.Latest = latestOfEachCluster(backups); len(c.Latest) > 0 {
@@ -143,14 +149,17 @@ func identify(ctx context.Context, s Store, custom []File, known []Backup) (back
 	if len(custom) == 0 {
 		return nil, nil
 	}
-	clusterOf := map[raft.ID]string{}
+	clusterOf, unreadable := map[raft.ID]string{}, map[string]error{}
 	for _, b := range known {
-		meta, _ := readHeader(ctx, s, b.File) // if this backup is chosen, its caller gets the error
+		meta, err := readHeader(ctx, s, b.File)
+		if err != nil {
+			unreadable[b.File] = err
+		}
 		for _, id := range memberIDs(meta.Config) {
 			clusterOf[id] = b.Cluster
 		}
 	}
-	members, unreadable := map[string][]raft.ID{}, map[string]error{}
+	members := map[string][]raft.ID{}
 	for _, f := range custom {
 		meta, err := readHeader(ctx, s, f.Name)
 		if err != nil {

@@ -206,11 +206,15 @@ func (s *Server) getMembers(w http.ResponseWriter, r *http.Request, _ *account, 
 	}
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
-	members, err := c.Members(ctx)
+	status, err := c.NodeStatus(ctx)
 	if err != nil {
 		return err
 	}
-	return s.writeJSON(w, http.StatusOK, members)
+	if text := api.MembersWarning(status); text != "" {
+		o.warn("%s", text)
+		setWarningHeader(w, o.warnings)
+	}
+	return s.writeJSON(w, http.StatusOK, status.Members)
 }
 
 // getLive handles GET /livez, which succeeds whenever the process is running.
