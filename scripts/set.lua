@@ -32,7 +32,7 @@ local function gather(method, members)
   for _, member in pairs(members) do
     data[member] = true
   end
-  if data[true] and #members == 0 then        -- {ann = true} would add true instead of "ann"
+  if data[true] and #members < tables.size(members) then -- {ann = true} would add true instead of "ann"
     error("set:" .. method .. "(members): members must be a list, not a table of keys", 0)
   end
   if tables.size(data) <= most / 4 then      -- a full set has no budget for it; the commit rejects such keys too

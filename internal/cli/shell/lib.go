@@ -346,7 +346,8 @@ type handle struct {
 	err     error
 	waiters []func()
 	awaited bool
-	ignored bool // the call has failed and has not been awaited
+	ignored bool   // the call has failed and has not been awaited
+	doubt   string // a warning to report if the call succeeds
 }
 
 func (h *handle) String() string {
@@ -456,11 +457,13 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 	m, err := s.methodToCall(l, object, name)
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args)
-	s.checkPage(l, object, m, args)
 	if s.open >= openCallsMax {
 		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("too many asynchronous calls in flight (%d)", s.open)})
 	}
 	h := &handle{proc: s.sched.current.proc, name: object + ":" + name}
+	if text := s.builtinWarning(object, m, args); text != "" {
+		h.doubt = host{l}.Place(1) + text
+	}
 	if s.conf.World != nil {
 		h.place = host{l}.Place(1)
 	}
@@ -511,6 +514,9 @@ func (s *Session) answered(h *handle, v []lua.LValue, err error, callback *lua.L
 	delete(h.proc.changing, h)
 	if err != nil && !h.awaited {
 		s.noteFailure(h, err, callback)
+	}
+	if err == nil && h.doubt != "" {
+		s.warnOnce(h.doubt)
 	}
 	h.done, h.values, h.err = true, v, err
 	for _, wake := range h.waiters {

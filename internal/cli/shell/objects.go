@@ -179,7 +179,12 @@ func (s *Session) assignError(l *lua.LState, name, path string) error {
 }
 
 func (s *Session) proxyLen(l *lua.LState) int {
-	return s.fieldLen(l, &field{object: checkProxy(l).name})
+	object := checkProxy(l).name
+	results := s.fieldLen(l, &field{object: object})
+	if l.Get(-1) == lua.LNumber(0) {
+		s.checkAsList(l, object)
+	}
+	return results
 }
 
 // method returns a function that calls the named method, or nil if there is no such method.
@@ -292,7 +297,9 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	s.must(l, err)
 	if m.Kind == command.Local {
 		s.checkSurplus(l, object, m, args)
-		return s.invokeLocal(l, object, name, args)
+		results := s.invokeLocal(l, object, name, args)
+		s.Warn(l, s.builtinWarning(object, m, args))
+		return results
 	}
 	for i, a := range args {
 		if a.Type() == lua.LTFunction {
@@ -307,7 +314,7 @@ func (s *Session) invoke(l *lua.LState, object, name string) int {
 	}
 	s.must(l, err)
 	s.checkSurplus(l, object, m, args) // only now, because a strict object rejects the call instead
-	s.checkPage(l, object, m, args)
+	s.Warn(l, s.builtinWarning(object, m, args))
 	return Return(l, out...)
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -60,6 +61,7 @@ type Session struct {
 	lua   *lua.LState
 	errorMeta, proxyMeta, fieldMeta,
 	asyncMeta, handleMeta *lua.LTable
+	params map[string][]signature.Field // by a method's comment; see paramsOf
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -9,7 +9,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -60,21 +59,6 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 			s.warnOfSurplus(l, object, m, i)
 			return
 		}
-	}
-}
-
-// checkPage warns if a call asks a built-in object for a page that will be empty or short.
-func (s *Session) checkPage(l *lua.LState, object string, m command.Method, args []lua.LValue) {
-	number := func(i int) (float64, bool) {
-		if i >= len(args) {
-			return 0, false
-		}
-		n, ok := args[i].(lua.LNumber)
-		return float64(n), ok
-	}
-	describe := func() *command.Description { return s.catalog.Load().About(object) }
-	if text := api.PageWarning(describe, object, m, number); text != "" {
-		s.Warn(l, text)
 	}
 }
 

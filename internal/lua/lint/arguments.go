@@ -41,6 +41,7 @@ func argumentsAmong(scripts []command.Script, called Called, cache scriptCache) 
 			callees[callee{object: object, name: d.name}] = d
 		}
 	}
+	notLists := notListsAmong(parsed, callees)
 	for _, s := range scripts {
 		src := cache.source(s)
 		if src == nil {
@@ -48,6 +49,7 @@ func argumentsAmong(scripts []command.Script, called Called, cache scriptCache) 
 		}
 		c := newChecker(src, map[string]*checked{}, anyObject)
 		c.callees = callees
+		c.notLists = notLists
 		c.signatures = signatures
 		c.collect()
 		c.followHelpers()

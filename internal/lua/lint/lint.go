@@ -158,11 +158,12 @@ type checker struct {
 	methods    []*checkedFunc
 	helpers    []*checkedFunc // local functions, ordered by where they end
 	findings   []luafsm.Finding
-	ignored    []luafsm.Finding   // the warnings for Arguments
-	callees    map[callee]defined // for Arguments: the methods of all the scripts
-	signatures *signature.Lazy    // of callees
-	made       []madeCall         // for Arguments: the calls of those methods
-	asyncCalls []asyncCall        // for Arguments
+	ignored    []luafsm.Finding           // the warnings for Arguments
+	callees    map[callee]defined         // for Arguments: the methods of all the scripts
+	notLists   func(object string) string // for Arguments; see NotAList
+	signatures *signature.Lazy            // of callees
+	made       []madeCall                 // for Arguments: the calls of those methods
+	asyncCalls []asyncCall                // for Arguments
 	forwards   []forward
 	topReads   []topAccess
 	topWrites  []topAccess

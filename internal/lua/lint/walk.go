@@ -256,6 +256,7 @@ func (c *checker) expr(e ast.Expr) {
 		c.expr(e.Expr)
 	case *ast.UnaryLenOpExpr:
 		c.expr(e.Expr)
+		c.usedAsList(e.Expr)
 	case *ast.FunctionExpr:
 		c.function(e, &checkedFunc{literal: true}, false)
 	}
@@ -326,6 +327,9 @@ func (c *checker) call(e *ast.FuncCallExpr) {
 			if i == 0 && c.builtinName(e.Func) == "pcall" {
 				c.noteCallWithSelf(arg, e.Args[1:])
 				c.noteInvoked(arg)
+			}
+			if i == 0 && c.builtinName(e.Func) == "ipairs" {
+				c.usedAsList(arg)
 			}
 			if i == 0 && luacode.Writers[c.builtinName(e.Func)] {
 				c.noteTopWrite(arg)

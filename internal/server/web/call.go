@@ -64,12 +64,27 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
-// number returns the argument at position i, if it is a number.
-func (c *call) number(i int) (n float64, ok bool) {
-	if i < len(c.args) {
-		n, ok = c.args[i].(float64)
+// argument describes the argument at position i.
+func (c *call) argument(i int) api.Argument {
+	if i >= len(c.args) || c.args[i] == nil {
+		return api.Argument{Kind: signature.Nil}
 	}
-	return n, ok
+	switch v := c.args[i].(type) {
+	case bool:
+		return api.Argument{Kind: signature.Boolean, False: !v}
+	case float64:
+		return api.Argument{Kind: signature.Number, Number: v}
+	case string:
+		return api.Argument{Kind: signature.String}
+	case []any:
+		return api.Argument{Kind: signature.List}
+	case map[string]any:
+		if len(v) == 0 {
+			return api.Argument{Kind: signature.List}
+		}
+		return api.Argument{Kind: signature.Map}
+	}
+	return api.Argument{Kind: signature.Any}
 }
 
 // prepare builds the job that executes the call. It fails if the method or its arguments
@@ -100,7 +115,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
 		j.warn(text)
 	}
-	if text := api.PageWarning(func() *command.Description { return d.Description }, c.object, m, c.number); text != "" {
+	if text := api.BuiltinWarning(func() *command.Description { return d.Description }, c.object, m, declared.Params, c.argument); text != "" {
 		j.warn(text)
 	}
 	switch m.Kind {

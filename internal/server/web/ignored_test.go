@@ -64,6 +64,7 @@ func TestIgnoredInputIsReported(t *testing.T) {
 	}{
 		{400, `/takes no request body`, "DELETE /v1/objects/lock", `{"dry_run":true}`},
 		{400, `/takes no request body`, "DELETE /v1/users/ann", `{"dry_run":true}`},
+		{200, `/name should be string, but is a number`, "POST /v1/call/lock/is_acquired", `[42]`},
 		{400, `/use POST`, "GET /v1/call/counter/get", `["a"]`},
 		{400, `/takes no request body`, "GET /v1/state/counter", `["value"]`},
 		{400, `/takes no request body`, "GET /v1/live/counter/nothing", `["a"]`},
@@ -108,4 +109,23 @@ func TestIgnoredInputIsReported(t *testing.T) {
 	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/exec", `{"source":"return 1"}`, `If-Match: "5"`)
 	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
 	s.expect(200, `/"warnings":.*"Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
+}
+
+// A node without a leader may not know the cluster's members.
+func TestDoubtfulMembersAreReported(t *testing.T) {
+	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Kill)
+	go OfNode(n, nil).Serve(n.Web()) // Serve returns when the node stops
+	defer http.DefaultClient.CloseIdleConnections()
+	response, err := http.Get("http://" + n.Addr() + "/v1/members")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if got := response.Header.Get(warningHeader); !strings.Contains(got, "has no cluster yet") {
+		t.Errorf("got %s with the warning %q", response.Status, got)
+	}
 }

@@ -36,7 +36,7 @@ var allowedImports = map[string][]string{
 	"internal/secure":         {"internal/textfile"},
 	"internal/textfile":       {},
 	"internal/socket":         {},
-	"internal/api":            {"internal/access", "scripts", "internal/codec", "internal/command", "internal/wire"},
+	"internal/api":            {"internal/access", "scripts", "internal/codec", "internal/command", "internal/lua/signature", "internal/wire"},
 	"contrib/wheel":           {},
 	"contrib/s3":              {"internal/server/backup", "internal/server/backup/s3"},
 	"internal/access":         {"internal/codec", "internal/command"},
