@@ -134,6 +134,9 @@ func isClientGlobal(name string) bool {
 // usages returns what a function of this name may be in the current code. A helper may run in
 // either runtime.
 func (c *checker) usages(name string) (out []luastd.Usage) {
+	if name == "" {
+		return nil
+	}
 	kind, _ := c.fn.context()
 	lists := [][]luastd.Usage{luastd.CommonUsages, luastd.CronUsages, luastd.StandardUsages}
 	if kind != command.Local || name == "object" { // a local method has the script's own object function

@@ -33,6 +33,10 @@ func CallOf(warning string) string {
 // longer takes, or reads nil from a module. They also have the wrong calls
 // that only loading the script reveals.
 func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) {
+	return brokenCalls(t, scriptCache{})
+}
+
+func brokenCalls(t *luafsm.Trial, given scriptCache) (warnings []string, ignored []luafsm.Finding) {
 	affected := mayRequireChanged(t)
 	if len(affected) == 0 {
 		return nil, nil
@@ -40,8 +44,9 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 	counts := map[string]int{} // of the warnings, by prefix
 	for _, s := range t.After.Scripts() {
 		changed := !slices.Contains(t.Before.Scripts(), s)
-		found, failing, doubtful := brokenMethodCalls(t, s, changed)
-		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed)
+		cache := scriptCache{s: given[s]} // so that the other deployed scripts are not all kept
+		found, failing, doubtful := brokenMethodCalls(t, s, changed, cache)
+		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed, cache)
 		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
 		if !changed {
 			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
@@ -49,7 +54,7 @@ func BrokenCalls(t *luafsm.Trial) (warnings []string, ignored []luafsm.Finding) 
 		} else {
 			doubtful = append(doubtful, missingOwnFields(t, s)...)
 		}
-		failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), lostPrototypes(t, s, changed))
+		failing = slices.Concat(failing, fieldsTurnedMethods(t, s, found), lostPrototypes(t, s, changed, cache))
 		if affected[s.Name] && strings.Contains(s.Source, "require") {
 			broken, absent := brokenModuleCalls(t, s, changed)
 			found, doubtful = append(found, broken...), append(doubtful, absent...)
@@ -115,7 +120,7 @@ func foreignObjects(o luafsm.Outline, s command.Script) methodsByObject {
 
 // brokenMethodCalls returns the calls in s that the deploy breaks. Those in failing are reported
 // as failingCall. Those in ignored lose or lack an argument, but may still work.
-func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, failing, ignored []luafsm.Finding) {
+func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool, cache scriptCache) (found, failing, ignored []luafsm.Finding) {
 	var before methodsByObject
 	if !changed {
 		before = foreignObjects(t.Before, s)
@@ -128,8 +133,8 @@ func brokenMethodCalls(t *luafsm.Trial, s command.Script, changed bool) (found, 
 	if len(after) == 0 || onlyNew && !slices.ContainsFunc(slices.Collect(maps.Keys(after)), isNew) {
 		return nil, nil, nil
 	}
-	src, f := luafsm.Parse(s)
-	if f != nil {
+	src := cache.source(s)
+	if src == nil {
 		return nil, nil, nil
 	}
 	c := checkAmong(src, after)
@@ -262,24 +267,24 @@ func fieldsTurnedMethods(t *luafsm.Trial, s command.Script, reported []luafsm.Fi
 
 // lostPrototypes finds the calls in s that create an instance of an object that the deploy leaves
 // without a definition. Unless s is changed, the object must have had one before.
-func lostPrototypes(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
+func lostPrototypes(t *luafsm.Trial, s command.Script, changed bool, cache scriptCache) (found []luafsm.Finding) {
 	isLost := func(object string) bool {
 		return (changed || t.Before.Prototype(object) != "") && t.After.Prototype(object) == ""
 	}
 	if !slices.ContainsFunc(slices.Collect(luacode.Words(s.Source)), isLost) {
 		return nil
 	}
-	src, f := luafsm.Parse(s)
-	if f != nil {
+	c := cache.walked(s)
+	if c == nil {
 		return nil
 	}
-	for _, r := range checkAmong(src, nil).reaching {
+	for _, r := range c.reaching {
 		if r.prototype && isLost(r.object) {
 			text := "no script defines " + r.object + ", so it can't have instances"
 			if t.Before.Prototype(r.object) != "" {
 				text = "no script defines " + r.object + " any more, so it can't have new instances"
 			}
-			found = append(found, r.finding(src, text))
+			found = append(found, r.finding(c.src, text))
 		}
 	}
 	return found

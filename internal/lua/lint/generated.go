@@ -14,7 +14,7 @@ import (
 
 // brokenOwnCalls finds the mistakes in s that concern such objects of its own. Those in failing are
 // calls that work before the deploy. Those in doubtful are reported only if s has changed.
-func brokenOwnCalls(t *luafsm.Trial, s command.Script, changed bool) (failing, doubtful []luafsm.Finding) {
+func brokenOwnCalls(t *luafsm.Trial, s command.Script, changed bool, cache scriptCache) (failing, doubtful []luafsm.Finding) {
 	differs := func(object string) bool {
 		was, _ := t.Before.Methods(object)
 		is, _ := t.After.Methods(object)
@@ -23,8 +23,8 @@ func brokenOwnCalls(t *luafsm.Trial, s command.Script, changed bool) (failing, d
 	if !changed && !slices.ContainsFunc(t.After.Defined(s.Name), differs) {
 		return nil, nil
 	}
-	src, f := luafsm.Parse(s)
-	if f != nil {
+	src := cache.source(s)
+	if src == nil {
 		return nil, nil
 	}
 	found := findingsAsLoaded(src, t.After, t.After)

@@ -31,11 +31,11 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 	if known == nil {
 		known = noObject
 	}
-	found := findErrors(scripts, known, true)
+	found := findErrors(scripts, known, true, scriptCache{})
 	isUnknown := func(f luafsm.Finding) bool { return strings.HasPrefix(f.Text, "unknown name ") }
 	if slices.ContainsFunc(found, isUnknown) { // it may be in a helper or a method of another form that only clients run
 		confirmed := map[luafsm.Finding]bool{}
-		for _, f := range findErrors(scripts, known, false) {
+		for _, f := range findErrors(scripts, known, false, scriptCache{}) {
 			confirmed[withoutText(f)] = true
 		}
 		found = slices.DeleteFunc(found, func(f luafsm.Finding) bool { return isUnknown(f) && !confirmed[withoutText(f)] })
@@ -45,14 +45,14 @@ func Check(scripts []command.Script, known func(object string) bool) (out []luaf
 
 // acceptedErrors returns what Check would report if all methods and helpers were defined in the usual form, and
 // no built-in name were made local.
-func acceptedErrors(scripts []command.Script) []luafsm.Finding {
+func acceptedErrors(scripts []command.Script, cache scriptCache) []luafsm.Finding {
 	mayBeObject := func(name string) bool { return missing(name) == "" }
-	found := findErrors(scripts, mayBeObject, false)
+	found := findErrors(scripts, mayBeObject, false, cache)
 	if len(found) == 0 {
 		return nil
 	}
 	rejected := map[luafsm.Finding]bool{}
-	for _, f := range findErrors(scripts, mayBeObject, true) {
+	for _, f := range findErrors(scripts, mayBeObject, true, scriptCache{}) {
 		rejected[withoutText(f)] = true
 	}
 	return limited(slices.DeleteFunc(found, func(f luafsm.Finding) bool { return rejected[withoutText(f)] }), findingsMax)
@@ -63,11 +63,11 @@ func withoutText(f luafsm.Finding) luafsm.Finding {
 	return f
 }
 
-func findErrors(scripts []command.Script, known func(object string) bool, usualFormOnly bool) (out []luafsm.Finding) {
+func findErrors(scripts []command.Script, known func(object string) bool, usualFormOnly bool, cache scriptCache) (out []luafsm.Finding) {
 	var all []*checker
 	objects, fields := map[string]*checked{}, map[string]bool{}
 	for _, s := range scripts {
-		src, f := parse(s)
+		src, f := parse(s, cache)
 		if f != nil {
 			out = append(out, *f)
 			continue
@@ -95,14 +95,17 @@ func findErrors(scripts []command.Script, known func(object string) bool, usualF
 	return slices.Compact(out)
 }
 
-func parse(s command.Script) (*luafsm.Source, *luafsm.Finding) {
+func parse(s command.Script, cache scriptCache) (*luafsm.Source, *luafsm.Finding) {
 	if why := luafsm.BadScriptName(s.Name); why != "" {
 		return nil, &luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: "the script name " + why + "; rename the file"}
 	}
 	if _, err := textfile.Clean([]byte(s.Source)); err != nil {
 		return nil, &luafsm.Finding{File: s.Name, Line: 1, Col: 1, Text: err.Error()}
 	}
-	src, f := luafsm.Parse(s)
+	if src := cache.source(s); src != nil {
+		return src, nil
+	}
+	src, f := luafsm.Parse(s) // again, for the error
 	if f != nil {
 		nameCharacter(f, s.Source)
 	}
@@ -197,7 +200,10 @@ type checker struct {
 }
 
 func newChecker(src *luafsm.Source, objects map[string]*checked, known func(object string) bool) *checker {
-	return &checker{src: src, objects: objects, known: known, fields: map[string]bool{}, assigned: map[int]bool{}, asMethod: map[*ast.FunctionExpr]defined{}}
+	return &checker{
+		src: src, objects: objects, known: known,
+		fields: map[string]bool{}, assigned: map[int]bool{}, seen: map[nameOnLine]int{}, asMethod: map[*ast.FunctionExpr]defined{},
+	}
 }
 
 func anyObject(string) bool { return true }
@@ -216,7 +222,8 @@ func (c *checker) collect() {
 
 func (c *checker) walk() {
 	c.fn = &checkedFunc{chunk: true}
-	c.vars, c.declared, c.seen, c.looked = nil, 0, map[nameOnLine]int{}, map[string]bool{}
+	c.vars, c.declared, c.looked = nil, 0, map[string]bool{}
+	clear(c.seen) // keeps its size, which every walk needs
 	c.methods, c.helpers, c.refs = nil, nil, map[*checkedFunc]map[*local]bool{}
 	c.bodies, c.forClients = map[ast.Expr]*checkedFunc{}, nil
 	c.assignedHelpers.named = map[helperPlace]*local{}

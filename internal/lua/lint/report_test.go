@@ -7,6 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // BenchmarkDeploy compares the parts of the leader's dry run, which delays all calls, for an edit
@@ -50,4 +51,14 @@ end
 			Report(&trial, edited)
 		}
 	})
+}
+
+// BenchmarkDeployBuiltins measures the linter's part of deploying all built-in objects.
+func BenchmarkDeployBuiltins(b *testing.B) {
+	all := scripts.All()
+	trial := luafsm.NewCurrent(luafsm.Options{}).Try(command.AppendDeploy(nil, 0, 0, all), 0, false)
+	for b.Loop() {
+		Check(all, nil)
+		Report(&trial, all)
+	}
 }

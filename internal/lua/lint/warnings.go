@@ -35,7 +35,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline, cache scr
 		forwardedAnnotations(scripts, cache),
 		forbiddenInModules(scripts, deployed, cache),
 		objectsAtLoad(scripts, isObject, cache),
-		acceptedErrors(scripts),
+		acceptedErrors(scripts, cache),
 	)
 }
 
@@ -78,7 +78,7 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			notes = append(notes, s.Name+": no deployed script requires this module yet")
 		}
 	}
-	broken, ignored := BrokenCalls(t)
+	broken, ignored := brokenCalls(t, cache)
 	for _, f := range Unreported(warnings, broken) {
 		if slices.ContainsFunc(scripts, named(f.File)) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
