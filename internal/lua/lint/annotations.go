@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/yuin/gopher-lua/ast"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
@@ -71,13 +73,21 @@ var functionParam = regexp.MustCompile(`@param\s+\S+\s+fun(ction)?\b`)
 // "@version 5.1" is about Lua's version.
 var decorator = regexp.MustCompile(`^\s*--+\s*@(?:(strict|stepwise|replicated|query)(?:_sync)?\b|(version)[\s=(]+(\d+)\)?\s*$)`)
 
+// decoratorsMax limits the decorators that are examined in one script, since each takes a search.
+const decoratorsMax = 500
+
 // decorators reports such comments, unless the code does what they say.
 func decorators(scripts []command.Script, cache scriptCache) (out []luafsm.Finding) {
 	for _, s := range scripts {
+		examined := 0
 		for i, line := range strings.Split(strings.TrimPrefix(s.Source, "\ufeff"), "\n") {
 			m := decorator.FindStringSubmatch(line)
 			if m == nil || m[3] == "1" || cache.walked(s) == nil {
 				continue
+			}
+			if examined++; examined > decoratorsMax {
+				out = append(out, luafsm.Finding{File: s.Name, Line: i + 1, Col: 1, Text: "comments like this one have no effect, and later ones are not checked"})
+				break
 			}
 			tag := m[1] + m[2]
 			if code := cache.walked(s).insteadOf(tag, cmp.Or(m[3], "true"), i+1); code != "" {
@@ -100,13 +110,34 @@ func (c *checker) insteadOf(tag, value string, line int) string {
 		}
 		return ""
 	}
-	for _, o := range c.objects {
-		if o.has(tag) {
+	o := c.objectAt(line)
+	switch {
+	case o == nil && tag == "version": // a module may state its own version
+		return ""
+	case o != nil && o.has(tag):
+		if n, literal := o.options[tag].(*ast.NumberExpr); !literal || n.Value == value {
 			return ""
 		}
 	}
-	if tag == "version" && len(c.objects) == 0 { // a module may state its own version
-		return ""
-	}
 	return `object("name", {` + tag + " = " + value + "})"
+}
+
+// objectAt returns the object that a comment on a line is about: the one whose definition or method
+// comes next, or else the last. It returns nil if the script defines none.
+func (c *checker) objectAt(line int) (found *checked) {
+	byLine := map[int]*checked{}
+	for _, name := range slices.Sorted(maps.Keys(c.objects)) {
+		if o := c.objects[name]; o.prototype == "" {
+			byLine[o.line] = o
+		}
+	}
+	if next := slices.IndexFunc(c.defined, func(d defined) bool { return d.object != nil && d.value.Line() > line }); next >= 0 {
+		byLine[c.defined[next].value.Line()] = c.defined[next].object
+	}
+	for _, at := range slices.Sorted(maps.Keys(byLine)) {
+		if found = byLine[at]; at > line {
+			break
+		}
+	}
+	return found
 }

@@ -17,6 +17,7 @@ import (
 type checked struct {
 	name      string
 	script    string // the first that defines it
+	line      int    // of that definition
 	prototype string
 	methods   map[string]command.MethodKind
 	fields    map[string]bool // fields of self that are assigned
@@ -56,7 +57,7 @@ func (c *checker) definition(call *ast.FuncCallExpr) *checked {
 	}
 	o := c.objects[name.Value]
 	if o == nil {
-		o = &checked{name: name.Value, script: c.src.Name, methods: map[string]command.MethodKind{}, fields: map[string]bool{}, options: map[string]ast.Expr{}}
+		o = &checked{name: name.Value, script: c.src.Name, line: call.Line(), methods: map[string]command.MethodKind{}, fields: map[string]bool{}, options: map[string]ast.Expr{}}
 		c.objects[name.Value] = o
 	}
 	if len(call.Args) < 2 {

@@ -40,6 +40,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 	}
 	isStrict := func(f Method) bool { return f.Strict }
 	anyStrict := slices.ContainsFunc(functions, isStrict)
+	exposed := c.exposedTypes(functions)
 	for i, s := range c.scripts {
 		from := len(c.faults)
 		c.spare = max(from+faultsPerScriptMin-faultsMax, 0)
@@ -52,7 +53,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 			private[f.Name] = c.function(f).private || private[f.Name]
 		}
 		for _, r := range s.runs {
-			c.hiddenFields(s, r, private)
+			c.hiddenFields(s, r, private, exposed)
 			c.builtinNames(s, r)
 			if strict || anyStrict && !hasMethods { // a module may declare a strict object's types
 				c.tails(s, r)
@@ -67,6 +68,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		}
 		if strict {
 			c.inlineTypes(s, scripts[i], own)
+			c.paramsInBodies(s, own)
 		}
 		// Only loading a script shows for certain which functions are methods. That decides
 		// for a strict object, so there is no need to guess.
@@ -113,8 +115,12 @@ func (c *checker) reportTag(s *script, a *annotation) {
 	c.report(s, a.position, "@%.64s: unknown annotation%s", a.tag, advice)
 }
 
-// foreignClassTags are what other documentation tools use for the fields and parents of a class.
-var foreignClassTags = []string{"attr", "attribute", "augments", "extends", "fld", "implements", "inherits", "ivar", "member", "prop", "property", "tfield"}
+// foreignClassTags are what other documentation tools use for the fields and parents of a class, and
+// to constrain a field.
+var foreignClassTags = []string{
+	"attr", "attribute", "augments", "extends", "fld", "implements", "inherits", "ivar", "member", "prop", "property", "tfield",
+	"default", "format", "max", "maxItems", "maxLength", "maximum", "min", "minItems", "minLength", "minimum", "pattern", "range", "required",
+}
 
 func declares(tag string) bool { return tag == "class" || tag == "alias" || tag == "field" }
 

@@ -124,10 +124,58 @@ func (c *checker) tails(s *script, r *run) {
 	}
 }
 
-// hiddenFields reports "@field private" in the class that describes an object, except for the
-// methods that are private anyway.
-func (c *checker) hiddenFields(s *script, r *run, private map[string]bool) {
-	if !slices.Contains(words(s.codeAt(r.target)), "object") {
+// paramsInBodies reports a @param that is written below its method's first line, as a docstring would
+// be. A deploy rejects that, unless a loop or a function follows, which may have annotations of its own.
+func (c *checker) paramsInBodies(s *script, methods []Method) {
+	seen := map[int]bool{} // lines
+	for _, f := range methods {
+		if !f.Strict || f.Line == 0 || seen[f.Line] || strings.HasSuffix(s.codeAt(f.Line), "end") {
+			continue
+		}
+		seen[f.Line] = true
+		first := f.Line + 1 // the first line of its body
+		for first < len(s.code) && s.code[first] == "" {
+			first++
+		}
+		declared := words(ownVariables.FindString(s.codeAt(first)))
+		if len(declared) == 0 {
+			continue
+		}
+		for _, r := range s.groups[first] {
+			for _, a := range r.annotations {
+				if a.tag == "param" && a.fault == nil && slices.Contains(f.Params, a.fields[0].Name) && !slices.Contains(declared, a.fields[0].Name) {
+					c.reportDetached(s, &a)
+				}
+			}
+		}
+	}
+}
+
+// ownVariables matches the head of a loop or a function, up to the end of the variables that it declares.
+var ownVariables = regexp.MustCompile(`\bfor\b.*?(\bin\b|=)|\bfunction\b[^)]*`)
+
+// exposedTypes returns the names of the types in the annotations of strict objects' methods.
+func (c *checker) exposedTypes(methods []Method) map[string]bool {
+	exposed := map[string]bool{}
+	for _, f := range methods {
+		if s := c.byName[f.Script]; s != nil && f.Strict && f.Kind != command.Local && f.Line > 0 {
+			for _, r := range s.groups[f.Line] {
+				for _, a := range r.annotations {
+					for _, u := range a.used {
+						exposed[u.name] = true
+					}
+				}
+			}
+		}
+	}
+	return exposed
+}
+
+// hiddenFields reports "@field private" in the class that describes an object, or in an exposed one,
+// except for the methods that are private anyway.
+func (c *checker) hiddenFields(s *script, r *run, private, exposed map[string]bool) {
+	isExposed := func(a annotation) bool { return a.tag == "class" && exposed[a.name] }
+	if !slices.Contains(words(s.codeAt(r.target)), "object") && !slices.ContainsFunc(r.annotations, isExposed) {
 		return
 	}
 	for _, a := range r.annotations {
@@ -184,15 +232,19 @@ func (c *checker) inlineTypes(s *script, source command.Script, methods []Method
 	heads := map[int]bool{} // lines
 	for _, f := range methods {
 		for line := f.Line; f.Strict && line > 0 && line < len(s.code) && !heads[line]; line++ {
-			heads[line] = !strings.HasSuffix(s.code[line], " end") // the comment may be about the body
+			heads[line] = true
 			if strings.Contains(s.code[line], ")") {
 				break
 			}
 		}
 	}
 	_, comments := split(source.Source)
+	lines := strings.Split(source.Source, "\n")
+	inBody := func(c comment) bool { // of a method that has only one line
+		return strings.HasSuffix(s.code[c.line], " end") && (c.line > len(lines) || strings.IndexByte(lines[c.line-1], ')') < c.col)
+	}
 	for _, comment := range comments {
-		if m := inlineType.FindStringSubmatch(comment.text); m != nil && heads[comment.line] {
+		if m := inlineType.FindStringSubmatch(comment.text); m != nil && heads[comment.line] && !inBody(comment) {
 			c.report(s, position{comment.line, comment.col + 1}, "@%s: a strict object can't check it here; write ---@param above the method", m[1])
 		}
 	}
