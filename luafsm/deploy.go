@@ -205,6 +205,7 @@ type upgrade struct {
 	roots    *roots // a copy, which replaces the machine's on success
 	lines    []string
 	repeated map[repeatedLine]repeats
+	warned   []*definition // those that have got a warning about their migrate
 
 	scripts  []command.Script // the scripts being deployed
 	later    []func() error   // functions that start stepwise migrations; they run after ordinary migrations

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -115,7 +116,11 @@ func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
 		return u.p.method(o, d.migrate, lua.LNumber(from))
 	}
 	warn := func(format string, args ...any) {
-		if o.name == d.name { // once for an object and all its instances
+		// One warning serves an object and all its instances. It names an instance only if the object's
+		// own version does not change.
+		was := u.m.roots.named(d.name)
+		if (o.name == d.name || was == nil || was.version == d.version) && !slices.Contains(u.warned, d) {
+			u.warned = append(u.warned, d)
 			u.line(command.Warning+format, args...)
 		}
 	}

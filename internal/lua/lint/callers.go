@@ -390,12 +390,28 @@ func checkAmong(src *luafsm.Source, objects methodsByObject) *checker {
 	return c
 }
 
+// checkWithHelpers is like checkAmong, but also follows the state into the script's helpers.
+func checkWithHelpers(src *luafsm.Source, objects methodsByObject) *checker {
+	c := newChecker(src, map[string]*checked{}, noObject)
+	c.collectAmong(objects)
+	c.followHelpers()
+	for f, use := range c.helperUses { // one method can't stand for both migrate and the others
+		c.helperUses[f] = helperUse{params: use.params}
+	}
+	c.run()
+	return c
+}
+
 func (c *checker) runAmong(objects methodsByObject) {
+	c.collectAmong(objects)
+	c.run()
+}
+
+func (c *checker) collectAmong(objects methodsByObject) {
 	c.collect()
 	for name, methods := range objects {
 		if c.objects[name] == nil {
 			c.objects[name] = &checked{name: name, methods: methods, fields: map[string]bool{}}
 		}
 	}
-	c.run()
 }

@@ -121,7 +121,7 @@ func retiredFields(t *luafsm.Trial, s command.Script) (found []luafsm.Finding) {
 	if f != nil {
 		return nil
 	}
-	c := checkAmong(src, own)
+	c := checkWithHelpers(src, own)
 	for _, r := range c.usesAfterMigration() {
 		fields := t.Migrated[r.object]
 		if c.objects[r.object] == nil || r.fn.within().method == kindInit || r.invokes(t) {
