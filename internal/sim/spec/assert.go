@@ -350,7 +350,7 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.raise(l, 0, "got error %s%s", text, wanted(want))
 	case crash.MatchString(text) && onlyInNames(text, want):
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method, only because it contains '"+want+"': "+text)
-	case misnamed.MatchString(text) && onlyInNames(text, want):
+	case misnamed.MatchString(text) && onlyInNames(text, want), missesMethod(text, want):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
 	case want == "" && p.failedAssert != "" && strings.HasSuffix(text, p.failedAssert):
 		p.session.Warn(l, "t:fails accepted a failed assert of the spec; if it is the expected error, pass a part of it as the first argument: "+text)
@@ -389,6 +389,13 @@ const crashes = `attempt to (index|call|compare|concatenate|perform|get length)|
 // uses the unknown variable denied_client.
 func onlyInNames(text, want string) bool {
 	return isWord.MatchString(want) && !strings.Contains(names.ReplaceAllString(text, ""), want)
+}
+
+// missesMethod reports whether an error is about a missing method, and the expected text is only in the
+// object's name or in the hint, which names the other methods.
+func missesMethod(text, want string) bool {
+	complaint, _, found := strings.Cut(text, "' in ")
+	return found && strings.HasPrefix(text, "not_found: no method '") && isWord.MatchString(want) && !strings.Contains(complaint, want)
 }
 
 // fits reports whether an error has the wanted code or contains the wanted string. The file name is

@@ -70,6 +70,8 @@ function S:probe() assert(self.hold, 1) return pcall(function() return self.hold
 		{"uncalled suite", "test('a', function(t) t:equal(stock.n, 0) end)\nlocal function suite() test('b', function(t) end)\ntest('c', function(t) end) end", ":2: " + undefined},
 		{"misspelt field", "test('a', function(t)\nt:falsy(stock.holdr) end)", ":2: stock.holdr is nil"},
 		{"misspelt method", "test('a', function(t)\nt:falsy(pcall(function() stock:hodl() end)) end)", ":2: t:falsy accepted an error"},
+		{"expected text in a list of methods", "test('a', function(t)\nt:fails('held', function() stock:zzzzzz() end) end)", ":2: t:fails accepted an error"},
+		{"expected text in a suggestion", "test('a', function(t)\nt:fails('hold', function() stock:hodl() end) end)", ":2: t:fails accepted an error"},
 		{"call not awaited", "test('a', function(t)\nassert(stock.async:hold('a')) end)", ":2: assert: got an asynchronous call"},
 		{"returned error", "test('a', function(t) stock:hold('a') return nil, 'failed' end)", "the test returned nil and a message"},
 		{"condition without return", never("", "local _ = stock.n == 0"), ":2: " + noResult},
