@@ -116,7 +116,8 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 	if !ok {
 		return nil, key, missing(o.Key, "for --key")
 	}
-	if key = columns[i]; key.typ == typeString && o.Types[o.Key] == "" {
+	annotated := o.Declared.Only(keyParam.Type, signature.String) || o.Declared.Only(keyParam.Type, signature.Number)
+	if key = columns[i]; (key.typ == typeString || annotated) && typedBy[i] == "" {
 		key.typ = typeOf(keyParam.Type, o.Declared, 0)
 	}
 	return columns, key, nil

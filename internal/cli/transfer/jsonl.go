@@ -75,6 +75,8 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	if exported {
 		row = value
 		fields, _ = value.(map[string]any)
+	} else if o.NoKey {
+		o.noteOncef("--no-key has no effect on line %d, which is not from an export; later cases are not listed", line)
 	}
 	switch column := fields[o.Key]; {
 	case o.Key == "" && (!exported || o.NoKey):

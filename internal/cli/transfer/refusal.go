@@ -37,10 +37,20 @@ func DefaultRefusalMode(script, method string, returns []signature.Field) string
 	switch {
 	case (script == "queue.lua" || script == "pqueue.lua") && method == "put" && first.Name == "id":
 		return RefusalStop
-	case slices.Contains([]string{"before", "previous", "old"}, first.Name):
+	case returnsPrevious(returns) && !returnsReason(returns):
 		return RefusalIgnore
 	}
 	return RefusalWarn
+}
+
+// returnsPrevious reports whether a method's first result is the value that it has replaced.
+func returnsPrevious(returns []signature.Field) bool {
+	return len(returns) > 0 && slices.Contains([]string{"before", "previous", "old"}, returns[0].Name)
+}
+
+// returnsReason reports whether a method's second result looks like the reason for a refusal.
+func returnsReason(returns []signature.Field) bool {
+	return len(returns) > 1 && returns[1].Optional && returns[1].Type.Kind == signature.String
 }
 
 // succeedsWithNil reports whether a method is annotated to return nil when it accepts a row.
@@ -64,7 +74,7 @@ func onlyNils(values []byte) bool {
 // return counts as nil only if the method is annotated to return something. If nil is the
 // method's normal result, it is a refusal only when a reason follows it.
 func refuses(values []byte, returns []signature.Field) bool {
-	if succeedsWithNil(returns) && onlyNils(values) {
+	if (succeedsWithNil(returns) || returnsPrevious(returns) && returnsReason(returns)) && onlyNils(values) {
 		return false
 	}
 	r := codec.NewReader(values)
