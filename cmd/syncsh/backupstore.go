@@ -69,7 +69,7 @@ func (b *foundBackup) warn(text string) {
 func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar) (found foundBackup, err error) {
 	found = foundBackup{location: arg, path: arg, remove: func() {}}
 	if !isURL(arg) {
-		if files, _ := backup.Dir(arg).List(ctx); !slices.ContainsFunc(files, ofDataDirectory) {
+		if files, _ := backup.Dir(arg).List(ctx); !isDataDirectory(files) {
 			var name string
 			if name, err = found.choose(ctx, backup.Dir(arg), files); name != "" {
 				found.path = filepath.Join(arg, name)
@@ -108,8 +108,15 @@ func findBackup(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar
 	return found, err
 }
 
-func ofDataDirectory(f backup.File) bool {
-	return f.Name == persist.IdentityFile || strings.HasSuffix(f.Name, ".wal")
+// isDataDirectory reports whether a node has used the directory with these files, even if it has lost some.
+func isDataDirectory(files []backup.File) bool {
+	has := func(pattern string) bool {
+		return slices.ContainsFunc(files, func(f backup.File) bool {
+			matches, _ := filepath.Match(pattern, f.Name) // the patterns are valid
+			return matches
+		})
+	}
+	return has(persist.IdentityFile) || has("*.wal") || has("snapshot-*.snap") && (has("bootstrap") || has("lock"))
 }
 
 // choose returns the name of the newest backup among a store's files, or "" if there is none.

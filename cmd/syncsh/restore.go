@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -74,7 +73,7 @@ stored are not changed.`,
 					return usage("%s is a data directory, not a directory of backups; to start a new cluster from it, use 'syncsh recover'", args[0])
 				}
 				if snapshots, _ := filepath.Glob(filepath.Join(found.path, "*"+backup.Suffix)); len(snapshots) > 0 {
-					return usage("%s has log segments, so no backup is chosen from it; name a snapshot, such as %s", args[0], snapshots[len(snapshots)-1])
+					return usage("%s has other files of a node, so no backup is chosen from it; name a snapshot, such as %s", args[0], snapshots[len(snapshots)-1])
 				}
 				return usage("%s has no backups", args[0])
 			}
@@ -89,7 +88,7 @@ stored are not changed.`,
 				found.warn(text)
 			}
 			if why := found.laterEntries(cmd.Context(), v.Snapshots[0].Index); why != "" {
-				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: %s; 'syncsh recover' keeps those entries", found.location, why))
+				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: %s; 'syncsh recover' keeps those entries if the log is readable", found.location, why))
 			}
 			if text := backup.DataWarning(data); text != "" {
 				found.warn(text)
@@ -169,7 +168,7 @@ func (b foundBackup) laterEntries(ctx context.Context, index uint64) string {
 	// The parent is the data directory if the file is in a subdirectory, such as the history.
 	for _, dir := range []string{filepath.Dir(file), filepath.Join(filepath.Dir(file), "..")} {
 		files, _ := backup.Dir(dir).List(ctx)
-		if !slices.ContainsFunc(files, ofDataDirectory) {
+		if !isDataDirectory(files) {
 			continue
 		}
 		c, err := persist.Inspect(dir, persist.InspectOptions{Beside: true})
