@@ -46,6 +46,7 @@ node.`,
 			if len(args) == 2 && err == nil {
 				warnOfOvercommit(ctx, cmd, c, args[0])
 				warnOfIdleSetting(ctx, cmd, c, args[0], value)
+				warnOfQueryBudget(ctx, cmd, c, args[0], value)
 				warnOfExceededQuota(ctx, cmd, c, args[0], value)
 			}
 			if err == nil {
@@ -81,6 +82,19 @@ func warnOfIdleSetting(ctx context.Context, cmd *cobra.Command, c *client.Client
 		warn(cmd, name+" has no effect while the setting autopilot is 0")
 	case name == "voters" && value > 0 && value < float64(voters):
 		warn(cmd, fmt.Sprintf("the cluster keeps its %d voters, because the autopilot demotes no healthy node; use 'syncsh member remove'", voters))
+	}
+}
+
+// warnOfQueryBudget warns if a new budget for queries is below that of calls, which then applies instead.
+func warnOfQueryBudget(ctx context.Context, cmd *cobra.Command, c *client.Client, name string, value float64) {
+	if name != "query_instructions" {
+		return
+	}
+	switch settings, err := c.Settings(ctx); {
+	case err != nil:
+		warn(cmd, "could not compare "+name+" with the setting instructions: "+err.Error())
+	case slices.ContainsFunc(settings, func(s client.SettingInfo) bool { return s.Name == "instructions" && s.Value > value }):
+		warn(cmd, name+" has no effect while the setting instructions is higher")
 	}
 }
 

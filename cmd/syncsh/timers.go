@@ -67,7 +67,7 @@ retry or discard them.`,
 	cmd.Flags().StringVar(&after, "after", "", "continue the list of pending timers at the `position` that it printed")
 	cmd.AddCommand(
 		newTimersAction("retry", "retried", "Fire a failed timer again, without waiting for it", (*client.Client).RetryTimers),
-		newTimersAction("discard", "discarded", "Delete a failed timer", (*client.Client).DiscardTimers))
+		newTimersAction("discard", "discarded", "Delete a failed timer, even one that would be retried automatically", (*client.Client).DiscardTimers))
 	return cmd
 }
 

@@ -310,11 +310,18 @@ func (g *goFile) argument(name, typ string, f signature.Field) string {
 	return name
 }
 
+// otherUnits are the aliases that show that a number is not in seconds, whatever its name suggests.
+var otherUnits = strings.Fields("nanoseconds microseconds milliseconds millis ms minutes hours days")
+
 // fieldType returns the Go type of a parameter, result or field: a pointer if it may be
 // nil.
 func (g *goFile) fieldType(f signature.Field) string {
 	typ := g.typeOf(f.Type)
-	if typ == "float64" && (command.NamesSeconds(f.Name) || f.Type.Kind == signature.Named && f.Type.Text == "seconds") {
+	alias := ""
+	if f.Type.Kind == signature.Named {
+		alias = f.Type.Text
+	}
+	if typ == "float64" && (alias == "seconds" || command.NamesSeconds(f.Name) && !slices.Contains(otherUnits, strings.ToLower(alias))) {
 		typ = "time.Duration"
 	}
 	if mayBeNil(f, g.types) && !goNilable(typ) {

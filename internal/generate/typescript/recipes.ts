@@ -110,6 +110,7 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   if (_isGenerator(work)) throw new globalThis.TypeError("hold can't take a generator function, whose body would run without the lock");
   _checkOptions("hold", options, ["owner", "ttl", "wait", "signal"]);
   const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
+  if (globalThis.Number.isNaN(wait * 1000)) throw new globalThis.RangeError("hold: wait must be a number of seconds"); // it would retry without a pause
   const patience = Math.max(ttl, 5); // for how long a place in line is kept
   const promising = (value: unknown) => value === null || value === owner;
   const line: _Wait = {

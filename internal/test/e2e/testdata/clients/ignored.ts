@@ -42,6 +42,7 @@ assert.deepEqual((await kv.live.get("none", limit, limit)).value, limit);
 assert.deepEqual((await kv.live.get("none", { ...limit, name: "a" })).value, { ...limit, name: "a" });
 assert.throws(() => cluster.store(0, (() => kv.live.len()) as never, limit), /to the live query/);
 await assert.rejects(new Lock(cluster, "door").hold("front", { ttl: 1 } as never, (() => {}) as never), /then options/);
+await assert.rejects(new Lock(cluster, "door").hold("front", () => {}, { wait: NaN }), /number of seconds/);
 expect();
 
 assert.throws(() => cluster.call("counter", "inc", "12" as never), TypeError);
