@@ -93,3 +93,24 @@ func TestLoginAtTerminal(t *testing.T) {
 	p.typeKeys("\x03")
 	p.checkExit(cmd, exitInterrupted)
 }
+
+// Leaving the REPL reports a call in flight that fails, and the timers that will never fire.
+func TestTerminalReportsUnfinishedWork(t *testing.T) {
+	p, cmd := startREPL(t)
+	p.awaitText("> ")
+	p.typeKeys("after(1000, print) counter.async:add('x')\r.quit\r")
+	p.awaitText("by must be a number")
+	p.awaitText("stopped 1 background task")
+	p.checkExit(cmd, 0)
+}
+
+// A timer that never yields does not keep the REPL from exiting.
+func TestTerminalExitsDespiteBusyTimer(t *testing.T) {
+	p, cmd := startREPL(t)
+	p.awaitText("> ")
+	p.typeKeys("after(0.5, function() print('be' .. 'gun') while true do end end)\r")
+	p.awaitText("begun")
+	p.typeKeys("\x04")
+	p.awaitText("outcome is unknown")
+	p.checkExit(cmd, 0)
+}

@@ -301,6 +301,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			continue
 		case err != nil: // io.EOF: Ctrl-D, or the terminal is gone
 			t.abandon()
+			t.leave(ctx, s)
 			return nil
 		}
 		var more bool
@@ -314,6 +315,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		var exit *shell.ExitError
 		switch {
 		case errors.Is(err, errQuit):
+			t.leave(ctx, s)
 			return nil
 		case s.Err() != nil:
 			return s.Err()
@@ -322,6 +324,29 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		case err != nil:
 			t.report(err)
 		}
+	}
+}
+
+// leaveWait limits how long the REPL waits for the calls in flight when the user exits.
+const leaveWait = 5 * time.Second
+
+// leave waits for the asynchronous calls in flight, which print their errors, and reports the
+// background work that ends unfinished.
+func (t *terminal) leave(ctx context.Context, s *shell.Session) {
+	ctx, cancel := context.WithTimeout(ctx, leaveWait)
+	defer cancel()
+	stopped := 0
+	err := Interruptible(ctx, func(ctx context.Context) (err error) {
+		defer context.AfterFunc(ctx, s.Close)() // nothing else ends a timer that never yields
+		if err = s.DrainWrites(ctx); err == nil {
+			stopped, err = s.StopTimers(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		fmt.Fprintln(t.err, command.Warning+"calls or timers were still running, and their outcome is unknown")
+	} else if stopped > 0 {
+		fmt.Fprintln(t.err, command.Warning+"exiting stopped "+tty.Count(stopped, "background task")+", such as a timer or a watch")
 	}
 }
 

@@ -212,6 +212,9 @@ func dotEdit(ctx context.Context, c *Console, arg string) error {
 	case d.text == cmp.Or(script.Source, template):
 		fmt.Fprintln(c.out, "no changes; nothing was deployed")
 		return nil
+	case strings.TrimSpace(d.text) == "":
+		fmt.Fprintln(c.err, command.Warning+"the script is empty, so nothing was deployed; to remove an object, use .drop")
+		return nil
 	case d.base != script.Source && (c.confirm == nil || !c.confirm("The script was redeployed while you were editing. Overwrite it?")):
 		fmt.Fprintf(c.err, "not deployed; the next .edit will open the currently deployed script; %s\n", saveDraft(file, d))
 		return nil
