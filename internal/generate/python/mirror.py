@@ -42,6 +42,8 @@ class _Mirror:
     if not typing.TYPE_CHECKING:  # a type checker would otherwise accept any attribute
 
         def __setattr__(self, name: str, value: object) -> None:
+            if name == "value":
+                raise builtins.AttributeError("a mirror's value is read-only: call a method to change the object")
             if name == "max_staleness":
                 _warn_once("setting a mirror's max_staleness has no effect: pass it when you open the mirror")
             if name == "on_change":
@@ -212,7 +214,7 @@ class _UnlimitedMirror(_Mirror):
             with contextlib.suppress(builtins.AttributeError):
                 del self.value
         elif _UWSGI is None:
-            self.value = view[0]
+            builtins.object.__setattr__(self, "value", view[0])
 
 
 class _Values:

@@ -89,6 +89,10 @@ with cluster:
         assert "max_staleness has no effect" in logged.get_nowait()
         mirror.on_change = print
         assert "on_change has no effect" in logged.get_nowait()
+    with cluster.mirror("counter", max_staleness=None) as mirror:
+        with contextlib.suppress(AttributeError):
+            mirror.value = "local"
+        assert mirror.value != "local"
     try:
         cluster.events("t", print)
     except TypeError as error:
