@@ -315,7 +315,9 @@ func (b *batch) jobOf(line any) (*job, error) {
 	case b.o.read != "" && (create || drop):
 		return nil, badArgument("read=%s applies only to queries: creating or dropping an object changes the state", b.o.read)
 	case create && typed && len(fields) == 2:
-		return &job{op: wire.OpPropose, payload: command.AppendCreate(nil, 0, 0, created, prototype), warnings: b.o.warnings}, nil
+		j := &job{op: wire.OpPropose, payload: command.AppendCreate(nil, 0, 0, created, prototype), warnings: b.o.warnings}
+		j.warn(nameWarnings(created)...)
+		return j, nil
 	case drop && len(fields) == 1:
 		return &job{op: wire.OpPropose, payload: command.AppendDrop(nil, 0, 0, dropped), drops: dropped, warnings: b.o.warnings}, nil
 	}

@@ -105,6 +105,14 @@ func (j *job) warnOfHoles(args []any) {
 	}
 }
 
+// nameWarnings returns the warnings about the name of a new object.
+func nameWarnings(object string) []string {
+	if text := lint.HiddenName(object); text != "" {
+		return []string{text}
+	}
+	return nil
+}
+
 // deployedScripts returns the description that the linter needs, from the local replica.
 func (a *account) deployedScripts(ctx context.Context, by time.Time) (*description, error) {
 	return a.describeBy(ctx, by, &options{mode: client.Stale}, "", true)

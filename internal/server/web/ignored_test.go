@@ -19,6 +19,8 @@ func TestMisspeltHeadersAreReported(t *testing.T) {
 	} {
 		s.expect(200, `/"warnings":\["the header (?i:`+header+`) is ignored[^"]*`+meant, "POST /v1/call/counter/inc", `[1]`, header+": 1")
 	}
+	s.expect(200, `/separate preferences with commas`, "POST /v1/call/counter/inc", `[1]`, "Prefer: order=any; values=exact")
+	s.expect(200, `/only the last counts`, "POST /v1/call/counter/inc", `[1]`, "Prefer: values=exact, values=plain")
 	// Other programs' headers are left alone, as is one that a proxy has translated.
 	s.expect(200, `/"index":\d+}`, "POST /v1/call/counter/inc", `[1]`, "X-Syncsh-As: ann", "Syncsh-As: ann",
 		"X-Request-Id: 1", "X: 1", "X-: 1", "Pragma: no-cache", "Priority: u=1", "Referer: a", "Last-Modified: 1", "Sec-Ch-Ua: a")
@@ -65,6 +67,7 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{400, `/takes no request body`, "DELETE /v1/objects/lock", `{"dry_run":true}`},
 		{400, `/takes no request body`, "DELETE /v1/users/ann", `{"dry_run":true}`},
 		{200, `/name should be string, but is a number`, "POST /v1/call/lock/is_acquired", `[42]`},
+		{200, `/watch is a built-in name`, "POST /v1/calls", `{"create":"watch","prototype":"counter"}`},
 		{400, `/use POST`, "GET /v1/call/counter/get", `["a"]`},
 		{400, `/takes no request body`, "GET /v1/state/counter", `["value"]`},
 		{400, `/takes no request body`, "GET /v1/live/counter/nothing", `["a"]`},

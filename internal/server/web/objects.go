@@ -151,7 +151,8 @@ func (s *Server) putObject(w http.ResponseWriter, r *http.Request, a *account, o
 	if err != nil || !ok || len(fields) != 1 {
 		return cmp.Or[error](err, badArgument(`request body must name the prototype, such as {"prototype":"counter"}`))
 	}
-	return a.manage(w, r, o, command.AppendCreate(nil, 0, 0, r.PathValue("object"), prototype), nil)
+	object := r.PathValue("object")
+	return a.manage(w, r, o, command.AppendCreate(nil, 0, 0, object, prototype), func() []string { return nameWarnings(object) })
 }
 
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request, a *account, o *options) error {

@@ -124,6 +124,9 @@ func (o *options) prefer(headers []string) {
 		if preference = strings.TrimSpace(preference); preference != "" && !o.apply(preference) && !o.apply(canonical(preference)) {
 			o.warn("the preference %.64s is ignored: expected values=exact, order=any, signals or heartbeat=SECONDS", preference)
 		}
+		if _, parameters, found := strings.Cut(preference, ";"); found && new(options).apply(canonical(parameters)) {
+			o.warn("what follows the semicolon in %.64s is ignored: separate preferences with commas", preference)
+		}
 	}
 }
 
@@ -131,6 +134,9 @@ func (o *options) prefer(headers []string) {
 func (o *options) apply(preference string) bool {
 	switch name, value, _ := strings.Cut(preference, "="); {
 	case name == "values" && (value == "exact" || value == "plain"):
+		if o.preferred && o.exact != (value == "exact") {
+			o.warn("the preference for values is given twice; only the last counts")
+		}
 		o.exact, o.preferred = value == "exact", true
 	case name == "order" && value == "any":
 		o.anyOrder = true
