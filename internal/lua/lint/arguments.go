@@ -166,6 +166,11 @@ func (c *checker) arguments(e *ast.FuncCallExpr) {
 	if name == "pcall" || name == "xpcall" {
 		c.protectedMethod(e)
 	}
+	if name == "pcall" && len(e.Args) > 0 {
+		protected := *e
+		protected.Func, protected.Args = e.Args[0], e.Args[1:]
+		c.arguments(&protected)
+	}
 	if name == "after" {
 		c.timerArguments(e)
 	}

@@ -97,11 +97,11 @@ func missedTag(c comment) string {
 	case c.form == longForm && strings.HasSuffix(text, " ---@private"):
 		return "private"
 	case c.form != docForm:
-	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"):
+	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"), strings.Contains(text, ". ---@private "):
 		return "private"
 	case strings.Contains(text, " ---@param "), embeds(text, "param"):
 		return "param"
-	case embeds(text, "field"):
+	case embeds(strings.Replace(text, " ---@field ", " @field ", 1), "field"):
 		return "field"
 	}
 	return ""
