@@ -117,16 +117,16 @@ func (f *csvFile) next() (Row, error) {
 		}
 		f.warnIfShifted(cells)
 		if isTotal(cells[0]) {
-			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row", f.line, cells[0])
+			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row; later cases are not listed", f.line, cells[0])
 		}
 		if f.hasHeaderNames(cells, strings.EqualFold) || f.resemblesHeader(cells) {
-			f.options.noteOncef("line %d looks like a header, and is imported like any other row; if it is one, import the files separately", f.line)
+			f.options.noteOncef("line %d looks like a header, and is imported like any other row; if it is one, import the files separately; later cases are not listed", f.line)
 		}
 		if slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\x00") }) {
-			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged", f.line)
+			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged; later cases are not listed", f.line)
 		}
 		if strings.HasPrefix(cells[0], bom) {
-			f.options.noteOncef("line %d starts with a byte order mark, which is imported as part of its first cell; were two files joined?", f.line)
+			f.options.noteOncef("line %d starts with a byte order mark, which is imported as part of its first cell; were two files joined? Later cases are not listed", f.line)
 		}
 		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
 			f.options.notef("line %d looks like a row of units, and is imported like any other row; if it is one, delete it", f.line)
@@ -177,7 +177,7 @@ func (r *quotedCRLF) Read(p []byte) (int, error) {
 			}
 		}
 		if r.afterCR && !r.quoted && c != '\n' && c != '"' && r.lines+1 >= r.options.From {
-			r.options.noteOncef("line %d contains a CR, which is imported as part of its cell; does the file mix line ends?", r.lines+1)
+			r.options.noteOncef("line %d contains a CR, which is imported as part of its cell; does the file mix line ends? Later cases are not listed", r.lines+1)
 		}
 		r.afterCR = c == '\r'
 	}
