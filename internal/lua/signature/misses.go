@@ -96,8 +96,13 @@ func missedTag(c comment) string {
 	switch { // an annotation at the end of another comment
 	case c.form == longForm && strings.HasSuffix(text, " ---@private"):
 		return "private"
+	case c.form == deadForm:
+	case strings.Contains(text+" ", ". ---@private "):
+		return "private"
+	case strings.Contains(text, ". ---@param "):
+		return "param"
 	case c.form != docForm:
-	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"), strings.Contains(text, ". ---@private "):
+	case strings.HasSuffix(text, " @private"), strings.HasSuffix(text, "-@private"), isAnnotation(c) && strings.Contains(text, " ---@private "):
 		return "private"
 	case strings.Contains(text, " ---@param "), embeds(text, "param"):
 		return "param"
