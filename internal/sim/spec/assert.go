@@ -261,6 +261,9 @@ func (p *testRun) equal(l *lua.LState) int {
 func (p *testRun) differ(l *lua.LState) int {
 	p.checkOperands(l, "t:differ")
 	p.checkIdentity(l, "t:differ")
+	if written, _ := luacode.Written(l, 1); written > 3 && l.Get(2).Type() == lua.LTString && l.Get(4) != lua.LNil && same(l.Get(3), l.Get(4)) {
+		p.session.Warn(l, "t:differ: the last two arguments are equal; if the first is the message, it goes last")
+	}
 	if l.Get(2).Type() != l.Get(3).Type() {
 		p.checkResult(l, "t:differ", l.Get(2))
 		p.checkResult(l, "t:differ", l.Get(3))

@@ -20,7 +20,7 @@ import (
 // LeftOut returns the files under the directories in paths that may hold tests but are not in
 // files. notRun lists the specs among them. unrecognized lists misnamed specs, files with tests in
 // another form, and other files in a spec directory that have no apparent purpose.
-// If a directory is too large to search, notRun has DIR/...
+// notRun also has the specs of the scripts in paths. If a directory is too large to search, notRun has DIR/...
 func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	known := map[string]bool{}
 	isNew := func(path string) bool {
@@ -31,6 +31,16 @@ func LeftOut(paths []string, files []*File) (notRun, unrecognized []string) {
 	}
 	for _, f := range files {
 		isNew(f.Path)
+	}
+	for _, script := range paths {
+		if stem, isLua := strings.CutSuffix(script, ".lua"); isLua && !namedAsSpec(script) {
+			own, _ := namesakes(stem) // it returns what it could list
+			for _, path := range own {
+				if _, err := os.Stat(path); err == nil && isNew(path) {
+					notRun = append(notRun, path)
+				}
+			}
+		}
 	}
 	for _, dir := range paths {
 		below, complete := deploy.FilesBelow(dir)
