@@ -247,12 +247,17 @@ func TestHostileArguments(t *testing.T) {
 		{"an array that claims more", 1, []byte{0xdd, 0xff, 0xff, 0xff, 0xff}, "bad_argument: t:%s: arguments: msgpack at byte "},
 	} {
 		list := append(codec.AppendArrayLen(nil, c.count), c.args...)
+		// The bounds are for one request, and the call and the query each have a whole budget.
+		checkCostBounded(t, func(r *rig) {
+			r.mustDeploy("t.lua", scriptWithBody(""))
+			if got := show(r.apply(command.AppendCall(nil, 0, 0, "t", "run", list))[0]); !strings.HasPrefix(got, fmt.Sprintf(c.want, "run")) {
+				t.Errorf("%s in a call: %s", c.name, got)
+			}
+		})
 		checkCostBounded(t, func(r *rig) {
 			r.mustDeploy("t.lua", scriptWithBody("")+"\nfunction T.query:ask() end")
-			call := show(r.apply(command.AppendCall(nil, 0, 0, "t", "run", list))[0])
-			ask := show(r.query(command.AppendQuery(nil, "t", "ask", list)))
-			if !strings.HasPrefix(call, fmt.Sprintf(c.want, "run")) || !strings.HasPrefix(ask, fmt.Sprintf(c.want, "ask")) {
-				t.Errorf("%s: %s, %s", c.name, call, ask)
+			if got := show(r.query(command.AppendQuery(nil, "t", "ask", list))); !strings.HasPrefix(got, fmt.Sprintf(c.want, "ask")) {
+				t.Errorf("%s in a query: %s", c.name, got)
 			}
 		})
 	}
