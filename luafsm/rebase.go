@@ -51,6 +51,19 @@ func empty(section *state.Table) {
 	}
 }
 
+// skippedByRestores returns the sum of the arguments of all earlier calls to Rebase.
+func (m *Machine) skippedByRestores() (sum uint64) {
+	for r := m.store.Section(sectionGaps).Range(nil, lua.LNil, false); ; {
+		k, value, ok := r.Next()
+		if !ok {
+			return sum
+		}
+		from, _ := k.(lua.LNumber)
+		to, _ := value.(lua.LNumber)
+		sum += uint64(max(to-from, 0))
+	}
+}
+
 // Skipped reports whether index lies in a range that a restore skipped. Such an index can
 // only have come from the old cluster. before and after are the indexes on either side of
 // the range.

@@ -22,6 +22,12 @@ function B.replicated:ring() emit("ring") return after(60, "ring") end`)
 		}
 		r.expect("timer id", show(r.call("b", "ring")), "1003")
 
+		for _, h := range r.m.Memory().Holders {
+			if h.Shed != 0 {
+				t.Errorf("%s: %d items count as evicted", h.Name, h.Shed)
+			}
+		}
+
 		v := r.m.Publish()
 		// After Rebase, the state belongs to a new cluster, so a subscriber must not be able to
 		// resume from an event number that the old cluster issued. This state has only two events,
