@@ -135,6 +135,7 @@ func (n *Node) startGossip() error {
 	if err != nil {
 		return err
 	}
+	n.bootstrap = state
 	meta := gossip.Meta{
 		ID: n.id, Cluster: n.Cluster(), Addr: n.advertise, Expect: n.cfg.Expect, Observer: n.cfg.Observer,
 		HasData: n.recovered.HasData(), Build: n.cfg.Build, Generation: state.Generation, Promise: state.Promise, View: state.Promise,
@@ -179,11 +180,7 @@ func (l *loop) boot() error {
 // findCluster uses gossip to bootstrap a cluster or find one to join. Meanwhile client
 // requests fail with the reason for the wait.
 func (l *loop) findCluster() error {
-	state, err := l.readBootstrap()
-	if err != nil {
-		return err
-	}
-	b := gossip.NewBootstrap(state)
+	b := gossip.NewBootstrap(l.bootstrap)
 	b.ExpectName = l.cfg.Names.Expect
 	ticker := time.NewTicker(bootInterval)
 	defer ticker.Stop()
@@ -264,6 +261,11 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 	state, err := gossip.DecodeState(b)
 	if err != nil && n.recovered.HasData() { // a node with data never bootstraps again
 		n.log.Warn("ignoring a corrupt file that a member no longer needs", "file", bootstrapFile, "err", err)
+		return gossip.BootstrapState{}, nil
+	}
+	// A node promises only sets that include it, so this promise can't bind the node's present id.
+	if _, own := state.Config.Member(n.id); err == nil && state.Check() == nil && state.Promise != "" && !own && !n.recovered.HasData() {
+		n.log.Warn("starting as a new node: the data directory was used before, but has lost its identity and its log", "ignored", bootstrapFile)
 		return gossip.BootstrapState{}, nil
 	}
 	return state, err

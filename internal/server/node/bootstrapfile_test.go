@@ -18,3 +18,25 @@ func TestMemberStartsWithEmptiedBootstrapFile(t *testing.T) {
 	defer n.Kill()
 	await(t, n)
 }
+
+// A directory that has lost everything but its bootstrap state gets a new node id. The stored
+// promise was made under the old id, so the node must not wait for it to be completed.
+func TestBootstrapFileOfAnEarlierIdentity(t *testing.T) {
+	var configs []Config
+	nodes, _ := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
+	for _, n := range nodes {
+		n.Kill()
+	}
+	state, err := os.ReadFile(filepath.Join(configs[0].Data, bootstrapFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := configs[0]
+	cfg.Data, cfg.Expect, cfg.Join = t.TempDir(), 1, nil
+	if err := os.WriteFile(filepath.Join(cfg.Data, bootstrapFile), state, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, cfg)
+	defer n.Kill()
+	await(t, n)
+}

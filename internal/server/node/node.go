@@ -36,6 +36,7 @@ type Node struct {
 
 	dir       *persist.Dir
 	recovered *persist.Recovered
+	bootstrap gossip.BootstrapState // as stored at startup
 	store     *replica.Store
 	inbox     *inbox
 	works     queue[replica.Work] // work for the applier
