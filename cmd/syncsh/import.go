@@ -194,7 +194,7 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 	result := map[string]any{"rows": l.Applied}
 	if n := l.Refused.Count; n > 0 {
 		result["refused"], result["refused_lines"] = n, l.Refused.Lines(math.MaxInt)
-		if l.OnRefusal == transfer.RefusalWarn {
+		if l.OnRefusal != transfer.RefusalStop {
 			o.Note(fmt.Sprintf("%s returned nil or false for %s (line %s), which it may have refused; pass --on-refusal stop if so, otherwise --on-refusal ignore",
 				o.Method, tty.Count(n, "row"), l.Refused.Lines(warnedLinesMax)))
 		}

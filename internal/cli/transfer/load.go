@@ -88,8 +88,8 @@ type Loader struct {
 	Cluster        Cluster
 	Object, Method string
 	Timeout        time.Duration // how long to keep retrying a row
-	// OnRefusal is one of RefusalModes; the default is RefusalWarn. Returns lists the
-	// method's annotated results.
+	// OnRefusal is one of RefusalModes, or the result of DefaultRefusalMode; empty means
+	// RefusalWarn. Returns lists the method's annotated results.
 	OnRefusal string
 	Returns   []signature.Field
 	// Started, if set, is called with the starting position before the first row is sent.
@@ -296,6 +296,8 @@ func (l *Loader) isRefusal(r client.Result, err error) bool {
 		return false
 	}
 	switch {
+	case l.OnRefusal == refusalWithReason:
+		return hasReason(r.Values) && refuses(r.Values, l.Returns)
 	case refuses(r.Values, l.Returns):
 		return true
 	case onlyNils(r.Values):
@@ -308,8 +310,8 @@ func (l *Loader) isRefusal(r client.Result, err error) bool {
 
 // MayRefuse reports whether the method is expected to refuse rows through its results.
 func (l *Loader) MayRefuse() bool {
-	returnsNothing := len(l.Returns) == 1 && succeedsWithNil(l.Returns)
-	return l.OnRefusal != RefusalIgnore && (!returnsNothing || l.Refused.Count > 0)
+	declaresNone := len(l.Returns) == 1 && succeedsWithNil(l.Returns) || l.OnRefusal == refusalWithReason
+	return l.OnRefusal != RefusalIgnore && (!declaresNone || l.Refused.Count > 0)
 }
 
 // MixedResults reports whether the method returned a result for some rows and none for others.

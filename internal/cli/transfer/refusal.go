@@ -21,7 +21,11 @@ const (
 	RefusalIgnore = "ignore" // the result has another meaning
 )
 
-// RefusalModes lists the valid values of Loader.OnRefusal.
+// refusalWithReason is like RefusalWarn, but nil or false is a refusal only if another result
+// follows it. It is only ever a default.
+const refusalWithReason = "reason"
+
+// RefusalModes lists the values of Loader.OnRefusal that users may choose.
 var RefusalModes = []string{RefusalStop, RefusalWarn, RefusalIgnore}
 
 // ErrRefused is the cause of a Stopped error under RefusalStop.
@@ -37,6 +41,8 @@ func DefaultRefusalMode(script, method string, returns []signature.Field) string
 	switch {
 	case (script == "queue.lua" || script == "pqueue.lua") && method == "put" && first.Name == "id":
 		return RefusalStop
+	case returnsPrevious(returns) && len(returns) == 1:
+		return refusalWithReason
 	case returnsPrevious(returns) && !returnsReason(returns):
 		return RefusalIgnore
 	}
@@ -68,6 +74,16 @@ func onlyNils(values []byte) bool {
 		r.Raw()
 	}
 	return true
+}
+
+// hasReason reports whether the encoded results of a call have a second one that is not nil.
+func hasReason(values []byte) bool {
+	r := codec.NewReader(values)
+	if r.Len() < 2 {
+		return false
+	}
+	r.Raw()
+	return r.Peek() != codec.KindNil
 }
 
 // refuses reports whether the encoded results of a call start with nil or false. A bare
