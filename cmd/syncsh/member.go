@@ -125,6 +125,9 @@ empty disk.`,
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
 			return memberError(memberError(err, learner), old)
 		}
+		if learner.Role == "voter" { // the autopilot has promoted it, or the arguments are swapped
+			warn(cmd, fmt.Sprintf("%s was already a voter, so the only change is the removal of %s; the arguments are OLD, then NEW", learner.Name, old.Name))
+		}
 		return f.print(map[string]string{"removed": old.Name, "removed_id": old.ID, "promoted": learner.Name, "promoted_id": learner.ID},
 			"%s (%s) replaced %s (%s)", learner.Name, learner.ID, old.Name, old.ID)
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,7 +32,8 @@ import (
 // "alone NAME" restarts only the named node, and sets SYNCSH_CONNECT to its address.
 // "minority NAME" does the same for a node that lacks a quorum, so it does not wait for readiness.
 //
-// "join NAME" starts another node, which joins the cluster as a learner.
+// "join NAME" starts another node, which joins the cluster as a learner. "down NAME" stops a node
+// as a crash would.
 //
 // "unfounded" starts a node that waits for two more nodes before it bootstraps a cluster, and sets
 // SYNCSH_CONNECT to its address. With "unfounded 0", the node waits to join an existing cluster
@@ -49,6 +51,10 @@ func storageCmds() map[string]func(ts *testscript.TestScript, neg bool, args []s
 		"three":  three(func(c *threeNodes, ts *testscript.TestScript, _ []string) { ts.Defer(c.kill); c.start(ts) }),
 		"off3":   three(func(c *threeNodes, _ *testscript.TestScript, _ []string) { c.kill() }),
 		"join":   three(func(c *threeNodes, ts *testscript.TestScript, args []string) { c.join(ts, args[0]) }),
+		"down": three(func(c *threeNodes, _ *testscript.TestScript, args []string) {
+			i := slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Name() == args[0] })
+			c.nodes[i].Kill()
+		}),
 		"unfounded": three(func(c *threeNodes, ts *testscript.TestScript, args []string) {
 			ts.Defer(c.kill)
 			conf := node.Config{Name: "u1", Expect: 3}
