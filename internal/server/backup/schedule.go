@@ -52,6 +52,9 @@ type Schedule struct {
 	backoff time.Duration       // 0 unless the last attempt failed
 	retryAt time.Time
 
+	listed     bool   // the store has been listed since the start
+	remembered string // the location of the newest backup in the latest listing; see restart.go
+
 	replacedAt time.Time // when this node last replaced a backup that had disappeared
 	elsewhere  bool      // the latest listing had neither the last backup nor a newer one
 	nowhere    bool      // at the latest poll, every node reported the last backup as elsewhere
@@ -344,7 +347,9 @@ func (s *Schedule) list(ctx context.Context, cluster string) ([]File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", s.Store.Location(""), err)
 	}
-	s.elsewhere = s.last.Location != "" && !slices.ContainsFunc(scheduled(files, cluster), func(n Name) bool { return n.Index >= s.last.Index })
+	stored := scheduled(files, cluster)
+	s.remember(stored, cluster)
+	s.elsewhere = s.last.Location != "" && !slices.ContainsFunc(stored, func(n Name) bool { return n.Index >= s.last.Index })
 	return files, nil
 }
 

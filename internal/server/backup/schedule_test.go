@@ -256,6 +256,32 @@ func TestBackupThatNoNodeHasIsReplaced(t *testing.T) {
 	r.advanceAndCheck(time.Minute, "backup_corrupt: ", 1)
 }
 
+// A node that restarts reports the backups that have left its destination meanwhile, but not those
+// that it left behind in another destination.
+func TestBackupLostDuringARestart(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(r *scheduleCluster)
+		alarm     string
+		backups   []int
+	}{
+		"nothing happens":           {func(*scheduleCluster) {}, "", []int{60, 120}},
+		"the volume is not mounted": {func(r *scheduleCluster) { r.check(os.RemoveAll(string(r.store.Dir))) }, "backup_corrupt: ", []int{120}},
+		"the newest is deleted":     {func(r *scheduleCluster) { r.check(os.Remove(r.awaitSettled().Backup.Location)) }, "backup_corrupt: ", []int{0, 120}},
+		"the destination changes":   {func(r *scheduleCluster) { r.store.Dir = Dir(r.TempDir()) }, "", []int{120}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newScheduleCluster(t, 1)
+			r.advanceAndCheck(0, "", 0)
+			r.write()
+			r.advanceAndCheck(time.Hour, "", 0, 60)
+			c.meanwhile(r)
+			r.write()
+			r.schedules[0] = r.newSchedule(r.schedules[0].node)
+			r.advanceAndCheck(time.Hour, c.alarm, c.backups...)
+		})
+	}
+}
+
 // Once all nodes have a new destination, it gets a backup at once, and the old one is not reported as missing.
 func TestNewDestinationGetsABackup(t *testing.T) {
 	r := newScheduleCluster(t, 1)

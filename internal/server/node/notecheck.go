@@ -16,6 +16,10 @@ var NoteChecks = map[string]func(content []byte) error{
 		}
 		return state.Check()
 	},
+	backupFile: func(content []byte) error {
+		_, err := decodeBackupNote(content)
+		return err
+	},
 	persist.DivergedFile: func(content []byte) error {
 		_, err := persist.ParseDivergences(content)
 		return err
