@@ -93,7 +93,7 @@ or an unreadable file in the history.
 			if last+from != "" {
 				begin, err = p.moment(last + from)
 			} else {
-				begin, err = p.First()
+				begin, err = firstRehearsable(p)
 			}
 			if err != nil {
 				return err
@@ -124,6 +124,16 @@ or an unreadable file in the history.
 		})
 	}
 	return cmd
+}
+
+// firstRehearsable returns the default start of a rehearsal, and says if that leaves out calls
+// that the history has.
+func firstRehearsable(p *asked) (uint64, error) {
+	begin, afterGap, err := p.First()
+	if afterGap {
+		fmt.Fprintf(tty.Stderr, "syncsh: the history has a gap, so the calls up to index %d are left out; --from and --to can select an earlier period\n", begin)
+	}
+	return begin, err
 }
 
 // rehearse rehearses the scripts that were read from files. It names and rejects them as a
@@ -396,6 +406,9 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	}
 	if len(g.Untimed) > 0 {
 		fmt.Fprintf(w, "not compared: when the timers of %s are due, because init or migrate sets some\n", someObjects(g.Untimed))
+	}
+	if g.Emitted > 0 {
+		fmt.Fprintf(w, "not compared: %s that init or migrate emits; 'syncsh deploy --dry-run' lists those of the first step\n", tty.Count(int(g.Emitted), "event"))
 	}
 	culprit := "migrate"
 	if g.CreatesOnly {

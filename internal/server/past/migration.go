@@ -33,6 +33,8 @@ type Migration struct {
 	// Untimed lists the objects whose timers were compared without their due times. Their init or
 	// migrate sets a timer, and the replay runs it at another time.
 	Untimed []string
+	// Emitted is the number of events that init and migrate emit. They are not compared.
+	Emitted uint64
 	// Shrunk lists the objects that have fewer values afterwards although they are not migrated,
 	// and that are not among the Losses. Their data may have moved to another object.
 	Shrunk []Loss
@@ -192,6 +194,9 @@ func (s *migrated) compare(r replay) *Migration {
 	}
 	if set > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers set: %d", set))
+	}
+	if g.Emitted = after.LastEvent() - before.LastEvent(); g.Emitted > 0 && !g.CreatesOnly {
+		g.Changes = append(g.Changes, fmt.Sprintf("  events emitted: %d", g.Emitted))
 	}
 	g.Forgotten, g.AlsoForgotten, g.InitFails = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
 	reference := after

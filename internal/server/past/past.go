@@ -320,12 +320,13 @@ func (p *Past) Backup(ctx context.Context, index uint64, path string) (*luafsm.M
 	return m, meta, err
 }
 
-// First returns the earliest index from which the log can be replayed to its end.
-func (p *Past) First() (uint64, error) {
+// First returns the earliest index from which the log can be replayed to its end, and whether
+// the log has other entries before a gap that precedes it.
+func (p *Past) First() (index uint64, afterGap bool, err error) {
 	begin, last := raft.Index(0), raft.Index(0)
-	err := p.files.Entries(0, func(e raft.Entry, _ bool) error {
+	err = p.files.Entries(0, func(e raft.Entry, _ bool) error {
 		if e.First() != last+1 {
-			begin = e.First() - 1
+			begin, afterGap = e.First()-1, last > 0
 		}
 		last = e.Index
 		return nil
@@ -336,7 +337,7 @@ func (p *Past) First() (uint64, error) {
 	case begin > 0 && i < len(p.files.Snapshots):
 		begin = p.files.Snapshots[i].Index
 	}
-	return uint64(begin), err
+	return uint64(begin), afterGap, err
 }
 
 func byIndex(s raft.SnapshotMeta, index raft.Index) int { return cmp.Compare(s.Index, index) }

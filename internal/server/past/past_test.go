@@ -263,8 +263,8 @@ func TestGapInHistory(t *testing.T) {
 	from, to := uint64(starts[2])-1, uint64(starts[3])
 	w.must(fs.Remove("n1/history/000003.wal"))
 	p := open(t, "n1", fs)
-	first, err := p.First()
-	if err != nil || first < to || first > to+100 {
+	first, afterGap, err := p.First()
+	if err != nil || !afterGap || first < to || first > to+100 {
 		t.Fatalf("all is there from %d on, missing are %d to %d: %v", first, from+1, to, err)
 	}
 	last, _ := p.Last()
