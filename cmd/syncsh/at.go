@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -172,6 +173,10 @@ func (f *pastFlags) backup(ctx context.Context, p *asked, index uint64, file str
 		return err
 	}
 	p.bar.Clear()
+	if text := restore.MigrationsText(m); text != "" {
+		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)
+		warnings = append(warnings, text)
+	}
 	if f.json {
 		return printJSON(struct {
 			File  string `json:"file"`

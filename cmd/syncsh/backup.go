@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ automatic backups, see 'syncsh node --backup-to'.`,
 			}
 			// The backup exists, so a failure of this lookup must not fail the command.
 			if status, err := c.NodeStatus(ctx); err == nil {
-				for _, text := range doubtsAboutCopy(status, "backup") {
+				for _, text := range append(doubtsAboutCopy(status, "backup"), migrationWarnings(status)...) {
 					warn(cmd, text)
 					warnings = append(warnings, text)
 					result["warnings"] = warnings
@@ -70,6 +71,15 @@ automatic backups, see 'syncsh node --backup-to'.`,
 		})
 	}
 	return cmd
+}
+
+// migrationWarnings returns a warning if a backup that a node has just sent probably contains an
+// unfinished migration.
+func migrationWarnings(node *client.NodeStatus) []string {
+	if node.Migrating == 0 && !slices.ContainsFunc(node.Alarms, isHaltedMigration) {
+		return nil
+	}
+	return []string{"a migration has not finished, so this backup may hold a partly migrated object; 'syncsh verify' names it"}
 }
 
 // backupDestination parses the destination argument. store is nil for a plain file, and

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -26,9 +27,7 @@ type migrationLister func(context.Context) (client.MigrationList, error)
 func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister) (list client.MigrationList, warnings []string) {
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {
-		for _, a := range n.Alarms {
-			some = some || a.Name == wire.AlarmMigrationHalted
-		}
+		some = some || slices.ContainsFunc(n.Alarms, isHaltedMigration)
 	}
 	if !some {
 		return list, nil
@@ -41,6 +40,8 @@ func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister)
 	}
 	return list, warnings
 }
+
+func isHaltedMigration(a wire.Alarm) bool { return a.Name == wire.AlarmMigrationHalted }
 
 // dialMigrations is a migrationLister for a command that has no connection.
 func (f *clientFlags) dialMigrations(ctx context.Context) (client.MigrationList, error) {

@@ -92,6 +92,9 @@ func cluster(ctx context.Context, o Options) []Check {
 	for _, b := range s.UpgradeHeldBy {
 		checks = append(checks, Check{"upgrade", b.Name, Warn, b.Why, "upgrade or remove this member: the machine version is raised only when every member runs the new build"})
 	}
+	if s.Migrating > 0 {
+		checks = append(checks, Check{"migrations", "", Warn, fmt.Sprintf("%d running", s.Migrating), "their objects are unavailable until they finish; 'syncsh status' shows the progress"})
+	}
 	if s.FailedTimers > 0 {
 		checks = append(checks, Check{"timers", "", Warn, fmt.Sprintf("%d failed", s.FailedTimers), "use 'syncsh timers' to list, retry or discard the failed timers"})
 	}

@@ -33,6 +33,10 @@ func Warnings(store Store, location, data string) []string {
 	if text := destinationWarning(location, data); text != "" {
 		warnings = append(warnings, text)
 	}
+	isFile := store == nil || strings.Contains(location, "://") && strings.HasSuffix(location, Suffix)
+	if isFile && hiddenOrTemporary(filepath.Base(location)) {
+		warnings = append(warnings, fmt.Sprintf("%s is named like a hidden or temporary file, so restore and verify pass over it unless you name it", location))
+	}
 	return warnings
 }
 

@@ -57,3 +57,15 @@ func TestSchemeIsQuoted(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A backup with a name that restore passes over gets a warning, but a directory with such a name does not.
+func TestHiddenBackupName(t *testing.T) {
+	for _, file := range []string{"bk/.latest.snap", "bk/today.partial"} {
+		if got := Warnings(nil, file, ""); len(got) != 1 || !strings.Contains(got[0], "pass over it") {
+			t.Errorf("%s: %q", file, got)
+		}
+	}
+	if got := Warnings(Dir(".backups"), ".backups", ""); len(got) != 0 {
+		t.Errorf("a hidden directory: %q", got)
+	}
+}

@@ -49,7 +49,7 @@ type State struct {
 	Digest string `json:"digest"`
 	Users  int    `json:"-"`
 
-	halted string // describes the halted migrations, if there are any
+	unfinished string // describes the unfinished migrations, if there are any
 }
 
 // Torn is an incomplete write at the end of the log.
@@ -87,8 +87,8 @@ func VerifyFile(path string, fs persist.FS) (*Report, error) {
 		return nil, err
 	}
 	r.OK = len(r.Damage) == 0
-	if r.OK && r.Snapshots[0].halted != "" {
-		r.Notes = append(r.Notes, r.Snapshots[0].halted)
+	if r.OK && r.Snapshots[0].unfinished != "" {
+		r.Notes = append(r.Notes, r.Snapshots[0].unfinished)
 	}
 	return r, nil
 }
@@ -235,20 +235,23 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 	case m.Index() != meta.Index:
 		return &persist.DamageError{File: file, Reason: fmt.Sprintf("the snapshot header has index %d, but the state inside has index %d", meta.Index, m.Index())}
 	}
-	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users()), halted: haltedText(m)})
+	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users()), unfinished: MigrationsText(m)})
 	return nil
 }
 
-// haltedText describes the halted migrations in a backup, or returns "". People restore a backup
+// MigrationsText describes the unfinished migrations in a backup, or returns "". People restore a backup
 // to undo such a migration, and the newest one usually contains it.
-func haltedText(m *luafsm.Machine) string {
+func MigrationsText(m *luafsm.Machine) string {
 	v := m.Publish()
 	defer v.Release()
 	list := v.Migrations()
-	if list.Failed == 0 || len(list.Migrations) == 0 {
+	if len(list.Migrations) == 0 {
 		return ""
 	}
 	first := list.Migrations[0]
+	if list.Failed == 0 {
+		return fmt.Sprintf("in this backup, the migration of %s to version %d has not finished; a restored cluster resumes it", first.Object, first.To)
+	}
 	text := fmt.Sprintf("in this backup, the migration of %s to version %d has halted", first.Object, first.To)
 	if list.Failed > 1 {
 		text += fmt.Sprintf(" (one of %d)", list.Failed)
