@@ -134,7 +134,7 @@ func (p *asked) blame(ctx context.Context, out io.Writer, place string, upTo uin
 	case len(found) == 0 && upTo < last:
 		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s up to index %d\n", place, upTo)
 	case len(found) == 0:
-		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s\n", place)
+		fmt.Fprintf(tty.Stderr, "syncsh: no call has changed %s up to index %d, where this node's log ends\n", place, last)
 	}
 	if p.Unverified {
 		fmt.Fprintln(tty.Stderr, "syncsh: the newest part of the replay is "+unverified)

@@ -73,7 +73,13 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 					already += ", but is down"
 				}
 			}
-			err = memberError(do(c, ctx, m.ID), m)
+			var lowered string
+			if name == "remove" && m.Role == "voter" {
+				lowered = lowersVoters(ctx, c)
+			}
+			if err = memberError(do(c, ctx, m.ID), m); err == nil && lowered != "" {
+				warn(cmd, lowered)
+			}
 		}
 		if err != nil {
 			return err
@@ -87,6 +93,26 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
+}
+
+// lowersVoters returns a warning if the removal of a voter would undo a request for more voters
+// than the cluster has, or "".
+func lowersVoters(ctx context.Context, c *client.Client) string {
+	settings, err := c.Settings(ctx)
+	if err != nil {
+		return "" // the removal reports an unreachable cluster
+	}
+	members, err := c.Members(ctx)
+	if err != nil {
+		return ""
+	}
+	voters := len(slices.DeleteFunc(members, func(m client.Member) bool { return m.Role != "voter" }))
+	for _, s := range settings {
+		if s.Name == "voters" && int(s.Value) > voters {
+			return fmt.Sprintf("the removal lowers the setting voters from %v to %d; to keep it, run 'syncsh settings voters %[1]v'", s.Value, voters-1)
+		}
+	}
+	return ""
 }
 
 func newReplace() *cobra.Command {
@@ -184,7 +210,8 @@ func newTransfer() *cobra.Command {
 		Use:   "transfer [NAME|ID]",
 		Short: "Transfer leadership to another voter",
 		Long: `Starts a leadership transfer to the named voter, or to the most up-to-date one.
-'syncsh status' shows the current leader.`,
+'syncsh status' shows the current leader. A voter with a higher --priority takes
+the leadership back soon afterwards.`,
 		Example: "  syncsh transfer n2",
 		Args:    cobra.MaximumNArgs(1),
 	}
@@ -230,6 +257,8 @@ func memberError(err error, m client.Member) error {
 	switch {
 	case strings.HasPrefix(text, "no voter"):
 		text = m.Name + " is the only voter"
+	case strings.HasSuffix(text, m.Name+" has not caught up") && m.Name != "" && !m.Alive:
+		text += ": it is down"
 	case strings.HasSuffix(text, "not a learner"):
 		text = fmt.Sprintf("%s is not a learner: it is a %s", m.Name, strings.Replace(m.Role, "observer", "node started with --observer", 1))
 	case !strings.HasPrefix(text, "transfer target") && !strings.HasPrefix(text, "not a voter"): // the latter up to 0.2

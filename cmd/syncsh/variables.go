@@ -38,6 +38,13 @@ func knownVariables(root *cobra.Command) []string {
 // injectedVariable matches what Kubernetes defines for a service named syncsh or syncsh-*.
 var injectedVariable = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_|$)|_PORT$|_PORT_\d+_`)
 
+// synonyms maps the names that other tools use for a variable to the corresponding one here.
+var synonyms = map[string]string{
+	"HOST": "CONNECT", "SERVER": "CONNECT", "SERVERS": "CONNECT", "ENDPOINT": "CONNECT", "ENDPOINTS": "CONNECT", "URL": "CONNECT",
+	"USER": "CONNECT", "USERNAME": "CONNECT", "PASSWORD": "CONNECT", "SECRET": "CONNECT", "TOKEN": "CONNECT",
+	"PEERS": "JOIN", "SEEDS": "JOIN", "LISTEN": "ADDR", "BIND": "ADDR", "DIR": "DATA", "RETENTION": "HISTORY",
+}
+
 // misspeltVariables returns a warning for each unknown SYNCSH_* variable that resembles a
 // known one or names a setting. Other variables may belong to the platform or to the user's own programs.
 func misspeltVariables(root *cobra.Command, environment []string) (warnings []string) {
@@ -55,6 +62,8 @@ func misspeltVariables(root *cobra.Command, environment []string) (warnings []st
 		var meant string
 		if setting := strings.ToLower(rest); isSetting(setting) {
 			meant = "the command 'syncsh settings " + setting + " VALUE'"
+		} else if synonym := synonyms[rest]; synonym != "" {
+			meant = variablePrefix + synonym
 		} else if names := resembled(rest, known); len(names) > 0 {
 			meant = variablePrefix + strings.Join(names, " or "+variablePrefix)
 		} else {

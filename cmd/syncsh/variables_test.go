@@ -16,6 +16,10 @@ func TestMisspeltVariables(t *testing.T) {
 		"SYNCSH_ADDRESS":    "SYNCSH_ADDR",
 		"SYNCSH_NODE_NAME":  "SYNCSH_NAME",
 
+		"SYNCSH_SERVER":   "SYNCSH_CONNECT",
+		"SYNCSH_PASSWORD": "SYNCSH_CONNECT",
+		"SYNCSH_PEERS":    "SYNCSH_JOIN",
+
 		"SYNCSH_CLUSTER_KEY": "SYNCSH_KEY_FILE",
 		"SYNCSH_STATE_BYTES": "syncsh settings state_bytes",
 		"SYNCSH_VOTERS":      "syncsh settings voters",
