@@ -81,9 +81,9 @@ func (c *codeChange) breaksCallers(m, next *method) (changes []string) {
 		changes = append(changes, m.name+" (now "+next.kind.String()+")")
 	}
 	was, is := m.passed(), next.passed()
-	moved := !next.variadic() && (len(is) < len(was) || m.variadic())
-	for i, name := range was {
-		moved = moved || name != "..." && name != "_" && (i >= len(is) || is[i] != name)
+	moved := !next.variadic() && len(is) < len(was)
+	for i, name := range was { // a parameter in the place of "..." takes its first value
+		moved = moved || name != "_" && (i >= len(is) || is[i] != name)
 	}
 	named := len(was)
 	if m.variadic() {
@@ -123,12 +123,14 @@ func (m *method) retypedIn(next *method) (narrowed, unchecked []string) {
 	return narrowed, unchecked
 }
 
-// sameResults reports whether two definitions of a method declare the same results.
+// sameResults reports whether two definitions of a method declare the same results. A result
+// may get a new name, but not that of another one.
 func (c *codeChange) sameResults(m, next *method) bool {
 	was, wasTypes := c.before.signature(m)
 	is, isTypes := c.after.signature(next)
 	return slices.EqualFunc(was.Returns, is.Returns, func(a, b signature.Field) bool {
-		return (a.Name == "...") == (b.Name == "...") && c.results.Same(a, wasTypes, b, isTypes)
+		moved := a.Name != b.Name && b.Name != "" && slices.ContainsFunc(was.Returns, func(f signature.Field) bool { return f.Name == b.Name })
+		return !moved && (a.Name == "...") == (b.Name == "...") && c.results.Same(a, wasTypes, b, isTypes)
 	})
 }
 

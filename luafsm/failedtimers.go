@@ -202,7 +202,7 @@ func (m *Machine) orphans(c *codeChange, scripts []command.Script, newest int64)
 	if !c.before.losesMethods(c.after) && !c.after.losesMethods(c.before) {
 		return nil
 	}
-	counts, misfits, restored := map[string]int{}, map[string]int{}, map[string]int{}
+	counts, misfits, shifted, restored := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	arities := map[*method]arity{}
 	arityOf := func(in Outline, o *object, name string) arity {
 		mt := in.prog.class(o).methods[name]
@@ -225,8 +225,11 @@ func (m *Machine) orphans(c *codeChange, scripts []command.Script, newest int64)
 		case had && !has:
 			counts[o.class+":"+method]++
 		case had:
-			if arityOf(c.after, o, method).breaks(arityOf(c.before, o, method), args.Len()) {
+			was, is, n := arityOf(c.before, o, method), arityOf(c.after, o, method), args.Len()
+			if is.breaks(was, n) {
 				misfits[o.class+":"+method]++
+			} else if is.shifts(was, n) {
+				shifted[o.class+":"+method]++
 			}
 		case has && id <= newest && !rolledBack[p.class(o).script]:
 			if !arityOf(c.after, o, method).fits(args.Len()) {
@@ -248,6 +251,10 @@ func (m *Machine) orphans(c *codeChange, scripts []command.Script, newest int64)
 		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the parameters of %s, which has pending timers (%d) with another number of arguments; "+
 			"keep the old parameters, and mark new ones as optional (---@param name? type)", command.Warning, method, misfits[method]))
 	}
+	for _, method := range slices.Sorted(maps.Keys(shifted)) {
+		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the number of parameters before the ... of %s, which has pending timers (%d) whose arguments would shift; "+
+			"keep the old parameters, or add a new method", command.Warning, method, shifted[method]))
+	}
 	for _, method := range slices.Sorted(maps.Keys(restored)) {
 		warnings = append(warnings, fmt.Sprintf("%sthis deploy restores %s, which has pending timers (%d) with another number of arguments; "+
 			"keep the old parameters, and mark optional ones (---@param name? type)", command.Warning, method, restored[method]))
@@ -268,6 +275,12 @@ func (a arity) fits(args int) bool { return a.least <= args && args <= a.most }
 func (a arity) breaks(was arity, args int) bool {
 	reshaped := a.named != was.named || a.most != was.most
 	return reshaped && !a.fits(args) || was.required <= args && args < a.required
+}
+
+// shifts reports whether "..." begins at another of a call's arguments if a replaces was.
+func (a arity) shifts(was arity, args int) bool {
+	bothVariadic := a.most == math.MaxInt && was.most == math.MaxInt
+	return bothVariadic && a.named != was.named && args > min(a.named, was.named)
 }
 
 // arity counts a parameter towards least unless it is annotated with an optional type.

@@ -170,12 +170,17 @@ func (f *gapFinder) unexplained(oldInit InitFields) (gaps, stillNil []gap) {
 // what it could not search.
 func (m *Machine) findGaps(before *Version) (f *gapFinder, notes []string) {
 	var objects []*object
-	var definitions []string
+	var definitions, unfinished []string
 	for _, name := range m.roots.names() {
-		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating {
+		switch was, is := before.roots.named(name), m.roots.named(name); {
+		case was == nil || was.version == is.version:
+		case !is.migrating:
 			if objects = append(objects, is); !slices.Contains(definitions, is.class) {
 				definitions = append(definitions, is.class)
 			}
+		case !slices.Contains(unfinished, is.class):
+			unfinished = append(unfinished, is.class)
+			notes = append(notes, "not checked: whether the later steps of the migration of "+is.class+" set the fields of init; 'syncsh rehearse' runs them")
 		}
 	}
 	newInit := m.initFields(definitions)
