@@ -75,11 +75,16 @@ func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression 
 	return s.compileInScope(stmts, tokens, name, expression)
 }
 
-// lostChanges finds the changes that src has made to a copy of an object's state to no effect.
+// commaInNumber matches what may be a number with a thousands separator or a decimal comma.
+var commaInNumber = regexp.MustCompile(`=[\s-]*\d+,\d`)
+
+// lostChanges finds the changes that src has made to a copy of an object's state to no effect,
+// and the numbers that a comma splits.
 // It must be called after src has run, because only then are its objects in the catalog.
 func (s *Session) lostChanges(src string) []luafsm.Finding {
-	if !slices.ContainsFunc([]string{"local", "pairs", "next", "table.", "rawset", ").", ")["}, func(part string) bool { return strings.Contains(src, part) }) {
-		return nil // nothing holds a copy
+	mayHoldCopy := slices.ContainsFunc([]string{"local", "pairs", "next", "table.", "rawset", ").", ")["}, func(part string) bool { return strings.Contains(src, part) })
+	if !mayHoldCopy && !commaInNumber.MatchString(src) {
+		return nil
 	}
 	isObject := func(name string) bool {
 		_, ok := s.Object(name)

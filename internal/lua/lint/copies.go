@@ -22,7 +22,8 @@ type stateCopy struct {
 }
 
 // LostChanges reports the changes that a chunk of client code makes to copies of the state and
-// never reads. The results of the methods for which isRemote is true are copies too.
+// never reads. The results of the methods for which isRemote is true are copies too. It also
+// reports the values that an assignment drops.
 func LostChanges(source string, isObject func(name string) bool, isRemote func(object, method string) bool) []luafsm.Finding {
 	src, f := luafsm.Parse(chunkScript(source))
 	if f != nil {
@@ -37,7 +38,7 @@ func LostChanges(source string, isObject func(name string) bool, isRemote func(o
 	for _, fn := range c.fn.inner {
 		lost = append(lost, fn.lostInClientCode()...)
 	}
-	return lost
+	return append(lost, c.lostValues...)
 }
 
 const hintForClients = "call a replicated method, or assign to the object's field in exec"

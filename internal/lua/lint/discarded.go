@@ -12,14 +12,64 @@ import (
 
 // This file warns of values that Lua evaluates and then discards.
 
-// discardedOptions reports: local X = object "x", {strict = true}.
-func (c *checker) discardedOptions(s *ast.LocalAssignStmt) {
-	if len(s.Exprs) <= len(s.Names) {
+// commaAdvice is for the usual cause of a surplus value, as in self.limit = 10,000.
+const commaAdvice = "; write a number without commas, and with a point before its fraction"
+
+// surplusValues reports an assignment that has more values than targets.
+func (c *checker) surplusValues(targets int, values []ast.Expr) {
+	if len(values) <= targets {
 		return
 	}
-	call, isCall := s.Exprs[len(s.Names)-1].(*ast.FuncCallExpr)
-	if isCall && c.builtinName(call.Func) == "object" {
+	last, surplus := values[targets-1], values[targets]
+	call, isCall := last.(*ast.FuncCallExpr)
+	switch {
+	case isCall && c.builtinName(call.Func) == "object":
 		c.ignore("object", call.Line(), `the value after the call to object is ignored; options go inside its parentheses: object("name", {...})`)
+	case literalType(surplus) == "number":
+		c.loseValue(surplus, "the number after the comma is not assigned to anything"+commaAdvice)
+	default:
+		c.loseValue(surplus, fmt.Sprintf("value #%d is not assigned to anything", targets+1))
+	}
+}
+
+// splitNumbers reports a table constructor such as {limit = 10,000}, in which a lone number
+// follows a named one.
+func (c *checker) splitNumbers(e *ast.TableExpr) {
+	var suspects []*ast.NumberExpr
+	for i, f := range e.Fields {
+		if f.Key != nil {
+			continue
+		}
+		number, isNumber := f.Value.(*ast.NumberExpr)
+		if !isNumber || i == 0 || !isNumeral(e.Fields[i-1].Value) || number.Line() != e.Fields[i-1].Value.Line() {
+			return // the table really has a list
+		}
+		isThousands := len(number.Value) == 3 || number.Value == "00" // the scanner drops one leading zero
+		switch continues := e.Fields[i-1].Key == nil; {
+		case continues && !isThousands, len(number.Value) < 2:
+			return
+		case !continues:
+			suspects = append(suspects, number)
+		}
+	}
+	for _, number := range suspects {
+		c.loseValue(number, "the number after the comma becomes an entry of its own"+commaAdvice)
+	}
+}
+
+// isNumeral reports whether e is a literal number, with or without a sign.
+func isNumeral(e ast.Expr) bool {
+	if negated, ok := e.(*ast.UnaryMinusOpExpr); ok {
+		e = negated.Expr
+	}
+	return literalType(e) == "number"
+}
+
+// loseValue is like ignore, for a warning that client code gets too.
+func (c *checker) loseValue(value ast.Expr, text string) {
+	if !c.dry {
+		f := luafsm.Finding{File: c.src.Name, Line: value.Line(), Col: 1, Text: text}
+		c.ignored, c.lostValues = append(c.ignored, f), append(c.lostValues, f)
 	}
 }
 

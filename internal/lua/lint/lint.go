@@ -162,6 +162,7 @@ type checker struct {
 	helpers    []*checkedFunc // local functions, ordered by where they end
 	findings   []luafsm.Finding
 	ignored    []luafsm.Finding           // the warnings for Arguments
+	lostValues []luafsm.Finding           // those of them that LostChanges reports too
 	callees    map[callee]defined         // for Arguments: the methods of all the scripts
 	notLists   func(object string) string // for Arguments; see NotAList
 	signatures *signature.Lazy            // of callees

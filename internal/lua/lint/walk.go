@@ -31,6 +31,7 @@ func (c *checker) stmt(s ast.Stmt) {
 			c.assign(e, v)
 		}
 		c.exprs(s.Rhs)
+		c.surplusValues(len(s.Lhs), s.Rhs)
 	case *ast.LocalAssignStmt:
 		c.localAssign(s)
 	case *ast.FuncCallStmt:
@@ -127,7 +128,7 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 			from[i].copy.quiet = false
 		}
 	}
-	c.discardedOptions(s)
+	c.surplusValues(len(s.Names), s.Exprs)
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	builtins := make([]string, len(s.Names))
 	unavailable := make([]string, len(s.Names))
@@ -278,6 +279,7 @@ func (c *checker) table(e *ast.TableExpr) {
 		}
 		c.expr(f.Value)
 	}
+	c.splitNumbers(e)
 }
 
 // constantKey returns a constant key as it is written, and in a form that is the same for equal keys.
