@@ -1,6 +1,7 @@
 package api
 
 import (
+	"math"
 	"slices"
 	"sync"
 
@@ -18,7 +19,6 @@ type Argument struct {
 	// other table, and Any if it is unknown.
 	Kind   signature.Kind
 	Number float64
-	False  bool
 }
 
 // BuiltinWarning returns the warning for a call of m, which declares params, or "". Only built-in
@@ -32,9 +32,11 @@ func BuiltinWarning(describe func() *command.Description, object string, m comma
 			continue
 		}
 		switch a := argument(i); {
-		case p.Optional && (a.Kind == signature.Nil || a.False):
+		case p.Optional && a.Kind == signature.Nil:
 		case !mayHave(&p.Type, a.Kind):
 			text = p.Name + " should be " + p.Type.String() + ", but is " + kindNames[a.Kind]
+		case p.Type.Kind == signature.Integer && a.Number != math.Trunc(a.Number):
+			text = p.Name + " should be integer, but has a fraction"
 		case paged && p.Name == "limit" && a.Number < 0:
 			text = `a negative limit gives an empty page; it does not mean "no limit"`
 		case paged && p.Name == "from" && a.Kind == signature.Number && a.Number == 0:

@@ -39,7 +39,7 @@ func (c Chunk) check() error {
 	}
 	if flag := lint.CommentedFlag(code); flag != "" {
 		meant := "--read-only"
-		if strings.HasPrefix(flag, "--dry") {
+		if strings.Contains(flag, "--dry") {
 			meant = "--dry-run"
 		}
 		return &UsageError{Text: fmt.Sprintf("%s inside the code is only a Lua comment; use: syncsh exec %s 'CODE'", flag, meant)}

@@ -113,6 +113,7 @@ func (s *Session) luaExplain(l *lua.LState) int {
 	}
 	if x.Error == nil {
 		s.checkSurplus(l, object, m, Args(l, 4))
+		s.Warn(l, s.builtinWarning(object, m, Args(l, 4)))
 	}
 	if s.JSON.Load() {
 		api.WriteJSON(s, x) // write errors are ignored, as in writeLine

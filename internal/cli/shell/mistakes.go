@@ -52,7 +52,7 @@ func argumentOf(v lua.LValue) api.Argument {
 	case *lua.LNilType:
 		return api.Argument{Kind: signature.Nil}
 	case lua.LBool:
-		return api.Argument{Kind: signature.Boolean, False: v == lua.LFalse}
+		return api.Argument{Kind: signature.Boolean}
 	case lua.LNumber:
 		return api.Argument{Kind: signature.Number, Number: float64(v)}
 	case lua.LString:

@@ -54,7 +54,11 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 	if len(args) <= len(m.Params) || slices.Contains(m.Params, "...") {
 		return
 	}
-	for i := len(m.Params); i < min(len(args), s.written(l)-1); i++ {
+	meant := s.written(l) - 1
+	if site, _, ok := s.callSite(l); ok && site.Spreads() { // each of these values is data
+		meant = len(args)
+	}
+	for i := len(m.Params); i < min(len(args), meant); i++ {
 		if args[i] != lua.LNil {
 			s.warnOfSurplus(l, object, m, i)
 			return
@@ -92,19 +96,29 @@ func (s *Session) warnOfSurplus(l *lua.LState, object string, m command.Method, 
 // others are no mistake: it is common in Lua to drop the further results of a call, as in
 // json.encode(s:gsub(" ", "")), and the further arguments of a callback.
 func (s *Session) written(l *lua.LState) int {
-	if n, ok := luacode.Written(l, 1); ok {
-		return n
+	site, leading, ok := s.callSite(l)
+	if !ok {
+		return 0
+	}
+	return site.Written() - leading
+}
+
+// callSite returns the call in Lua code that supplied the running function's arguments. If that is
+// a call of pcall or acting_as, leading is the number of their own arguments.
+func (s *Session) callSite(l *lua.LState) (site luacode.CallSite, leading int, ok bool) {
+	if site, ok = luacode.CallAt(l, 1); ok {
+		return site, 0, true
 	}
 	switch caller := luacode.Caller(l); {
 	case !caller.Exists():
 	case caller.Function() == untraced:
-		n, _ := luacode.Written(l, pcallLevel)
-		return n - 1
+		site, ok = luacode.CallAt(l, pcallLevel)
+		leading = 1
 	case s.builtin("acting_as") == caller.Function():
-		n, _ := luacode.Written(l, actingLevel)
-		return n - 2 // the name and the function
+		site, ok = luacode.CallAt(l, actingLevel)
+		leading = 2 // the name and the function
 	}
-	return 0
+	return site, leading, ok
 }
 
 func (s *Session) checkOptions(l *lua.LState, u luastd.Usage) {

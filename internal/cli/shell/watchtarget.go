@@ -282,7 +282,10 @@ func (s *Session) watchTable(l *lua.LState, v *lua.LTable) (t watchTarget, err e
 	} else if t.signals, err = topicList(v.RawGetString("signals")); err != nil {
 		return t, err
 	}
-	return t, t.resumeFrom(v.RawGetString("from"))
+	if err = t.resumeFrom(v.RawGetString("from")); t.Resume && topic == lua.LNil {
+		s.Warn(l, `watch: option "from" replays only the events of a topic; a path or a query starts with its current value`)
+	}
+	return t, err
 }
 
 // topicList returns the topics of the option "signals".

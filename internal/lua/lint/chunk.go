@@ -166,7 +166,7 @@ func parses(chunk string) bool {
 
 // execFlag matches the flags of "syncsh exec" that prevent a change. To Lua, they start a comment.
 // A misspelt one counts only at the end of the chunk, since it may be an ordinary comment elsewhere.
-var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b|--(dry_?run|read_?only)$`)
+var execFlag = regexp.MustCompile(`--(dry-run|read-only)\b|--(dry_?run|read_?only|dry)$|-- +--(dry-run|read-only)$`)
 
 // CommentedFlag returns --dry-run or --read-only, as it is spelt, if it starts a comment in a valid
 // chunk, and otherwise "".

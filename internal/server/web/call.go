@@ -71,7 +71,7 @@ func (c *call) argument(i int) api.Argument {
 	}
 	switch v := c.args[i].(type) {
 	case bool:
-		return api.Argument{Kind: signature.Boolean, False: !v}
+		return api.Argument{Kind: signature.Boolean}
 	case float64:
 		return api.Argument{Kind: signature.Number, Number: v}
 	case string:
