@@ -291,8 +291,12 @@ func (p *testRun) checkMessage(l *lua.LState, name string, n int) {
 		return
 	}
 	_, textFirst := l.Get(n).(lua.LString)
-	if kind := l.Get(n + 1).Type(); kind == lua.LTNumber || kind == lua.LTBool && textFirst {
+	site, known := luacode.CallAt(l, 1)
+	switch kind := l.Get(n + 1).Type(); {
+	case kind == lua.LTNumber || kind == lua.LTBool && textFirst:
 		p.session.Warn(l, name+": the second argument is only a message, but is a "+kind.String()+"; the value comes first, and t:equal compares two")
+	case textFirst && known && site.IsLiteral(n):
+		p.session.Warn(l, name+": the value is a literal string, which is always true; the message goes last")
 	}
 }
 
@@ -355,6 +359,8 @@ func (p *testRun) fails(l *lua.LState) int {
 		p.session.Warn(l, "t:fails accepted an error that looks like a bug in the method, only because it contains '"+want+"': "+text)
 	case misnamed.MatchString(text) && onlyInNames(text, want), missesMethod(text, want):
 		p.session.Warn(l, "t:fails accepted an error that looks like a mistake in the spec, only because it contains '"+want+"': "+text)
+	case onlyInUsage(text, want):
+		p.session.Warn(l, "t:fails accepted an error that has '"+want+"' only in its list of the method's parameters: "+text)
 	case want == "" && p.failedAssert != "" && strings.HasSuffix(text, p.failedAssert):
 		p.session.Warn(l, "t:fails accepted a failed assert of the spec; if it is the expected error, pass a part of it as the first argument: "+text)
 	case want == "" && mistake.MatchString(text), want == command.CodeNotFound.String() && strings.Contains(text, "no method '"):
@@ -392,6 +398,15 @@ const crashes = `attempt to (index|call|compare|concatenate|perform|get length)|
 // uses the unknown variable denied_client.
 func onlyInNames(text, want string) bool {
 	return isWord.MatchString(want) && !strings.Contains(names.ReplaceAllString(text, ""), want)
+}
+
+// usageParameters matches the parameters with which built-in objects begin an error, as in
+// "ledger:deposit(account, amount, key): no account bob".
+var usageParameters = regexp.MustCompile(`\([\w, .]*\): `)
+
+// onlyInUsage reports whether want is a word that an error has only among those parameters.
+func onlyInUsage(text, want string) bool {
+	return isWord.MatchString(want) && strings.Contains(text, want) && !strings.Contains(usageParameters.ReplaceAllString(text, ""), want)
 }
 
 // missesMethod reports whether an error is about a missing method, and the expected text is only in the
