@@ -63,6 +63,9 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		for _, at := range s.looseChoices {
 			c.report(s, at, "this choice belongs to no type: it must follow its annotation without a blank line")
 		}
+		for _, at := range s.plainChoices {
+			c.report(s, at, "this choice is ignored; start it with ---|, or with -- ---| to switch it off")
+		}
 		for _, at := range s.tableRows {
 			c.report(s, at, "this choice is ignored, because a line that ends with | is read as a row of a table; remove the last |")
 		}

@@ -18,6 +18,7 @@ type script struct {
 
 	looseChoices []position // the "---|" lines that follow no annotation
 	tableRows    []position // the choices that are ignored because they end with "|"
+	plainChoices []position // the choices that are ignored because they don't start with three dashes
 }
 
 // A run is a sequence of comments on consecutive lines.
@@ -105,6 +106,7 @@ func readScript(source command.Script) *script {
 		}
 		r.annotations, _ = parseRun(lines)
 		s.tableRows = append(s.tableRows, choicesLikeRows(lines)...)
+		s.plainChoices = append(s.plainChoices, choicesInPlainComments(lines)...)
 		if at, ok := firstLooseChoice(lines); ok {
 			s.looseChoices = append(s.looseChoices, at)
 		}

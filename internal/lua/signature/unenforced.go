@@ -211,6 +211,24 @@ func firstLooseChoice(lines []comment) (at position, ok bool) {
 	return at, false
 }
 
+// choicesInPlainComments returns the positions of lines such as `--| "left"` and `----| "left"` that
+// come after an annotation in a run.
+func choicesInPlainComments(lines []comment) (found []position) {
+	first := slices.IndexFunc(lines, isAnnotation)
+	if first < 0 {
+		return nil
+	}
+	for _, c := range lines[first:] {
+		text := strings.TrimLeft(c.text, "-")
+		isWellFormed := c.form == docForm && text == c.text
+		isSwitchedOff := strings.HasPrefix(c.text, "--") && c.form == docForm
+		if !isWellFormed && !isSwitchedOff && c.form != deadForm && literalChoice.MatchString(text) {
+			found = append(found, position{c.line, c.col + 1})
+		}
+	}
+	return found
+}
+
 // rowOfLiterals matches a line such as `---| "left" |`, which isChoice takes for a row of a table.
 var rowOfLiterals = regexp.MustCompile(`^\s*(\|\s*("[^"]*"|'[^']*'|-?\d+)\s*)+\|\s*$`)
 
