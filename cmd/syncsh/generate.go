@@ -24,6 +24,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 func newGenerate() *cobra.Command {
@@ -165,9 +166,24 @@ func warnOfObjects(d command.Description, objects []command.Object) {
 			used = deploy.WithRequired(used, s, func(name string) (command.Script, bool) { return deploy.Deployed(&d, name) })
 		}
 	}
+	noteLocalMethods(d, wanted)
 	for _, f := range append(lint.Annotations(used), lint.ResultsOf(d.Scripts, wanted)...) {
 		f.Text = "warning: " + f.Text
 		fmt.Fprintln(tty.Stderr, f)
+	}
+}
+
+// noteLocalMethods names the local methods of the wanted objects, since their authors may have
+// forgotten .replicated or .query. The manual covers those of the built-in objects.
+func noteLocalMethods(d command.Description, wanted func(object string) bool) {
+	for _, o := range d.Objects {
+		if o.Prototype != "" || !wanted(o.Name) {
+			continue
+		}
+		script, _ := deploy.Deployed(&d, o.Script)
+		if omitted := generate.Omitted(o); len(omitted) > 0 && !slices.Contains(scripts.All(), script) {
+			fmt.Fprintf(tty.Stderr, "syncsh: note: the output omits the local methods of %s, which only Lua clients can run: %s\n", o.Name, strings.Join(omitted, ", "))
+		}
 	}
 }
 
@@ -175,7 +191,8 @@ func warnOfObjects(d command.Description, objects []command.Object) {
 const fromFiles = `
 
 Warns about objects that no script defines any more, annotations that have no effect,
-and methods that return more results than their '---@return' lines declare.
+and methods that return more results than their '---@return' lines declare. Local
+methods are omitted, and so are the objects that your login may not use.
 
 If any argument ends in .lua, all arguments are treated as scripts, as in
 'syncsh deploy', and no cluster is needed.`
