@@ -13,6 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 func newWatch() *cobra.Command {
@@ -149,7 +151,9 @@ func checkWatch(ctx context.Context, c *client.Client, o client.WatchOptions) {
 	object, _ := catalog.Object(o.Object)
 	text := api.MethodPathWarning(object, o.Path)
 	if m, ok := object.Method(o.Method); ok {
-		text = api.SurplusWarning(o.Object, m, o.Args)
+		describe := func() *command.Description { return catalog.About(o.Object) }
+		mistyped := api.BuiltinWarning(describe, o.Object, m, signature.Of(m).Params, api.ArgumentsOf(o.Args))
+		text = cmp.Or(api.SurplusWarning(o.Object, m, o.Args), mistyped)
 	}
 	if text != "" {
 		fmt.Fprintln(tty.Stderr, "syncsh: warning:", text)

@@ -21,6 +21,39 @@ type Argument struct {
 	Number float64
 }
 
+// ArgumentsOf returns a function that describes the argument at position i, for BuiltinWarning.
+func ArgumentsOf(args []any) func(i int) Argument {
+	return func(i int) Argument {
+		if i >= len(args) {
+			return Argument{Kind: signature.Nil}
+		}
+		return argumentOf(args[i])
+	}
+}
+
+func argumentOf(v any) Argument {
+	switch v := v.(type) {
+	case nil:
+		return Argument{Kind: signature.Nil}
+	case bool:
+		return Argument{Kind: signature.Boolean}
+	case float64:
+		return Argument{Kind: signature.Number, Number: v}
+	case int64:
+		return Argument{Kind: signature.Number, Number: float64(v)}
+	case string:
+		return Argument{Kind: signature.String}
+	case []any:
+		return Argument{Kind: signature.List}
+	case map[string]any:
+		if len(v) == 0 {
+			return Argument{Kind: signature.List}
+		}
+		return Argument{Kind: signature.Map}
+	}
+	return Argument{Kind: signature.Any}
+}
+
 // BuiltinWarning returns the warning for a call of m, which declares params, or "". Only built-in
 // scripts get a warning, because another may give such arguments a meaning.
 func BuiltinWarning(describe func() *command.Description, object string, m command.Method, params []signature.Field, argument func(i int) Argument) string {

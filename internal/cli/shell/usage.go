@@ -9,6 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -66,8 +67,8 @@ func (s *Session) checkSurplus(l *lua.LState, object string, m command.Method, a
 	}
 }
 
-// checkQuerySurplus is like checkSurplus, for the arguments of a live query.
-func (s *Session) checkQuerySurplus(l *lua.LState, o client.WatchOptions) {
+// checkQueryArguments warns of the arguments of a live query, as a call would.
+func (s *Session) checkQueryArguments(l *lua.LState, o client.WatchOptions) {
 	if len(o.Args) == 0 {
 		return
 	}
@@ -75,15 +76,12 @@ func (s *Session) checkQuerySurplus(l *lua.LState, o client.WatchOptions) {
 		return // starting the watch reports the error
 	}
 	m, err := s.findMethod(o.Object, o.Method)
-	if err != nil || slices.Contains(m.Params, "...") {
+	if err != nil {
 		return
 	}
-	for i := len(m.Params); i < len(o.Args); i++ {
-		if o.Args[i] != nil {
-			s.warnOfSurplus(l, o.Object, m, i)
-			return
-		}
-	}
+	describe := func() *command.Description { return s.catalog.Load().About(o.Object) }
+	s.Warn(l, api.SurplusWarning(o.Object, m, o.Args))
+	s.Warn(l, api.BuiltinWarning(describe, o.Object, m, s.paramsOf(m), api.ArgumentsOf(o.Args)))
 }
 
 // warnOfSurplus warns that argument i, counted from 0, has no parameter.

@@ -128,7 +128,7 @@ func (s *Session) luaWatch(l *lua.LState) int {
 	if _, isWatcher := w.proc.cluster.(Watcher); !isInWorld && !isWatcher {
 		l.RaiseError("watch: this connection does not support watches")
 	}
-	s.checkQuerySurplus(l, t.WatchOptions)
+	s.checkQueryArguments(l, t.WatchOptions)
 	if o, known := s.Object(t.Object); known {
 		if text := api.MethodPathWarning(o, t.Path); text != "" {
 			s.Warn(l, "watch: "+text)

@@ -64,29 +64,6 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
-// argument describes the argument at position i.
-func (c *call) argument(i int) api.Argument {
-	if i >= len(c.args) || c.args[i] == nil {
-		return api.Argument{Kind: signature.Nil}
-	}
-	switch v := c.args[i].(type) {
-	case bool:
-		return api.Argument{Kind: signature.Boolean}
-	case float64:
-		return api.Argument{Kind: signature.Number, Number: v}
-	case string:
-		return api.Argument{Kind: signature.String}
-	case []any:
-		return api.Argument{Kind: signature.List}
-	case map[string]any:
-		if len(v) == 0 {
-			return api.Argument{Kind: signature.List}
-		}
-		return api.Argument{Kind: signature.Map}
-	}
-	return api.Argument{Kind: signature.Any}
-}
-
 // prepare builds the job that executes the call. It fails if the method or its arguments
 // don't match d, which may be outdated.
 func (c *call) prepare(d *description, o *options) (*job, error) {
@@ -115,7 +92,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
 		j.warn(text)
 	}
-	if text := api.BuiltinWarning(func() *command.Description { return d.Description }, c.object, m, declared.Params, c.argument); text != "" {
+	if text := api.BuiltinWarning(func() *command.Description { return d.Description }, c.object, m, declared.Params, api.ArgumentsOf(c.args)); text != "" {
 		j.warn(text)
 	}
 	switch m.Kind {
