@@ -2,8 +2,10 @@ package spec
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,7 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
-// This file warns if a spec tests another version of a module than the one that was meant.
+// This file warns if a spec tests another version of a module or script than the one that was meant.
 
 // checkRequired warns if the file that a spec's require has found differs from the module of that
 // name nearest to the spec. Like all client code, a spec searches the working directory.
@@ -38,6 +40,30 @@ func warnOfUnusedModules(files []*File, given []command.Script, paths []string) 
 			files[0].Warnings = append(files[0].Warnings, path+" may be untested: no require in a spec or script leads to that file")
 		}
 	}
+}
+
+// warnOfUnusedScripts is like warnOfUnusedModules, for scripts whose objects nothing else names.
+func warnOfUnusedScripts(files []*File, given []command.Script, paths []string) {
+	for i, path := range paths {
+		_, defines := objectsOf(given[i].Source)
+		objects := slices.Sorted(maps.Keys(defines))
+		if len(objects) > 0 && !slices.ContainsFunc(files, func(f *File) bool { return f.mentions(objects, given[i]) }) {
+			files[0].Warnings = append(files[0].Warnings, path+" may be untested: no spec or other script names "+strings.Join(objects, " or "))
+		}
+	}
+}
+
+// mentions reports whether the spec, its helpers, or its scripts other than own contain one of the names.
+func (f *File) mentions(names []string, own command.Script) bool {
+	sources := append(helpersOf(f.Source, scriptDirs(f.Path)), f.Source)
+	for _, s := range f.Scripts {
+		if s != own {
+			sources = append(sources, s.Source)
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		return slices.ContainsFunc(sources, regexp.MustCompile(`\b`+regexp.QuoteMeta(name)+`\b`).MatchString)
+	})
 }
 
 // requires reports whether the spec or one of its scripts requires a module with this source.

@@ -93,6 +93,7 @@ func Load(paths []string) ([]*File, error) {
 		}
 	}
 	warnOfUnusedModules(files, given, names)
+	warnOfUnusedScripts(files, given, names)
 	return files, nil
 }
 
