@@ -73,6 +73,16 @@ func (c *checker) loseValue(value ast.Expr, text string) {
 	}
 }
 
+// laterMetamethods lists the metamethods of later versions of Lua. Neither runtime calls them.
+var laterMetamethods = []string{"__len", "__pairs", "__ipairs", "__gc", "__close", "__idiv"}
+
+// laterMetamethod reports a field that is named after one of them.
+func (c *checker) laterMetamethod(key ast.Expr) {
+	if k, ok := key.(*ast.StringExpr); ok && slices.Contains(laterMetamethods, k.Value) {
+		c.ignore(k.Value, k.Line(), k.Value+" has no effect: Lua 5.1 does not call this metamethod for a table")
+	}
+}
+
 // discardedSelf reports self = {...} in a method, which replaces only the variable. It accepts a
 // variable that merely moves to a part of the state.
 func (c *checker) discardedSelf(id *ast.IdentExpr, l *local, value ast.Expr) {

@@ -29,6 +29,9 @@ func (c *checker) stmt(s ast.Stmt) {
 				v = s.Rhs[i]
 			}
 			c.assign(e, v)
+			if field, ok := e.(*ast.AttrGetExpr); ok {
+				c.laterMetamethod(field.Key)
+			}
 		}
 		c.exprs(s.Rhs)
 		c.surplusValues(len(s.Lhs), s.Rhs)
@@ -92,6 +95,9 @@ func (c *checker) stmt(s ast.Stmt) {
 		c.vars = c.vars[:n]
 	case *ast.FuncDefStmt:
 		c.funcDef(s)
+		if field, ok := s.Name.Func.(*ast.AttrGetExpr); ok {
+			c.laterMetamethod(field.Key)
+		}
 	case *ast.ReturnStmt:
 		c.discardedResult(s)
 		c.noteReturn(s)
@@ -274,6 +280,7 @@ func (c *checker) table(e *ast.TableExpr) {
 				c.ignore(written, f.Key.Line(), fmt.Sprintf("%.66s is given twice; only the last value counts", shown))
 			}
 			given[shown] = true
+			c.laterMetamethod(f.Key)
 		} else if f.Key != nil {
 			c.expr(f.Key)
 		}
