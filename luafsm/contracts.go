@@ -32,7 +32,7 @@ func (p *program) readContracts(c *code) error {
 		}
 	}
 	for _, script := range slices.Sorted(maps.Keys(strict)) {
-		err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readScript(c, script, strict[script], others[script]) })
+		err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readScript(c, script, strict[script], others) })
 		if f, exhausted := err.(*failure); exhausted {
 			return &failure{f.code, script + ": " + f.text + " while reading annotations"}
 		} else if err != nil {
@@ -42,9 +42,10 @@ func (p *program) readContracts(c *code) error {
 	return nil
 }
 
-// readScript reads the contracts of one script's strict objects. The script also holds the
-// functions of the methods in others, which are in no particular order.
-func (p *program) readScript(c *code, script string, defs []*definition, others []*method) error {
+// readScript reads the contracts of one script's strict objects. Others has, by script, the
+// methods whose functions are there although they don't belong to its strict objects. They are in no
+// particular order.
+func (p *program) readScript(c *code, script string, defs []*definition, others map[string][]*method) error {
 	var methods []*method
 	needed := map[string]bool{}
 	p.modules.addRequired(needed, script)
@@ -61,12 +62,12 @@ func (p *program) readScript(c *code, script string, defs []*definition, others 
 		}
 	}
 	if c.rules(script).has(quirkLenientAnnotations) {
-		return p.readLeniently(sources, script, methods, others)
+		return p.readLeniently(sources, script, methods, others[script])
 	}
 	return p.readAnnotations(sources, script, methods, others)
 }
 
-func (p *program) readAnnotations(sources []command.Script, script string, methods, others []*method) error {
+func (p *program) readAnnotations(sources []command.Script, script string, methods []*method, others map[string][]*method) error {
 	annotations, err := signature.ReadStrict(sources)
 	if err != nil {
 		return err
@@ -99,10 +100,18 @@ func (p *program) readAnnotations(sources []command.Script, script string, metho
 		}
 		all = append(all, method)
 	}
-	for _, m := range others {
-		all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})
+	holders := []string{script} // the script, and the modules that add methods to its strict objects
+	for _, m := range methods {
+		if !slices.Contains(holders, m.script) {
+			holders = append(holders, m.script)
+		}
 	}
-	if err := annotations.Strays(script, all, wrappers.wrapped); err != nil {
+	for _, holder := range holders {
+		for _, m := range others[holder] {
+			all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})
+		}
+	}
+	if err := annotations.Strays(holders, all, wrappers.wrapped); err != nil {
 		return err
 	}
 	return charge()

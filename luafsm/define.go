@@ -151,7 +151,7 @@ func namespaceNewIndex(L *lua.LState) int {
 		throwf(L, "%s has the methods of %s and none of its own", d.name, d.prototype)
 	}
 	m := newMethod(string(name), n.kind, fn)
-	if src := x.prog.loading; src != nil && src.Name == fn.Proto.SourceName {
+	if src := x.prog.modules.sources[m.script]; src != nil {
 		m.doc = src.docs[m.line]
 	}
 	switch {

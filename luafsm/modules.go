@@ -20,6 +20,7 @@ type modules struct {
 
 	// Set only while the program is loading:
 	scripts []*compiled
+	sources map[string]*Source    // of the chunks that have started, by script name
 	results map[string]lua.LValue // chunk results by script name; nil while the chunk is running
 }
 
@@ -115,6 +116,7 @@ func (p *program) runChunk(s *compiled) lua.LValue {
 		return result
 	}
 	results[name], p.loading = nil, s.src
+	p.modules.sources[name] = s.src
 	defer func() {
 		if p.loading = outer; results[name] == nil { // the chunk failed; if pcall catches the error, load must run the chunk again
 			delete(results, name)

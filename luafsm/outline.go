@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -201,6 +202,33 @@ func (o Outline) Position(object, method string) (script string, line int) {
 		return m.script, m.line
 	}
 	return "", 0
+}
+
+// A MethodSite is the place at which the function of a definition's method is written.
+type MethodSite struct {
+	Definition, Name string
+	Kind             command.MethodKind // Local for init and migrate
+	Script           string
+	Line             int
+}
+
+// AddedByModules returns the methods, including init and migrate, whose functions are not in the
+// script that defines their object.
+func (o Outline) AddedByModules() (sites []MethodSite) {
+	for _, name := range slices.Sorted(maps.Keys(o.prog.defs)) {
+		d := o.prog.defs[name]
+		for _, m := range slices.Concat(d.order, []*method{d.init, d.migrate}) {
+			if m == nil || m.script == d.script {
+				continue
+			}
+			site := MethodSite{name, m.name, m.kind, m.script, m.line}
+			if m == d.init || m == d.migrate {
+				site.Kind = kindLocal
+			}
+			sites = append(sites, site)
+		}
+	}
+	return sites
 }
 
 // Required returns the number of arguments that a method's annotations require.

@@ -140,6 +140,7 @@ func (p *program) load(c *code) (err error) {
 	p.x.mode, p.x.limits = modeLoad, loadLimits(lim.version)
 	defer func() { p.x.limits = lim }()
 	p.modules.scripts, p.modules.results, p.modules.required = c.compiled, map[string]lua.LValue{}, map[string][]string{}
+	p.modules.sources = map[string]*Source{}
 	for _, s := range c.compiled {
 		if err = p.x.portion(chunkSteps, remedyLoad, func() error { return p.x.run(func() { p.runChunk(s) }) }); err != nil {
 			return err

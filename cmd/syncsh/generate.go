@@ -24,6 +24,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -167,7 +168,10 @@ func warnOfObjects(d command.Description, objects []command.Object) {
 		}
 	}
 	noteLocalMethods(d, wanted)
-	for _, f := range append(lint.Annotations(used), lint.ResultsOf(d.Scripts, wanted)...) {
+	results := slices.DeleteFunc(lint.ResultsOf(d.Scripts, wanted), func(f luafsm.Finding) bool {
+		return !slices.Contains(deploy.ScriptNames(used), f.File)
+	})
+	for _, f := range append(lint.Annotations(used), results...) {
 		f.Text = "warning: " + f.Text
 		fmt.Fprintln(tty.Stderr, f)
 	}

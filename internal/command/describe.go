@@ -27,7 +27,7 @@ type Method struct {
 	Kind   MethodKind
 	Params []string // ends with "..." if the method is variadic
 	Doc    string   // its --- comment, lines joined by \n
-	Line   int      // line of the definition in the object's script
+	Line   int      // line of the definition in the object's script, or in the module that has it
 }
 
 // Object describes a deployed object.

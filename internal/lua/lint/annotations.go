@@ -17,11 +17,13 @@ import (
 // Annotations reports problems in the scripts' annotations, which editors and typed clients
 // use. Only a strict object's annotations can fail a deploy.
 func Annotations(scripts []command.Script) []luafsm.Finding {
-	return annotations(definitions(scripts, scriptCache{}))
+	all, parsed := definitions(scripts, scriptCache{})
+	return annotations(all, parsed, nil)
 }
 
-func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding) {
-	var methods []signature.Method
+// annotations checks the annotations of the definitions, and of the added methods.
+func annotations(all []defined, scripts []command.Script, added []signature.Method) (out []luafsm.Finding) {
+	methods := slices.Clone(added)
 	for _, d := range all {
 		if d.object == nil && !d.colon {
 			continue
@@ -42,7 +44,8 @@ func annotations(all []defined, scripts []command.Script) (out []luafsm.Finding)
 }
 
 // Unchecked returns a note for each strict object whose local methods annotate their parameters.
-// That is no mistake, since help and editors show the types, but nothing enforces them.
+// That is no mistake, since help and editors show the types, but nothing enforces them. It also names the
+// methods whose bodies are not checked.
 func Unchecked(scripts []command.Script) []string {
 	all, _ := definitions(scripts, scriptCache{})
 	return uncheckedMethods(all)
@@ -58,7 +61,7 @@ func uncheckedMethods(all []defined) (notes []string) {
 	for _, object := range slices.Sorted(maps.Keys(methods)) {
 		notes = append(notes, object+": strict does not check the arguments of local methods: "+strings.Join(methods[object], ", "))
 	}
-	return notes
+	return append(notes, uncheckedBodies(all)...)
 }
 
 // looksCheckable reports whether a method's comment annotates parameters that could be sent to a node.

@@ -47,7 +47,7 @@ func brokenCalls(t *luafsm.Trial, given scriptCache) (warnings []string, ignored
 		cache := scriptCache{s: given[s]} // so that the other deployed scripts are not all kept
 		found, failing, doubtful := brokenMethodCalls(t, s, changed, cache)
 		ownFailing, ownDoubtful := brokenOwnCalls(t, s, changed, cache)
-		failing, doubtful = append(failing, ownFailing...), slices.Concat(doubtful, ownDoubtful, publicDespiteAnnotation(t, s, changed))
+		failing, doubtful = append(failing, ownFailing...), append(doubtful, ownDoubtful...)
 		if !changed {
 			retired, _ := withoutDoubtful(retiredFields(t, s)) // opaqueFields has the notes
 			failing = append(failing, retired...)

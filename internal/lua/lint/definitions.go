@@ -12,9 +12,11 @@ import (
 
 // defined is a method, a local function, or a function that is defined with a colon.
 type defined struct {
-	src      *luafsm.Source
-	object   *checked           // nil unless it is a method
-	kind     command.MethodKind // Local for init and migrate, too
+	src    *luafsm.Source
+	object *checked           // nil unless it is a method
+	kind   command.MethodKind // Local for init and migrate, too
+	// loose is the kind that the table suggests, as in O.query:m, if the object is unknown.
+	loose    command.MethodKind
 	name     string
 	variable string // the one that it is defined on
 	colon    bool
@@ -35,6 +37,9 @@ func (c *checker) define(table ast.Expr, name string, value ast.Expr, colon bool
 	d := defined{src: c.src, name: name, variable: rootName(table), colon: colon, nested: !c.fn.chunk, value: value, library: c.library}
 	d.owners = c.owners
 	d.object, d.kind = c.methodTable(table)
+	if d.object == nil {
+		d.loose = kindOfTable(table)
+	}
 	d.fn, _ = value.(*ast.FunctionExpr)
 	if id, ok := value.(*ast.IdentExpr); ok { // X.replicated.m = f
 		if l := c.find(id.Value); l != nil && !c.assigned[l.n] {
@@ -46,6 +51,19 @@ func (c *checker) define(table ast.Expr, name string, value ast.Expr, colon bool
 	if _, taken := c.asMethod[d.fn]; !taken && d.fn != nil && d.kind != 0 && c.fn.chunk && !c.usualFormOnly {
 		c.asMethod[d.fn] = d
 	}
+}
+
+// kindOfTable returns the kind of the methods in a table such as O.replicated, or 0.
+func kindOfTable(e ast.Expr) command.MethodKind {
+	if field, ok := e.(*ast.AttrGetExpr); ok {
+		switch name, _ := constantKey(field.Key); name {
+		case "replicated":
+			return command.Replicated
+		case "query":
+			return command.QueryOnly
+		}
+	}
+	return 0
 }
 
 // runsAs returns d's kind, but tells init and migrate from local methods.

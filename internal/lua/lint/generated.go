@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -69,33 +68,3 @@ func findingsAsLoaded(src *luafsm.Source, o, fallback luafsm.Outline) []luafsm.F
 
 // everything returns c's findings and warnings.
 func (c *checker) everything() []luafsm.Finding { return slices.Concat(c.findings, c.ignored) }
-
-// publicDespiteAnnotation finds the methods that a module marks as private, but gives to an object
-// of s that is not strict. It reports them if either script has changed.
-func publicDespiteAnnotation(t *luafsm.Trial, s command.Script, changed bool) (found []luafsm.Finding) {
-	modules := map[string]*luafsm.Source{} // nil for those that need no check
-	for _, object := range t.After.Defined(s.Name) {
-		if t.After.Prototype(object) != object {
-			continue
-		}
-		methods, _ := t.After.Methods(object)
-		for _, name := range slices.Sorted(maps.Keys(methods)) {
-			script, line := t.After.Position(object, name)
-			if script == s.Name || methods[name] == command.Local || t.After.Strict(object, name) {
-				continue
-			}
-			src, known := modules[script]
-			if at := slices.IndexFunc(t.After.Scripts(), named(script)); !known && at >= 0 {
-				if module := t.After.Scripts()[at]; changed || !slices.Contains(t.Before.Scripts(), module) {
-					src, _ = luafsm.Parse(module) // it has loaded
-				}
-				modules[script] = src
-			}
-			if src != nil && signature.IsPrivate(src.Doc(line)) {
-				text := "@private has no effect on " + object + ":" + name + ", because the object is not strict"
-				found = append(found, luafsm.Finding{File: script, Line: line, Col: 1, Text: text})
-			}
-		}
-	}
-	return found
-}

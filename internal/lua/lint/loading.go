@@ -33,11 +33,12 @@ func objectsAtLoad(scripts []command.Script, isObject func(name string) bool, ca
 	return limited(out, findingsMax)
 }
 
-// Unresolved reports the methods and names that don't exist once the scripts are loaded.
+// Unresolved reports the methods and names that don't exist once the scripts are loaded, and the
+// mistakes in the methods that modules have added by then.
 func Unresolved(scripts []command.Script, loaded luafsm.Outline) []luafsm.Finding {
 	cache := scriptCache{}
 	all, _ := definitions(scripts, cache)
-	return unresolved(scripts, all, loaded, cache)
+	return append(unresolved(scripts, all, loaded, cache), addedMethods(scripts, loaded, cache)...)
 }
 
 func unresolved(scripts []command.Script, all []defined, loaded luafsm.Outline, cache scriptCache) []luafsm.Finding {

@@ -24,7 +24,8 @@ func Results(scripts []command.Script) []luafsm.Finding {
 	return ResultsOf(scripts, func(string) bool { return true })
 }
 
-// ResultsOf is like Results, for the objects that are wanted.
+// ResultsOf is like Results, for the objects that are wanted, and for the methods whose object is
+// known only once the scripts are loaded.
 func ResultsOf(scripts []command.Script, wanted func(object string) bool) (out []luafsm.Finding) {
 	all, _ := definitions(scripts, scriptCache{})
 	c := counter{functions: map[callee]defined{}, counts: map[*ast.FunctionExpr]int{}, unknown: 1}
@@ -33,16 +34,19 @@ func ResultsOf(scripts []command.Script, wanted func(object string) bool) (out [
 		switch {
 		case d.object != nil:
 			c.functions[callee{object: d.object.name, name: d.name}] = d
-		case !d.colon:
+		case !d.colon && d.loose == 0:
 			c.functions[callee{src: d.src, name: d.name}] = d
 		}
 	}
 	for _, d := range all {
-		if d.fn == nil || d.kind != command.Replicated && d.kind != command.QueryOnly || !wanted(d.object.name) {
+		if d.loose != 0 {
+			d.object, d.kind = &checked{name: d.variable}, d.loose
+		}
+		if d.fn == nil || d.kind != command.Replicated && d.kind != command.QueryOnly || d.loose == 0 && !wanted(d.object.name) {
 			continue
 		}
 		doc := d.src.Doc(d.fn.Line())
-		if d.object.has("strict") && signature.IsPrivate(doc) {
+		if (d.loose != 0 || d.object.has("strict")) && signature.IsPrivate(doc) {
 			continue
 		}
 		declared := signature.Of(command.Method{Doc: doc}).Returns

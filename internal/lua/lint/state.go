@@ -156,7 +156,7 @@ func (c *checker) change(e, value ast.Expr) {
 		return
 	}
 	if isField && c.dry {
-		if o, _ := c.shorthand(a.Object); o != nil {
+		if o, _ := c.shorthand(a.Object); o != nil || kindOfTable(a.Object) != 0 {
 			c.define(a.Object, k.Value, value, false)
 		}
 		c.fields[k.Value] = true

@@ -26,7 +26,7 @@ func warningsAmong(scripts []command.Script, deployed *luafsm.Outline, cache scr
 	}
 	all, parsed := definitions(scripts, cache)
 	return slices.Concat(
-		annotations(all, parsed),
+		annotations(all, parsed, nil),
 		specialMethods(all),
 		unusedDefinitions(all),
 		Escapes(scripts),
@@ -84,7 +84,8 @@ func Report(t *luafsm.Trial, scripts []command.Script) (lines []string) {
 			lines = append(lines, command.LintWarning(f.File, f.Line, f.Col, f.Text))
 		}
 	}
-	for _, f := range slices.Concat(ignored, Discarded(t, warnings), brokenAnnotations(t, scripts, related), HiddenRequires(scripts, t.After)) {
+	added := addedMethods(scripts, t.After, cache)
+	for _, f := range slices.Concat(ignored, added, Discarded(t, warnings), brokenAnnotations(t, scripts, related), HiddenRequires(scripts, t.After)) {
 		if line := command.LintWarning(f.File, f.Line, f.Col, f.Text); !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}

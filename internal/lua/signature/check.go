@@ -334,9 +334,11 @@ func (s *script) paramsLine(line int) int {
 func (c *checker) strays(s *script, functions []Method) {
 	// A method is indirect if the line of its function does not name it, as when it is wrapped.
 	claimed, methods, indirect := map[int]bool{}, map[string]bool{}, map[string]bool{}
+	heads := map[int]bool{}
 	for _, f := range functions {
 		if f.Script == s.name && f.Kind != 0 {
 			claimed[f.Line] = true
+			s.addHead(heads, f.Line)
 		}
 		if f.Kind != 0 && f.Kind != command.Local && (f.Strict || !c.strict) {
 			if methods[f.Name] = true; !c.names(f.Script, f.Line, f.Name) {
@@ -357,9 +359,29 @@ func (c *checker) strays(s *script, functions []Method) {
 			if hides(tag) {
 				return !isHelper || len(indirect) > 0
 			}
-			return namesMethod || !hasParams && !miss
+			return namesMethod || !hasParams && (!miss || s.followsCodeNearMethod(r, heads, claimed))
 		})
 	}
+}
+
+// paramListLinesMax limits the lines that are searched for the end of a list of parameters.
+const paramListLinesMax = 256
+
+// addHead adds the lines of the list of parameters that starts on a line.
+func (s *script) addHead(heads map[int]bool, first int) {
+	for line := first; line > 0 && line < min(len(s.code), first+paramListLinesMax) && !heads[line]; line++ {
+		heads[line] = true
+		if strings.Contains(s.code[line], ")") {
+			break
+		}
+	}
+}
+
+// followsCodeNearMethod reports whether a run ends with a near miss after code, on a line that is in
+// heads or directly above one in methods.
+func (s *script) followsCodeNearMethod(r *run, heads, methods map[int]bool) bool {
+	afterCode := slices.ContainsFunc(r.misses, func(a annotation) bool { return a.line == r.target })
+	return afterCode && (heads[r.target] || methods[r.target+1])
 }
 
 // reportStrays reports those @param and @private annotations above a line, including their

@@ -14,7 +14,8 @@ type Signatures struct {
 	Types   Types
 	Origins map[string]Origin // by key of Types
 
-	scripts map[string]string // by object: the script that defines its methods
+	scripts map[string]string   // by object: the script that defines its methods
+	modules map[string][]string // by script: those that it requires directly
 	linked  map[place]typed
 	methods sync.Map // [2]string{object, method} -> Signature
 }
@@ -33,9 +34,12 @@ func Read(d *command.Description) *Signatures {
 	sorted := slices.Clone(d.Scripts)
 	slices.SortStableFunc(sorted, func(a, b command.Script) int { return cmp.Compare(a.Name, b.Name) })
 	l := newLinker(newResolver(readProject(sorted)))
-	s := &Signatures{Types: l.types, Origins: map[string]Origin{}, scripts: map[string]string{}, linked: map[place]typed{}}
+	s := &Signatures{Types: l.types, Origins: map[string]Origin{}, scripts: map[string]string{}, modules: map[string][]string{}, linked: map[place]typed{}}
 	for _, script := range l.scripts {
 		s.link(l, script)
+		for _, module := range l.requires[script.index] {
+			s.modules[script.name] = append(s.modules[script.name], module.name)
+		}
 		for _, object := range script.arguments("object") { // a user may see an instance, but not its prototype
 			s.scripts[object] = script.name
 		}
@@ -104,15 +108,41 @@ func (s *Signatures) Of(object string, m command.Method) Signature {
 	return made
 }
 
-// in returns the signature of a method whose function is in the given script.
+// in returns the signature of a method whose function is in the given script, or in one of its modules.
 func (s *Signatures) in(script string, m command.Method) Signature {
 	annotations, text := parseDoc(m.Doc)
 	t := typedBy(annotations)
-	// The texts differ if the line is a module's, and not the script's.
-	if linked, ok := s.linked[place{script, m.Line}]; ok && linked.first == t.first {
+	if linked, ok := s.find(script, m.Line, t); ok {
 		t = linked
 	}
 	return signatureOf(m, text, t)
+}
+
+// find returns the resolved form of the annotations that are written above a line. A description
+// does not say whether that is a line of the script or of a module, so their text has to.
+func (s *Signatures) find(script string, line int, written typed) (linked typed, ok bool) {
+	if written.first == "" {
+		return linked, false
+	}
+	seen := map[string]bool{}
+	for todo := []string{script}; len(todo) > 0; todo = todo[1:] {
+		if seen[todo[0]] {
+			continue
+		}
+		seen[todo[0]] = true
+		linked, ok = s.linked[place{todo[0], line}]
+		if ok && linked.first == written.first && (todo[0] == script || linked.sameNames(written)) {
+			return linked, true
+		}
+		todo = append(todo, s.modules[todo[0]]...)
+	}
+	return typed{}, false
+}
+
+// sameNames reports whether t and other declare the same parameters and results, whatever their types.
+func (t typed) sameNames(other typed) bool {
+	sameName := func(a, b Field) bool { return a.Name == b.Name }
+	return slices.EqualFunc(t.params, other.params, sameName) && slices.EqualFunc(t.returns, other.returns, sameName)
 }
 
 // Lazy resolves the signatures of methods among scripts. It reads the scripts only once a

@@ -75,11 +75,15 @@ func (s *Strict) Names(script string, line int, name string) bool {
 }
 
 // Strays returns an error if a @param or @private annotation seems to be meant for a method
-// of the script, but applies to none. The methods of all objects must be given. The wrapped
+// in one of the scripts, but applies to none. The methods of all objects must be given. The wrapped
 // functions are those that methods received as values, and presumably call.
-func (s *Strict) Strays(script string, methods, wrapped []Method) error {
+func (s *Strict) Strays(scripts []string, methods, wrapped []Method) error {
 	c := &s.checker
-	c.strays(c.byName[script], methods)
+	for _, script := range scripts {
+		if in := c.byName[script]; in != nil {
+			c.strays(in, methods)
+		}
+	}
 	claimed := map[place]bool{}
 	for _, m := range methods {
 		claimed[place{m.Script, m.Line}] = true

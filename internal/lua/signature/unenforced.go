@@ -249,11 +249,8 @@ var inlineType = regexp.MustCompile(`^[-\s]*@(type|as)\b`)
 func (c *checker) inlineTypes(s *script, source command.Script, methods []Method) {
 	heads := map[int]bool{} // lines
 	for _, f := range methods {
-		for line := f.Line; f.Strict && line > 0 && line < len(s.code) && !heads[line]; line++ {
-			heads[line] = true
-			if strings.Contains(s.code[line], ")") {
-				break
-			}
+		if f.Strict {
+			s.addHead(heads, f.Line)
 		}
 	}
 	_, comments := split(source.Source)
