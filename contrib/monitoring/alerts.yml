@@ -136,6 +136,13 @@ groups:
         annotations:
           summary: "Failed timers: {{ $value }}"
           description: "syncsh timers lists them, and retries or discards them."
+      - alert: SyncshMigrationSlow
+        expr: max by (job, namespace, cluster) (syncsh_migrations_running) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A migration has been running for an hour
+          description: "Its object is unavailable until it ends. syncsh status shows whether its cursor advances."
       - alert: SyncshCallsFail # also with errors that a method raises on purpose: choose another bound where that is usual
         expr: |
           sum by (job, namespace, cluster, object, method) (rate(syncsh_calls_failed_total[5m]))
@@ -145,3 +152,13 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.object }}:{{ $labels.method }} fail"
           description: "syncsh top shows the last ones with their errors."
+      - alert: SyncshRareCallsFail # SyncshCallsFail starts over after five minutes without a call
+        expr: |
+          sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_failed_total[6h]))
+            / sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_total[6h])) > 0.5
+          and sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_failed_total[6h])) > 2.5
+          and sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_total[6h])) < 75
+        labels: {severity: warning}
+        annotations:
+          summary: "Most of the few calls of {{ $labels.object }}:{{ $labels.method }} in six hours have failed"
+          description: "The nodes' logs have the errors that scripts raise."

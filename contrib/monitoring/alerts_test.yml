@@ -324,3 +324,32 @@ tests:
       - {series: 'syncsh_connections_interrupted_total{job="shop",instance="n1"}', values: '0x5 1x35'}
     promql_expr_test:
       - {expr: 'last_over_time(ALERTS{alertstate="firing"}[40m])', eval_time: 40m, exp_samples: []}
+  - name: a job that runs every 15 minutes always fails, and another fails once
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_calls_total{job="shop",instance="n1",object="billing",method="run"}', values: '1x14 2x14 3x14 4x14 5x14'}
+      - {series: 'syncsh_calls_failed_total{job="shop",instance="n1",object="billing",method="run"}', values: '1x14 2x14 3x14 4x14 5x14'}
+      - {series: 'syncsh_calls_total{job="shop",instance="n1",object="mail",method="run"}', values: '1x14 2x14 3x14 4x14 5x14'}
+      - {series: 'syncsh_calls_failed_total{job="shop",instance="n1",object="mail",method="run"}', values: '0x14 1x59'}
+    alert_rule_test:
+      - {alertname: SyncshRareCallsFail, eval_time: 20m, exp_alerts: []}
+      - alertname: SyncshRareCallsFail
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, object: billing, method: run}
+            exp_annotations:
+              summary: "Most of the few calls of billing:run in six hours have failed"
+              description: "The nodes' logs have the errors that scripts raise."
+  - name: one migration ends, and another does not
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_migrations_running{job="shop",instance="n1"}', values: '1x80'}
+      - {series: 'syncsh_migrations_running{job="games",instance="n1"}', values: '1x30 0x50'}
+    alert_rule_test:
+      - alertname: SyncshMigrationSlow
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: A migration has been running for an hour
+              description: "Its object is unavailable until it ends. syncsh status shows whether its cursor advances."
