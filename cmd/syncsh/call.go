@@ -156,6 +156,9 @@ func callArgs(args []string, text, asJSON bool) ([]lua.LValue, error) {
 			switch {
 			case values[i] != lua.LString(a):
 				warnOfEscapes(fmt.Sprintf("argument %d: ", i+1), a)
+				for _, f := range lint.LostValuesIn(a) {
+					fmt.Fprintf(tty.Stderr, "syncsh: warning: argument %d: %s\n", i+1, f.Text)
+				}
 			case unclosed(a):
 				fmt.Fprintf(tty.Stderr, "syncsh: argument %d is sent as a string, because it lacks a closing bracket; --text silences this warning\n", i+1)
 			case jsonLike.MatchString(a):

@@ -19,13 +19,15 @@ type Argument struct {
 	// other table, and Any if it is unknown.
 	Kind   signature.Kind
 	Number float64
+	// Omitted is set for a Nil that the caller did not pass.
+	Omitted bool
 }
 
 // ArgumentsOf returns a function that describes the argument at position i, for BuiltinWarning.
 func ArgumentsOf(args []any) func(i int) Argument {
 	return func(i int) Argument {
 		if i >= len(args) {
-			return Argument{Kind: signature.Nil}
+			return Argument{Kind: signature.Nil, Omitted: true}
 		}
 		return argumentOf(args[i])
 	}
@@ -62,6 +64,9 @@ func BuiltinWarning(describe func() *command.Description, object string, m comma
 	for i := 0; i < len(params) && text == ""; i++ {
 		p := &params[i]
 		if p.Type.Kind == signature.Any {
+			if p.Name == "value" && m.Kind == command.Replicated && argument(i).Omitted {
+				text = "value is missing, so it counts as nil; pass nil if that is meant"
+			}
 			continue
 		}
 		switch a := argument(i); {

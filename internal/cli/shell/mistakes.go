@@ -25,7 +25,7 @@ func (s *Session) builtinWarning(object string, m command.Method, args []lua.LVa
 	}
 	argument := func(i int) api.Argument {
 		if i >= len(args) {
-			return api.Argument{Kind: signature.Nil}
+			return api.Argument{Kind: signature.Nil, Omitted: true}
 		}
 		return argumentOf(args[i])
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -33,6 +34,11 @@ func parsePath(text string) (object string, path []lua.LValue, err error) {
 			k, ok := literal(x.Key, 0)
 			if !ok || keyRank(k) == rankNoKey {
 				return "", nil, bad
+			}
+			if number, isNumber := x.Key.(*ast.NumberExpr); isNumber {
+				if err := lualib.CheckInteger(number.Value); err != nil {
+					return "", nil, &UsageError{err.Error()}
+				}
 			}
 			path = append(path, k)
 			e = x.Object

@@ -57,6 +57,12 @@ func (c *checker) splitNumbers(e *ast.TableExpr) {
 	}
 }
 
+// LostValuesIn returns the warnings of splitNumbers about an expression, such as an argument.
+func LostValuesIn(expression string) []luafsm.Finding {
+	never := func(_, _ string) bool { return false }
+	return LostChanges("return "+expression, noObject, never)
+}
+
 // isNumeral reports whether e is a literal number, with or without a sign.
 func isNumeral(e ast.Expr) bool {
 	if negated, ok := e.(*ast.UnaryMinusOpExpr); ok {

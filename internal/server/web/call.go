@@ -64,6 +64,20 @@ func (c *call) order(m command.Method) error {
 	return nil
 }
 
+// arguments is api.ArgumentsOf, but tells a named null, which order has trimmed, from an omission.
+func (c *call) arguments(m command.Method) func(i int) api.Argument {
+	at := api.ArgumentsOf(c.args)
+	if c.named == nil {
+		return at
+	}
+	return func(i int) api.Argument {
+		a := at(i)
+		_, given := c.named[m.Params[i]]
+		a.Omitted = !given
+		return a
+	}
+}
+
 // prepare builds the job that executes the call. It fails if the method or its arguments
 // don't match d, which may be outdated.
 func (c *call) prepare(d *description, o *options) (*job, error) {
@@ -92,7 +106,7 @@ func (c *call) prepare(d *description, o *options) (*job, error) {
 	if text := api.SurplusWarning(c.object, m, c.args); text != "" {
 		j.warn(text)
 	}
-	if text := api.BuiltinWarning(func() *command.Description { return d.Description }, c.object, m, declared.Params, api.ArgumentsOf(c.args)); text != "" {
+	if text := api.BuiltinWarning(func() *command.Description { return d.Description }, c.object, m, declared.Params, c.arguments(m)); text != "" {
 		j.warn(text)
 	}
 	switch m.Kind {
