@@ -98,7 +98,8 @@ function Queue.replicated:release(receipt)
   return (jobs.release(self, receipt))
 end
 
---- Acknowledges and removes a job. Returns false if the receipt has expired.
+--- Acknowledges and removes a job. Returns false if the receipt has expired. Pass the job's
+--- `receipt`, never its `id`: that number may be the receipt of another job.
 ---@param receipt integer
 ---@return boolean valid
 function Queue.replicated:ack(receipt)
