@@ -111,7 +111,7 @@ type Script = command.Script
 //		Kind   MethodKind
 //		Params []string // ends with "..." if the method is variadic
 //		Doc    string   // its --- comment, lines joined by \n
-//		Line   int      // line of the definition in the object's script
+//		Line   int      // line of the definition in the object's script, or in the module that has it
 //	}
 //
 //	type MethodKind uint8

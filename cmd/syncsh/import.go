@@ -207,6 +207,9 @@ func reportImport(ctx context.Context, l *transfer.Loader, f *clientFlags, o *im
 		result["unchecked"] = l.Earlier
 		o.Note(text)
 	}
+	if o.onRefusal != "" && l.OnlyEmptyResults() {
+		o.Note("--on-refusal had no effect, because " + o.Method + " returned nothing for every row; if it refuses rows, make it return false")
+	}
 	if l.MixedResults() {
 		o.Note(o.Method + " returned a result for some rows and nothing for others, which count as imported; if it refuses those, make it return false")
 	}

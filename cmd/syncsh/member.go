@@ -73,12 +73,14 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 					already += ", but is down"
 				}
 			}
-			var lowered string
-			if name == "remove" && m.Role == "voter" {
-				lowered = lowersVoters(ctx, c)
+			var warnings []string
+			if name == "remove" {
+				warnings = slices.Concat(lowersVoters(ctx, c, m), endsBackups(ctx, c, m))
 			}
-			if err = memberError(do(c, ctx, m.ID), m); err == nil && lowered != "" {
-				warn(cmd, lowered)
+			if err = memberError(do(c, ctx, m.ID), m); err == nil {
+				for _, text := range warnings {
+					warn(cmd, text)
+				}
 			}
 		}
 		if err != nil {
@@ -95,24 +97,43 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	return cmd
 }
 
-// lowersVoters returns a warning if the removal of a voter would undo a request for more voters
-// than the cluster has, or "".
-func lowersVoters(ctx context.Context, c *client.Client) string {
+// lowersVoters returns a warning if the removal of m would undo a request for more voters than the
+// cluster has.
+func lowersVoters(ctx context.Context, c *client.Client, m client.Member) []string {
+	if m.Role != "voter" {
+		return nil
+	}
 	settings, err := c.Settings(ctx)
 	if err != nil {
-		return "" // the removal reports an unreachable cluster
+		return nil // the removal reports an unreachable cluster
 	}
 	members, err := c.Members(ctx)
 	if err != nil {
-		return ""
+		return nil
 	}
 	voters := len(slices.DeleteFunc(members, func(m client.Member) bool { return m.Role != "voter" }))
 	for _, s := range settings {
 		if s.Name == "voters" && int(s.Value) > voters {
-			return fmt.Sprintf("the removal lowers the setting voters from %v to %d; to keep it, run 'syncsh settings voters %[1]v'", s.Value, voters-1)
+			return []string{fmt.Sprintf("the removal lowers the setting voters from %v to %d; to keep it, run 'syncsh settings voters %[1]v'", s.Value, voters-1)}
 		}
 	}
-	return ""
+	return nil
+}
+
+// endsBackups returns a warning if m is the only running member that can take scheduled backups.
+func endsBackups(ctx context.Context, c *client.Client, m client.Member) []string {
+	if !m.Alive {
+		return nil // its flags are unknown, and asking would only take time
+	}
+	s, err := c.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	takers := slices.DeleteFunc(s.Nodes, func(n client.StatusNode) bool { return n.Backup == nil })
+	if len(takers) != 1 || takers[0].ID != m.ID {
+		return nil
+	}
+	return []string{m.Name + " was the only running member with --backup-to, so scheduled backups have stopped"}
 }
 
 func newReplace() *cobra.Command {

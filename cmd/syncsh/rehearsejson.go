@@ -12,6 +12,7 @@ type (
 		To        uint64         `json:"to"`
 		Migrates  bool           `json:"migrates"`
 		Untried   uint64         `json:"calls_untried"`
+		Creates   uint64         `json:"creates_uncompared,omitempty"`
 		Sampled   uint64         `json:"calls_sampled"`
 		Unsampled uint64         `json:"calls_unsampled"`
 		Pending   pendingJSON    `json:"pending_timers"`
@@ -92,7 +93,7 @@ type (
 
 func rehearsedOf(r *past.Rehearsal, warnings []string) any {
 	out := rehearsedJSON{
-		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Sampled: r.Sampled, Unsampled: r.Unsampled,
+		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Creates: r.Creates, Sampled: r.Sampled, Unsampled: r.Unsampled,
 		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
 		Outdated:  outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
 		Warnings:  append([]string{}, warnings...),

@@ -98,10 +98,27 @@ func newTimersAction(verb, done, short string, act func(*client.Client, context.
 			if verb == "retry" && n > 0 {
 				fmt.Fprintln(tty.Stderr, "syncsh: retry does not wait for the outcome; run 'syncsh timers' to see whether any timer failed again")
 			}
-			return f.print(map[string]any{done: n}, "%s %s", done, tty.Count(int(n), "timer"))
+			result := map[string]any{done: n}
+			if verb == "retry" && id == client.AllTimers {
+				result = withWarnings(cmd, result, evictionWarnings(ctx, c))
+			}
+			return f.print(result, "%s %s", done, tty.Count(int(n), "timer"))
 		})
 	}
 	return cmd
+}
+
+// evictionWarnings returns a warning if the cluster has lost failed timers, which a retry of all
+// therefore leaves out.
+func evictionWarnings(ctx context.Context, c *client.Client) []string {
+	list, err := c.Timers(ctx)
+	switch {
+	case err != nil:
+		return []string{"could not check whether failed timers have been evicted: " + oneLine(err)}
+	case list.Evicted > 0:
+		return []string{fmt.Sprintf("the cluster has evicted %s since it was created, which can't be retried", tty.Count(int(list.Evicted), "failed timer"))}
+	}
+	return nil
 }
 
 // failedView and pendingView are timers with their call in Lua notation.

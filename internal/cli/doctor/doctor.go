@@ -10,9 +10,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/persist"
 )
 
 // Status is the outcome of a check.
@@ -66,6 +69,9 @@ func Run(ctx context.Context, o Options) *Report {
 	}
 	if o.Data != "" {
 		r.add(disk(o.Data)...)
+		if _, err := os.Stat(filepath.Join(o.Data, persist.IdentityFile)); err == nil {
+			r.add(Check{"contents", o.Data, Skip, "the node's files were not read", "to check them, stop the node and run 'syncsh verify'"})
+		}
 	}
 	if o.Addr != "" && o.Data != "" {
 		r.add(occupant(ctx, o)...)

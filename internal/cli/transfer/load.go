@@ -318,6 +318,12 @@ func (l *Loader) MayRefuse() bool {
 // Those may be refusals by a bare return, which Refused includes only for an annotated method.
 func (l *Loader) MixedResults() bool { return l.sawNothing.Load() && l.sawAcceptance.Load() }
 
+// OnlyEmptyResults reports whether the method has returned nothing for every row, although its
+// annotations don't say that it would.
+func (l *Loader) OnlyEmptyResults() bool {
+	return len(l.Returns) == 0 && l.sawNothing.Load() && !l.sawAcceptance.Load() && l.Refused.Count == 0
+}
+
 // attemptTimeout returns the timeout of one attempt, which leaves time to try other nodes.
 func (l *Loader) attemptTimeout() time.Duration { return max(l.Timeout/3, min(l.Timeout, time.Second)) }
 

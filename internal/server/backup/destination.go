@@ -14,6 +14,8 @@ import (
 var (
 	// remotePath matches HOST:PATH, as scp and rsync take it. A single letter is a drive.
 	remotePath = regexp.MustCompile(`^[^/\\:]{2,}:`)
+	// windowsPath matches the start of a share or a drive.
+	windowsPath = regexp.MustCompile(`^(\\|[A-Za-z]:[\\/])`)
 	// mistypedS3 matches s3// without its colon, and a host name of Amazon S3 without a scheme.
 	mistypedS3 = regexp.MustCompile(`(?i)^(s3//|[a-z0-9.-]+\.amazonaws\.com(/|$))`)
 	// locationList matches names, paths or URLs that are separated by commas, as in --join.
@@ -108,6 +110,8 @@ func destinationWarning(location, data string) string {
 		return fmt.Sprintf("the backup destination %s is the local path %s, but looks like a mistyped S3 URL; write s3://BUCKET/PREFIX", location, path)
 	case remotePath.MatchString(location) && !timedName.MatchString(location):
 		return fmt.Sprintf("the backup destination %s is the local path %s; to reach another host, use a mounted directory or s3://BUCKET/PREFIX", location, path)
+	case filepath.Separator != '\\' && windowsPath.MatchString(location):
+		return fmt.Sprintf("the backup destination %s is the local path %s, but looks like a path on Windows; mount the share, and name its mount point", location, path)
 	case namesArchive(location):
 		return fmt.Sprintf(archiveWarning, location)
 	case data != "" && isWithin(path, data):

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -67,5 +68,13 @@ func TestHiddenBackupName(t *testing.T) {
 	}
 	if got := Warnings(Dir(".backups"), ".backups", ""); len(got) != 0 {
 		t.Errorf("a hidden directory: %q", got)
+	}
+}
+
+func TestWindowsDestinationElsewhere(t *testing.T) {
+	for _, location := range []string{`\\server\share`, `D:\backups`, "d:/backups"} {
+		if got := destinationWarning(location, ""); strings.Contains(got, "path on Windows") == (runtime.GOOS == "windows") {
+			t.Errorf("%s: %q", location, got)
+		}
 	}
 }

@@ -49,6 +49,7 @@ type State struct {
 	Digest string `json:"digest"`
 	Users  int    `json:"-"`
 
+	empty      bool   // it has no objects
 	unfinished string // describes the unfinished migrations, if there are any
 }
 
@@ -89,6 +90,9 @@ func VerifyFile(path string, fs persist.FS) (*Report, error) {
 	r.OK = len(r.Damage) == 0
 	if r.OK && r.Snapshots[0].unfinished != "" {
 		r.Notes = append(r.Notes, r.Snapshots[0].unfinished)
+	}
+	if r.OK && r.Snapshots[0].empty {
+		r.Notes = append(r.Notes, "this backup has no objects; it may precede the cluster's first deploy")
 	}
 	return r, nil
 }
@@ -235,8 +239,14 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 	case m.Index() != meta.Index:
 		return &persist.DamageError{File: file, Reason: fmt.Sprintf("the snapshot header has index %d, but the state inside has index %d", meta.Index, m.Index())}
 	}
-	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users()), unfinished: MigrationsText(m)})
+	r.Snapshots = append(r.Snapshots, State{File: file, Index: uint64(meta.Index), Digest: m.Digest().String(), Users: len(*m.Users()), empty: !hasObjects(m), unfinished: MigrationsText(m)})
 	return nil
+}
+
+func hasObjects(m *luafsm.Machine) bool {
+	v := m.Publish()
+	defer v.Release()
+	return len(v.Objects()) > 0
 }
 
 // MigrationsText describes the unfinished migrations in a backup, or returns "". People restore a backup
