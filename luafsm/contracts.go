@@ -100,12 +100,11 @@ func (p *program) readAnnotations(sources []command.Script, script string, metho
 		}
 		all = append(all, method)
 	}
-	holders := []string{script} // the script, and the modules that add methods to its strict objects
+	holds := map[string]bool{script: true} // the script, and the modules that add methods to its strict objects
 	for _, m := range methods {
-		if !slices.Contains(holders, m.script) {
-			holders = append(holders, m.script)
-		}
+		holds[m.script] = true
 	}
+	holders := slices.Sorted(maps.Keys(holds))
 	for _, holder := range holders {
 		for _, m := range others[holder] {
 			all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})

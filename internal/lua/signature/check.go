@@ -76,7 +76,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		// Only loading a script shows for certain which functions are methods. That decides
 		// for a strict object, so there is no need to guess.
 		if hasMethods && !strict {
-			c.strays(s, own)
+			c.strays(s, c.indexMethods(own))
 		}
 		slices.SortStableFunc(c.faults[from:], func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
 	}
@@ -329,22 +329,37 @@ func (s *script) paramsLine(line int) int {
 	return -1
 }
 
-// strays reports the @param and @private annotations that seem to be meant for a method, but
-// stand above something else. Helper functions may have annotations of their own.
-func (c *checker) strays(s *script, functions []Method) {
-	// A method is indirect if the line of its function does not name it, as when it is wrapped.
-	claimed, methods, indirect := map[int]bool{}, map[string]bool{}, map[string]bool{}
-	heads := map[int]bool{}
+// A methodIndex is what strays needs to know of the methods. One serves several scripts.
+type methodIndex struct {
+	lines map[string][]int // of the methods' functions, by script
+	names map[string]bool  // of the methods that annotations could be meant for
+	// indirect has those of the names that the line of the function lacks, as when it is wrapped.
+	indirect map[string]bool
+}
+
+func (c *checker) indexMethods(functions []Method) methodIndex {
+	index := methodIndex{map[string][]int{}, map[string]bool{}, map[string]bool{}}
 	for _, f := range functions {
-		if f.Script == s.name && f.Kind != 0 {
-			claimed[f.Line] = true
-			s.addHead(heads, f.Line)
+		if f.Kind != 0 {
+			index.lines[f.Script] = append(index.lines[f.Script], f.Line)
 		}
 		if f.Kind != 0 && f.Kind != command.Local && (f.Strict || !c.strict) {
-			if methods[f.Name] = true; !c.names(f.Script, f.Line, f.Name) {
-				indirect[f.Name] = true
+			if index.names[f.Name] = true; !c.names(f.Script, f.Line, f.Name) {
+				index.indirect[f.Name] = true
 			}
 		}
+	}
+	return index
+}
+
+// strays reports the @param and @private annotations that seem to be meant for a method, but
+// stand above something else. Helper functions may have annotations of their own.
+func (c *checker) strays(s *script, index methodIndex) {
+	methods, indirect := index.names, index.indirect
+	claimed, heads := map[int]bool{}, map[int]bool{}
+	for _, line := range index.lines[s.name] {
+		claimed[line] = true
+		s.addHead(heads, line)
 	}
 	for _, r := range s.runs {
 		if r.target != 0 && claimed[r.target] || r != s.groups[r.target][0] {

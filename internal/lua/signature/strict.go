@@ -79,9 +79,10 @@ func (s *Strict) Names(script string, line int, name string) bool {
 // functions are those that methods received as values, and presumably call.
 func (s *Strict) Strays(scripts []string, methods, wrapped []Method) error {
 	c := &s.checker
+	index := c.indexMethods(methods)
 	for _, script := range scripts {
 		if in := c.byName[script]; in != nil {
-			c.strays(in, methods)
+			c.strays(in, index)
 		}
 	}
 	claimed := map[place]bool{}
