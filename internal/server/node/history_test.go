@@ -133,7 +133,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	last, _ := p.Last()
-	if first, err := p.First(); err != nil || first == 0 || first >= last {
+	if first, _, err := p.First(); err != nil || first == 0 || first >= last {
 		t.Errorf("the history goes from %d to %d: nothing was taken from it (%v)", first, last, err)
 	}
 	if _, err := p.At(context.Background(), last); err != nil {
