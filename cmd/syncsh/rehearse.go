@@ -326,8 +326,8 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings
 	if r.Migrates {
 		fmt.Fprint(w, "; the state after each call is not compared, because the scripts create or migrate an object")
 	}
-	if r.Creates > 0 && !r.Migrates {
-		fmt.Fprintf(w, "; %s checked for failures only, and later calls ran on the old init's fields", tty.Count(int(r.Creates), "create"))
+	if r.Creates > 0 {
+		fmt.Fprintf(w, "; the new init gives another state for %s, but later calls ran on the old one", tty.Count(int(r.Creates), "create"))
 	}
 	if o := r.Outdated; o.Calls > 0 {
 		fmt.Fprintf(w, "; %s, up to index %d, ran before a change to %s", tty.Count(int(o.Calls), "call"), o.Until, strings.Join(o.Changes, ", "))

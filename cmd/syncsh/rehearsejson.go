@@ -12,7 +12,7 @@ type (
 		To        uint64         `json:"to"`
 		Migrates  bool           `json:"migrates"`
 		Untried   uint64         `json:"calls_untried"`
-		Creates   uint64         `json:"creates_uncompared,omitempty"`
+		Creates   uint64         `json:"creates_changed,omitempty"`
 		Sampled   uint64         `json:"calls_sampled"`
 		Unsampled uint64         `json:"calls_unsampled"`
 		Pending   pendingJSON    `json:"pending_timers"`

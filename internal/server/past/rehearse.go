@@ -48,8 +48,8 @@ type Rehearsal struct {
 	Unreached []string
 	// Reached is set if any of the scripts is not in Unreached.
 	Reached bool
-	// Creates counts the logged creates of instances of the scripts' objects that were checked only for
-	// failures. Unless Migrates is set, later calls ran on the state that the old init left.
+	// Creates counts the logged creates that leave another state with the scripts. That is no Difference,
+	// but later calls ran on the state that the old init left. It is 0 if Migrates is set.
 	Creates uint64
 	Untried uint64    // calls skipped because the scripts could not run yet or an object was migrating
 	Report  []string  // deploy report for the scripts at the end of the interval
@@ -168,7 +168,6 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	p.expect(to - r.From)
 	methods, latest := map[string]*Method{}, sample{}
 	skipped := map[string]bool{} // by definition:method
-	ownScripts := withDependents(r.Deployed.Scripts, given)
 	definition := func(object string) string {
 		o, _ := r.Deployed.Object(object) // missing if it was dropped later
 		return cmp.Or(o.Prototype, o.Name, m.Prototype(object))
@@ -179,7 +178,7 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 		case was.NotRun: // it would match with any scripts
 		case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (r.Migrates || now.State == was.State)):
 		case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
-			if prototype, _ := r.Deployed.Object(definition(c.Object)); ownScripts[prototype.Script] {
+			if now != nil && !r.Migrates && now.State != was.State {
 				r.Creates++
 			}
 		case now == nil || postponed(*now) || postponed(was) || tooEarly(m, &r.Deployed, *now, was):
