@@ -100,17 +100,19 @@ func (p *program) readAnnotations(sources []command.Script, script string, metho
 		}
 		all = append(all, method)
 	}
-	holds := map[string]bool{script: true} // the script, and the modules that add methods to its strict objects
+	adding := map[string]bool{} // the modules that have functions of the methods
 	for _, m := range methods {
-		holds[m.script] = true
+		if m.script != script {
+			adding[m.script] = true
+		}
 	}
-	holders := slices.Sorted(maps.Keys(holds))
-	for _, holder := range holders {
+	modules := slices.Sorted(maps.Keys(adding))
+	for _, holder := range append([]string{script}, modules...) {
 		for _, m := range others[holder] {
 			all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})
 		}
 	}
-	if err := annotations.Strays(holders, all, wrappers.wrapped); err != nil {
+	if err := annotations.Strays(script, modules, all, wrappers.wrapped); err != nil {
 		return err
 	}
 	return charge()

@@ -76,7 +76,7 @@ func Check(scripts []command.Script, functions []Method) []Fault {
 		// Only loading a script shows for certain which functions are methods. That decides
 		// for a strict object, so there is no need to guess.
 		if hasMethods && !strict {
-			c.strays(s, c.indexMethods(own))
+			c.strays(s, c.indexMethods(own), false)
 		}
 		slices.SortStableFunc(c.faults[from:], func(a, b Fault) int { return cmp.Or(a.Line-b.Line, a.Col-b.Col) })
 	}
@@ -312,6 +312,9 @@ func (c *checker) names(script string, line int, name string) bool {
 // declaresFunction matches the code that LuaLS reads as the declaration of a function.
 var declaresFunction = regexp.MustCompile(`^(local\s+)?([\w.]+\s*=\s*)?function\b`)
 
+// assignsField matches the code that LuaLS reads as the declaration of a field.
+var assignsField = regexp.MustCompile(`^[\w.]+\s*=`)
+
 // unfinishedHead matches code that ends between the word "function" and the parameters.
 var unfinishedHead = regexp.MustCompile(`\bfunction\b[\w\s.:]*$`)
 
@@ -353,8 +356,9 @@ func (c *checker) indexMethods(functions []Method) methodIndex {
 }
 
 // strays reports the @param and @private annotations that seem to be meant for a method, but
-// stand above something else. Helper functions may have annotations of their own.
-func (c *checker) strays(s *script, index methodIndex) {
+// stand above something else. Helper functions may have annotations of their own, and a module may
+// mark its own fields and functions as private.
+func (c *checker) strays(s *script, index methodIndex, isModule bool) {
 	methods, indirect := index.names, index.indirect
 	claimed, heads := map[int]bool{}, map[int]bool{}
 	for _, line := range index.lines[s.name] {
@@ -371,6 +375,10 @@ func (c *checker) strays(s *script, index methodIndex) {
 		namesMethod = namesMethod || claimed[s.paramsLine(r.target)]
 		hasParams := slices.Contains(names, "function") || slices.Contains(names, "for")
 		c.reportStrays(s, r.target, func(tag string, miss bool) bool {
+			if hides(tag) && isModule {
+				isOwnField := assignsField.MatchString(code) && !strings.HasPrefix(code, "self.")
+				return namesMethod || !isHelper && !isOwnField
+			}
 			if hides(tag) {
 				return !isHelper || len(indirect) > 0
 			}

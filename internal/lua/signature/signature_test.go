@@ -151,7 +151,7 @@ func FuzzParse(f *testing.F) {
 		Check(scripts, []Method{method})
 		if strict, err := ReadStrict(scripts); err == nil {
 			strict.Contract(method)
-			strict.Strays([]string{""}, nil, nil)
+			strict.Strays("", nil, nil, nil)
 		}
 	})
 }

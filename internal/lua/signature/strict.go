@@ -75,14 +75,15 @@ func (s *Strict) Names(script string, line int, name string) bool {
 }
 
 // Strays returns an error if a @param or @private annotation seems to be meant for a method
-// in one of the scripts, but applies to none. The methods of all objects must be given. The wrapped
+// in the script or one of the modules, but applies to none. The methods of all objects must be given. The wrapped
 // functions are those that methods received as values, and presumably call.
-func (s *Strict) Strays(scripts []string, methods, wrapped []Method) error {
+func (s *Strict) Strays(script string, modules []string, methods, wrapped []Method) error {
 	c := &s.checker
 	index := c.indexMethods(methods)
-	for _, script := range scripts {
-		if in := c.byName[script]; in != nil {
-			c.strays(in, index)
+	c.strays(c.byName[script], index, false)
+	for _, module := range modules {
+		if in := c.byName[module]; in != nil {
+			c.strays(in, index, true)
 		}
 	}
 	claimed := map[place]bool{}
