@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -307,6 +309,35 @@ func TestPort(t *testing.T) {
 	for _, c := range port(t.Context(), addr, client.Config{Timeout: 5 * time.Second}) {
 		if c.Status != OK {
 			t.Errorf("free: %+v", c)
+		}
+	}
+}
+
+// A web server rejects a cluster key as a node with another key would, but only the node passes.
+func TestPortWithAKey(t *testing.T) {
+	keyFiles := []string{filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "key")}
+	for _, file := range keyFiles {
+		if err := os.WriteFile(file, []byte(secure.NewKey().Line()+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n, err := node.Start(node.Config{Name: "n1", Addr: "127.0.0.1:0", Single: true, KeyFile: keyFiles[0]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Kill()
+	web := httptest.NewUnstartedServer(nil)
+	web.Config.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			c.Write([]byte(strings.Repeat("HTTP/1.0 400 Bad Request\r\n", 20)))
+		}
+	}
+	web.Start()
+	defer web.Close()
+	conf := client.Config{KeyFile: keyFiles[1], Timeout: 5 * time.Second}
+	for addr, want := range map[string]Status{n.Addr(): OK, web.Listener.Addr().String(): Fail} {
+		if tcp := port(t.Context(), addr, conf)[0]; tcp.Status != want {
+			t.Errorf("%+v, want %s", tcp, want)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func occupant(ctx context.Context, o Options) []Check {
 	}
 	var s *client.NodeStatus
 	if isTaken(o.Addr) {
-		s, err = statusAt(ctx, o.Addr, o.Client)
+		s, err = listenerAt(ctx, o.Addr, o.Client)
 	}
 	denied := client.CodeOf(err) == client.CodeDenied
 	id, _ := persist.ReadIdentity(o.Data) // disk reports an identity that this user may not read
@@ -73,7 +73,7 @@ func outsider(ctx context.Context, o Options, s *client.Status) []Check {
 		return nil
 	}
 	const advice = "it was not checked: pass its address as --connect, and check its --join, --expect and --key-file"
-	n, err := statusAt(ctx, o.Addr, o.Client)
+	n, err := listenerAt(ctx, o.Addr, o.Client)
 	switch {
 	case client.CodeOf(err) == client.CodeDenied:
 		return []Check{{"port", o.Addr, Warn, "the node there rejects the credentials that the cluster accepts", advice}}
@@ -109,7 +109,7 @@ func portError(c *Check, err error) {
 
 // nodeAt describes the node that responds at addr, or returns "" if none does.
 func nodeAt(ctx context.Context, addr string, conf client.Config) string {
-	s, err := statusAt(ctx, addr, conf)
+	s, err := listenerAt(ctx, addr, conf)
 	if client.CodeOf(err) == client.CodeDenied {
 		return "(access denied)"
 	}
@@ -117,4 +117,18 @@ func nodeAt(ctx context.Context, addr string, conf client.Config) string {
 		return ""
 	}
 	return fmt.Sprintf("%s (%s)", s.Name, s.Role)
+}
+
+// listenerAt is like statusAt, but its error has the code "denied" only if a node is listening. Any
+// other program fails authentication too, but only a node also refuses a client without credentials.
+func listenerAt(ctx context.Context, addr string, conf client.Config) (*client.NodeStatus, error) {
+	s, err := statusAt(ctx, addr, conf)
+	if client.CodeOf(err) != client.CodeDenied || conf.KeyFile == "" && conf.User == "" {
+		return s, err
+	}
+	conf.KeyFile, conf.User, conf.Secret = "", "", ""
+	if _, anonymous := statusAt(ctx, addr, conf); anonymous != nil {
+		return nil, anonymous
+	}
+	return nil, err
 }
