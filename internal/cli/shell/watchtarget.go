@@ -22,7 +22,7 @@ import (
 func parsePath(text string) (object string, path []lua.LValue, err error) {
 	bad := &UsageError{fmt.Sprintf(`'%s' is not an object or a path; use Lua syntax, such as kv.data.colour, list.items[3] or kv.data["a b"]`, text)}
 	ret := parseExpression(text)
-	if ret == nil {
+	if ret == nil || parseExpression("("+text+")") == nil { // in kv.data.eu--old, the key would end at a comment
 		return "", nil, bad
 	}
 	for e := ret.Exprs[0]; ; {
