@@ -152,13 +152,19 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.object }}:{{ $labels.method }} fail"
           description: "syncsh top shows the last ones with their errors."
-      - alert: SyncshRareCallsFail # SyncshCallsFail starts over after five minutes without a call
+      # SyncshCallsFail starts over after five minutes without a call. A method's counters appear only with
+      # its first call, which increase would miss, so the whole value of a new one counts.
+      - alert: SyncshMostCallsFail
         expr: |
-          sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_failed_total[6h]))
-            / sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_total[6h])) > 0.5
-          and sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_failed_total[6h])) > 2.5
-          and sum by (job, namespace, cluster, object, method) (increase(syncsh_calls_total[6h])) < 75
+          (
+            sum by (job, namespace, cluster, object, method) (
+              syncsh_calls_failed_total unless syncsh_calls_failed_total offset 6h or increase(syncsh_calls_failed_total[6h])
+            ) > 2.5
+          ) / sum by (job, namespace, cluster, object, method) (
+            syncsh_calls_total unless syncsh_calls_total offset 6h or increase(syncsh_calls_total[6h])
+          ) > 0.5
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Most of the few calls of {{ $labels.object }}:{{ $labels.method }} in six hours have failed"
+          summary: "Most calls of {{ $labels.object }}:{{ $labels.method }} in the last six hours have failed"
           description: "The nodes' logs have the errors that scripts raise."

@@ -332,13 +332,26 @@ tests:
       - {series: 'syncsh_calls_total{job="shop",instance="n1",object="mail",method="run"}', values: '1x14 2x14 3x14 4x14 5x14'}
       - {series: 'syncsh_calls_failed_total{job="shop",instance="n1",object="mail",method="run"}', values: '0x14 1x59'}
     alert_rule_test:
-      - {alertname: SyncshRareCallsFail, eval_time: 20m, exp_alerts: []}
-      - alertname: SyncshRareCallsFail
+      - {alertname: SyncshMostCallsFail, eval_time: 20m, exp_alerts: []}
+      - alertname: SyncshMostCallsFail
         eval_time: 70m
         exp_alerts:
           - exp_labels: {severity: warning, job: shop, object: billing, method: run}
             exp_annotations:
-              summary: "Most of the few calls of billing:run in six hours have failed"
+              summary: "Most calls of billing:run in the last six hours have failed"
+              description: "The nodes' logs have the errors that scripts raise."
+  - name: a method's first calls fail, all between two scrapes
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_calls_total{job="shop",instance="n1",object="billing",method="run"}', values: '_x5 100x20'}
+      - {series: 'syncsh_calls_failed_total{job="shop",instance="n1",object="billing",method="run"}', values: '_x5 100x20'}
+    alert_rule_test:
+      - alertname: SyncshMostCallsFail
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, object: billing, method: run}
+            exp_annotations:
+              summary: "Most calls of billing:run in the last six hours have failed"
               description: "The nodes' logs have the errors that scripts raise."
   - name: one migration ends, and another does not
     interval: 1m
