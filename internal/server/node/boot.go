@@ -259,16 +259,22 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 		return gossip.BootstrapState{}, err
 	}
 	state, err := gossip.DecodeState(b)
+	if err == nil {
+		err = state.Check()
+	}
 	if err != nil && n.recovered.HasData() { // a node with data never bootstraps again
 		n.log.Warn("ignoring a corrupt file that a member no longer needs", "file", bootstrapFile, "err", err)
 		return gossip.BootstrapState{}, nil
 	}
+	if err != nil {
+		return state, fmt.Errorf("data directory %s: %w", n.cfg.Data, &persist.DamageError{File: bootstrapFile, Reason: err.Error()})
+	}
 	// A node promises only sets that include it, so this promise can't bind the node's present id.
-	if _, own := state.Config.Member(n.id); err == nil && state.Check() == nil && state.Promise != "" && !own && !n.recovered.HasData() {
+	if _, own := state.Config.Member(n.id); state.Promise != "" && !own && !n.recovered.HasData() {
 		n.log.Warn("starting as a new node: the data directory was used before, but has lost its identity and its log", "ignored", bootstrapFile)
 		return gossip.BootstrapState{}, nil
 	}
-	return state, err
+	return state, nil
 }
 
 // machineOptions returns the state machine's options. They log the output of replicated
