@@ -140,6 +140,9 @@ with LocalNode("counter", on_exit="restart") as cluster:
     with Cluster(cluster.address, timeout="5") as other:
         expect("timeout is ignored")
         assert other.call("counter", "inc") == 1
+    with Cluster(f"{cluster.address},127.0.0.1:740o,[::1]:7400,db") as other:
+        expect("address 2 of the target has an invalid port")
+        assert other.call("counter", "inc") == 2
 exits = queue.SimpleQueue()
 
 

@@ -1,6 +1,6 @@
 // Checks that options and calls without effect are reported, and prints "ok".
 import assert from "node:assert/strict";
-import { Kv, LocalNode, Lock, Queue, type ReservedJob } from "./syncsh.js";
+import { Cluster, Kv, LocalNode, Lock, Queue, type ReservedJob } from "./syncsh.js";
 
 const logged: string[] = [];
 const cluster = await (async () => {
@@ -17,6 +17,9 @@ function expect(...want: string[]) {
   const got = logged.splice(0);
   assert.ok(got.length === want.length && want.every((text, i) => got[i]!.includes(text)), `got ${got.join("; ")}, want ${want}`);
 }
+
+new Cluster(`${cluster.address},127.0.0.1:74000,[::1]:7400,db`);
+expect("address 2 of the target has an invalid port");
 
 (await cluster.mirror("counter", "value", { maxStaleness: 5000 })).close();
 expect();
