@@ -295,6 +295,9 @@ func (s *Source) readDocs() {
 	}
 }
 
+// Text returns the source, without any byte order mark or #! line.
+func (s *Source) Text() string { return s.text }
+
 // Doc returns the --- comment above a line, without its dashes.
 func (s *Source) Doc(line int) string { return s.docs[line] }
 

@@ -76,7 +76,7 @@ func (s *Session) compileTyped(src, name string, tokens []ast.Token, expression 
 }
 
 // commaInNumber matches what may be a number with a thousands separator or a decimal comma.
-var commaInNumber = regexp.MustCompile(`=[\s-]*\d+,\d`)
+var commaInNumber = regexp.MustCompile(`=.*\d,\d`)
 
 // lostChanges finds the changes that src has made to a copy of an object's state to no effect,
 // and the numbers that a comma splits.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -32,29 +33,40 @@ func (c *checker) surplusValues(targets int, values []ast.Expr) {
 	}
 }
 
-// splitNumbers reports a table constructor such as {limit = 10,000}, in which a lone number
-// follows a named one.
+// splitNumbers reports a table constructor such as {limit = 10,000}, in which a number follows a
+// named one without a space.
 func (c *checker) splitNumbers(e *ast.TableExpr) {
-	var suspects []*ast.NumberExpr
+	var suspects []ast.Expr
 	for i, f := range e.Fields {
 		if f.Key != nil {
 			continue
 		}
-		number, isNumber := f.Value.(*ast.NumberExpr)
-		if !isNumber || i == 0 || !isNumeral(e.Fields[i-1].Value) || number.Line() != e.Fields[i-1].Value.Line() {
+		if i == 0 || literalType(f.Value) != "number" || !endsInNumeral(e.Fields[i-1].Value) || !c.hasTightComma(f.Value.Line()) {
 			return // the table really has a list
 		}
-		isThousands := len(number.Value) == 3 || number.Value == "00" // the scanner drops one leading zero
-		switch continues := e.Fields[i-1].Key == nil; {
-		case continues && !isThousands, len(number.Value) < 2:
-			return
-		case !continues:
-			suspects = append(suspects, number)
+		if e.Fields[i-1].Key != nil {
+			suspects = append(suspects, f.Value)
 		}
 	}
 	for _, number := range suspects {
 		c.loseValue(number, "the number after the comma becomes an entry of its own"+commaAdvice)
 	}
+}
+
+// tightComma matches a comma between two digits.
+var tightComma = regexp.MustCompile(`\d,\d`)
+
+// hasTightComma reports whether a line of the script has one.
+func (c *checker) hasTightComma(line int) bool {
+	if c.tightCommas == nil {
+		c.tightCommas = map[int]bool{}
+		for i, text := range strings.Split(c.src.Text(), "\n") {
+			if tightComma.MatchString(text) {
+				c.tightCommas[i+1] = true
+			}
+		}
+	}
+	return c.tightCommas[line]
 }
 
 // LostValuesIn returns the warnings of splitNumbers about an expression, such as an argument.
@@ -63,10 +75,13 @@ func LostValuesIn(expression string) []luafsm.Finding {
 	return LostChanges("return "+expression, noObject, never)
 }
 
-// isNumeral reports whether e is a literal number, with or without a sign.
-func isNumeral(e ast.Expr) bool {
-	if negated, ok := e.(*ast.UnaryMinusOpExpr); ok {
-		e = negated.Expr
+// endsInNumeral reports whether e is a literal number, or arithmetic whose last operand is one.
+func endsInNumeral(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.UnaryMinusOpExpr:
+		return endsInNumeral(e.Expr)
+	case *ast.ArithmeticOpExpr:
+		return endsInNumeral(e.Rhs)
 	}
 	return literalType(e) == "number"
 }
@@ -83,9 +98,15 @@ func (c *checker) loseValue(value ast.Expr, text string) {
 var laterMetamethods = []string{"__len", "__pairs", "__ipairs", "__gc", "__close", "__idiv"}
 
 // laterMetamethod reports a field that is named after one of them.
-func (c *checker) laterMetamethod(key ast.Expr) {
-	if k, ok := key.(*ast.StringExpr); ok && slices.Contains(laterMetamethods, k.Value) {
-		c.ignore(k.Value, k.Line(), k.Value+" has no effect: Lua 5.1 does not call this metamethod for a table")
+func (c *checker) laterMetamethod(name string, line int) {
+	if slices.Contains(laterMetamethods, name) {
+		c.ignore(name, line, name+" has no effect: Lua 5.1 does not call this metamethod for a table")
+	}
+}
+
+func (c *checker) laterMetamethodKey(key ast.Expr) {
+	if k, ok := key.(*ast.StringExpr); ok {
+		c.laterMetamethod(k.Value, k.Line())
 	}
 }
 

@@ -197,6 +197,8 @@ type checker struct {
 	functionFields  map[string]bool                 // see mayHoldFunction
 	moduleSets      map[string]bool                 // the fields that the script may set in the table that it returns
 
+	tightCommas map[int]bool // by line; see hasTightComma
+
 	isRemote func(object, method string) bool // nil except in LostChanges
 }
 

@@ -30,7 +30,7 @@ func (c *checker) stmt(s ast.Stmt) {
 			}
 			c.assign(e, v)
 			if field, ok := e.(*ast.AttrGetExpr); ok {
-				c.laterMetamethod(field.Key)
+				c.laterMetamethodKey(field.Key)
 			}
 		}
 		c.exprs(s.Rhs)
@@ -96,7 +96,9 @@ func (c *checker) stmt(s ast.Stmt) {
 	case *ast.FuncDefStmt:
 		c.funcDef(s)
 		if field, ok := s.Name.Func.(*ast.AttrGetExpr); ok {
-			c.laterMetamethod(field.Key)
+			c.laterMetamethodKey(field.Key)
+		} else {
+			c.laterMetamethod(s.Name.Method, s.Line())
 		}
 	case *ast.ReturnStmt:
 		c.discardedResult(s)
@@ -280,7 +282,7 @@ func (c *checker) table(e *ast.TableExpr) {
 				c.ignore(written, f.Key.Line(), fmt.Sprintf("%.66s is given twice; only the last value counts", shown))
 			}
 			given[shown] = true
-			c.laterMetamethod(f.Key)
+			c.laterMetamethodKey(f.Key)
 		} else if f.Key != nil {
 			c.expr(f.Key)
 		}

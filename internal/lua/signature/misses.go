@@ -93,6 +93,9 @@ func missedTag(c comment) string {
 	case c.form == docForm && len(bare) == len(text) && lacksAt(c, word, alone):
 		return word
 	}
+	if tag := mistypedAt(c); tag != "" {
+		return tag
+	}
 	switch { // an annotation at the end of another comment
 	case c.form == longForm && strings.HasSuffix(text, " ---@private"):
 		return "private"
@@ -108,6 +111,20 @@ func missedTag(c comment) string {
 		return "param"
 	case embeds(strings.Replace(text, " ---@field ", " @field ", 1), "field"):
 		return "field"
+	}
+	return ""
+}
+
+// mistypedAt returns the tag of a line such as ---2private or ---#param, which has a neighbouring key
+// in place of its @, or "".
+func mistypedAt(c comment) string {
+	if c.form != docForm || c.text == "" || !strings.Contains("123!#$\"'", c.text[:1]) {
+		return ""
+	}
+	rest := trimSpace(c.text[1:])
+	word := firstWord(c.text[1:])
+	if (word == "private" || word == "param" || word == "field") && lacksAt(comment{text: rest}, word, word == rest) {
+		return word
 	}
 	return ""
 }
