@@ -126,12 +126,12 @@ or an unreadable file in the history.
 	return cmd
 }
 
-// firstRehearsable returns the default start of a rehearsal, and says if that leaves out calls
+// firstRehearsable returns the default start of a rehearsal, and warns if that leaves out calls
 // that the history has.
 func firstRehearsable(p *asked) (uint64, error) {
 	begin, afterGap, err := p.First()
 	if afterGap {
-		fmt.Fprintf(tty.Stderr, "syncsh: the history has a gap, so the calls up to index %d are left out; --from and --to can select an earlier period\n", begin)
+		p.Doubts = append(p.Doubts, fmt.Sprintf("the history has a gap, so the calls up to index %d are left out; --from %[1]d confirms that", begin))
 	}
 	return begin, err
 }
