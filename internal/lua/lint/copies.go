@@ -23,7 +23,7 @@ type stateCopy struct {
 
 // LostChanges reports the changes that a chunk of client code makes to copies of the state and
 // never reads. The results of the methods for which isRemote is true are copies too. It also
-// reports the values that an assignment drops.
+// reports the numbers that a comma splits.
 func LostChanges(source string, isObject func(name string) bool, isRemote func(object, method string) bool) []luafsm.Finding {
 	src, f := luafsm.Parse(chunkScript(source))
 	if f != nil {

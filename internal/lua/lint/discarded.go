@@ -26,10 +26,10 @@ func (c *checker) surplusValues(targets int, values []ast.Expr) {
 	switch {
 	case isCall && c.builtinName(call.Func) == "object":
 		c.ignore("object", call.Line(), `the value after the call to object is ignored; options go inside its parentheses: object("name", {...})`)
-	case literalType(surplus) == "number":
+	case literalType(surplus) == "number" && c.hasTightComma(surplus.Line()):
 		c.loseValue(surplus, "the number after the comma is not assigned to anything"+commaAdvice)
 	default:
-		c.loseValue(surplus, fmt.Sprintf("value #%d is not assigned to anything", targets+1))
+		c.ignore("", surplus.Line(), fmt.Sprintf("value #%d is not assigned to anything", targets+1))
 	}
 }
 
