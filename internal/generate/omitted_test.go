@@ -18,7 +18,7 @@ func TestOpenAPISaysThatInstancesAreOmitted(t *testing.T) {
 		objects = append(objects, lock)
 	}
 	for n, omitted := range map[int]bool{2: false, len(objects): true} {
-		if text, err := OpenAPI(objects[:n], signature.Read(&d), "/", "test"); err != nil || strings.Contains(string(text), InstancesOmitted) != omitted {
+		if text, err := OpenAPI(objects[:n], signature.Read(&d), "/", "test"); err != nil || strings.Contains(string(text), instancesOmitted) != omitted {
 			t.Errorf("%d objects: got the error %v; want the note: %v", n, err, omitted)
 		}
 	}

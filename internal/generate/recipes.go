@@ -23,19 +23,6 @@ func isQueue(o command.Object) bool {
 		has(o, command.Replicated, "extend", "receipt", "seconds")
 }
 
-// Omitted returns the names of o's local methods, unless the generated clients have their own for it.
-func Omitted(o command.Object) (methods []string) {
-	if isLock(o) || isQueue(o) {
-		return nil
-	}
-	for _, m := range o.Methods {
-		if m.Kind == command.Local {
-			methods = append(methods, m.Name)
-		}
-	}
-	return methods
-}
-
 // A container is the kind of a built-in collection. The clients read it in pages, and Python
 // gives it the operators of its own.
 type container int

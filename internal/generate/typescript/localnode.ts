@@ -1,7 +1,6 @@
 // A node that belongs to this process: a member of a cluster, or a throwaway one for tests.
 import { _Child } from "./child.js";
 import { Cluster } from "./cluster.js";
-import { _warnOnce } from "./warnings.js";
 
 declare global {
   interface SymbolConstructor { readonly asyncDispose: unique symbol }
@@ -40,18 +39,15 @@ export class _LocalNode extends Cluster {
   #children: _Child[];
   #closing = false;
 
-  private constructor(target: string, address: string, children: _Child[], { timeout, onExit = console.error }: _NodeOptions) {
+  private constructor(target: string, address: string, children: _Child[], { timeout, onExit }: _NodeOptions) {
     super(target, timeout);
-    if (typeof onExit !== "function") {
-      _warnOnce("onExit is ignored: expected a function");
-      onExit = console.error;
-    }
+    const report = typeof onExit === "function" ? onExit : console.error;
     this.address = address;
     this.pid = children[0]!.pid;
     this.#children = children;
     for (const child of children) {
       const what = child === children[0] ? "the node" : "the proxy of the node";
-      void child.ended.then((why) => this.#closing || onExit(new Error(`${what} at ${address} has ended: ${why}`)));
+      void child.ended.then((why) => this.#closing || report(new Error(`${what} at ${address} has ended: ${why}`)));
     }
   }
 

@@ -132,11 +132,7 @@ with cluster:
     asyncio.run(lose_lock(cluster))
     Queue(cluster, "jobs").consume(print)
     expect("consume() took no jobs")
-with contextlib.suppress(RuntimeError):  # there is no such program
-    LocalNode(program="absent", on_exit=generator)
-expect("on_exit never runs")
 with LocalNode("counter", on_exit="restart") as cluster:
-    expect("on_exit is ignored")
     with Cluster(cluster.address, timeout="5") as other:
         expect("timeout is ignored")
         assert other.call("counter", "inc") == 1

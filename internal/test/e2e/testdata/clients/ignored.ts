@@ -107,7 +107,7 @@ expect("the mirror of gone has failed");
 await cluster.close();
 
 const mistyped = await LocalNode.start("counter", { timeout: "5s", onExit: "restart" } as never);
-expect("timeout is ignored", "onExit is ignored");
+expect("timeout is ignored");
 assert.equal(await mistyped.call("counter", "inc", []), 1);
 await mistyped.close();
 console.log("ok");
