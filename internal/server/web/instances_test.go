@@ -10,7 +10,6 @@ func TestInstances(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(204, ``, "PUT /v1/objects/hits", `{"prototype":"counter"}`)
 	s.expect(200, `/^{"values":\[1\]`, "POST /v1/call/hits/inc", "")
-	s.expect(200, `/"warnings":\["exec:1: hits:get: argument #1 is ignored`, "POST /v1/exec", `{"source":"return hits:get(1)","read_only":true}`)
 	s.expect(404, `/nothing`, "PUT /v1/objects/other", `{"prototype":"nothing"}`)
 	for _, body := range []string{``, `[]`, `{"prototype":1}`, `{"prototype":"counter","state":{}}`} {
 		s.expect(400, `/bad_argument`, "PUT /v1/objects/other", body)

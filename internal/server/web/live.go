@@ -32,8 +32,7 @@ type liveQuery struct {
 
 	d          *description
 	returns    returned
-	warnings   []string // about the request and its arguments
-	usesParams bool     // the arguments depend on d
+	usesParams bool // the arguments depend on d
 	// invalid says why the request does not fit d. The watch then runs only for its progress,
 	// and the client is sent this error in place of its results.
 	invalid error
@@ -44,7 +43,7 @@ func (s *Server) getLiveQuery(w http.ResponseWriter, r *http.Request, a *account
 	if r.ContentLength != 0 {
 		return badArgument("arguments belong in the path or in the body, not both")
 	}
-	segments, err := o.pathSegments(r, 5)
+	segments, err := pathSegments(r, 5)
 	if err != nil {
 		return err
 	}
@@ -78,9 +77,6 @@ func (s *Server) serveLiveQuery(w http.ResponseWriter, r *http.Request, a *accou
 	}
 	if err := st.bindFirst(r.Context()); err != nil {
 		return err
-	}
-	if q.invalid == nil {
-		o.warnings = q.warnings
 	}
 	return s.serveStream(w, r, st)
 }
@@ -141,7 +137,7 @@ func (st *stream) bind(c *call, d *description) {
 	case j.op != wire.OpQuery:
 		q.invalid = badArgument("%s:%s changes the state: only a query can be live", c.object, c.method)
 	default:
-		q.invalid, q.returns, q.warnings, st.spec.Args = nil, j.returns, j.warnings, encoded(c.args...)
+		q.invalid, q.returns, st.spec.Args = nil, j.returns, encoded(c.args...)
 	}
 }
 

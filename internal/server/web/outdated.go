@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -20,14 +19,6 @@ import (
 //     arguments reads the description first.
 //   - Result annotations are looked up at the call's index if they could affect the
 //     response.
-//   - The parameters also decide which arguments get a warning. For that it is enough to
-//     compare the cache with the local replica once per recheckEvery.
-
-const (
-	recheckEvery = time.Second
-	// recheckTimeout limits how long a recheck may delay the request that makes it.
-	recheckTimeout = 100 * time.Millisecond
-)
 
 // localMode returns the mode in which to read the local replica for a request in the given mode.
 //
@@ -38,21 +29,6 @@ func localMode(request client.Mode) client.Mode {
 		return client.Stale
 	}
 	return client.Bounded(stalenessMax)
-}
-
-// recheck refreshes the cache from the local replica. The caller has seen that this is due.
-func (a *account) recheck(ctx context.Context, o *options, object string) {
-	if !a.recheckDue.Swap(false) {
-		return
-	}
-	defer a.scheduleRecheck()
-	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
-	defer cancel()
-	_, _ = a.describe(ctx, &options{mode: localMode(o.mode)}, object, true) // on failure, the cache serves as before
-}
-
-func (l *loginState) scheduleRecheck() {
-	time.AfterFunc(recheckEvery, func() { l.recheckDue.Store(true) })
 }
 
 // maybeOutdated reports whether an outdated description could have caused an error.

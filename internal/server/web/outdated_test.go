@@ -82,37 +82,9 @@ func dialModeRecorder(t *testing.T) (*client.Client, chan client.Mode) {
 	return c, modes
 }
 
-// A stale read makes the node keep a version of its state, which slows writes. So the periodic
-// reread of the description must be stale only for a request that is a stale read itself.
-func TestRecheckAvoidsStaleReads(t *testing.T) {
-	c, modes := dialModeRecorder(t)
-	for _, request := range []client.Mode{client.Linearizable, client.Lease, client.Bounded(time.Second), client.Stale} {
-		a, o := newAccount(nil, c), &options{mode: request}
-		describe := func() {
-			if _, err := a.describeBy(t.Context(), time.Now().Add(patience), o, "counter", false); err != nil {
-				t.Fatal(err)
-			}
-		}
-		describe() // fills the cache
-		<-modes
-		for len(modes) == 0 { // on a busy host, a recheck can time out before it is sent
-			a.recheckDue.Store(true)
-			describe()
-		}
-		if got := <-modes; (got == client.Stale) != (request == client.Stale) {
-			t.Errorf("a request in mode %v rereads the description in mode %v", request, got)
-		}
-		if _, err := c.Exec(t.Context(), client.OpQuery, client.Linearizable, command.AppendDescribe(nil)); err != nil { // waits for any late recheck
-			t.Fatal(err)
-		}
-		for len(modes) > 0 {
-			<-modes
-		}
-	}
-}
-
 // The JSON form of an empty table depends on the annotations at the call's index. Looking them up
-// must not be a stale read either, unless the call is one.
+// must not be a stale read unless the call is one, because that makes the node keep a version of
+// its state, which slows writes.
 func TestReshapeAvoidsStaleReads(t *testing.T) {
 	c, modes := dialModeRecorder(t)
 	empty, err := client.EncodeArgs([]any{})

@@ -34,15 +34,13 @@ func (s *Server) putUser(w http.ResponseWriter, r *http.Request, a *account, o *
 	}
 	ctx, cancel := o.within(r.Context())
 	defer cancel()
-	before, unknown := a.client.Users(ctx)
+	before, _ := a.client.Users(ctx) // only for a warning
 	secret, err := a.client.AddUser(ctx, name, rights...)
 	if err != nil {
 		return err
 	}
 	warnings := slices.Concat(o.warnings, a.permissionWarnings(ctx, name, rights))
-	if unknown != nil {
-		warnings = append(warnings, "could not check whether the user already existed: "+unknown.Error())
-	} else if slices.ContainsFunc(before, func(u client.UserInfo) bool { return u.Name == name }) {
+	if slices.ContainsFunc(before, func(u client.UserInfo) bool { return u.Name == name }) {
 		warnings = append(warnings, name+" already existed, so its old secret no longer works; PUT /v1/users/"+name+"/rights changes only the permissions")
 	}
 	if o.key != nil {
@@ -71,16 +69,13 @@ func (s *Server) putRights(w http.ResponseWriter, r *http.Request, a *account, o
 }
 
 // permissionWarnings checks the permissions that a user has been given. The change has
-// happened, so a failed check is a warning too.
+// happened, so a failed check is no error.
 func (a *account) permissionWarnings(ctx context.Context, name string, rights []string) []string {
 	parsed, _ := access.ParseRights(rights) // readRights has parsed them
 	query := func(q []byte) (client.Result, error) {
 		return a.client.Exec(ctx, client.OpQuery, client.Linearizable, q)
 	}
-	warnings, err := api.PermissionWarnings(query, name, parsed)
-	if err != nil {
-		warnings = append(warnings, "the permissions could not be checked: "+err.Error())
-	}
+	warnings, _ := api.PermissionWarnings(query, name, parsed)
 	return append(warnings, a.keyWarnings(ctx, name)...)
 }
 
@@ -88,7 +83,7 @@ func (a *account) permissionWarnings(ctx context.Context, name string, rights []
 func (a *account) keyWarnings(ctx context.Context, name string) []string {
 	status, err := a.client.NodeStatus(ctx)
 	if err != nil {
-		return []string{"could not check whether the node requires a login: " + err.Error()}
+		return nil
 	}
 	return api.KeyWarnings(status, name)
 }
@@ -116,10 +111,5 @@ func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, e
 }
 
 func (s *Server) deleteUser(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
-	name := r.PathValue("name")
-	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, name, nil, nil, nil), func() []string {
-		ctx, cancel := o.within(r.Context())
-		defer cancel()
-		return a.keyWarnings(ctx, name)
-	})
+	return a.manage(w, r, o, command.AppendSetUser(nil, 0, 0, r.PathValue("name"), nil, nil, nil), nil)
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Warnings report the parts of a request that have no effect; ignored.go finds most of them. A
-// result that is a JSON object lists them in a field. All other responses use a header.
+// Warnings report what a request did or ignored, where silence would put data or access at risk.
+// A result that is a JSON object lists them in a field. All other responses use a header.
 
 const (
 	warningHeader = "Syncsh-Warning"
