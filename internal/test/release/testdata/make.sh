@@ -31,8 +31,8 @@ fi
 ./syncsh settings instructions 100000
 ./syncsh run "$here/after.lua"
 ./syncsh settings instructions 1000000
-if [ "$machine" = 3 ]; then # later versions reject some of these scripts
-	. "$here/machine3/features.sh"
+if [ "$machine" -ge 3 ]; then
+	. "$here/machine$machine/features.sh"
 fi
 if [ "$machine" = 1 ]; then
 	./syncsh run "$here/faults1.lua"

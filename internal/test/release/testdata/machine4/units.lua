@@ -1,0 +1,10 @@
+---@alias Unit
+---| "cup"
+---| "pot"
+
+local units = {}
+
+---@private
+units.cents = 100
+
+return units
