@@ -57,7 +57,7 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 	}
 	defer c.Close()
 	for range 2 { // each is reported once
-		c.Watch(ctx, client.WatchOptions{Topic: "t*", From: 1, Path: []any{"a"}})
+		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Path: []any{"a"}})
 		c.Watch(ctx, client.WatchOptions{Object: "counter", AfterEvent: 1})
 		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Resume: true, Signals: true})
 	}
@@ -65,7 +65,7 @@ function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 
 		stop()
 		return client.RetryAfter(48*time.Hour, errors.New("later"))
 	})
-	want := []string{"Secret is ignored", "not a pattern", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
+	want := []string{"Secret is ignored", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
 	if len(got) != len(want) {
 		t.Fatalf("got the warnings %q, want %q", got, want)
 	}
@@ -84,15 +84,14 @@ func TestIgnoredConfigIsLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "c.lua", "Config.SnapshotInterval is 3.6µs"}
+	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "c.lua"}
 	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
 		want = append(want, "linked")
 	}
 	var log bytes.Buffer // a handler serialises its writes, and the node has stopped when this is read
 	n := startNode(t, syncsh.Config{
 		History: persist.History{Bytes: 1 << 20}, FlushInterval: time.Second, Insecure: true, Scripts: os.DirFS(dir),
-		SnapshotInterval: 3600,
-		Logger:           slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	n.Shutdown(t.Context())
 	for _, text := range want {

@@ -81,6 +81,6 @@
 // client.go has the synchronous API and request.go the asynchronous one beneath it.
 // session.go makes retries safe, conn.go runs one connection, and connect.go and nearest.go
 // choose the node. watch.go runs a watch across failovers, through a feed (feed.go): its own
-// connection, or for mirrors and live queries the one in shared.go. warn.go and advice.go have
+// connection, or for mirrors and live queries the one in shared.go. warn.go has
 // the warnings.
 package client

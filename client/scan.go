@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 // Scan copies the results of a call into the variables that dst points to, in order.
@@ -180,7 +178,6 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 			i = slices.IndexFunc(fields, func(f field) bool { return entries[f.name] == nil && strings.EqualFold(f.name, loose) })
 		}
 		if i < 0 {
-			warnOfMissedField(dst.Type(), key, entries)
 			continue
 		}
 		if err := fields[i].scan(v, dst); err != nil {
@@ -191,35 +188,6 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 }
 
 func withoutUnderscores(name string) string { return strings.ReplaceAll(name, "_", "") }
-
-// warnOfMissedField reports the field of t, if any, that seems meant for a key that has no field.
-func warnOfMissedField(t reflect.Type, key string, entries map[any]any) {
-	loose := strings.ToLower(withoutUnderscores(key))
-	l := layoutOf(t)
-	for _, name := range l.unexported {
-		if strings.EqualFold(withoutUnderscores(name), loose) {
-			typeWarner.warn("Scan: the field %s is not exported, so it was not set (in %v)", name, t)
-		}
-	}
-	if len(loose) < 4 || strings.ContainsAny(key, "0123456789") { // "id" and "ip", or "line1" and "line2", are no typos
-		return
-	}
-	for _, f := range l.fields {
-		if signature.Resembles(withoutUnderscores(f.name), loose) && !f.hasEntry(entries) {
-			typeWarner.warn("Scan: the field %s was not set, and the table's key %q has no field (in %v)", f.name, key, t)
-		}
-	}
-}
-
-// hasEntry reports whether a key matches f, exactly or loosely.
-func (f field) hasEntry(entries map[any]any) bool {
-	for k := range entries {
-		if key, _ := k.(string); key == f.name || strings.EqualFold(f.name, withoutUnderscores(key)) {
-			return true
-		}
-	}
-	return false
-}
 
 func (f field) scan(v any, dst reflect.Value) error {
 	for _, i := range f.index {

@@ -23,8 +23,7 @@ type field struct {
 
 // A layout describes a struct type.
 type layout struct {
-	fields     []field  // sorted by name, like the keys of a table
-	unexported []string // names of the other fields, unless their tag is "-"
+	fields []field // sorted by name, like the keys of a table
 }
 
 var (
@@ -84,8 +83,6 @@ func (l *layout) addFields(t reflect.Type, path []int, outer []reflect.Type) {
 				omitEmpty: slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero"),
 				seconds:   slices.Contains(options[1:], "seconds") && inner == durationType,
 			})
-		case len(outer) == 1: // an embedded struct's private fields are its own business
-			l.unexported = append(l.unexported, f.Name)
 		}
 	}
 }
@@ -121,11 +118,7 @@ func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 			continue
 		}
 		if f.seconds {
-			d := time.Duration(reflect.Indirect(value).Int())
-			if lacksUnit(d) {
-				typeWarner.warn("the field %q is less than %v; %s (in %v)", f.name, unitlessMax, needsUnit, v.Type())
-			}
-			value = reflect.ValueOf(d.Seconds())
+			value = reflect.ValueOf(time.Duration(reflect.Indirect(value).Int()).Seconds())
 		}
 		if entries, err = appendValue(codec.AppendString(entries, f.name), value, depth+1); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)

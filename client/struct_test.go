@@ -22,9 +22,6 @@ func TestStructWarnings(t *testing.T) {
 		}
 	}
 	scan(new(struct{ UserName, Line2, IP, Email string }))
-	scan(new(struct{ Balance, Balances int }))
-	scan(new(struct{ Ballance int }))
-	scan(&struct{ balance int }{balance: 1})
 	EncodeArgs(struct {
 		A time.Duration  `syncsh:"a,second"`
 		B int            `syncsh:"b,seconds"`
@@ -41,13 +38,8 @@ func TestStructWarnings(t *testing.T) {
 		B  int `syncsh:"x"`
 	}{})
 	EncodeArgs(map[string]any{"n": json.Number("12")}, json.RawMessage("{}"), "12", []byte("{}"))
-	EncodeArgs(struct {
-		TTL  time.Duration `syncsh:"ttl,seconds"`
-		Wait time.Duration `syncsh:"wait,seconds"`
-	}{60, time.Millisecond})
-	want := []string{`Ballance was not set, and the table's key "balance"`, "balance is not exported", `the option "second"`, `the option "seconds"`,
-		"a table does not set a time.Time", `two fields have the key "x"`, "json.Number is sent as a string", "json.RawMessage is sent as a string",
-		`"ttl" is less than`}
+	want := []string{`the option "second"`, `the option "seconds"`, "a table does not set a time.Time", `two fields have the key "x"`,
+		"json.Number is sent as a string", "json.RawMessage is sent as a string"}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("got the warnings %q, want %q", got, want)
 	}
