@@ -35,6 +35,8 @@ func Dropped(from, to *Version, object string, withKeys bool) map[lua.LValue]int
 
 // Members returns the keys whose value is true, anywhere in an object. Like Dropped, it is meant
 // for offline tools.
+//
+// Deprecated: syncsh no longer uses it.
 func Members(v *Version, object string) map[lua.LValue]bool {
 	members := map[lua.LValue]bool{}
 	eachEntry(v, lua.LNil, objectIn(v, object), func(key, value lua.LValue) {
@@ -47,6 +49,8 @@ func Members(v *Version, object string) map[lua.LValue]bool {
 
 // Numbers returns the numbers that an object stores as values. Like Dropped, it is meant for offline
 // tools.
+//
+// Deprecated: syncsh no longer uses it.
 func Numbers(v *Version, object string) map[float64]bool {
 	numbers := map[float64]bool{}
 	eachEntry(v, lua.LNil, objectIn(v, object), func(_, value lua.LValue) {

@@ -50,13 +50,8 @@ to the cluster.`,
 				if values[i], err = shell.ParseArg(a); err != nil {
 					return usage("--arg %s: %v", a, err)
 				}
-				if key, found := shell.RepeatedKey(a); found {
-					warnRepeatedKey(i+1, key)
-				}
 				if values[i] != lua.LString(a) {
 					warnOfEscapes("--arg: ", a)
-				} else if unclosed(a) || jsonLike.MatchString(a) {
-					warn(cmd, fmt.Sprintf("--arg %s is sent as a string, because it is not a Lua table such as {a=1}; to mean a string, put it in Lua quotes", a))
 				}
 			}
 			if o.Args, err = shell.GoValues(values); err != nil {

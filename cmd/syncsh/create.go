@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 func newCreate() *cobra.Command {
@@ -20,11 +19,7 @@ func newCreate() *cobra.Command {
 		if err := c.Create(ctx, args[0], args[1]); err != nil {
 			return err
 		}
-		var warnings []string
-		if text := lint.HiddenName(args[0]); text != "" {
-			warnings = append(warnings, text)
-		}
-		return f.print(withWarnings(cmd, map[string]any{"created": args[0], "prototype": args[1]}, warnings), "created %s", args[0])
+		return f.print(map[string]any{"created": args[0], "prototype": args[1]}, "created %s", args[0])
 	})
 	return cmd
 }

@@ -30,17 +30,10 @@ func newEval() *cobra.Command {
 		name := "eval"
 		if args[0] == "-" {
 			in, name = os.Stdin, "stdin"
-		} else if strings.HasSuffix(args[0], ".lua") && isFile(args[0]) {
-			warn(cmd, "eval takes Lua code, not a file name; to run the file, use 'syncsh run'")
 		}
 		s := f.session(c)
 		defer s.Close()
-		console := repl.NewConsole(s, c, name, nil)
-		err := repl.RunInput(ctx, console, in)
-		if err == nil && !console.HadCode() {
-			warn(cmd, "the input is empty, so nothing was run")
-		}
-		return err
+		return repl.RunInput(ctx, repl.NewConsole(s, c, name, nil), in)
 	})
 	return cmd
 }

@@ -21,9 +21,6 @@ import (
 // after two consecutive reads agree, to avoid deploying a partially written file.
 const reloadPeriod = 200 * time.Millisecond
 
-// omittedPolls is how many polls pass between searches of the subdirectories, which may be large.
-const omittedPolls = 10
-
 // reloader redeploys scripts and their modules when their files change. It polls: a project
 // has few files, and polling works with every editor and file system.
 type reloader struct {
@@ -34,7 +31,6 @@ type reloader struct {
 
 	deployed []command.Script // the files' contents at the last successful reload
 	saved    map[string]int64 // their modification times then, by script name
-	omitted  []string         // the object scripts that were left out at the last search
 }
 
 func (r *reloader) add(file string) {
@@ -82,18 +78,9 @@ func (r *reloader) read() (scripts []command.Script, saved map[string]int64, err
 }
 
 func (r *reloader) run(ctx context.Context) {
-	if scripts, _, err := r.read(); err == nil {
-		r.newlyOmitted(scripts) // these were named at startup
-	}
 	var previous, handled string
-	polls := 0
 	_ = repeatEvery(ctx, nil, reloadPeriod, func() error {
 		scripts, saved, err := r.read()
-		if polls++; err == nil && polls%omittedPolls == 0 {
-			if added := r.newlyOmitted(scripts); len(added) > 0 {
-				fmt.Fprintln(r.console.err, command.Warning+deploy.OmittedText(added))
-			}
-		}
 		state := fmt.Sprint(scripts, saved, err)
 		if stable := state == previous; !stable || state == handled {
 			previous = state
@@ -110,16 +97,6 @@ func (r *reloader) run(ctx context.Context) {
 		}
 		return nil
 	})
-}
-
-// newlyOmitted returns the object scripts that are left out now, but were not at its last call.
-func (r *reloader) newlyOmitted(scripts []command.Script) []string {
-	r.mu.Lock()
-	paths := slices.Clone(r.paths)
-	r.mu.Unlock()
-	known := r.omitted
-	r.omitted = deploy.Omitted(paths, scripts)
-	return slices.DeleteFunc(slices.Clone(r.omitted), func(file string) bool { return slices.Contains(known, file) })
 }
 
 // reload deploys only the scripts whose files have changed, so that it does not overwrite
@@ -139,28 +116,10 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 	if len(changed) > 0 {
 		err = r.console.deploy(ctx, r.console.node, changed)
 	}
-	for _, name := range r.leftBehind(&d, scripts) {
-		if err == nil {
-			fmt.Fprintf(r.console.err, "%s%s is gone or defines no object, but its last version stays deployed; .drop removes an object\n", command.Warning, name)
-		} else if strings.Contains(err.Error(), "is already defined at") && strings.Contains(err.Error(), name) {
-			fmt.Fprintf(r.console.err, "%s%s is still deployed; to move its objects to another file, 'syncsh deploy' that file together with an empty %[2]s\n", command.Warning, name)
-		}
-	}
 	if err == nil {
 		r.deployed, r.saved = scripts, saved
 	}
 	return err
-}
-
-// leftBehind returns the deployed object scripts that were among the files at the last reload,
-// but no longer are.
-func (r *reloader) leftBehind(d *command.Description, scripts []command.Script) (names []string) {
-	for _, s := range r.deployed {
-		if _, stays := deploy.Deployed(d, s.Name); stays && !slices.Contains(deploy.ScriptNames(scripts), s.Name) && deploy.DefinesObjects(s.Source) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }
 
 // lacksObjects reports whether the cluster lacks an object that s defines.

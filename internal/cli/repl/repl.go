@@ -300,7 +300,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			t.forget()
 			continue
 		case err != nil: // io.EOF: Ctrl-D, or the terminal is gone
-			t.abandon()
+			t.forget()
 			t.leave(ctx, s)
 			return nil
 		}
@@ -330,23 +330,16 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 // leaveWait limits how long the REPL waits for the calls in flight when the user exits.
 const leaveWait = 5 * time.Second
 
-// leave waits for the asynchronous calls in flight, which print their errors, and reports the
-// background work that ends unfinished.
+// leave waits for the asynchronous calls in flight, which print their errors.
 func (t *terminal) leave(ctx context.Context, s *shell.Session) {
 	ctx, cancel := context.WithTimeout(ctx, leaveWait)
 	defer cancel()
-	stopped := 0
-	err := Interruptible(ctx, func(ctx context.Context) (err error) {
+	err := Interruptible(ctx, func(ctx context.Context) error {
 		defer context.AfterFunc(ctx, s.Close)() // nothing else ends a timer that never yields
-		if err = s.DrainWrites(ctx); err == nil {
-			stopped, err = s.StopTimers(ctx)
-		}
-		return err
+		return s.DrainWrites(ctx)
 	})
 	if err != nil {
 		fmt.Fprintln(t.err, command.Warning+"calls or timers were still running, and their outcome is unknown")
-	} else if stopped > 0 {
-		fmt.Fprintln(t.err, command.Warning+"exiting stopped "+tty.Count(stopped, "background task")+", such as a timer or a watch")
 	}
 }
 
@@ -388,19 +381,6 @@ func (t *terminal) forget() {
 	t.remember()
 	t.console.reset()
 	t.more.Store(false)
-}
-
-// abandon reports an incomplete input at the end of the session.
-func (t *terminal) abandon() {
-	switch {
-	case t.console.script:
-		fmt.Fprintln(t.err, command.Warning+"the script was not deployed; it is in the history")
-	case len(t.console.pending) > 0:
-		fmt.Fprintln(t.err, command.Warning+"the incomplete input has not run; it is in the history")
-	default:
-		return
-	}
-	t.forget()
 }
 
 // interrupted consumes a pending interrupt and reports whether there was one.

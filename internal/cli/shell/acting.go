@@ -44,10 +44,6 @@ func (s *Session) luaActingAs(l *lua.LState) int {
 	return returnCall(l, f, Args(l, 3)...)
 }
 
-// Acting reports whether acting_as applies to the running task. It must be called from a function
-// that Lua invoked.
-func (s *Session) Acting() bool { return s.sched.current.proc.acting }
-
 // A coroutineContext is the context of the task that last resumed a coroutine. It also holds the
 // coroutine's creator, for which a Lua thread has no other place.
 type coroutineContext struct {

@@ -1,8 +1,6 @@
 package shell
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -42,27 +40,18 @@ func luaDate(l *lua.LState) int {
 }
 
 // luaTime implements os.time. In a simulation, dates are in UTC. Where Lua 5.1 rejects a date,
-// it only warns, and uses gopher-lua's defaults, which earlier releases had.
+// it uses gopher-lua's defaults, which earlier releases had.
 func (s *Session) luaTime(l *lua.LState) int {
 	if l.Get(1) == lua.LNil {
 		return Return(l, lua.LNumber(s.now().Unix()))
 	}
 	const required = -1
 	date := l.CheckTable(1)
-	field := func(name string, fallback int, misspellings ...string) int {
-		v := date.RawGetString(name)
-		if text, ok := luastd.Text(v); ok {
+	field := func(name string, fallback int) int {
+		if text, ok := luastd.Text(date.RawGetString(name)); ok {
 			if n, ok := lualib.ParseNumber(text); ok {
 				return int(n)
 			}
-		}
-		switch i := slices.IndexFunc(misspellings, func(key string) bool { return date.RawGetString(key) != lua.LNil }); {
-		case v != lua.LNil:
-			s.Warn(l, fmt.Sprintf("os.time: field %q is not a number, so the result is wrong", name))
-		case fallback == required:
-			s.Warn(l, fmt.Sprintf("os.time: field %q is missing, so the result is wrong", name))
-		case i >= 0:
-			s.Warn(l, fmt.Sprintf("os.time: field %q is ignored; write %q", misspellings[i], name))
 		}
 		return fallback
 	}
@@ -71,6 +60,6 @@ func (s *Session) luaTime(l *lua.LState) int {
 		zone = time.UTC
 	}
 	t := time.Date(field("year", required), time.Month(field("month", required)), field("day", required),
-		field("hour", 12, "hours"), field("min", 0, "minute", "minutes"), field("sec", 0, "second", "seconds"), 0, zone)
+		field("hour", 12), field("min", 0), field("sec", 0), 0, zone)
 	return Return(l, lua.LNumber(t.Unix()))
 }

@@ -52,9 +52,6 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 	}
 	if headers, ok := options.RawGetString("headers").(*lua.LTable); ok {
 		headers.ForEach(func(k, v lua.LValue) {
-			if _, isText := luastd.Text(v); k.Type() != lua.LTString || !isText && v.Type() != lua.LTBool {
-				s.Warn(l, `http: option "headers" must map names to strings, as in {["content-type"] = "text/plain"}`)
-			}
 			req.Header.Set(k.String(), v.String())
 		})
 		if host := req.Header.Get("Host"); host != "" { // net/http ignores it among the headers

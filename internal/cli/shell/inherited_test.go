@@ -51,7 +51,6 @@ func TestInheritedFunctionsLoseNothing(t *testing.T) {
 		`print(xpcall(function() error({why = "full"}) end, debug.traceback))`: "false\t{why = \"full\"}\nstack traceback:",
 		`print(xpcall(function() counter:inc("x") end, debug.traceback))`:      "false\tscript: ",
 		`print(debug.traceback())`:                      "stack traceback:",
-		`setmetatable(true, nil)`:                       "warning: main.lua:1: setmetatable: argument #1 is a boolean",
 		`print(getmetatable(setmetatable({}, {1}))[1])`: "1\n",
 	} {
 		if err := s.Run(t.Context(), "main.lua", code, nil); err != nil {

@@ -20,7 +20,6 @@ func (s *Session) luaRandomSeed(l *lua.LState) int {
 	}
 	seed := float64(l.CheckNumber(1))
 	if now := float64(s.now().Unix()); seed == now || seed == now-1 { // a second may have begun since os.time
-		s.Warn(l, "math.randomseed: the current time is ignored, because scripts that start together would get the same numbers; math.random needs no seed")
 		s.random = nil
 		return 0
 	}

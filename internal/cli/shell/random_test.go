@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
@@ -37,7 +36,7 @@ func TestRandomSeedFromTheTime(t *testing.T) {
 	if err := s.Run(t.Context(), "a.lua", "math.randomseed(os.time()) print(math.random())", nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := out.Take(); !strings.Contains(got, "the current time is ignored") || !strings.HasSuffix(got, "\n0.25\n") {
-		t.Errorf("want a warning and the simulation's number, got %q", got)
+	if got := out.Take(); got != "0.25\n" {
+		t.Errorf("want the simulation's number, got %q", got)
 	}
 }

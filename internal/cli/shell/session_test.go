@@ -331,7 +331,7 @@ func TestStopEndsRunningCallbacks(t *testing.T) {
 func TestEachInputGetsItsWarnings(t *testing.T) {
 	s, out := newTestSession(t, shelltest.New())
 	for range 2 {
-		if err := s.Input(t.Context(), "input", 1, "for _ = 1, 3 do now(1) end"); err != nil {
+		if err := s.Input(t.Context(), "input", 1, "for _ = 1, 3 do every(9, print, {renewl = true}):stop() end"); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.Take(); strings.Count(got, "warning:") != 1 {

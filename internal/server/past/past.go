@@ -23,8 +23,6 @@ type Past struct {
 	Doubts []string
 	// Inexact is set once a replay has not matched a snapshot.
 	Inexact bool
-	// Unverified is set by Blame if no snapshot confirms the newest interval that it searched.
-	Unverified bool
 	// Migrating is set by Blame if the object's stepwise migration had not finished where the
 	// search began. Its changes are then left out.
 	Migrating bool

@@ -143,36 +143,3 @@ func counterparts(timers, others []command.TimerSet) map[uint64]uint64 {
 	}
 	return ids
 }
-
-// staleTimerIDs returns the objects in which a migration has replaced timers, but that store the id
-// of every cancelled timer and not of every new one. A later cancel would then do nothing.
-func staleTimerIDs(after *luafsm.Version, was, is []command.TimerSet) (objects []string) {
-	cancelled, set := idsMissingFrom(was, is), idsMissingFrom(is, was)
-	for _, name := range slices.Sorted(maps.Keys(cancelled)) {
-		if len(set[name]) == 0 {
-			continue
-		}
-		numbers := luafsm.Numbers(after, name)
-		stored := func(id uint64) bool { return numbers[float64(id)] }
-		absent := func(id uint64) bool { return !stored(id) }
-		if !slices.ContainsFunc(cancelled[name], absent) && slices.ContainsFunc(set[name], absent) {
-			objects = append(objects, name)
-		}
-	}
-	return objects
-}
-
-// idsMissingFrom returns the ids of the timers that are not among others, by object.
-func idsMissingFrom(timers, others []command.TimerSet) map[string][]uint64 {
-	present := map[uint64]bool{}
-	for _, t := range others {
-		present[t.ID] = true
-	}
-	ids := map[string][]uint64{}
-	for _, t := range timers {
-		if !present[t.ID] {
-			ids[t.Object] = append(ids[t.Object], t.ID)
-		}
-	}
-	return ids
-}

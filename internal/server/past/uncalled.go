@@ -1,7 +1,6 @@
 package past
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -31,22 +30,6 @@ func withDependents(deployed, given []command.Script) map[string]bool {
 		add(s.Name)
 	}
 	return names
-}
-
-// affected returns the names of the scripts whose methods may behave differently with the given
-// scripts: their dependents, and the scripts that use an object of those.
-func affected(d *command.Description, given []command.Script) map[string]bool {
-	names := withDependents(d.Scripts, given)
-	others := slices.DeleteFunc(slices.Clone(d.Scripts), func(s command.Script) bool { return names[s.Name] })
-	users := slices.Clone(given)
-	for _, o := range d.Objects {
-		if prototype, _ := d.Object(o.Prototype); names[o.Script] || names[prototype.Script] {
-			for _, use := range lint.Users(others, o.Name) {
-				users = append(users, command.Script{Name: use.File})
-			}
-		}
-	}
-	return withDependents(d.Scripts, users)
 }
 
 // listUntested sorts the methods that the named scripts define, but that the rehearsal has not seen

@@ -220,8 +220,8 @@ func TestDocs(t *testing.T) {
 	}
 	methods := new(testRun).methods()
 	maps.Copy(methods, new(program).methods())
-	for usage := range methods {
-		if m := usage[1 : strings.Index(usage, "(")+1]; !strings.Contains(all, m) {
+	for m := range methods {
+		if !strings.Contains(all, ":"+m+"(") {
 			t.Errorf("no example calls %s", m)
 		}
 	}

@@ -46,7 +46,7 @@ func TestWatchThatCannotCatchUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if run.out.failure == nil && !strings.Contains(strings.Join(run.out.warnings, "\n"), "may have missed") {
+		if run.out.failure == nil && !strings.Contains(strings.Join(run.out.warnings, "\n"), "had not caught up") {
 			t.Errorf("seed %d: passed with the warnings %q", seed, run.out.warnings)
 		}
 	}
