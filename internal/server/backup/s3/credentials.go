@@ -176,22 +176,13 @@ func (r resolver) assumeRole(p profile, via []string) (v credentials.Value, err 
 				Location: region, RoleARN: s["role_arn"], RoleSessionName: cmp.Or(s["role_session_name"], "syncsh"), ExternalID: s["external_id"],
 			},
 		}
-		role.Options.DurationSeconds, _ = s.roleSeconds() // Warnings reports an invalid value
+		role.Options.DurationSeconds, _ = strconv.Atoi(s["duration_seconds"]) // 0 selects the default
 		v, err = role.RetrieveWithCredContext(r.cc)
 	}
 	if err != nil {
 		return v, fmt.Errorf("assume role %s: %w", s["role_arn"], err)
 	}
 	return v, nil
-}
-
-// roleSeconds returns how long a role's credentials should last, or 0 for the default.
-func (s settings) roleSeconds() (seconds int, valid bool) {
-	seconds, err := strconv.Atoi(cmp.Or(s["duration_seconds"], "0"))
-	if err != nil {
-		return 0, false
-	}
-	return seconds, true
 }
 
 // partitionDomains maps region prefixes to their domains, where those aren't amazonaws.com.
