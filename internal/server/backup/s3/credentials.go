@@ -3,12 +3,9 @@ package s3
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +26,7 @@ const retrieveTimeout = 5 * time.Minute
 type provider struct {
 	credentials.Expiry
 	endpoint string // the configured S3 endpoint when the store was opened
+	process  credentialProcess
 }
 
 func (p *provider) Retrieve() (credentials.Value, error) {
@@ -45,7 +43,7 @@ func (p *provider) RetrieveWithCredContext(given *credentials.CredContext) (cred
 	}
 	ctx, cancel := context.WithTimeout(cmp.Or(given.Context, context.Background()), retrieveTimeout)
 	defer cancel()
-	r := resolver{shared, selected, &credentials.CredContext{Client: given.Client, Endpoint: given.Endpoint, Context: ctx}}
+	r := resolver{shared, selected, &p.process, &credentials.CredContext{Client: given.Client, Endpoint: given.Endpoint, Context: ctx}}
 	v, err := r.find()
 	if err == nil && !v.Expiration.IsZero() {
 		p.SetExpiration(v.Expiration, credentials.DefaultExpiryWindow)
@@ -57,6 +55,7 @@ func (p *provider) RetrieveWithCredContext(given *credentials.CredContext) (cred
 type resolver struct {
 	shared   sharedConfig
 	selected profile
+	process  *credentialProcess
 	cc       *credentials.CredContext
 }
 
@@ -104,7 +103,7 @@ func (r resolver) ofProfile(p profile, via []string) (v credentials.Value, err e
 	case p.inCredentials.hasKeys():
 		v, err = p.inCredentials.keys()
 	case p.settings["credential_process"] != "":
-		v, err = fromProcess(r.cc.Context, p.settings["credential_process"])
+		v, err = r.process.credentials(r.cc.Context, p.settings["credential_process"])
 	case p.inConfig.hasKeys():
 		v, err = p.inConfig.keys()
 	default:
@@ -126,34 +125,6 @@ func (s settings) keys() (credentials.Value, error) {
 		return v, errors.New("aws_access_key_id and aws_secret_access_key must both be set, in the same file")
 	}
 	return v, nil
-}
-
-// fromProcess runs a credential_process. As in the AWS CLI, no shell is involved.
-func fromProcess(ctx context.Context, line string) (v credentials.Value, err error) {
-	args, err := splitWords(line, runtime.GOOS != "windows")
-	if err != nil || len(args) == 0 {
-		return v, fmt.Errorf("credential_process: %w", cmp.Or(err, errors.New("the command is empty")))
-	}
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.WaitDelay = time.Second // in case a child of the process keeps its output open
-	output, err := cmd.Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return v, fmt.Errorf("credential_process %s: %w: %.300q", args[0], err, strings.TrimSpace(string(exit.Stderr)))
-	} else if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return v, fmt.Errorf("credential_process: %w", err)
-	}
-	var printed struct {
-		Version                                    int
-		AccessKeyID, SecretAccessKey, SessionToken string
-		Expiration                                 time.Time
-	}
-	// The decoder's error is dropped, because it may quote a secret.
-	if json.Unmarshal(output, &printed) != nil || printed.Version > 1 || printed.AccessKeyID == "" || printed.SecretAccessKey == "" {
-		return v, fmt.Errorf("credential_process %s: expected JSON with Version 1, AccessKeyId and SecretAccessKey, and any Expiration in RFC 3339 format", args[0])
-	}
-	return credentials.Value{
-		AccessKeyID: printed.AccessKeyID, SecretAccessKey: printed.SecretAccessKey, SessionToken: printed.SessionToken, Expiration: printed.Expiration,
-	}, nil
 }
 
 // assumeRole gets the credentials of a profile's role from STS.

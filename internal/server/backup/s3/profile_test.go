@@ -195,3 +195,36 @@ func TestKeysAreReadAgain(t *testing.T) {
 		t.Errorf("after a change of endpoint: %v", err)
 	}
 }
+
+// A credential_process that prints no Expiration runs once. It runs again after the service has
+// rejected its keys, which may have been rotated.
+func TestCredentialProcessRunsOnce(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the helper is a shell script")
+	}
+	var rejects atomic.Bool
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if rejects.Swap(false) {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		io.WriteString(w, listing)
+	}))
+	defer mock.Close()
+	helper := filepath.Join(t.TempDir(), "helper")
+	writeFile(t, helper, `#!/bin/sh
+printf x >>"$0.runs"
+echo '{"Version": 1, "AccessKeyId": "id", "SecretAccessKey": "secret"}'`)
+	setAWSConfig(t, fmt.Sprintf("[default]\nregion = x\nendpoint_url = %s\ncredential_process = %s\n", mock.URL, helper), "")
+	s := openMock(t, mock)
+	for i, step := range []struct {
+		rejected bool
+		runs     int
+	}{{false, 1}, {false, 1}, {true, 1}, {false, 2}, {false, 2}} {
+		rejects.Store(step.rejected)
+		_, err := s.List(t.Context())
+		if runs, _ := os.ReadFile(helper + ".runs"); (err != nil) != step.rejected || len(runs) != step.runs {
+			t.Errorf("request %d: %d runs, want %d; error: %v", i+1, len(runs), step.runs, err)
+		}
+	}
+}
