@@ -168,15 +168,15 @@ print(e.detail, e.happened)`,
 		want: "live queries require a newer version of syncsh: upgrade the nodes\nacting for a user requires a newer version of syncsh: upgrade the nodes False",
 	},
 	{
-		name: "a helper that can't watch warns and polls",
+		name: "a helper that can't watch polls",
 		program: `
 import syncsh
 attempts = iter([None, None, None, "job"])
 print(syncsh._Waiter(cluster, ["queue", "ready_count"], bool, "ready").until(lambda: next(attempts), None, 3600))`,
 		intercept: func(_ *sharingNode, w http.ResponseWriter, r *http.Request) bool {
-			return refuseWith(w, 403, "denied", "asked for "+strings.Join(r.Header.Values("Prefer")[1:], ""))
+			return refuseWith(w, 403, "denied", "no watches")
 		},
-		want: "can't watch queue, so it is polled every 0.5 s: denied: asked for signals\njob",
+		want: "job",
 	},
 }
 

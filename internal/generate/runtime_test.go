@@ -143,7 +143,6 @@ raise SystemExit`,
 	},
 	{
 		name: "an empty target",
-		ts:   `console.warn = (text) => console.log(text.slice(8, 27)); new Cluster("")`,
 		py: `import logging
 logging.getLogger("syncsh").addFilter(lambda record: print(record.getMessage()[:19]))
 assert Cluster("").nodes == cluster.nodes`,

@@ -76,10 +76,6 @@ class _Nodes:
         self.nodes = [n.strip().rpartition("://")[2].rstrip("/") for n in nodes.split(",") if n.strip()]
         if not self.nodes:
             raise ValueError("the target contains no node address")
-        for position, node in enumerate(self.nodes, 1):  # not quoted, because a malformed login may be part of it
-            port = re.search(r":([^:\]/]*)$", node)
-            if port and not (re.fullmatch(r"[0-9]{1,5}", port[1]) and 0 < int(port[1]) < 65536):
-                _warn_once(f"address {position} of the target has an invalid port, so that node can't be reached")
         self.timeout = timeout
         self.head: dict[str, str] = {}
         if login:

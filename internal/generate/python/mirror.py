@@ -15,7 +15,6 @@ from typing import Any
 from .copy import _UNREADABLE, _Copy
 from .link import _Nodes
 from .listener import _Listener
-from .notices import _warn_of_generators, _warn_once
 from .process import _FORK_AWARE, _UWSGI, _now, _start_in_child
 from .stream import _Stream, _Subject
 from .threads import _in_thread, _running_loop
@@ -44,10 +43,6 @@ class _Mirror:
         def __setattr__(self, name: str, value: object) -> None:
             if name == "value":
                 raise builtins.AttributeError("a mirror's value is read-only: call a method to change the object")
-            if name == "max_staleness":
-                _warn_once("setting a mirror's max_staleness has no effect: pass it when you open the mirror")
-            if name == "on_change":
-                _warn_once("setting a mirror's on_change has no effect: call on_change(callback)")
             super().__setattr__(name, value)
 
     @property
@@ -86,7 +81,6 @@ class _Mirror:
         """
         if not callable(callback) or not (on_error is None or callable(on_error)):
             raise TypeError("on_change requires functions: pass f, not f()")
-        _warn_of_generators("on_change", callback, on_error)
         loop = self._loop if self._copy().in_event_loop else None
         if loop is not None or inspect.iscoroutinefunction(callback) or inspect.iscoroutinefunction(on_error):
             loop = _running_loop() or loop

@@ -1,4 +1,4 @@
-"""Warnings about what has had no effect."""
+"""Warnings about lost data or calls, which no error reports."""
 
 from __future__ import annotations
 

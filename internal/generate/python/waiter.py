@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
 import math
 import threading
 import time
@@ -65,9 +64,7 @@ class _Waiter:
         try:
             if not self._follow_changes(changes):
                 self._follow_signals(signals)
-        except SyncshError as e:
-            if not self._unwatched:
-                logging.getLogger("syncsh").warning("can't watch %s, so it is polled every %g s: %s", self._object, _UNWATCHED, e)
+        except SyncshError:
             self._unwatched = True
             self._wake.set()
 

@@ -4,7 +4,7 @@ import type { _Request } from "./nodes.js";
 import type { _Origin, _Streams } from "./streams.js";
 import { after, now, suspended, uptime } from "./time.js";
 import { type _Value, SyncshError } from "./values.js";
-import { _isGenerator, _warnOnce } from "./warnings.js";
+import { _warnOnce } from "./warnings.js";
 
 const _KEEPS_UP = 2000; // the greatest age of a mirror that gets its heartbeats
 const _CATCH_UP = 250; // milliseconds that a call gives an older mirror, which may be about to recover
@@ -118,7 +118,6 @@ export class _Mirror<T = _Value> {
    * unsubscribe function.
    */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
-    if ([callback, onError].some(_isGenerator)) _warnOnce("onChange never runs the body of a generator function");
     let known = this.#fresh ? this.#content.text : undefined; // the result that this listener has
     return this.subscribe(() => {
       const { value, error } = this.getSnapshot(), { text, failure } = this.#content;

@@ -48,14 +48,7 @@ export class _Nodes {
     if (login) this.#login = { Authorization: "Basic " + btoa(login) };
     const protocol = scheme === "https" || (login && scheme !== "http") ? "https" : "http";
     const listed = nodes!.split(",").map((n) => n.trim()).filter((n) => n);
-    if (listed.length === 0) _warnOnce("the target is empty, so every call will fail; pass undefined for SYNCSH_CONNECT or the default address");
     this.#nodes = listed.map((n) => (/^(https?:|\/)/.test(n) ? n : `${protocol}://${n}`).replace(/\/+$/, ""));
-    this.#nodes.forEach((node, i) => { // not quoted, because a malformed login may be part of it
-      const port = /^https?:\/\/[^/]*:([^:\]/]*)(\/|$)/.exec(node)?.[1];
-      if (port !== undefined && !(/^\d{1,5}$/.test(port) && Number(port) > 0 && Number(port) < 65536)) {
-        _warnOnce(`address ${i + 1} of the target has an invalid port, so that node can't be reached`);
-      }
-    });
   }
 
   get current(): string {

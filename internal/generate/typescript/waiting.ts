@@ -4,7 +4,6 @@ import { now, sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 
 const _POLL = 1000; // milliseconds between attempts if nothing can be watched
-let _warnedOfPolling = false;
 
 export interface _Wait {
   /** An object, and keys in its state. */
@@ -69,8 +68,6 @@ async function listen(cluster: Cluster, wait: _Wait, nudge: () => void, stop: Ab
       if (!(e instanceof SyncshError) || e.code !== "denied") throw e;
       wait.fallback = wait.fallback ? "polling" : "signals";
       if (wait.fallback !== "polling") continue;
-      if (!_warnedOfPolling) console.warn(`syncsh: polling ${wait.path[0]} every second, because it can't be watched: ${e.detail}`);
-      _warnedOfPolling = true;
       nudge(); // to shorten the present pause
     }
   }

@@ -1,4 +1,4 @@
-"""Checks that calls without effect are reported, and prints "ok"."""
+"""Checks which mistakes raise an error, get a warning or are tolerated, and prints "ok"."""
 
 import asyncio
 import contextlib
@@ -49,12 +49,8 @@ with contextlib.redirect_stderr(Stderr()):
     warned.wait()
 
 with cluster:
-    with cluster.live("counter", "get", 1):  # the first result may arrive before the response that has the warning
-        expect("counter:get: argument #1 has no parameter")
-    with Kv(cluster).live.get("none", {"max_staleness": 5}):
-        assert "argument #2 of kv:get looks like options" in logged.get_nowait()
-    with cluster.mirror("counter", "get"):  # as with live, the warning may arrive after the value
-        expect("counter.get is a method")
+    with cluster.live("counter", "get", 1), Kv(cluster).live.get("none", {"max_staleness": 5}), cluster.mirror("counter", "get"):
+        assert logged.empty()
     with Lock(cluster, "door").hold("front"):
         pass
     expect("door:release failed")
@@ -65,30 +61,10 @@ with cluster:
     expect("jobs:ack failed")
     job.fail()
     assert "fail() has no effect after" in logged.get_nowait()
-    with contextlib.suppress(OSError), next(iter(Queue(cluster, "jobs").consume())) as job:
-        job.fail(30)
-        raise OSError
-    job.fail()
-    assert logged.empty()
-    job.fail(60)
-    assert "fail() ignores its delay" in logged.get_nowait()
-    with job:
-        assert "a second `with job:` has no effect" in logged.get_nowait()
     Queue(cluster).put("a")
     with next(iter(Queue(cluster).consume())) as job:
         Queue(cluster).release(job.receipt)
     assert job.lost and "queue:ack came after" in logged.get_nowait()
-
-    def generator(*_):
-        yield
-
-    with cluster.mirror("counter") as mirror:
-        mirror.on_change(generator)
-        assert "on_change never runs" in logged.get_nowait()
-        mirror.max_staleness = 5
-        assert "max_staleness has no effect" in logged.get_nowait()
-        mirror.on_change = print
-        assert "on_change has no effect" in logged.get_nowait()
     with cluster.mirror("counter", max_staleness=None) as mirror:
         with contextlib.suppress(AttributeError):
             mirror.value = "local"
@@ -99,15 +75,6 @@ with cluster:
         assert "takes no callback" in str(error)
     else:
         raise AssertionError("events accepted a callback")
-    with cluster.acting_as("ann") as view:
-        view.call("counter", "inc")
-        cluster.call("counter", "inc")
-    with cluster.acting_as("ann"):
-        pass
-    assert logged.empty()
-    with cluster.acting_as("ann"):
-        cluster.call("counter", "inc")
-    expect("does not affect calls on cluster")
     cluster.create("gone", "kv")
     try:
         cluster.watch("gone", "data", 2**60 + 1)
@@ -118,8 +85,6 @@ with cluster:
         mirror.on_change(print)
         cluster.drop("gone")
         expect("the mirror of gone has failed: not_found")
-    with Lock(cluster, "door").hold("front", on_lost=generator):
-        assert "on_lost never runs" in logged.get_nowait()
     guard = Lock(cluster, "door").hold("front")
     warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
     if (child := os.fork()) == 0:
@@ -130,14 +95,10 @@ with cluster:
     Lock(cluster, "door").hold("front")
     expect("hold() took no lock")
     asyncio.run(lose_lock(cluster))
-    Queue(cluster, "jobs").consume(print)
-    expect("consume() took no jobs")
 with LocalNode("counter", on_exit="restart") as cluster:
     with Cluster(cluster.address, timeout="5") as other:
-        expect("timeout is ignored")
         assert other.call("counter", "inc") == 1
     with Cluster(f"{cluster.address},127.0.0.1:740o,[::1]:7400,db") as other:
-        expect("address 2 of the target has an invalid port")
         assert other.call("counter", "inc") == 2
 exits = queue.SimpleQueue()
 

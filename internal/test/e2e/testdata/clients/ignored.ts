@@ -1,6 +1,6 @@
-// Checks that options and calls without effect are reported, and prints "ok".
+// Checks which mistakes throw, get a warning or are tolerated, and prints "ok".
 import assert from "node:assert/strict";
-import { Cluster, Kv, LocalNode, Lock, Queue, type ReservedJob } from "./syncsh.js";
+import { Kv, LocalNode, Lock, Queue, type ReservedJob } from "./syncsh.js";
 
 const logged: string[] = [];
 const cluster = await (async () => {
@@ -18,23 +18,10 @@ function expect(...want: string[]) {
   assert.ok(got.length === want.length && want.every((text, i) => got[i]!.includes(text)), `got ${got.join("; ")}, want ${want}`);
 }
 
-new Cluster(`${cluster.address},127.0.0.1:74000,[::1]:7400,db`);
-expect("address 2 of the target has an invalid port");
-
-(await cluster.mirror("counter", "value", { maxStaleness: 5000 })).close();
-expect();
-(await cluster.mirror("counter", "value", { maxstaleness: 5000 } as never)).close();
-expect('mirror has no option "maxstaleness"');
+(await cluster.mirror("counter", "value", { maxStaleness: 5000, label: "visits" } as never)).close();
 await assert.rejects(cluster.mirror("counter", ["value"] as never), TypeError);
-await cluster.events("t", { fromIndex: 0, signal: 1 } as never).return();
-expect('events has no option "signal"');
 assert.throws(() => cluster.events(undefined as never), /requires a topic/);
 assert.throws(() => cluster.events("t", console.log as never), /takes no callback/);
-// The first result may arrive before the response that has the warning.
-await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.live("counter", "get", [1])]);
-expect("counter:get: argument #1 has no parameter");
-await Promise.all([new Promise<void>((resolve) => (onWarning = resolve)), cluster.mirror("counter", "get")]);
-expect("counter.get is a method");
 
 // Options must not become an argument of the query, unless other options follow them.
 const kv = new Kv(cluster), limit = { maxStaleness: 5000 };
@@ -49,27 +36,19 @@ await assert.rejects(new Lock(cluster, "door").hold("front", () => {}, { wait: N
 expect();
 
 assert.throws(() => cluster.call("counter", "inc", "12" as never), TypeError);
-await cluster.call("counter", "inc", [1], { timeout: 5 } as never);
-expect("must be the number of results");
 for (const options of [{ data: null }, { data: false }, { data: 0 }, { data: ["a"] }, { data: { dir: "a" } }, { name: true }, { backupTo: false }, { startTimeout: "5s" }]) {
   await assert.rejects(LocalNode.start({ program: "absent", ...options } as never), { name: "TypeError", message: RegExp(Object.keys(options)[0]!) });
 }
 await assert.rejects(LocalNode.start({ program: "absent", observer: false, join: ["a:1"], expect: 3 }), { name: "Error" });
 
-await new Lock(cluster, "door").hold("front", () => {}, { timeout: 1 } as never);
-expect('hold has no option "timeout"', "door:release failed");
+await new Lock(cluster, "door").hold("front", () => {}, {});
+expect("door:release failed");
 await new Lock(cluster, "gate").hold("front", () => new Promise<void>((resolve) => (onWarning = resolve)), { ttl: 4 }).catch(() => {});
 expect("gate:prolong failed");
 const jobs = new Queue(cluster, "jobs"), done = new AbortController();
 await assert.rejects(jobs.consume({} as never, (() => {}) as never), TypeError);
-await jobs.consume(() => done.abort(), { ttl: 60, signal: done.signal } as never);
-expect('consume has no option "ttl"', "jobs:ack failed");
-
-// A signal is not an object of options, but its controller is.
-await new Lock(cluster, "door").hold("front", () => {}, new AbortController());
-expect();
-await new Lock(cluster, "door").hold("front", () => {}, done.signal as never);
-expect("hold ignores its last argument");
+await jobs.consume(() => done.abort(), { signal: done.signal });
+expect("jobs:ack failed");
 
 // A job that is failed with an invalid delay is not acknowledged.
 const queue = new Queue(cluster), retried = new AbortController();
@@ -84,18 +63,14 @@ expect("queue:ack came after");
 assert.ok(released.signal.reason.signal.aborted);
 
 // A job is settled once.
-for (const [work, warning] of [[() => {}, "fail() has no effect after"], [(job: ReservedJob) => job.fail(30), "fail() ignores its delay"]] as const) {
-  const once = new AbortController(), seen: ReservedJob[] = [];
-  await jobs.consume((job) => (seen.push(job), once.abort(), work(job)), { signal: once.signal });
-  await seen[0]!.fail(60);
-  expect(warning);
-}
+const once = new AbortController(), seen: ReservedJob[] = [];
+await jobs.consume((job) => (seen.push(job), once.abort()), { signal: once.signal });
+await seen[0]!.fail(60);
+expect("fail() has no effect after");
 
 // Calling a generator function doesn't run its body.
 await assert.rejects(jobs.consume(async function* () {}, { signal: done.signal }), /generator/);
 await assert.rejects(new Lock(cluster, "door").hold("front", function* () {}), /generator/);
-(await cluster.mirror("counter")).onChange(function* () {})();
-expect("onChange never runs");
 
 // A program that only follows a callback must learn that the mirror has ended.
 await cluster.create("gone", "kv");
@@ -107,7 +82,6 @@ expect("the mirror of gone has failed");
 await cluster.close();
 
 const mistyped = await LocalNode.start("counter", { timeout: "5s", onExit: "restart" } as never);
-expect("timeout is ignored");
 assert.equal(await mistyped.call("counter", "inc", []), 1);
 await mistyped.close();
 console.log("ok");
