@@ -20,6 +20,8 @@ type session struct {
 	t       *state.Table
 	id      uint64
 	login   string
+	private bool   // see command.PrivateSession
+	acting  string // if set, its commands must act for this name
 	floor   uint64
 	ring    uint64 // length of the ring
 	ordered bool
@@ -37,7 +39,17 @@ func (m *Machine) findSession(id uint64) (s session, ok bool) {
 	}
 	s = session{t: t, id: id, login: loginOf(t), floor: sessionNumber(t, atFloor), ring: ringLen(t)}
 	s.done, s.ordered = t.GetString(nil, "done").(lua.LNumber)
+	s.private = t.GetString(nil, privateField) == lua.LTrue
+	acting, _ := t.GetString(nil, actingField).(lua.LString)
+	s.acting = string(acting)
 	return s, true
+}
+
+// admits reports whether a command of the session's login may use the session. A proxy's
+// visitors share one login and choose their idempotency keys. Without this check, one of them
+// could acknowledge the calls that others have yet to make.
+func (s *session) admits(h command.Head, acting string) bool {
+	return s.private == h.Private && (s.acting == "" || s.acting == acting)
 }
 
 // continuedBy reports whether a command can run before the pending session updates in s are

@@ -61,7 +61,7 @@ func startMuteNode(ts *testscript.TestScript) <-chan struct{} {
 		received <- struct{}{}
 		// Respond only to requests that open a session. Without a session the client would never
 		// send its call, and the test needs a call that was sent and has an unknown outcome.
-		if !bytes.Equal(r.Payload, command.AppendOpen(nil)) {
+		if !bytes.Equal(r.Payload, command.AppendOpenPrivate(nil)) {
 			return b
 		}
 		id := codec.AppendUint(codec.AppendArrayLen(nil, 1), sessionID)

@@ -71,7 +71,7 @@ var commands = []struct {
 	}},
 	{"tick", AppendTick(nil), Head{Kind: Tick}, func(*testing.T, *codec.Decoder) {}},
 	{"open", AppendOpen(nil), Head{Kind: Open}, func(*testing.T, *codec.Decoder) {}},
-	{"call in a session", AppendIn(nil, AppendCall(nil, 0, 0, "counter", "inc", twoArgs), 9, 300, 299), Head{Call, 9, 300, true, 299}, func(t *testing.T, d *codec.Decoder) {
+	{"call in a session", AppendIn(nil, AppendCall(nil, 0, 0, "counter", "inc", twoArgs), 9, 300, 299), Head{Kind: Call, Session: 9, Serial: 300, In: true, Acked: 299}, func(t *testing.T, d *codec.Decoder) {
 		wantStrings(t, d, "counter", "inc")
 		wantRaw(t, d, twoArgs)
 	}},

@@ -143,3 +143,23 @@ func TestChangedPermissions(t *testing.T) {
 	callers.Wait()
 	anna.expect(200, `/"values":\[100\]`, "GET /v1/call/counter/get", "")
 }
+
+// A proxy's visitors share its login, and a method may show them caller()'s first value. Their
+// idempotency keys reach neither the server's own session nor each other's.
+func TestKeysStayWithTheirVisitor(t *testing.T) {
+	admin := boardSite(t)
+	admin.deploySource("who.lua", "local Who = object 'who'\nfunction Who.replicated:session() return tonumber((caller()), 16) end")
+	site := admin.newUserSite("site", "call:who.session", "as:*")
+	const call, anna, eve = "POST /v1/call/who/session", "Syncsh-As: anna", "Syncsh-As: eve"
+	firstNumber := func(what string, headers ...string) string {
+		_, text := site.ask(what, "", headers...)
+		return regexp.MustCompile(`\d+`).FindString(text)
+	}
+	servers, annas := firstNumber(call, eve), firstNumber("POST /v1/session", anna)
+	for _, session := range []string{servers, annas} {
+		site.expect(409, `/belongs to another client or user`, call, "", eve, "Idempotency-Key: "+session+".1000000")
+		site.expect(200, `/belongs to another client or user`, "POST /v1/calls", `["who","session"]`, eve, "Idempotency-Key: "+session+".1000000")
+	}
+	site.expect(200, `/"values":\[`+servers, call, "", anna)
+	site.expect(200, `/"values":\[`+annas, call, "", anna, "Idempotency-Key: "+annas+".1")
+}
