@@ -36,6 +36,7 @@ budget is the setting deploy_instructions. It requires the deploy permission.
 	}
 	var dryRun, readOnly, text, asJSON bool
 	f := addClientFlags(cmd)
+	f.policy = addIgnoreFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if dryRun && readOnly {
 			return usage("--dry-run and --read-only are mutually exclusive")
@@ -50,7 +51,7 @@ budget is the setting deploy_instructions. It requires the deploy permission.
 		if chunk.Source, err = chunkSource(args[0]); err != nil {
 			return err
 		}
-		if chunk.Args, err = callArgs(args[1:], text, asJSON); err != nil {
+		if chunk.Args, err = f.callArgs(args[1:], text, asJSON); err != nil {
 			return err
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -29,16 +30,17 @@ const aboutPast = `The command only reads a node's data directory, so the node m
 'syncsh node --history' sets how much history is retained.
 
 The replay is verified against the node's next snapshot, if it has taken one yet.
-The command warns if that is not possible, and exits with 1 if they differ.`
+The command warns if that snapshot is unreadable, and exits with 1 if they differ.`
 
 // pastFlags are the flags shared by the history commands: at, blame, diff and rehearse.
 type pastFlags struct {
-	data string
-	json bool
+	data   string
+	json   bool
+	policy *diag.Policy
 }
 
 func addPastFlags(cmd *cobra.Command) *pastFlags {
-	f := &pastFlags{}
+	f := &pastFlags{policy: addIgnoreFlag(cmd)}
 	cmd.Flags().StringVar(&f.data, "data", "", "data directory of a node")
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "data") }
@@ -65,7 +67,7 @@ func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *a
 		defer p.bar.Clear()
 		err = run(ctx, p)
 		p.bar.Clear()
-		p.doubt()
+		p.printDoubts(*f.policy)
 		if errors.Is(err, context.Canceled) {
 			return asInterrupted(ctx, err)
 		}
@@ -94,10 +96,12 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	return &asked{p, bar}, nil
 }
 
-// doubt prints and clears the reasons why a result may be inexact.
-func (p *asked) doubt() {
-	for _, d := range p.Doubts {
-		fmt.Fprintln(tty.Stderr, "syncsh: "+d)
+// printDoubts prints and clears the reasons why a result may be inexact.
+func (p *asked) printDoubts(policy diag.Policy) {
+	for _, d := range slices.Concat(policy.Unknown(), p.Doubts) {
+		if !policy.Ignores(d) {
+			fmt.Fprintln(tty.Stderr, "syncsh: "+d.String())
+		}
 	}
 	p.Doubts = nil
 }
@@ -142,18 +146,12 @@ func (p *asked) momentAndTime(text string) (index uint64, ms int64, err error) {
 	if !ok {
 		return 0, 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
 	}
-	if doubt := localTimeDoubt(text, at, now, os.Getenv("TZ")); doubt != "" {
-		p.Doubts = append(p.Doubts, doubt)
-	}
 	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
 		return 0, 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
 	}
 	index, err = p.IndexAt(at.UnixMilli())
 	if err == nil && !p.HasAfter(index) {
-		if _, err := p.now(); err != nil { // the lost entries may precede that time too
-			return 0, 0, err
-		}
-		fmt.Fprintf(tty.Stderr, "syncsh: this node's log ends at index %d, before %s; if the node was down or behind then, use another node's directory\n", index, text)
+		_, err = p.now() // lost entries may precede that time too
 	}
 	return index, at.UnixMilli(), pastError(err)
 }

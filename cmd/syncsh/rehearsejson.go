@@ -2,30 +2,32 @@ package main
 
 import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/past"
 )
 
 // These types are the output of `syncsh rehearse --json`.
 type (
 	rehearsedJSON struct {
-		From      uint64         `json:"from"`
-		To        uint64         `json:"to"`
-		Migrates  bool           `json:"migrates"`
-		Untried   uint64         `json:"calls_untried"`
-		Creates   uint64         `json:"creates_changed,omitempty"`
-		Sampled   uint64         `json:"calls_sampled"`
-		Unsampled uint64         `json:"calls_unsampled"`
-		Pending   pendingJSON    `json:"pending_timers"`
-		Outdated  outdatedJSON   `json:"outdated"`
-		Warnings  []string       `json:"warnings"`
-		Report    []string       `json:"report"`
-		Methods   []methodJSON   `json:"methods"`
-		Uncalled  []string       `json:"methods_uncalled"`
-		Skipped   []string       `json:"methods_skipped"`
-		Failing   []string       `json:"methods_failing"`
-		Unlogged  []string       `json:"methods_unlogged"`
-		Unreached []string       `json:"scripts_uncalled"`
-		Migration *migrationJSON `json:"migration,omitempty"`
+		From        uint64            `json:"from"`
+		To          uint64            `json:"to"`
+		Migrates    bool              `json:"migrates"`
+		Untried     uint64            `json:"calls_untried"`
+		Creates     uint64            `json:"creates_changed,omitempty"`
+		Sampled     uint64            `json:"calls_sampled"`
+		Unsampled   uint64            `json:"calls_unsampled"`
+		Pending     pendingJSON       `json:"pending_timers"`
+		Outdated    outdatedJSON      `json:"outdated"`
+		Warnings    []string          `json:"warnings"`
+		Diagnostics []diag.Diagnostic `json:"diagnostics"`
+		Report      []string          `json:"report"`
+		Methods     []methodJSON      `json:"methods"`
+		Uncalled    []string          `json:"methods_uncalled"`
+		Skipped     []string          `json:"methods_skipped"`
+		Failing     []string          `json:"methods_failing"`
+		Unlogged    []string          `json:"methods_unlogged"`
+		Unreached   []string          `json:"scripts_uncalled"`
+		Migration   *migrationJSON    `json:"migration,omitempty"`
 	}
 	migrationJSON struct {
 		Changes     []string   `json:"changes"`
@@ -90,19 +92,25 @@ type (
 	}
 )
 
-func rehearsedOf(r *past.Rehearsal, warnings []string) any {
+func rehearsedOf(r *past.Rehearsal, diagnostics []diag.Diagnostic) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Creates: r.Creates, Sampled: r.Sampled, Unsampled: r.Unsampled,
-		Pending:   pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
-		Outdated:  outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
-		Warnings:  append([]string{}, warnings...),
-		Report:    append([]string{}, r.Report...),
-		Methods:   []methodJSON{},
-		Uncalled:  append([]string{}, r.Uncalled...),
-		Skipped:   append([]string{}, r.Skipped...),
-		Failing:   append([]string{}, r.Failing...),
-		Unlogged:  append([]string{}, r.Unlogged...),
-		Unreached: append([]string{}, r.Unreached...),
+		Pending:     pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
+		Outdated:    outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
+		Warnings:    []string{},
+		Diagnostics: append([]diag.Diagnostic{}, diagnostics...),
+		Report:      append([]string{}, r.Report...),
+		Methods:     []methodJSON{},
+		Uncalled:    append([]string{}, r.Uncalled...),
+		Skipped:     append([]string{}, r.Skipped...),
+		Failing:     append([]string{}, r.Failing...),
+		Unlogged:    append([]string{}, r.Unlogged...),
+		Unreached:   append([]string{}, r.Unreached...),
+	}
+	for _, d := range diagnostics {
+		if d.Level != diag.Risk { // migration.losses has those
+			out.Warnings = append(out.Warnings, d.Message())
+		}
 	}
 	for _, f := range r.Pending.Failures {
 		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})

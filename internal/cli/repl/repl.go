@@ -19,6 +19,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // Config configures Run.
@@ -339,7 +340,7 @@ func (t *terminal) leave(ctx context.Context, s *shell.Session) {
 		return s.DrainWrites(ctx)
 	})
 	if err != nil {
-		fmt.Fprintln(t.err, command.Warning+"calls or timers were still running, and their outcome is unknown")
+		fmt.Fprintln(t.err, diag.New(diag.UnfinishedTask, "calls or timers were still running, and their outcome is unknown"))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -76,7 +77,7 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 		l.RaiseError("http: %s", err.Error())
 	}
 	if resp.Request.Method != method && !seesOther(resp) {
-		s.Warn(l, "http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL")
+		s.warn(l, diag.IgnoredArgument, "http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL")
 	}
 	headers := l.NewTable()
 	for name, values := range resp.Header {

@@ -15,6 +15,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -89,9 +90,9 @@ func (b *ioLibrary) standard(w io.Writer) *file {
 }
 
 // withWarnings diverts the warnings that Lua code writes to f, as the built-in workers do, to
-// Config.Warn if that is set.
+// Config.Report if that is set.
 func (b *ioLibrary) withWarnings(f *file) *file {
-	if b.conf.Warn == nil {
+	if b.conf.Report == nil {
 		return f
 	}
 	return &file{w: writerFunc(func(p []byte) (int, error) {
@@ -100,7 +101,7 @@ func (b *ioLibrary) withWarnings(f *file) *file {
 		if !isWarning || !isLine {
 			return f.w.Write(p)
 		}
-		b.warnOnce(text)
+		b.Report(diag.New(diag.LostError, "%s", text))
 		return len(p), nil
 	})}
 }

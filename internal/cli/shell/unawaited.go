@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 const (
@@ -35,14 +36,17 @@ func (s *Session) noteFailure(h *handle, err error, callback *lua.LFunction) {
 	case h.proc.ctx.Err() != nil:
 	case s.conf.World != nil && Unavailable(err): // specs cause outages on purpose
 	case callback == nil:
-		s.noteUnawaited(h, err)
+		s.noteUnawaited(h)
 	case !callback.IsG && callback.Proto.IsVarArg == 0 && callback.Proto.NumParameters < 2:
 		// Only a warning, because a working script may take a nil result for failure.
-		s.warnOnce(fmt.Sprintf("%s%s failed, and its callback has no second parameter for the error: %s", h.place, h.name, ErrorText(err, false)))
+		s.Report(DefinitionOf(callback).Diagnostic(diag.LostError, "%s failed, and its callback has no second parameter for the error: %s", h.name, ErrorText(err, false)))
 	}
 }
 
-func (s *Session) noteUnawaited(h *handle, err error) {
+func (s *Session) noteUnawaited(h *handle) {
+	if s.Ignores(diag.UnawaitedCall, h.place) {
+		return
+	}
 	u := &s.unawaited
 	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {
 		u.first = append(u.first, h)
@@ -53,16 +57,24 @@ func (s *Session) noteUnawaited(h *handle, err error) {
 	u.warned = true
 	s.after(unawaitedDelay, func() {
 		s.sched.post(func() {
-			if u.warned = u.count > 0; u.warned {
-				fmt.Fprintln(s.conf.Err, "warning:", ErrorText(u.err(), false))
-			}
+			u.warned = u.count > 0
+			s.ReportUnawaited()
 		})
 	})
 }
 
-// Unawaited returns an error if an asynchronous call has failed and nothing has received its
-// error. It must be called from a task.
-func (s *Session) Unawaited() error { return s.unawaited.err() }
+// ReportUnawaited reports the asynchronous calls that have failed without anything to receive the
+// error, if there are any. It must be called from a task.
+func (s *Session) ReportUnawaited() {
+	u := &s.unawaited
+	var at Position
+	if len(u.first) > 0 {
+		at = u.first[0].place
+	}
+	if err := u.err(); err != nil {
+		s.Report(at.Diagnostic(diag.UnawaitedCall, "%s", ErrorText(err, false)))
+	}
+}
 
 // Unavailable reports whether a call failed only because the cluster was out of reach.
 func Unavailable(err error) bool {
@@ -86,5 +98,5 @@ func (u *unawaited) err() error {
 	if len(u.first) == 0 {
 		return errors.New(text)
 	}
-	return fmt.Errorf("%s%s: %s: %w", u.first[0].place, text, u.first[0].name, u.first[0].err)
+	return fmt.Errorf("%s: %s: %w", text, u.first[0].name, u.first[0].err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -100,8 +101,8 @@ func (w *subscription) value(l *lua.LState) lua.LValue {
 // warnOfProblem warns, in a spec, of an error that the query of a watch without a callback raises.
 // The watch's value is then nil, which an assertion may well expect.
 func (w *subscription) warnOfProblem(problem *command.Error) {
-	if problem != nil && w.fn == nil && w.onError == nil && w.s.conf.Warn != nil {
-		w.s.warnOnce(fmt.Sprintf("watch of %s: %s; its value is nil; pass on_error if that is expected", w.name, harmless(ErrorText(problem, false))))
+	if problem != nil && w.fn == nil && w.onError == nil && w.s.conf.Report != nil {
+		w.s.Report(w.place.Diagnostic(diag.LostError, "watch of %s: %s; its value is nil; pass on_error if that is expected", w.name, harmless(ErrorText(problem, false))))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -20,7 +21,7 @@ type Past struct {
 	Progress func(done, total uint64)
 	// Doubts holds a warning for each point where a replay did not match a snapshot, or
 	// could not be compared with it.
-	Doubts []string
+	Doubts []diag.Diagnostic
 	// Inexact is set once a replay has not matched a snapshot.
 	Inexact bool
 	// Migrating is set by Blame if the object's stepwise migration had not finished where the
@@ -61,14 +62,14 @@ func Open(path string, f persist.FS) (*Past, error) {
 	}
 	p := &Past{files: files, memo: new(luafsm.Memo)}
 	if err := files.CheckHeaders(); err != nil {
-		p.doubt("%v", err)
+		p.Doubt(diag.UnverifiedHistory, "%v", err)
 	}
 	if p.diverged, err = files.Divergences(); err != nil {
-		p.doubt("could not check whether the node's state had diverged: %v", err)
+		p.Doubt(diag.UnverifiedHistory, "could not check whether the node's state had diverged: %v", err)
 	}
 	foreign, _ := files.Foreign()
 	for _, f := range foreign {
-		p.doubt("%s is ignored, because it belongs to another cluster", f.File)
+		p.Doubt(diag.UnverifiedHistory, "%s is ignored, because it belongs to another cluster", f.File)
 		files.Snapshots = slices.DeleteFunc(files.Snapshots, func(s raft.SnapshotMeta) bool { return s.Index == f.Meta.Index && s.Term == f.Meta.Term })
 	}
 	if n := len(files.Snapshots); n > 0 {
@@ -102,7 +103,7 @@ func (p *Past) checkLogReachesSnapshot() {
 	}
 	if end, err := p.files.LogEnd(); err == nil && end < p.last { // CheckEnd reports the error
 		p.ended = end
-		p.doubt("the log ends at index %d, before the snapshot at %d; unless the node crashed, the log was erased or put back to an earlier copy, "+
+		p.Doubt(diag.UnverifiedHistory, "the log ends at index %d, before the snapshot at %d; unless the node crashed, the log was erased or put back to an earlier copy, "+
 			"so a later state may not be the node's", end, p.last)
 	}
 }
@@ -167,15 +168,15 @@ func (p *Past) restore(s raft.SnapshotMeta) (m *luafsm.Machine, err error) {
 		m, err = luafsm.Restore(r, luafsm.Options{Memo: p.memo})
 	}
 	if err != nil {
-		p.doubt("could not verify the replay against the snapshot at index %d: %v", s.Index, err)
+		p.Doubt(diag.UnverifiedHistory, "could not verify the replay against the snapshot at index %d: %v", s.Index, err)
 	}
 	return m, err
 }
 
-// doubt adds a warning to Doubts, unless it is there already.
-func (p *Past) doubt(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Doubts, text) {
-		p.Doubts = append(p.Doubts, text)
+// Doubt adds a diagnostic to Doubts, unless it is there already.
+func (p *Past) Doubt(code diag.Code, format string, args ...any) {
+	if d := diag.New(code, format, args...); !slices.Contains(p.Doubts, d) {
+		p.Doubts = append(p.Doubts, d)
 	}
 }
 

@@ -499,7 +499,7 @@ func TestDoubts(t *testing.T) {
 	if verified, err := p.Check(context.Background(), 2); err != nil || !verified || len(p.Doubts) > 0 {
 		t.Errorf("in front of it: %v %v", err, p.Doubts)
 	}
-	if verified, err := p.Check(context.Background(), first); err != nil || verified || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], "not exact after index 2:") {
+	if verified, err := p.Check(context.Background(), first); err != nil || verified || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0].Text, "not exact after index 2:") {
 		t.Errorf("where it is: %v %v", err, p.Doubts)
 	}
 	p.Doubts = nil
@@ -560,12 +560,12 @@ func TestBlameAcrossSnapshotsInMigration(t *testing.T) {
 		t.Errorf("the unchanged value: %v", got)
 	}
 	if found, err := p.Blame(context.Background(), "acc", nil, last, 9); err != nil || !found[0].Migrated || found[1].Migrated || len(p.Doubts) > 0 {
-		t.Errorf("%+v, %v, %q", found, err, p.Doubts)
+		t.Errorf("%+v, %v, %v", found, err, p.Doubts)
 	}
 	// Before its last step the migration is not listed, so Blame must say where to find its changes.
 	want := fmt.Sprintf("'syncsh diff %d %d acc'", created, last-1)
-	if _, err := p.Blame(context.Background(), "acc", nil, last-1, 9); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0], want) {
-		t.Errorf("during the migration: %v, %q", err, p.Doubts)
+	if _, err := p.Blame(context.Background(), "acc", nil, last-1, 9); err != nil || len(p.Doubts) != 1 || !strings.Contains(p.Doubts[0].Text, want) {
+		t.Errorf("during the migration: %v, %v", err, p.Doubts)
 	}
 }
 

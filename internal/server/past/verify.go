@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -27,7 +28,7 @@ func (p *Past) Check(ctx context.Context, index uint64) (verified bool, err erro
 	}
 	verified, err = p.checkAgainstNext(ctx, at)
 	if v, ok := p.divergenceAffecting(at); ok && !verified {
-		p.doubt("%v, so the state at index %d may be wrong; use another node's directory", v, at)
+		p.Doubt(diag.UnverifiedHistory, "%v, so the state at index %d may be wrong; use another node's directory", v, at)
 	}
 	return verified, err
 }
@@ -91,7 +92,7 @@ func (p *Past) checkAgainst(ctx context.Context, at, next raft.Index, want luafs
 	case at == next && errors.As(err, new(*MissingError)):
 		return true, nil // the state is the snapshot itself, and no log leads to it
 	}
-	p.doubt("could not verify the state at index %d against the snapshot at index %d: %v", at, next, err)
+	p.Doubt(diag.UnverifiedHistory, "could not verify the state at index %d against the snapshot at index %d: %v", at, next, err)
 	return false, nil
 }
 
@@ -100,7 +101,7 @@ func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) b
 	got := m.Digest()
 	if got != want {
 		p.Inexact = true
-		p.doubt("replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
+		p.Doubt(diag.ReplayDiffers, "replay is not exact after index %d: at index %d the node's digest was %s, but the replay's is %s; either a different build ran the log, or the node's state was wrong",
 			from, m.Index(), want, got)
 	}
 	return got == want

@@ -8,9 +8,6 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
-// notRunShown is the maximum number of omitted specs that the summary lists.
-const notRunShown = 10
-
 // Lines prints the results of one file: a single line if no test failed, and otherwise the
 // failures. Skips, warnings and the errors of timers are always shown.
 func (c *Config) Lines(tests []Result) {
@@ -91,19 +88,8 @@ func (c *Config) printed(t Result) {
 
 // Summary prints what was left out, and the totals.
 func (c *Config) Summary(r *Report) {
-	for i, path := range r.NotRun {
-		if i == notRunShown {
-			fmt.Fprintf(c.Out, "warn  %s not run\n", tty.Count(len(r.NotRun)-i, "more spec"))
-			break
-		}
-		fmt.Fprintf(c.Out, "warn  %s was not run; name it or its directory\n", path)
-	}
-	for i, path := range r.Unrecognized {
-		if i == notRunShown {
-			fmt.Fprintf(c.Out, "warn  %s not recognized\n", tty.Count(len(r.Unrecognized)-i, "more file"))
-			break
-		}
-		fmt.Fprintf(c.Out, "warn  %s was not run, because only a .lua file that calls test directly is a spec\n", path)
+	for _, d := range r.Diagnostics {
+		fmt.Fprintf(c.Out, "warn  %s\n", d.Message())
 	}
 	with := fmt.Sprintf("seeds 0 to %d", c.Seeds)
 	if c.One {

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -32,7 +33,7 @@ func TestWatchesSeeTheLastWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 			if f := run.out.failure; f == nil || !strings.Contains(f.message, "too many") {
-				t.Errorf("%s, seed %d: got the failure %v and the warnings %q", name, seed, f, run.out.warnings)
+				t.Errorf("%s, seed %d: got the failure %v and the warnings %v", name, seed, f, run.out.diagnostics)
 			}
 		}
 	}
@@ -46,8 +47,8 @@ func TestWatchThatCannotCatchUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if run.out.failure == nil && !strings.Contains(strings.Join(run.out.warnings, "\n"), "had not caught up") {
-			t.Errorf("seed %d: passed with the warnings %q", seed, run.out.warnings)
+		if run.out.failure == nil && !strings.Contains(fmt.Sprint(run.out.diagnostics), "had not caught up") {
+			t.Errorf("seed %d: passed with the warnings %v", seed, run.out.diagnostics)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -21,7 +22,7 @@ func checkHistory(r *run) error {
 	p := writeDataDir(r)
 	err := errors.Join(checkAt(r, p), checkBlame(r, p), checkRehearse(r, p))
 	if err == nil && len(p.Doubts) > 0 && r.upgradeIndex == 0 {
-		err = errors.New(p.Doubts[0])
+		err = errors.New(p.Doubts[0].Text)
 	}
 	return err
 }
@@ -82,7 +83,7 @@ func checkBlame(r *run, p *past.Past) error {
 	// Blame must warn that it leaves out an unfinished migration, if there is one. Otherwise it may do
 	// so only if a drop may have ended one: it looks at whole entries, which hold several commands.
 	doubts := len(p.Doubts)
-	p.Doubts = slices.DeleteFunc(p.Doubts, func(text string) bool { return strings.Contains(text, "unfinished stepwise migration") })
+	p.Doubts = slices.DeleteFunc(p.Doubts, func(d diag.Diagnostic) bool { return d.Code == diag.MissingHistory })
 	warned := len(p.Doubts) < doubts
 	var migrating, migrated, dropped bool
 	for _, s := range r.steps {

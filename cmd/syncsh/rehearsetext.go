@@ -1,0 +1,179 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/server/past"
+)
+
+// pathsShown limits the paths of one difference in the text report; JSON has more.
+const pathsShown = 5
+
+// writeRehearsal writes the report, with the rehearsal's own diagnostics. The number of warnings
+// includes those of the deploy, and the doubts about the history, which go to standard error.
+func writeRehearsal(w io.Writer, r *past.Rehearsal, own []diag.Diagnostic, warnings int) error {
+	for _, line := range r.Report {
+		fmt.Fprintln(w, line)
+	}
+	differ := false
+	if g := r.Migration; g != nil {
+		writeMigration(w, g, r.To)
+		differ = len(g.Differences)+len(g.Losses) > 0
+	}
+	for _, oneOff := range []bool{false, true} {
+		for _, m := range r.Methods {
+			if m.OneOff() != oneOff || len(m.Differences) == 0 && !costChanges(m) {
+				continue
+			}
+			differ = differ || len(m.Differences) > 0
+			if err := writeMethod(w, m); err != nil {
+				return err
+			}
+		}
+	}
+	writePending(w, r.Pending, r.Migrates)
+	differ = differ || len(r.Pending.Failures)+len(r.Pending.Differences) > 0
+	if r.Migrates && failedChunks(r) > 0 {
+		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
+	}
+	if failsNow(r) && r.Outdated.Calls > 0 {
+		fmt.Fprintf(w, "failures up to index %d may be due to the scripts and settings of that time; --from %[1]d starts after them\n", r.Outdated.Until)
+	}
+	if len(r.Uncalled) > 0 {
+		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
+	}
+	if len(r.Failing) > 0 {
+		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
+	}
+	for _, d := range own {
+		fmt.Fprintln(w, command.Warning+d.Message())
+	}
+	return writeRehearsalSummary(w, r, differ, warnings)
+}
+
+// writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
+func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings int) error {
+	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
+	switch {
+	case r.Calls() == 0:
+	case !r.Reached:
+		fmt.Fprint(w, ", but none directly to the given scripts")
+	case !differ:
+		fmt.Fprint(w, ": no differences")
+	}
+	if r.Untried > 0 {
+		fmt.Fprintf(w, "; %d more were skipped because the scripts could not run on that state, or a migration was in progress", r.Untried)
+	}
+	if r.Creates > 0 {
+		fmt.Fprintf(w, "; the new init gives another state for %s, but later calls ran on the old one", tty.Count(int(r.Creates), "create"))
+	}
+	if o := r.Outdated; o.Calls > 0 {
+		fmt.Fprintf(w, "; %s, up to index %d, ran before a change to %s", tty.Count(int(o.Calls), "call"), o.Until, strings.Join(o.Changes, ", "))
+	}
+	_, err := fmt.Fprintln(w, warningCount(warnings))
+	return err
+}
+
+func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
+	if p.Fired+p.Replayed == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s fired with the new scripts", tty.Count(p.Fired, "pending timer"))
+	if p.Failing > 0 {
+		fmt.Fprintf(w, "; %d failed, but would with the deployed scripts too", p.Failing)
+	}
+	if migrates {
+		fmt.Fprint(w, "; checked for failures only")
+	}
+	if p.Replayed > 0 {
+		fmt.Fprintf(w, ", like the %d that the replay leaves pending", p.Replayed)
+	}
+	fmt.Fprintln(w)
+	for _, f := range p.Failures {
+		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, past.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
+	}
+	if len(p.Differences) > 0 {
+		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
+	}
+}
+
+func writeMethod(w io.Writer, m *past.Method) error {
+	if m.OneOff() {
+		fmt.Fprintln(w, "one-off chunks, which never run again and so don't fail the rehearsal:")
+	}
+	fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
+	for _, d := range m.Differences {
+		if err := writeDifference(w, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// costChanges reports whether a method's calls take notably more or fewer steps: at least
+// twice or at most half as many, or a quarter more or fewer if that is 1,000 per call.
+func costChanges(m *past.Method) bool {
+	low, high := min(m.Was, m.Now)/m.Calls, max(m.Was, m.Now)/m.Calls
+	return high > low && (high >= 2*low || high-low >= max(low/4, 1000))
+}
+
+func writeMigration(w io.Writer, g *past.Migration, index uint64) {
+	switch changes := strings.Join(g.Changes, "\n"); {
+	case g.CreatesOnly && changes == "":
+	case g.CreatesOnly:
+		fmt.Fprintf(w, "creating the new objects at index %d changes existing ones:\n%s\n", index, changes)
+	case changes == "":
+		fmt.Fprintf(w, "migrating the state at index %d changes nothing\n", index)
+	default:
+		fmt.Fprintf(w, "migrating the state at index %d changes:\n%s\n", index, changes)
+	}
+	switch {
+	case len(g.Differences) > 0:
+		fmt.Fprintf(w, "other state than the replay with the new scripts arrives at (replayed -> migrated):\n%s\n", strings.Join(g.Differences, "\n"))
+	case len(g.Renumbered) > 0:
+		fmt.Fprintf(w, "the replay with the new scripts arrives at the same state, except for numbers taken for the ids of pending timers (replayed -> migrated):\n%s\n",
+			strings.Join(g.Renumbered, "\n"))
+	case g.Compared && !g.CreatesOnly:
+		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
+	}
+}
+
+func writeDifference(w io.Writer, d *past.Difference) error {
+	call, err := shell.DecodeLogCommand(d.Command)
+	if err != nil {
+		return err
+	}
+	text := string(d.Kind)
+	if d.Error != "" {
+		text += ": " + d.Error
+	}
+	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), who(call), call.Text)
+	const indent = "        "
+	switch {
+	case d.Kind == past.OtherEvents:
+	case d.Kind != past.OtherState:
+		was, is := shell.ResultTexts(d.Was, d.Is)
+		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
+		if was == is {
+			fmt.Fprintf(w, "%sthey differ in a part that is not shown, or one has a list where the other has a map\n", indent)
+		}
+	case d.PathsErr != nil:
+		fmt.Fprintf(w, "%sthe paths are unknown: %v\n", indent, d.PathsErr)
+	case len(d.Paths) == 0:
+		fmt.Fprintf(w, "%sonly events or timers differ, or whether a table counts as a list\n", indent)
+	}
+	places, err := shell.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
+	for _, c := range places {
+		fmt.Fprintf(w, "%s%s  %s\n", indent, c.Path, c.Values())
+	}
+	if more := len(d.Paths) - len(places) + int(d.PathsLeftOut); more > 0 {
+		fmt.Fprintf(w, "%sand %d more\n", indent, more)
+	}
+	return err
+}

@@ -1,0 +1,48 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
+)
+
+// openUsages makes each function that syncsh adds to Lua warn about options that it ignores.
+func (s *Session) openUsages() {
+	for _, u := range slices.Concat(luastd.CommonUsages, luastd.ClientUsages) {
+		if f, ok := s.builtin(u.Name()).(*lua.LFunction); ok { // builtinModule handles the modules
+			f.GFunction = s.checked(u, f.GFunction)
+		}
+	}
+}
+
+// checked returns f, extended to warn about the options that u does not accept.
+func (s *Session) checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
+	if u.OptionsAt == 0 || u.Checked {
+		return f
+	}
+	return func(l *lua.LState) int {
+		if options, ok := l.Get(u.OptionsAt).(*lua.LTable); ok {
+			for k, v := options.Next(lua.LNil); k != lua.LNil; k, v = options.Next(k) {
+				if text := u.WrongOption(s.Text(k), typeName(v)); text != "" {
+					s.warn(l, diag.IgnoredArgument, "%s", text)
+				}
+			}
+		}
+		return f(l)
+	}
+}
+
+// moduleUsage returns the usage of a function in a built-in module. The modules of standard
+// Lua have none.
+func moduleUsage(module, function string) (luastd.Usage, bool) {
+	name := strings.TrimPrefix(module, "syncsh.") + "." + function
+	i := slices.IndexFunc(luastd.CommonUsages, func(u luastd.Usage) bool { return u.Name() == name })
+	if i < 0 {
+		return luastd.Usage{}, false
+	}
+	return luastd.CommonUsages[i], true
+}
