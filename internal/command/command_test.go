@@ -75,7 +75,7 @@ var commands = []struct {
 		wantStrings(t, d, "counter", "inc")
 		wantRaw(t, d, twoArgs)
 	}},
-	{"drop in a session", AppendIn(nil, AppendDrop(nil, 0, 7, "hits"), 1<<40, 1, 0), Head{Drop, 1 << 40, 1, true, 0}, func(t *testing.T, d *codec.Decoder) {
+	{"drop in a session", AppendIn(nil, AppendDrop(nil, 0, 7, "hits"), 1<<40, 1, 0), Head{Kind: Drop, Session: 1 << 40, Serial: 1, In: true}, func(t *testing.T, d *codec.Decoder) {
 		wantStrings(t, d, "hits")
 	}},
 }
