@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
 import re
 from urllib.parse import unquote
@@ -24,9 +23,3 @@ def _warn_of_headers(head: bytes) -> None:
     """Logs the warnings in a response's headers."""
     for warning in _WARNING_HEADER.findall(head):
         _warn_once(unquote(warning))
-
-
-def _warn_of_generators(what: str, *callbacks: object) -> None:
-    """Warns of a callback that contains `yield`, because calling it doesn't run its body."""
-    if any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in callbacks):
-        _warn_once(f"{what} never runs the body of a generator function: pass one without `yield`")

@@ -77,6 +77,8 @@ func (m *memberCluster) runLifecycle() {
 	}
 	m.expect(programs[0], "the node at "+m.addrs[0]+" has ended")
 	m.inc(programs[0])
+	programs[0].sendLine("status")
+	m.expect(programs[0], "2 alive, led by n")
 
 	// Kill the second program. Its node must stop too, even if worker processes that the program
 	// forked are still running. Then tell the other two programs to close their nodes, which must

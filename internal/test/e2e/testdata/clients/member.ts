@@ -10,6 +10,9 @@ if (cluster) {
   for await (const command of createInterface({ input: process.stdin })) {
     if (command === "inc") {
       console.log(`${await new Counter(cluster).inc()}`);
+    } else if (command === "status") {
+      const { nodes, leader } = await cluster.status();
+      console.log(`${nodes.filter((node) => node.alive).length} alive, led by ${leader}`);
     } else if (command === "close") {
       await cluster.close();
       console.log("closed");
