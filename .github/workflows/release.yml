@@ -24,7 +24,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          # The latest patch release, as in ci.yml. go.mod would select the first.
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - name: Check that the tag matches the release number
         run: grep -Fx "const release = \"${GITHUB_REF_NAME#v}\"" cmd/syncsh/version.go
       - run: make dist
@@ -33,4 +38,4 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: >-
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md."
-          dist/*.tar.gz dist/*.zip dist/*.deb dist/*.whl dist/SHA256SUMS
+          dist/*.tar.gz dist/*.zip dist/*.deb dist/*.whl dist/*.tgz dist/SHA256SUMS
