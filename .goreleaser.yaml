@@ -1,4 +1,4 @@
-# Run through "make dist", which writes bin/share and sets the variables used here.
+# Run through "make dist", which writes bin/share and bin/npm, and sets the variables used here.
 version: 2
 project_name: syncsh
 
@@ -63,6 +63,7 @@ nfpms:
       - {src: bin/share/zsh/site-functions/_syncsh, dst: /usr/share/zsh/vendor-completions/_syncsh}
       - {src: bin/share/fish/vendor_completions.d/syncsh.fish, dst: /usr/share/fish/vendor_completions.d/syncsh.fish}
       - {src: contrib/debian/copyright, dst: /usr/share/doc/syncsh/copyright}
+      - {src: bin/share/doc/syncsh/THIRD_PARTY_LICENSES, dst: /usr/share/doc/syncsh/THIRD_PARTY_LICENSES}
       - {src: bin/changelog.gz, dst: /usr/share/doc/syncsh/changelog.gz}
       - {src: contrib/debian/lintian-overrides, dst: /usr/share/lintian/overrides/syncsh}
       - {src: contrib/systemd/syncsh.service, dst: /lib/systemd/system/syncsh.service}
@@ -76,3 +77,4 @@ checksum:
   name_template: SHA256SUMS
   extra_files:
     - glob: dist/*.whl
+    - glob: bin/npm/*.tgz

@@ -1,6 +1,6 @@
 # Installation and release packages. Included by the Makefile.
 
-.PHONY: share install uninstall dist distcheck platforms record-release
+.PHONY: share install uninstall wheel npm dist distcheck platforms record-release
 
 PREFIX  ?= /usr/local
 INSTALL ?= install
@@ -10,6 +10,10 @@ prefix = $(DESTDIR)$(PREFIX:~%=$(HOME)%)
 COMPLETIONS := bash:bash-completion/completions/syncsh zsh:zsh/site-functions/_syncsh fish:fish/vendor_completions.d/syncsh.fish
 ALL_TARGETS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64
 TARGETS     := $(ALL_TARGETS)
+
+# The operating systems whose dependencies' licenses are listed.
+SYSTEMS = $(shell $(GO) env GOOS)
+dist: SYSTEMS = linux darwin windows
 
 # GoReleaser takes minutes to compile, so an installed copy is preferred. .ci/run installs this version.
 GORELEASER_VERSION := 2.11.2
@@ -23,14 +27,15 @@ PACKAGE_VERSION = $(RELEASE)$(if $(filter %-dev,$(RELEASE)),.$(shell git rev-lis
 # Debian requires a contact address: by default that of the last commit.
 MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
 
-share distcheck platforms: export CGO_ENABLED := 0
+share wheel npm dist distcheck platforms: export CGO_ENABLED := 0
 
-# Man pages and shell completions, laid out as under /usr/share.
+# Man pages, shell completions and the licenses of the dependencies, laid out as under /usr/share.
 share: build man
 	@rm -rf bin/share && mkdir -p bin/share/man/man1 && cp man/*.1 bin/share/man/man1 && gzip -9n bin/share/man/man1/*
 	@set -e; for c in $(COMPLETIONS); do \
 		file=bin/share/$${c#*:}; mkdir -p $${file%/*}; bin/syncsh completion $${c%%:*} >$$file; \
 	done
+	@mkdir -p bin/share/doc/syncsh && $(GO) run ./contrib/licenses $(SYSTEMS) >bin/share/doc/syncsh/THIRD_PARTY_LICENSES
 	@chmod -R u=rwX,go=rX bin/share
 
 install: share ## install the binary, man pages and completions: PREFIX=/usr/local, DESTDIR, INSTALL='sudo install'
@@ -42,15 +47,31 @@ install: share ## install the binary, man pages and completions: PREFIX=/usr/loc
 	@echo "installed $(prefix)/bin/syncsh"
 
 uninstall: ## remove what make install installed
-	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz \
+	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz share/doc/syncsh/THIRD_PARTY_LICENSES \
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
-dist: share ## write archives, Debian packages, wheels and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
+wheel: build ## write the Python package for this platform, with the binary, to dist/
+	@mkdir -p dist && rm -f dist/syncsh-*.whl
+	@SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
+		$(GO) run ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh dist
+	@ls dist/syncsh-*.whl
+
+npm: ## write the npm package to dist/ (needs npm)
+	@[ -x .ci/node_modules/.bin/tsc ] || npm install --prefix .ci --no-package-lock --no-audit --no-fund --silent
+	@rm -rf bin/npm dist/syncsh-*.tgz && mkdir -p dist
+	@$(GO) run ./contrib/npm $(PACKAGE_VERSION) bin/npm
+	@cp LICENSE bin/npm && ln -s ../../.ci/node_modules bin/npm
+	@cd bin/npm && node_modules/.bin/tsc && npm pack --silent >/dev/null && cp syncsh-*.tgz ../../dist
+	@ls dist/syncsh-*.tgz
+
+# GoReleaser empties dist/, so the npm package is copied there again.
+dist: share npm ## write archives, Debian packages, wheels, the npm package and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
 	$(if $(filter-out $(ALL_TARGETS),$(or $(TARGETS),none)),$(error TARGETS=$(TARGETS): expected some of $(ALL_TARGETS)))
 	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md at https://github.com/syncsh/syncsh.\n\n -- %s  %s\n' \
 		$(subst -,~,$(PACKAGE_VERSION)) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
 	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
 		$(GORELEASER) release --snapshot --clean --parallelism 1 --timeout 60m
+	@cp bin/npm/syncsh-*.tgz dist
 
 distcheck: ## on Linux: test each way to install, and type-check the other platforms
 	@$(MAKE) --no-print-directory dist TARGETS=linux_$$($(GO) env GOARCH)

@@ -6,11 +6,13 @@ RUN go mod download
 COPY . .
 ARG VERSION
 RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/syncsh/cpu.pgo -ldflags "-s -w -X main.version=$VERSION" -o /out/bin/syncsh ./cmd/syncsh \
- && mkdir -m 700 /out/data
+ && mkdir -m 700 /out/data \
+ && mkdir /out/licenses && cp LICENSE /out/licenses && go run ./contrib/licenses linux >/out/licenses/THIRD_PARTY_LICENSES
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/bin /bin
+COPY --from=build /out/licenses /licenses
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 # Other machines reach this address: the node starts only with SYNCSH_KEY_FILE, or with

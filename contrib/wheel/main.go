@@ -1,23 +1,28 @@
-// Command wheel packs a syncsh binary as a Python wheel, so that pip can put it on the PATH
-// of a virtual environment. The wheel has no Python code: the client is generated.
+// Command wheel packs a syncsh binary and the Python client as a wheel.
 //
-// "make dist" runs it from the root of the checkout, once for each target. The format is
-// specified at https://packaging.python.org/specifications/binary-distribution-format/.
+// "make wheel" and "make dist" run it from the root of the checkout, once for each target. The
+// format is specified at https://packaging.python.org/specifications/binary-distribution-format/.
 package main
 
 import (
 	"archive/zip"
 	"bytes"
+	"compress/flate"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/packaging"
 )
 
 // platforms has the wheel platform tags of each target. The Linux binaries are static, so they
@@ -33,11 +38,24 @@ var platforms = map[string][]string{
 const metadata = `Metadata-Version: 2.4
 Name: syncsh
 Version: %s
-Summary: A shell for replicated objects: server, command-line client and REPL
-License-Expression: Apache-2.0
+Summary: A shell for replicated objects: the Python client, and the syncsh command
+Project-URL: Documentation, https://github.com/syncsh/syncsh/blob/main/docs/CLIENTS.md
+Requires-Python: >=3.9
+Classifier: Typing :: Typed
+License-Expression: %s
 License-File: LICENSE
+License-File: THIRD_PARTY_LICENSES
+Description-Content-Type: text/markdown
 
-This package installs the syncsh command. To get a Python client, run "syncsh generate py".
+The Python client of syncsh, and the syncsh command, which is its server.
+
+    from syncsh import Counter, LocalNode
+
+    with LocalNode("counter") as cluster:
+        print(Counter(cluster).inc())
+
+The package has typed classes for the built-in objects. For your own, run
+"syncsh generate py --runtime import -o objects.py".
 `
 
 // A file is a member of the wheel's archive.
@@ -80,18 +98,32 @@ func writeWheel(packageVersion, target, binary, directory string) error {
 	if err != nil {
 		return err
 	}
+	system, _, _ := strings.Cut(target, "_")
+	thirdParty, err := packaging.Licenses(system)
+	if err != nil {
+		return err
+	}
+	client, err := packaging.Python(version)
+	if err != nil {
+		return err
+	}
 
 	name := "syncsh-" + version
 	description := "Wheel-Version: 1.0\nGenerator: syncsh\nRoot-Is-Purelib: false\n"
 	for _, tag := range tags {
 		description += "Tag: py3-none-" + tag + "\n"
 	}
-	files := []file{
-		{name + ".data/scripts/" + filepath.Base(binary), 0o755, program},
-		{name + ".dist-info/licenses/LICENSE", 0o644, license},
-		{name + ".dist-info/METADATA", 0o644, fmt.Appendf(nil, metadata, version)},
-		{name + ".dist-info/WHEEL", 0o644, []byte(description)},
+	var files []file
+	for _, module := range slices.Sorted(maps.Keys(client)) {
+		files = append(files, file{module, 0o644, []byte(client[module])})
 	}
+	files = append(files,
+		file{name + ".data/scripts/" + filepath.Base(binary), 0o755, program},
+		file{name + ".dist-info/licenses/LICENSE", 0o644, license},
+		file{name + ".dist-info/licenses/THIRD_PARTY_LICENSES", 0o644, []byte(thirdParty)},
+		file{name + ".dist-info/METADATA", 0o644, fmt.Appendf(nil, metadata, version, packaging.LicenseExpression)},
+		file{name + ".dist-info/WHEEL", 0o644, []byte(description)},
+	)
 	files = append(files, record(name+".dist-info/RECORD", files))
 	archive, err := compress(files, time.Unix(modified, 0).UTC())
 	if err != nil {
@@ -125,13 +157,7 @@ func compress(files []file, modified time.Time) ([]byte, error) {
 	var buffer bytes.Buffer
 	archive := zip.NewWriter(&buffer)
 	for _, f := range files {
-		header := &zip.FileHeader{Name: f.name, Method: zip.Deflate, Modified: modified}
-		header.SetMode(f.mode)
-		w, err := archive.CreateHeader(header)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := w.Write(f.content); err != nil {
+		if err := add(archive, f, modified); err != nil {
 			return nil, err
 		}
 	}
@@ -139,4 +165,41 @@ func compress(files []file, modified time.Time) ([]byte, error) {
 		return nil, err
 	}
 	return buffer.Bytes(), nil
+}
+
+// zipVersion is the version of the ZIP format that introduced deflate, 2.0.
+const zipVersion = 20
+
+// add writes a file with its sizes and checksum in its header. CreateHeader would put them in a
+// data descriptor after the content, which PyPI rejects.
+func add(archive *zip.Writer, f file, modified time.Time) error {
+	var compressed bytes.Buffer
+	deflater, err := flate.NewWriter(&compressed, flate.DefaultCompression)
+	if err != nil {
+		return err
+	}
+	if _, err := deflater.Write(f.content); err != nil {
+		return err
+	}
+	if err := deflater.Close(); err != nil {
+		return err
+	}
+	header := &zip.FileHeader{
+		Name:               f.name,
+		Method:             zip.Deflate,
+		CreatorVersion:     zipVersion,
+		ReaderVersion:      zipVersion,
+		CRC32:              crc32.ChecksumIEEE(f.content),
+		CompressedSize64:   uint64(compressed.Len()),
+		UncompressedSize64: uint64(len(f.content)),
+	}
+	header.SetMode(f.mode)
+	//lint:ignore SA1019 CreateRaw ignores the field Modified, and writes only the fields that this sets
+	header.SetModTime(modified)
+	w, err := archive.CreateRaw(header)
+	if err != nil {
+		return err
+	}
+	_, err = compressed.WriteTo(w)
+	return err
 }

@@ -2,9 +2,9 @@
 // for a cluster's objects. It does no I/O, so a node can serve what `syncsh generate`
 // prints.
 //
-// client.go contains the shared logic. Each client starts with the runtime in python/ or
-// typescript/, which internal/test/e2e tests against real nodes. The Go wrappers depend
-// only on package client.
+// client.go contains the shared logic. A client either starts with the runtime in python/ or
+// typescript/, which internal/test/e2e tests against real nodes, or imports it from a package
+// (packages.go). The Go wrappers depend only on package client.
 package generate
 
 import (

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"archive/zip"
 	"crypto/sha256"
 	"flag"
 	"fmt"
@@ -20,11 +21,12 @@ import (
 
 var distDir = flag.String("dist", "", "test the installation methods, with the packages that 'make dist' wrote to this directory")
 
-// shareFiles lists the man pages and shell completions that must be installed in the directory
-// share/. This applies to every installation method except "go install".
+// shareFiles lists the man pages, shell completions and licenses that must be installed in the
+// directory share/, by the Debian package, the archive and "make install".
 var shareFiles = []string{
 	"man/man1/syncsh.1.gz", "man/man1/syncsh-member-promote.1.gz",
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
+	"doc/syncsh/THIRD_PARTY_LICENSES",
 }
 
 // versionPattern matches the output of "syncsh version" for a release or a known commit.
@@ -64,27 +66,8 @@ func TestInstall(t *testing.T) {
 		runREADMESession(t, root)
 	})
 
-	t.Run("wheel", func(t *testing.T) {
-		requireTools(t, "python3")
-		root := t.TempDir()
-		binDir := filepath.Join(root, "bin")
-		commandOutput(t, root, nil, "python3", "-m", "venv", ".")
-		commandOutput(t, root, nil, filepath.Join(binDir, "pip"), "install", "--no-index", artifact(t, "syncsh-*-manylinux*.whl"))
-		p := newPageWithInstalledBinary(t, "docs/PYSYNCOBJ.md", binDir)
-		steps := 0
-		for _, s := range parsePage(mustReadFile(t, "../../../docs/PYSYNCOBJ.md")) {
-			if p.runStep(s) && len(s.want) > 0 {
-				steps++
-			}
-			if t.Failed() {
-				p.printLogs()
-				return
-			}
-		}
-		if steps < 2 {
-			t.Errorf("only %d steps of the page show output", steps)
-		}
-	})
+	t.Run("wheel", testWheel)
+	t.Run("npm", testNPMPackage)
 
 	t.Run("make install", func(t *testing.T) {
 		root := t.TempDir()
@@ -118,6 +101,70 @@ func TestInstall(t *testing.T) {
 		}
 		runREADMESession(t, binDir)
 	})
+}
+
+// testWheel installs the wheel into an empty virtual environment, and runs and type-checks the
+// program of docs/PYSYNCOBJ.md with it.
+func testWheel(t *testing.T) {
+	requireTools(t, "python3", "mypy")
+	wheel := artifact(t, "syncsh-*-manylinux*.whl")
+	archive, err := zip.OpenReader(wheel)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	for _, f := range archive.File {
+		const dataDescriptor = 1 << 3
+		if f.Flags&dataDescriptor != 0 {
+			t.Errorf("%s has a data descriptor, which PyPI rejects", f.Name)
+		}
+	}
+
+	root := t.TempDir()
+	binDir := filepath.Join(root, "bin")
+	python := filepath.Join(binDir, "python")
+	commandOutput(t, root, nil, "python3", "-m", "venv", ".")
+	commandOutput(t, root, nil, python, "-m", "pip", "install", "--no-index", wheel)
+	requireFiles(t, root, "lib/*/site-packages/syncsh-*.dist-info/licenses/THIRD_PARTY_LICENSES")
+
+	p := newPageWithInstalledBinary(t, "docs/PYSYNCOBJ.md", binDir)
+	steps := 0
+	for _, s := range parsePage(mustReadFile(t, "../../../docs/PYSYNCOBJ.md")) {
+		if p.runStep(s) && len(s.want) > 0 {
+			steps++
+		}
+		if t.Failed() {
+			p.printLogs()
+			return
+		}
+	}
+	if steps < 2 {
+		t.Errorf("only %d steps of the page show output", steps)
+	}
+	commandOutput(t, p.dir, nil, "mypy", "--strict", "--cache-dir", os.DevNull, "--python-executable", python, "port.py")
+}
+
+// testNPMPackage installs the npm package into an empty directory, and compiles, runs and bundles
+// programs with it.
+func testNPMPackage(t *testing.T) {
+	needClients(t)
+	dir := t.TempDir()
+	tools, err := filepath.Abs(nodeModulesDir)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	outputIn(t, dir, "npm", "install", "--offline", "--no-audit", artifact(t, "syncsh-*.tgz"))
+	requireFiles(t, dir, "node_modules/syncsh/LICENSE")
+	writePackagePrograms(t, dir)
+	outputIn(t, dir, filepath.Join(tools, ".bin/tsc"), "--strict", "--target", "es2022", "--module", "nodenext",
+		"--types", "node", "--typeRoots", filepath.Join(tools, "@types"), "app.ts", "page.ts")
+	if out := outputIn(t, dir, "node", "app.js"); out != "ok" {
+		t.Errorf("app.js printed %q", out)
+	}
+	checkPageBundle(t, dir)
 }
 
 // artifact returns the path of the release file, built by "make dist", whose name matches the glob

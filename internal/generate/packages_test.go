@@ -1,0 +1,55 @@
+package generate
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+)
+
+// Whatever the classes use of a runtime must be in its module "support". Otherwise they would work
+// in a self-contained client, and fail with the package.
+func TestSupportIsComplete(t *testing.T) {
+	d := describe(t, command.Script{Name: "names.lua", Source: awkwardNamesScript})
+	for name, test := range map[string]struct {
+		language      *language
+		defined, docs string
+		supported     []string
+	}{
+		"Python": {
+			language:  python,
+			defined:   `(?m)^(?:class |def |async def )?(\w+)[(: ]`,
+			docs:      `(?s:""".*?""")|#.*`,
+			supported: namesIn("python/support.py", pySupport),
+		},
+		"TypeScript": {
+			language:  typescript,
+			defined:   `(?m)^(?:export )?(?:async )?(?:class|function|interface|type|const) (\w+)`,
+			docs:      `(?s:/\*\*.*?\*/)`,
+			supported: append(namesIn("typescript/support.ts", tsSupport), namesIn("typescript/support.ts", tsSupportTypes)...),
+		},
+	} {
+		l := test.language
+		classes, _ := l.importing(d.Objects, signature.Read(&d), Package{})
+		code := regexp.MustCompile(test.docs+`|"[^"\n]*"|\.\w+`).ReplaceAllString(classes, "")
+		var global []string
+		for _, m := range regexp.MustCompile(test.defined).FindAllStringSubmatch(l.join(l.modules+" "+l.waiting+" recipes"), -1) {
+			// Other names in lower case are also those of parameters and methods.
+			if m[1] != strings.ToLower(m[1]) || m[1][0] == '_' {
+				global = append(global, m[1])
+			}
+		}
+		used := usedIn(code, global)
+		if len(used) < 5 {
+			t.Errorf("%s: the classes use only %v", name, used)
+		}
+		for _, u := range used {
+			if !slices.Contains(test.supported, u) {
+				t.Errorf("%s: support lacks %s", name, u)
+			}
+		}
+	}
+}

@@ -1,0 +1,33 @@
+"""What generated classes import from the package. Users keep such files across releases, so no name may be removed or changed."""
+
+from .cluster import Cluster, _Future, _set_attribute
+from .containers import (
+    _as_dict,
+    _as_list,
+    _change_list_item,
+    _delete_dict_item,
+    _dict_item,
+    _list_item,
+    _Pages,
+)
+from .live import _Accessor, _LiveQuery
+from .recipes import HeldLock, _Consumer
+from .threads import _in_thread
+
+__all__ = [
+    "Cluster",
+    "HeldLock",
+    "_Accessor",
+    "_Consumer",
+    "_Future",
+    "_LiveQuery",
+    "_Pages",
+    "_as_dict",
+    "_as_list",
+    "_change_list_item",
+    "_delete_dict_item",
+    "_dict_item",
+    "_in_thread",
+    "_list_item",
+    "_set_attribute",
+]
