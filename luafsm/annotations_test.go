@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 // annotationForms lists the ways to write a type annotation that lua-language-server accepts
@@ -162,8 +163,9 @@ const (
 
 // nearMisses lists script fragments whose annotations are slightly wrong, or only look wrong. Each
 // fragment is appended to a script that declares the object S with strict = true, which enforces
-// annotations. The second string of an entry is the start of the error that the deploy must report,
-// or is empty if the deploy must succeed.
+// annotations. The second string of an entry is the start of the error that the deploy must report.
+// If it begins with "warning", the deploy must succeed and the linter must report the rest. If it is
+// empty, neither may report anything.
 var nearMisses = [][2]string{
 	{"--@private" + putMethod, "2:3: @private: has no effect in this form"},
 	{"-- @private\n" + putMethod, "2:3: @private: has no effect"},
@@ -174,30 +176,30 @@ var nearMisses = [][2]string{
 	{"--[[\n  @private\n]]" + putMethod, "3:1: @private: has no effect"},
 	{"--- Wipes it. @private" + putMethod, "2:4: @private: has no effect"},
 	{"function S.replicated:put(x) ---@private\nend", "2:33: @private: has no effect"},
-	{"function S.replicated:put(x)\n---@private\nself.x = x end", "3:1: @private applies to nothing"},
+	{"function S.replicated:put(x)\n---@private\nself.x = x end", "warning 3:1: @private applies to nothing"},
 	{"---@protected" + putMethod, "2:4: @protected has no effect: write ---@private"},
 	{"---@package" + putMethod, "2:4: @package has no effect"},
 	{"---@Private\n" + putMethod, "2:4: @Private: unknown annotation; did you mean @private?"},
 	{"---@private\nfunction S:put() end", "2:4: @private has no effect on a local method"},
-	{"---@private", "2:1: @private applies to nothing"},
+	{"---@private", ""},
 	{logged + "---@private\nlocal function wipe(self) end\nS.replicated.put = logged(wipe)", "3:1: @private applies to nothing"},
 	{logged + "local R = S.replicated\n---@private\nR.put = logged(function(self) end)", "4:1: @private applies to nothing"},
 	{logged + "local function define(name, f) S.replicated[name] = logged(f) end\n--@private\ndefine('put', function(self) end)", "4:1: @private applies to nothing"},
 	{"local R, all = S.replicated, {}\n---@private\nfunction all.put(self) end\nfor k in pairs(all) do R[k] = function(self) return all[k](self) end end", "3:1: @private applies to nothing"},
 	{"local R = S.replicated\nlocal function put(self) end\n---@private\nR.put = put", "4:1: @private applies to nothing"},
 
-	{"--@param x integer" + putMethod, "2:3: @param: has no effect"},
-	{"--[[@param x integer]]" + putMethod, "2:5: @param: has no effect"},
-	{"--- Takes x. @param x integer" + putMethod, "2:4: @param: has no effect"},
-	{"---@class A: table @field a string\n---@param x A" + putMethod, "2:4: @field: has no effect"},
-	{"---param x integer" + putMethod, "2:4: @param: has no effect"},
-	{"function S.replicated:put(x --[[@param x integer]]) end", "2:33: @param: has no effect"},
-	{"function S.replicated:put(x)\n---@param x integer\nself.x = x end", "3:1: @param applies to nothing"},
-	{"---@param x integer\nlocal LIMIT = 5" + putMethod, "2:1: @param applies to nothing"},
-	{"---@param x integer, y integer\nfunction S.replicated:put(x, y) end", "2:4: @param: parameter 'y' needs a ---@param line"},
+	{"--@param x integer" + putMethod, "warning 2:3: @param: has no effect"},
+	{"--[[@param x integer]]" + putMethod, "warning 2:5: @param: has no effect"},
+	{"--- Takes x. @param x integer" + putMethod, "warning 2:4: @param: has no effect"},
+	{"---@class A: table @field a string\n---@param x A" + putMethod, "warning 2:4: @field: has no effect"},
+	{"---param x integer" + putMethod, "warning 2:4: @param: has no effect"},
+	{"function S.replicated:put(x --[[@param x integer]]) end", "warning 2:33: @param: has no effect"},
+	{"function S.replicated:put(x)\n---@param x integer\nself.x = x end", "warning 3:1: @param applies to nothing"},
+	{"---@param x integer\nlocal LIMIT = 5" + putMethod, "warning 2:1: @param applies to nothing"},
+	{"---@param x integer, y integer\nfunction S.replicated:put(x, y) end", "warning 2:4: @param: parameter 'y' needs a ---@param line"},
 	{"---@type fun(self, x: integer)" + putMethod, "2:4: @type: a strict object can't check it"},
 	{"---@overload fun(x: integer)" + putMethod, "2:4: @overload: a strict object can't check it"},
-	{logged + "---@param x integer\nlocal function set(self, x) end\nS.replicated.put = logged(logged(set))", "3:1: @param applies to nothing"},
+	{logged + "---@param x integer\nlocal function set(self, x) end\nS.replicated.put = logged(logged(set))", ""},
 	{logged + "local R = S.replicated\n---@param x integer\nR.put = logged(function(self, x) end)", "4:1: @param applies to nothing"},
 
 	{"---@param x table<string>" + putMethod, "2:13: @param: table takes a key type and a value type"},
@@ -217,8 +219,8 @@ var nearMisses = [][2]string{
 	{"---@class A\n---@field a table<string>\n---@param x A[]" + putMethod, "4:13: @param: table takes a key type"},
 	{"---@class A\n---@field a any\n---@field a string\n---@param x A" + putMethod, "5:13: @param: field 'a' of A is declared twice"},
 	{"---@class A: string\n---@field a any\n---@param x A" + putMethod, "4:13: @param: class A has fields"},
-	{"---@class A: table\n--@field a string\n---@param x A" + putMethod, "3:3: @field: has no effect"},
-	{"---@class A: table\n---@feild a string\n\n---@param x A" + putMethod, "3:4: @feild: unknown annotation; did you mean @field?"},
+	{"---@class A: table\n--@field a string\n---@param x A" + putMethod, "warning 3:3: @field: has no effect"},
+	{"---@class A: table\n---@feild a string\n\n---@param x A" + putMethod, "warning 3:4: @feild: unknown annotation; did you mean @field?"},
 	{"---@class A: table\n\n---@field a string\n\n---@param x A" + putMethod, "4:4: @field: belongs to no class"},
 
 	{"-- ---@private\n-----@private\n--[[\n---@private\n]]" + putMethod, "5:1: @private: has no effect in a block comment"},
@@ -235,35 +237,77 @@ var nearMisses = [][2]string{
 
 const strictObject = "local S = object('s', {strict = true})\n"
 
-// unrecordedMisses is like nearMisses, but testdata/annotations-v3.txt has no results for it.
-var unrecordedMisses = [][2]string{
+// laterMisses is like nearMisses, but testdata/annotations-v3.txt has no results for it.
+var laterMisses = [][2]string{
 	{"--[[ Timers only.\n---@private\n]]" + putMethod, "3:1: @private: has no effect in a block comment"},
-	{"--[==[\n  --- @param x integer\n  Stores x.\n]==]" + putMethod, "3:1: @param: has no effect in a block comment"},
+	{"--[==[\n  --- @param x integer\n  Stores x.\n]==]" + putMethod, "warning 3:1: @param: has no effect in a block comment"},
 	{"--[[ Timers only. ---@private ]]" + putMethod, "2:5: @private: has no effect in a block comment"},
 
 	{"-- ---@private\n-----@private\n--[[\n-- ---@private\n]]" + putMethod, ""},
 	{"--[[\n---@private\n---@param n integer\nfunction S.replicated:old(n) end\n]]" + putMethod, ""},
+
+	{"-- Stores x.\n-- @param x the value\n-- @return nothing\n---@param x integer" + putMethod, ""},
+	{"--- Stores x.\n--- @tparam int x\n--- @usage s:put(1)" + putMethod, ""},
+	{"-- @private\n---@private" + putMethod, ""},
+	{"---@private\nlocal LIMIT = 5" + putMethod, ""},
+	{"local config = {}\n---@private\nconfig.put = 5" + putMethod, ""},
+	{"function S:init()\n---@private\nself.secret = 1 end" + putMethod, ""},
+	{"--- Limits.\n--- @field most integer\nlocal LIMITS = {most = 5}" + putMethod, ""},
+	{logged + "---@private\nlocal function clamp(n) end\nS.replicated.put = logged(function(self, x) clamp(x) end)", ""},
+	{logged + "---@param name string\nlocal function define(name, f) S.replicated[name] = logged(f) end\ndefine('put', function(self) end)", ""},
+	{logged + "---@param name string\nfor _, name in ipairs{'put'} do S.replicated[name] = logged(function(self) end) end", ""},
+	{logged + "---@param x integer\nS.replicated.put = logged(function(self, x)\nself.x = x\nend)", "3:1: @param applies to nothing"},
+	{logged + "---@private\nS.replicated.put = logged(\nfunction(self, x)\nend)", "3:1: @private applies to nothing"},
+	{"local R = S.replicated\n---@private\nR.put =\nfunction(self) end", "3:1: @private applies to nothing"},
+	{"---@private\nfunction S.replicated\n:put(x) end", "2:1: @private applies to nothing"},
+	{"---@private\nlocal function wipe(self) end\n---@private\nS.replicated.put = wipe", ""},
 }
 
-func TestStrictRejectsNearMisses(t *testing.T) {
-	for _, c := range slices.Concat(nearMisses, unrecordedMisses) {
+func TestStrictNearMisses(t *testing.T) {
+	for _, c := range slices.Concat(nearMisses, laterMisses) {
 		source, want := c[0], c[1]
-		got := show(newRig(t).deploy("s.lua", strictObject+source))
-		if want == "" && !strings.HasPrefix(got, "s: new") || want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want) {
+		r := newRig(t)
+		got := show(r.deploy("s.lua", strictObject+source))
+		if strings.HasPrefix(got, "s: new") {
+			got = ""
+			if faults := signature.Check(r.m.code.scripts, r.m.code.readings["s.lua"].signatures()); len(faults) > 0 {
+				got = fmt.Sprintf("warning %d:%d: %s", faults[0].Line, faults[0].Col, faults[0].Text)
+			}
+		}
+		got = strings.TrimPrefix(got, "bad_argument: s.lua:")
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%s\n got %s\nwant %s", source, got, want)
 		}
 	}
 }
 
-// A module's comments may be meant for other tools, so malformed annotations in a module do not
-// fail the deploy of a strict object. There is an exception. If a strict object's method is a
-// wrapper around an annotated function of the module, the annotation would be silently ignored, so
-// the deploy must fail.
+// signatures returns the methods that a reading is about.
+func (r *reading) signatures() (list []signature.Method) {
+	for _, m := range r.methods {
+		list = append(list, m.Method)
+	}
+	return list
+}
+
+// A module's comments may be meant for other tools, and its functions may have annotations of their
+// own. They fail the deploy of a strict object only if they try to hide a function that a public
+// method wraps.
 func TestStrictNearMissesInModules(t *testing.T) {
-	const module = "local M = {}\n-- @param n the count\n-- @field a thing\n---@private\nM.count = 0\n---@param x integer\nfunction M.set(self, x) end\nreturn M"
+	const module = `local M = {}
+-- @param n the count
+-- @field a thing
+---@private
+M.count = 0
+---@param x integer
+function M.set(self, x) end
+---@private
+function M.wipe(self) end
+return M`
 	for method, want := range map[string]string{
-		"M.set":         "s: new",
-		"logged(M.set)": "bad_argument: m.lua:6:1: @param applies to nothing",
+		"M.set":          "s: new",
+		"M.wipe":         "s: new",
+		"logged(M.set)":  "s: new",
+		"logged(M.wipe)": "bad_argument: m.lua:8:1: @private applies to nothing",
 	} {
 		got := newRig(t).deployAll("m.lua", module, "s.lua", "local M = require('m')\n"+strictObject+logged+"S.replicated.put = "+method)
 		if !strings.HasPrefix(got, want) {
@@ -272,20 +316,20 @@ func TestStrictNearMissesInModules(t *testing.T) {
 	}
 }
 
-func newRigV3(t *testing.T) *rig {
-	r := newRigV1(t)
-	r.apply(command.AppendUpgrade(nil, 3))
-	return r
+func TestVersion3Annotations(t *testing.T) { checkRecordedAnnotations(t, 3, nearMisses) }
+
+func TestVersion4Annotations(t *testing.T) {
+	checkRecordedAnnotations(t, 4, slices.Concat(nearMisses, laterMisses))
 }
 
-// This test builds scripts from the tables annotationForms and nearMisses, and runs them under
-// state machine version 3. The results, execution costs and state digests must match those recorded
-// with release 0.3, so that logs written by that release still replay. The calls must also return
-// the same results after an upgrade and a restore from a snapshot.
-func TestVersion3Annotations(t *testing.T) {
+// checkRecordedAnnotations builds scripts from annotationForms and misses, and runs them under an
+// earlier machine version. The results, execution costs and state digests must match those recorded
+// with that version's release, so that its logs still replay. The calls must also return the same
+// results after an upgrade and a restore from a snapshot.
+func checkRecordedAnnotations(t *testing.T, version int, misses [][2]string) {
 	var b strings.Builder
 	runScript := func(source string, values int) {
-		r := newRigV3(t)
+		r := rigAt(t, version)
 		res := r.deploy("s.lua", source)
 		fmt.Fprintf(&b, "%q\n", show(res))
 		var results []string
@@ -304,10 +348,10 @@ func TestVersion3Annotations(t *testing.T) {
 		values := slices.Concat(form.valid, form.invalid, form.invalidAtRunTime)
 		runScript(formScript(form.annotation, values), len(values))
 	}
-	for _, c := range nearMisses {
+	for _, c := range misses {
 		runScript(strictObject+"function S.query:value(n) return 1 end\n"+c[0], 1)
 	}
-	want, err := os.ReadFile("testdata/annotations-v3.txt")
+	want, err := os.ReadFile(fmt.Sprintf("testdata/annotations-v%d.txt", version))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +372,7 @@ func TestAnnotationRulesFollowTheSource(t *testing.T) {
 	// The module declares a class with a quoted field name. Version 3 accepts an argument that
 	// lacks this field, but later versions reject it.
 	const module = "---@class Row\n---@field ['a b'] integer\nreturn {}"
-	r := newRigV3(t)
+	r := rigAt(t, 3)
 	r.deployAll("m.lua", module, "s.lua", oldSource, "first.lua", "object 'first'")
 	r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, MachineVersion)), "")
 	expect := func(when, want string) {
@@ -366,4 +410,40 @@ func TestAnnotationsAboveASplitHead(t *testing.T) {
 		}
 	}
 	newRig(t).mustDeploy("s.lua", strictObject+"---@param x integer\nlocal function\nhelper(x) end\nfunction S.replicated:put(x) end")
+}
+
+// A rollback restores a source with the rules that it had, whichever machine version deployed and
+// replaced it.
+func TestRollbackKeepsAnnotationRules(t *testing.T) {
+	const (
+		// Only version 3 accepts this source, and leaves its method public.
+		lenient = strictObject + "--@private" + putMethod
+		// All versions accept this source, but only version 3 ignores the field.
+		quoted  = strictObject + "---@class Row\n---@field ['a b'] integer\n\n---@param x Row" + putMethod
+		faulty  = strictObject + "function S.replicated:put(x) error('faulty', 0) end"
+		missing = `bad_argument: s:put: x["a b"]: expected integer, got nil`
+	)
+	for _, c := range []struct {
+		source             string
+		deployed, replaced int // machine versions
+		want               string
+	}{
+		{lenient, 3, 3, ""}, {lenient, 3, 4, ""}, {lenient, 3, 5, ""},
+		{quoted, 3, 3, ""}, {quoted, 3, 5, ""},
+		{quoted, 4, 4, missing}, {quoted, 4, 5, missing}, {quoted, 5, 5, missing},
+	} {
+		r := rigAt(t, c.deployed)
+		r.mustDeploy("s.lua", c.source)
+		r.apply(command.AppendUpgrade(nil, c.replaced))
+		r.mustDeploy("s.lua", faulty)
+		r.apply(command.AppendUpgrade(nil, MachineVersion))
+		for round := range 2 { // the second finds the record that the current version wrote
+			when := fmt.Sprintf("%q, deployed under %d and replaced under %d, round %d", c.source, c.deployed, c.replaced, round)
+			r.mustDeploy("s.lua", c.source)
+			r.expect(when, show(r.call("s", "put", pairsOf())), c.want)
+			r.m = restored(t, r.m)
+			r.expect(when+", restarted", show(r.call("s", "put", pairsOf())), c.want)
+			r.mustDeploy("s.lua", faulty)
+		}
+	}
 }

@@ -16,11 +16,22 @@ import (
 type code struct {
 	scripts  []command.Script
 	compiled []*compiled // parallel to scripts
-	// since holds the machine version under which each script got its present source. A
-	// script may be missing if that version had quirkLenientAnnotations. For recompiled
-	// scripts, the map is nil until they are first loaded, which precedes any sharing.
+
+	// The first load completes the remaining fields. It precedes any sharing.
+
+	// since holds the machine version under which each script got its present source, not counting
+	// rollbacks. A script may be missing if that version had quirkLenientAnnotations. For
+	// recompiled scripts, the map is nil at first.
 	since map[string]int
+	// undated has the restored scripts whose entry in since may be too high; see Machine.restoredRules.
+	undated map[string]bool
+	// readings has the contracts of the strict objects, by script. Until the first load it is nil,
+	// and inherited has those of the code that this one replaces.
+	readings, inherited map[string]*reading
 }
+
+// lenientVersion is the last machine version with quirkLenientAnnotations.
+const lenientVersion = int(quirkLenientAnnotations) - 1
 
 // readSince completes recompiled code from the state that its scripts were deployed to.
 func (c *code) readSince(store *state.Store) {
@@ -38,7 +49,9 @@ func (c *code) readSince(store *state.Store) {
 
 // rules returns the quirks that apply to a script's annotations. An upgrade must neither
 // reject a deployed script nor change its meaning, so they last until its source changes.
-func (c *code) rules(script string) *limits { return &limits{version: c.since[script]} }
+func (c *code) rules(script string) *limits {
+	return &limits{version: max(c.since[script], lenientVersion)}
+}
 
 // compiled is a compiled script. It is immutable, so all programs in a process can share
 // it: compiling takes hundreds of times as long as running the chunk.
@@ -112,7 +125,7 @@ func recompile(scripts []command.Script, version int, memo *Memo) (*code, error)
 // with returns the code that results from deploying scripts on top of c. list holds their
 // compiled forms. A deployed script is replaced if a new one has the same name.
 func (c *code) with(scripts []command.Script, list []*compiled) (*code, error) {
-	out := &code{slices.Clone(c.scripts), slices.Clone(c.compiled), map[string]int{}}
+	out := &code{scripts: slices.Clone(c.scripts), compiled: slices.Clone(c.compiled), since: map[string]int{}, undated: map[string]bool{}}
 	maps.Copy(out.since, c.since)
 	for k, s := range scripts {
 		i := slices.IndexFunc(out.scripts, func(o command.Script) bool { return o.Name == s.Name })
@@ -143,7 +156,12 @@ func (c *code) source(name string) (source string, ok bool) {
 	return c.scripts[i].Source, true
 }
 
+// changed returns those of the scripts that c lacks, or has with another source.
+func (c *code) changed(scripts []command.Script) []command.Script {
+	return slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool { return slices.Contains(c.scripts, s) })
+}
+
 func (c *code) without(name string) *code {
 	i := slices.IndexFunc(c.scripts, func(s command.Script) bool { return s.Name == name })
-	return &code{slices.Delete(slices.Clone(c.scripts), i, i+1), slices.Delete(slices.Clone(c.compiled), i, i+1), c.since}
+	return &code{scripts: slices.Delete(slices.Clone(c.scripts), i, i+1), compiled: slices.Delete(slices.Clone(c.compiled), i, i+1), since: c.since, inherited: c.readings}
 }

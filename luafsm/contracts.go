@@ -1,131 +1,197 @@
 package luafsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
-	"github.com/syncsh/syncsh/internal/lua/signature/machine3"
 	lua "github.com/yuin/gopher-lua"
 )
+
+// A reading holds the contracts of one script's strict objects, and what they were read from. A deploy
+// repeats, and is charged for, only the readings whose inputs it changes. A reading is a function of
+// the deployed scripts, so a replica that has restored a snapshot has the same ones as the others.
+// It is immutable once read.
+type reading struct {
+	script  string
+	rules   int              // the machine version; see code.rules
+	sources []command.Script // the script, those that have its methods' functions, and their modules
+	// methods has those of the strict objects, followed by the other methods in the sources.
+	methods []definedMethod
+
+	contracts []*contract // parallel to the strict methods; nil for a local one
+	// indirect is true if a method's function is not defined under its name. The outcome then also
+	// depends on the values that the function captured, so the reading is not reused.
+	indirect bool
+}
+
+type definedMethod struct {
+	signature.Method
+	assignment signature.Place
+}
+
+// reusableFor reports whether r, which may be nil, has the outcome that reading next would have.
+func (r *reading) reusableFor(next *reading) bool {
+	return r != nil && !r.indirect && r.rules == next.rules && slices.Equal(r.sources, next.sources) &&
+		slices.EqualFunc(r.methods, next.methods, func(a, b definedMethod) bool {
+			return a.Name == b.Name && a.Script == b.Script && a.Line == b.Line && a.Kind == b.Kind && a.Strict == b.Strict &&
+				a.assignment == b.assignment && slices.Equal(a.Params, b.Params)
+		})
+}
 
 // readContracts attaches contracts to the methods of strict objects, with a budget of
 // chunkSteps per script.
 func (p *program) readContracts(c *code) error {
 	c.readSince(p.x.store)
-	strict := map[string][]*definition{}
-	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
-		if d := p.defs[name]; d.strict {
-			strict[d.script] = append(strict[d.script], d)
-		}
-	}
-	if len(strict) == 0 {
-		return nil
-	}
+	strict := map[string][]*method{} // by the script that declares their object
 	others := map[string][]*method{} // by script: its functions that are methods, but not of its own strict objects
-	for _, d := range p.defs {
+	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+		d := p.defs[name]
+		if d.strict {
+			strict[d.script] = append(strict[d.script], d.order...)
+		}
 		for _, m := range d.order {
 			if !d.strict || d.script != m.script {
 				others[m.script] = append(others[m.script], m)
 			}
 		}
 	}
+	if len(strict) == 0 {
+		return nil
+	}
+	readings := map[string]*reading{}
 	for _, script := range slices.Sorted(maps.Keys(strict)) {
-		err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readScript(c, script, strict[script], others) })
-		if f, exhausted := err.(*failure); exhausted {
-			return &failure{f.code, script + ": " + f.text + " while reading annotations"}
-		} else if err != nil {
-			return &failure{command.CodeBadArgument, err.Error()}
+		methods := strict[script]
+		r := p.newReading(c, script, methods, others)
+		if known := cmp.Or(c.readings[script], c.inherited[script]); known.reusableFor(r) {
+			r = known
+		} else if err := p.read(c, r, methods); err != nil {
+			return err
 		}
+		for i, m := range methods {
+			m.contract = r.contracts[i]
+		}
+		readings[script] = r
+	}
+	if c.readings == nil {
+		c.readings, c.inherited, c.undated = readings, nil, nil
 	}
 	return nil
 }
 
-// readScript reads the contracts of one script's strict objects. Others has, by script, the
-// methods whose functions are there although they don't belong to its strict objects. They are in no
-// particular order.
-func (p *program) readScript(c *code, script string, defs []*definition, others map[string][]*method) error {
-	var methods []*method
+// newReading collects the inputs for reading the contracts of a script's strict methods.
+func (p *program) newReading(c *code, script string, methods []*method, others map[string][]*method) *reading {
+	r := &reading{script: script, rules: c.rules(script).version, methods: make([]definedMethod, 0, len(methods))}
 	needed := map[string]bool{}
 	p.modules.addRequired(needed, script)
-	for _, d := range defs {
-		for _, m := range d.order {
-			methods = append(methods, m)
-			p.modules.addRequired(needed, m.script)
+	for _, m := range methods {
+		p.modules.addRequired(needed, m.script)
+		defined := definedMethod{signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind, Strict: true}, m.assignment}
+		if m.kind != kindLocal {
+			defined.Params = m.arguments()
+		}
+		r.methods = append(r.methods, defined)
+	}
+	for _, s := range c.scripts {
+		if !needed[s.Name] {
+			continue
+		}
+		r.sources = append(r.sources, s)
+		for _, m := range others[s.Name] {
+			r.methods = append(r.methods, definedMethod{Method: signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind}})
 		}
 	}
-	sources := slices.DeleteFunc(slices.Clone(c.scripts), func(s command.Script) bool { return !needed[s.Name] })
-	for _, s := range sources {
+	return r
+}
+
+// read fills in a reading's outcome. The error is a *failure.
+func (p *program) read(c *code, r *reading, methods []*method) error {
+	err := p.x.portion(chunkSteps, remedyLoad, func() error { return p.readByRules(r, methods) })
+	f, exhausted := err.(*failure)
+	switch {
+	case err == nil:
+		return nil
+	case exhausted:
+		return &failure{f.code, r.script + ": " + f.text + " while reading annotations"}
+	case c.undated[r.script] && r.rules > lenientVersion: // it has run, so the rules that reject it were not its own
+		c.since[r.script], r.rules = lenientVersion, lenientVersion
+		return p.read(c, r, methods)
+	}
+	return &failure{command.CodeBadArgument, err.Error()}
+}
+
+func (p *program) readByRules(r *reading, methods []*method) error {
+	for _, s := range r.sources {
 		if err := p.x.Steps(len(s.Source) / annotationBytesPerStep); err != nil {
 			return err
 		}
 	}
-	if c.rules(script).has(quirkLenientAnnotations) {
-		return p.readLeniently(sources, script, methods, others[script])
+	r.contracts, r.indirect = make([]*contract, len(methods)), false
+	switch rules := (limits{version: r.rules}); {
+	case rules.has(quirkLenientAnnotations):
+		return p.readLeniently(r, methods)
+	case rules.has(quirkGuessedAnnotations):
+		return p.readWithGuesses(r, methods)
 	}
-	return p.readAnnotations(sources, script, methods, others)
+	return p.readAnnotations(r, methods)
 }
 
-func (p *program) readAnnotations(sources []command.Script, script string, methods []*method, others map[string][]*method) error {
-	annotations, err := signature.ReadStrict(sources)
+func (p *program) readAnnotations(r *reading, methods []*method) error {
+	annotations, err := signature.ReadStrict(r.sources)
 	if err != nil {
 		return err
 	}
-	charged := 0
-	charge := func() error {
-		steps := annotations.Steps() - charged
-		charged += steps
-		return p.x.Steps(1 + steps)
-	}
-	var all []signature.Method
-	wrappers := wrappers{L: p.x.L, annotations: annotations, charge: charge, seen: map[*lua.LFunction]bool{}}
-	for _, m := range methods {
-		method := signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind, Strict: true}
-		if m.kind != kindLocal {
-			method.Params = m.arguments()
-		}
-		read, err := annotations.Contract(method)
+	wrappers := p.newWrappers(annotations)
+	indirect := map[string]bool{} // the names of the public methods that are defined indirectly
+	for i, m := range methods {
+		read, err := annotations.Contract(r.methods[i].Method, m.assignment)
 		if err == nil {
-			err = charge()
+			err = wrappers.charge()
 		}
 		if err == nil && m.kind != kindLocal {
-			m.contract = &contract{read, annotations.Types}
-			if !annotations.Names(m.script, m.line, m.name) {
+			r.contracts[i] = &contract{read, annotations.Types}
+			if !read.Private && !annotations.Names(m.script, m.line, m.name) {
+				r.indirect, indirect[m.name] = true, true
 				err = wrappers.unwrap(m.fn)
 			}
 		}
 		if err != nil {
 			return err
 		}
-		all = append(all, method)
 	}
-	adding := map[string]bool{} // the modules that have functions of the methods
-	for _, m := range methods {
-		if m.script != script {
-			adding[m.script] = true
-		}
-	}
-	modules := slices.Sorted(maps.Keys(adding))
-	for _, holder := range append([]string{script}, modules...) {
-		for _, m := range others[holder] {
-			all = append(all, signature.Method{Name: m.name, Script: m.script, Line: m.line, Kind: m.kind})
-		}
-	}
-	if err := annotations.Strays(script, modules, all, wrappers.wrapped); err != nil {
+	if err := annotations.Exposed(indirect, wrappers.wrapped); err != nil {
 		return err
 	}
-	return charge()
+	return wrappers.charge()
 }
 
 // wrappers finds the functions that methods wrap, as in X.replicated.m = logged(f). The
 // annotations of f would not apply to the method.
 type wrappers struct {
-	L           *lua.LState
-	annotations *signature.Strict
-	charge      func() error
+	x           *exec
+	annotations annotationReader
+	charged     int // of the reader's steps
 	seen        map[*lua.LFunction]bool
-	wrapped     []signature.Method
+	wrapped     []signature.Place
+}
+
+// An annotationReader is a signature.Strict or a signature.Machine4.
+type annotationReader interface {
+	Names(script string, line int, name string) bool
+	Steps() int
+}
+
+func (p *program) newWrappers(annotations annotationReader) *wrappers {
+	return &wrappers{x: p.x, annotations: annotations, seen: map[*lua.LFunction]bool{}}
+}
+
+// charge charges one step, and the work that the reader has done since the last call.
+func (w *wrappers) charge() error {
+	steps := w.annotations.Steps() - w.charged
+	w.charged += steps
+	return w.x.Steps(1 + steps)
 }
 
 // unwrap adds the functions that wrapper knows by another name than their own, and those
@@ -136,44 +202,16 @@ func (w *wrappers) unwrap(wrapper *lua.LFunction) error {
 			if err := w.charge(); err != nil {
 				return err
 			}
-			name, v := w.L.GetUpvalue(todo[0], i+1)
+			name, v := w.x.L.GetUpvalue(todo[0], i+1)
 			f, ok := v.(*lua.LFunction)
 			if !ok || f.IsG || w.seen[f] || w.annotations.Names(f.Proto.SourceName, f.Proto.LineDefined, name) {
 				continue
 			}
 			w.seen[f], todo = true, append(todo, f)
-			w.wrapped = append(w.wrapped, signature.Method{Script: f.Proto.SourceName, Line: f.Proto.LineDefined})
+			w.wrapped = append(w.wrapped, signature.Place{Script: f.Proto.SourceName, Line: f.Proto.LineDefined})
 		}
 	}
 	return nil
-}
-
-// readLeniently is readAnnotations under quirkLenientAnnotations.
-func (p *program) readLeniently(sources []command.Script, script string, methods, others []*method) error {
-	annotations, err := machine3.ReadStrict(sources)
-	if err != nil {
-		return err
-	}
-	for _, m := range methods {
-		if m.kind == kindLocal {
-			continue
-		}
-		read, bytes, err := annotations.Contract(m.script, m.line, m.arguments())
-		if err == nil {
-			err = p.x.Steps(bytes / annotationBytesPerStep)
-		}
-		if err != nil {
-			return err
-		}
-		m.contract = &contract{read, annotations.Types}
-	}
-	lines := map[int]bool{} // on which the script defines methods
-	for _, m := range slices.Concat(methods, others) {
-		if m.script == script {
-			lines[m.line] = true
-		}
-	}
-	return annotations.Detached(script, lines)
 }
 
 // arguments returns the parameters that receive a client's arguments. The first declared

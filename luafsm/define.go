@@ -151,6 +151,7 @@ func namespaceNewIndex(L *lua.LState) int {
 		throwf(L, "%s has the methods of %s and none of its own", d.name, d.prototype)
 	}
 	m := newMethod(string(name), n.kind, fn)
+	m.assignment.Script, m.assignment.Line = x.position(0) // an operator has no level of its own
 	if src := x.prog.modules.sources[m.script]; src != nil {
 		m.doc = src.docs[m.line]
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // sectionDeploys holds each script's last deploy: name -> {index, clock, by, previous,
-// rollback}. The last field is true if that deploy undid the one before.
+// since, rollback}. "since" is code.since of the previous source. "rollback" is true if that deploy
+// undid the one before.
 const sectionDeploys = "deploys"
 
 // previousBytesMax limits the total size of the sources that are kept after a deploy
@@ -38,7 +39,7 @@ func (m *Machine) replace(b []byte, scripts, expected []command.Script) []byte {
 // Redeploying unchanged files preserves their previous sources.
 func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) {
 	deploys := m.store.Section(sectionDeploys)
-	changed := slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool { return slices.Contains(m.code.scripts, s) })
+	changed := m.code.changed(scripts)
 	for _, s := range scripts {
 		uses := map[string]bool{}
 		p.modules.addRequired(uses, s.Name)
@@ -49,6 +50,9 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 		t := m.store.NewTable(0, 4)
 		if m.lastDeployReplaced(s) != nil && !m.limits.has(quirkNoRollbackRecord) {
 			sure(t.SetString("rollback", lua.LTrue))
+		}
+		if previous != "" && !m.limits.has(quirkRollbackIsNewSource) {
+			sure(t.SetString("since", lua.LNumber(m.code.rules(s.Name).version)))
 		}
 		sure(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
 			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t.UserData()))
@@ -71,6 +75,17 @@ func (m *Machine) lastDeployReplaced(s command.Script) *state.Table {
 		return nil
 	}
 	return t
+}
+
+// restoredRules returns the machine version whose rules for annotations the previous source in a
+// script's record had. Records from before version 5 don't say. The previous source is then at most
+// as recent as the present one, and undated is true if it may be older.
+func (m *Machine) restoredRules(script string, record *state.Table) (version int, undated bool) {
+	if since := numberOf(record, nil, "since"); since != 0 {
+		return int(since), false
+	}
+	present := m.code.rules(script)
+	return present.version, !present.has(quirkLenientAnnotations)
 }
 
 // reinstated returns a line for a deploy's report about each script that the deploy returns

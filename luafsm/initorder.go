@@ -9,8 +9,8 @@ import (
 )
 
 // A preparation orders the init and migrate methods of one deploy. They run in name order,
-// except that an object is prepared as soon as another's init or migrate uses it. No code
-// therefore sees an object whose state does not match its methods yet.
+// except that an object is prepared as soon as another's init or migrate uses it. Only in a
+// cycle does code see an object whose state may not match its methods yet, and the deploy warns of that.
 //
 // Lua code can reach another object only through its global name, so the lookup of globals
 // is the only caller of beforeUse.
@@ -18,6 +18,7 @@ type preparation struct {
 	u       *upgrade
 	pending map[string]func(*object) error // objects that have yet to be prepared, and how
 	running []string                       // objects being prepared; each was used by the one before it
+	cycles  map[[2]string]bool             // the definitions of a user and of an unfinished object, if there has been a warning
 	err     error                          // the first failure of a nested init or migrate
 }
 
@@ -31,7 +32,7 @@ func (u *upgrade) prepareAll(created []*object, affected []string) error {
 	if u.m.limits.has(quirkInitByName) {
 		return u.prepareByName(created, affected)
 	}
-	p := &preparation{u: u, pending: map[string]func(*object) error{}}
+	p := &preparation{u: u, pending: map[string]func(*object) error{}, cycles: map[[2]string]bool{}}
 	u.p.x.preparation = p
 	defer func() { u.p.x.preparation = nil }()
 	migrate := u.migrate
@@ -94,11 +95,27 @@ func (p *preparation) beforeUse(o *object) {
 		if p.err == nil {
 			x.object = user
 		}
-	} else if i := slices.Index(p.running, o.name); i >= 0 {
+	} else if i := slices.Index(p.running, o.name); i >= 0 && x.limits.has(quirkCyclesRejected) {
 		p.err = &failure{command.CodeBadArgument, fmt.Sprintf("%sinit or migrate methods form a cycle: %s uses %s; let one of them finish without the others",
 			x.where(), strings.Join(p.running[i:], " uses "), o.name)}
+	} else if i >= 0 {
+		p.warnOfCycle(p.u.roots.named(user), o)
 	}
 	if p.err != nil {
 		x.raise(errNestedFailure)
 	}
+}
+
+// warnOfCycle reports that user sees an unfinished object, once for all instances of the two.
+//
+// The line is a replicated result, so it does not go through package diag, whose format may change. It
+// starts with a position, because clients fail a dry run for any other warning.
+func (p *preparation) warnOfCycle(user, unfinished *object) {
+	pair := [2]string{p.u.p.class(user).name, p.u.p.class(unfinished).name}
+	if p.cycles[pair] {
+		return
+	}
+	p.cycles[pair] = true
+	p.u.line("%s1: warning: %s and %s use each other in init or migrate, so %[2]s sees %[3]s unfinished [migration-cycle]",
+		strings.TrimSuffix(p.u.p.x.where(), " "), user.name, unfinished.name)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 const usesLaterObject = `local Early, Late = object "early", object "late"
@@ -54,17 +55,42 @@ function Wallet.replicated:pay(cents) self.money = self.money + cents end`)
 	}
 }
 
+// Each of two migrations reads the other's object. The one that began first is seen as it is, and the
+// report has one warning for all instances, which does not fail a dry run. Version 4 rejected the
+// deploy, even if the code caught the error.
+func TestMigrationsReadEachOther(t *testing.T) {
+	const before = `local A, B = object "a", object "b"
+object("b2", "b")
+function A:init() self.n = 1 end
+function B:init() self.n = 10 end`
+	const after = `local A, B = object("a", {version = 2}), object("b", {version = 2})
+object("b2", "b")
+function A:migrate() self.n = 2 self.sum = b.sum + b2.sum end
+function B:migrate() pcall(function() self.sum = self.n + a.n + a.n end) end`
+	r := newRig(t)
+	r.mustDeploy("s.lua", before)
+	report := r.deployAll("s.lua", after)
+	const want = "s.lua:4:1: warning: b and a use each other in init or migrate, so b sees a unfinished [migration-cycle]"
+	if strings.Count(report, "warning") != 1 || !strings.Contains(report, want) {
+		t.Errorf("got the report %s", report)
+	}
+	if d, _ := diag.Parse(want); d.Code != diag.MigrationCycle || d.Level != diag.Warning || d.String() != want {
+		t.Errorf("clients read the warning as %+v", d)
+	}
+	r.expect("the sum", r.field("a", "sum"), "28")
+
+	r = rigAt(t, 4)
+	r.mustDeploy("s.lua", before)
+	r.expect("version 4", r.deploy("s.lua", after).Message,
+		"s.lua:4: init or migrate methods form a cycle: a uses b uses a; let one of them finish without the others")
+}
+
 func TestNestedInitFailures(t *testing.T) {
 	const objects = `local A, B, C = object "a", object "b", object "c"` + "\n"
 	for _, c := range []struct{ name, source, want string }{
 		{"an object may use its own name", `function A:init() a.n = b.n end function B:init() b.n = 1 end`, "a: new"},
 		{"a method of a prepared object may use the caller",
 			`function A:init() self.n = 1 b:read() end function B.replicated:read() self.n = a.n end`, "a: new"},
-		{"a cycle is named",
-			`function A:init() b.n = 1 end function B:init() c.n = 1 end function C:init() b.n = 1 end`,
-			"bad_argument: s.lua:2: init or migrate methods form a cycle: b uses c uses b;"},
-		{"pcall does not hide a cycle",
-			`function A:init() b.n = 1 end function B:init() pcall(function() return a end) end`, "bad_argument: s.lua:2: init or migrate methods form a cycle: a uses b uses a;"},
 		{"pcall does not hide another object's error",
 			`function A:init() pcall(function() return b end) end function B:init() self.n = 1 error("broken") end`, "script: s.lua:2: broken"},
 		{"each init has the budget of a call",

@@ -132,6 +132,23 @@ const (
 	quirkGivenUpForgotten quirk = 4
 )
 
+// Quirks of version 4.
+const (
+	// A strict object also rejects comments that only resemble annotations, or seem to be misplaced:
+	// see signature.Machine4. A script keeps this quirk until it changes: see code.rules.
+	quirkGuessedAnnotations quirk = 5
+	// A deploy that restores a script's previous source reads its annotations by the current rules.
+	quirkRollbackIsNewSource quirk = 5
+	// A deploy fails if init or migrate methods use each other's objects.
+	quirkCyclesRejected quirk = 5
+	// A deploy is charged for compiling and storing its unchanged scripts, and for reading the
+	// annotations of all strict objects.
+	quirkUnchangedCharged quirk = 5
+	// Any command of a login may use any of its sessions: none is private, or bound to the name
+	// that it was opened for.
+	quirkSessionsOfWholeLogin quirk = 5
+)
+
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

@@ -255,7 +255,7 @@ func TestPairsServesASecondLoop(t *testing.T) {
 			for _, n in f, list, start do sum = sum + n end
 			return sum + (f(list, start) or 0) * 10
 		end`
-	for want, r := range map[string]*rig{"16": newRig(t), "3": newRigV3(t)} {
+	for want, r := range map[string]*rig{"16": newRig(t), "3": rigAt(t, 3)} {
 		r.mustDeploy("t.lua", script)
 		r.expect("twice", show(r.call("t", "twice")), want)
 	}
@@ -268,7 +268,7 @@ func TestRandomStaysInItsInterval(t *testing.T) {
 			local ok, drawn = pcall(random, m, n)
 			return not ok and "error" or m <= drawn and drawn <= n and "inside" or "outside"
 		end`
-	for beyond, r := range map[string]*rig{"error": newRig(t), "outside": newRigV3(t)} {
+	for beyond, r := range map[string]*rig{"error": newRig(t), "outside": rigAt(t, 3)} {
 		r.mustDeploy("t.lua", script)
 		r.expect("above", show(r.call("t", "draw", 1e16, 1e17)), beyond)
 		r.expect("below", show(r.call("t", "draw", -1e17, -1e16)), beyond)

@@ -71,6 +71,9 @@ func (m *Machine) noteDeployed(scripts []command.Script) {
 	for _, s := range scripts {
 		l := m.lineageOf(s.Name)
 		old, ok := m.code.source(s.Name)
+		if ok && old == s.Source && l.sources != "" && !m.limits.has(quirkUnchangedCharged) {
+			continue
+		}
 		if ok && l.sources == "" {
 			for i := hashBytes; i+hashBytes <= len(l.offers); i += 2 * hashBytes { // under machine version 1, offers are the only record of deploys
 				l.sources = withRecord(l.sources, l.offers[i:i+hashBytes], sourcesMax)

@@ -149,6 +149,7 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 		"---@param x interger" + method:                                  "2:13: @param: unknown type 'interger'",
 		"---@param y string" + method:                                    "2:11: @param: the method has no parameter 'y'",
 		"---@param x string\r---@param x number" + method:                "3:11: @param: parameter 'x' is annotated twice",
+		"---@parm x string" + method:                                     "2:4: @parm: unknown annotation; did you mean @param?",
 		"---@privat" + method:                                            "2:4: @privat: unknown annotation",
 		"---@return table<string" + method:                               "2:24: @return: '>' is missing",
 		"---@class A\n---@field a {b\n" + method:                         "3:15: @field: ':' is missing",

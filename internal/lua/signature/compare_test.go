@@ -13,7 +13,7 @@ func TestCompare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := s.Contract(Method{Name: "m", Script: "s.lua", Line: 6, Params: []string{"x"}, Kind: command.QueryOnly, Strict: true})
+		c, err := s.Contract(Method{Name: "m", Script: "s.lua", Line: 6, Params: []string{"x"}, Kind: command.QueryOnly, Strict: true}, Place{})
 		if err != nil {
 			t.Fatal(err)
 		}

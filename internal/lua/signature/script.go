@@ -15,10 +15,8 @@ type script struct {
 	code   []string // by line number, without comments
 	runs   []*run
 	groups map[int][]*run // by the line of code that they belong to
-
-	looseChoices []position // the "---|" lines that follow no annotation
-	tableRows    []position // the choices that are ignored because they end with "|"
-	plainChoices []position // the choices that are ignored because they don't start with three dashes
+	// classAbove has the lines of code whose comments declare a class.
+	classAbove map[int]bool
 }
 
 // A run is a sequence of comments on consecutive lines.
@@ -34,6 +32,10 @@ type run struct {
 }
 
 func (r *run) attached(a *annotation) bool { return a.line >= r.top }
+
+func (r *run) hasClass() bool {
+	return slices.ContainsFunc(r.annotations, func(a annotation) bool { return a.tag == "class" })
+}
 
 // all returns the annotations and near misses, in order.
 func (r *run) all() []annotation {
@@ -86,7 +88,7 @@ func readProject(sources []command.Script) *project {
 
 func readScript(source command.Script) *script {
 	code, comments := split(source.Source)
-	s := &script{name: source.Name, code: code, groups: map[int][]*run{}}
+	s := &script{name: source.Name, code: code, groups: map[int][]*run{}, classAbove: map[int]bool{}}
 	target := 0
 	for len(comments) > 0 {
 		n := 1
@@ -105,10 +107,8 @@ func readScript(source command.Script) *script {
 			}
 		}
 		r.annotations, _ = parseRun(lines)
-		s.tableRows = append(s.tableRows, choicesLikeRows(lines)...)
-		s.plainChoices = append(s.plainChoices, choicesInPlainComments(lines)...)
-		if at, ok := firstLooseChoice(lines); ok {
-			s.looseChoices = append(s.looseChoices, at)
+		if r.hasClass() {
+			s.classAbove[r.target] = true
 		}
 		for _, c := range lines {
 			if a, ok := nearMiss(c); ok {
@@ -137,6 +137,7 @@ func (p *project) declare(s *script, r *run) {
 		case class != nil:
 			class.members = append(class.members, a)
 		case a.fault == nil:
+			a.classless = true
 			a.fault = &Fault{Line: a.line, Col: a.col, Text: "belongs to no class: it must follow ---@class without a blank line"}
 		}
 	}

@@ -11,7 +11,7 @@
 // A missing, malformed or unknown type is treated as any, and only Check reports it. Strict
 // objects are the exception: the state machine enforces their annotations (see Strict), so
 // a change to what it accepts, or to its errors or its work, needs a new machine version.
-// Package machine3 keeps the rules of the previous one.
+// Machine4 and package machine3 keep the rules of earlier ones.
 //
 // A script passes through comments.go, parse.go and script.go; link.go resolves names.
 package signature

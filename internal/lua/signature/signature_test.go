@@ -150,6 +150,10 @@ func FuzzParse(f *testing.F) {
 		ReadTypes(scripts)
 		Check(scripts, []Method{method})
 		if strict, err := ReadStrict(scripts); err == nil {
+			strict.Contract(method, Place{Line: 1})
+			strict.Exposed(map[string]bool{"f": true}, nil)
+		}
+		if strict, err := ReadMachine4(scripts); err == nil {
 			strict.Contract(method)
 			strict.Strays("", nil, nil, nil)
 		}
