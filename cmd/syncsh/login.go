@@ -80,6 +80,11 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 				for i, text := range warnings {
 					warnings[i] = strings.ReplaceAll(text, "--connect", "the connection string")
 				}
+				for _, variable := range []string{"SYNCSH_CONNECT", "SYNCSH_KEY_FILE"} {
+					if len(args) == 0 && os.Getenv(variable) != "" {
+						warn(cmd, "commands don't use the saved login by default while "+variable+" is set")
+					}
+				}
 				result = withWarnings(cmd, result, warnings)
 			}
 			f := clientFlags{json: json}

@@ -75,7 +75,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 			}
 			var warnings []string
 			if name == "remove" {
-				warnings = slices.Concat(lowersVoters(ctx, c, m), endsBackups(ctx, c, m))
+				warnings = endsBackups(ctx, c, m)
 			}
 			if err = memberError(do(c, ctx, m.ID), m); err == nil {
 				for _, text := range warnings {
@@ -95,29 +95,6 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
-}
-
-// lowersVoters returns a warning if the removal of m would undo a request for more voters than the
-// cluster has.
-func lowersVoters(ctx context.Context, c *client.Client, m client.Member) []string {
-	if m.Role != "voter" {
-		return nil
-	}
-	settings, err := c.Settings(ctx)
-	if err != nil {
-		return nil // the removal reports an unreachable cluster
-	}
-	members, err := c.Members(ctx)
-	if err != nil {
-		return nil
-	}
-	voters := len(slices.DeleteFunc(members, func(m client.Member) bool { return m.Role != "voter" }))
-	for _, s := range settings {
-		if s.Name == "voters" && int(s.Value) > voters {
-			return []string{fmt.Sprintf("the removal lowers the setting voters from %v to %d; to keep it, run 'syncsh settings voters %[1]v'", s.Value, voters-1)}
-		}
-	}
-	return nil
 }
 
 // endsBackups returns a warning if m is the only running member that can take scheduled backups.

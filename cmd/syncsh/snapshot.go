@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 func newSnapshot() *cobra.Command {
@@ -38,9 +36,6 @@ half of --timeout, or with --stale, the snapshot has what the node has applied.`
 		if err == nil {
 			out["node"] = status.Name
 			warnings = append(warnings, doubtsAboutCopy(status, "snapshot")...)
-		}
-		if err == nil && len(f.conf.Addrs) > 1 && !f.json {
-			fmt.Fprintln(tty.Stderr, "only "+status.Name+" took a snapshot; for another node, pass its address alone")
 		}
 		return f.print(withWarnings(cmd, out, warnings), "snapshot at index %d", index)
 	})

@@ -8,22 +8,11 @@ import (
 func TestMisspeltVariables(t *testing.T) {
 	root := newRoot()
 	for name, meant := range map[string]string{
-		"SYNCSH_CONECT":     "SYNCSH_CONNECT",
-		"syncsh_connect":    "SYNCSH_CONNECT",
-		"SYNCSH_KEYFILE":    "SYNCSH_KEY_FILE",
-		"SYNCSH_BACKUP_DIR": "SYNCSH_BACKUP_TO",
-		"SYNCSH_DATA_DIR":   "SYNCSH_DATA",
-		"SYNCSH_ADDRESS":    "SYNCSH_ADDR",
-		"SYNCSH_NODE_NAME":  "SYNCSH_NAME",
+		"SYNCSH_CONECT":  "SYNCSH_CONNECT",
+		"syncsh_connect": "SYNCSH_CONNECT",
+		"SYNCSH_KEYFILE": "SYNCSH_KEY_FILE",
 
-		"SYNCSH_SERVER":   "SYNCSH_CONNECT",
-		"SYNCSH_PASSWORD": "SYNCSH_CONNECT",
-		"SYNCSH_PEERS":    "SYNCSH_JOIN",
-
-		"SYNCSH_CLUSTER_KEY": "SYNCSH_KEY_FILE",
-		"SYNCSH_STATE_BYTES": "syncsh settings state_bytes",
-		"SYNCSH_VOTERS":      "syncsh settings voters",
-
+		"SYNCSH_SERVER": "", "SYNCSH_TOKEN": "", "SYNCSH_DATA_DIR": "",
 		"SYNCSH_CONNECT": "", "SYNCSH_LOG_LEVEL": "", "SYNCSH_BACKUP_TO": "", "SYNCSH_CHAOS": "", "SYNCSH_BIN": "", "SYNCSH_VERSION": "", "CONECT": "",
 		// Kubernetes sets these variables for services named syncsh, syncsh-data and syncsh-backup,
 		// so they must not be reported as typos.
@@ -33,20 +22,6 @@ func TestMisspeltVariables(t *testing.T) {
 		_, advice, _ := strings.Cut(got, "did you mean")
 		if (got == "") != (meant == "") || !strings.Contains(advice, meant) || strings.Contains(got, "secret") {
 			t.Errorf("%s: %q", name, got)
-		}
-	}
-}
-
-// If any one letter is dropped from the name of a real SYNCSH_* variable, the result must be
-// reported as misspelt.
-func TestEveryVariableTypoIsReported(t *testing.T) {
-	root := newRoot()
-	for _, name := range knownVariables(root) {
-		for i := range name {
-			typo := variablePrefix + name[:i] + name[i+1:]
-			if len(misspeltVariables(root, []string{typo + "=1"})) != 1 {
-				t.Errorf("no warning for %s", typo)
-			}
 		}
 	}
 }

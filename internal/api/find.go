@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -58,37 +57,4 @@ func FindMethodAs(user string, d *command.Description, name, method string) (com
 // NotFound returns an error with the code command.CodeNotFound.
 func NotFound(format string, args ...any) error {
 	return &command.Error{Code: command.CodeNotFound, Message: fmt.Sprintf(format, args...)}
-}
-
-// SurplusWarning returns a warning if a call passes a value for which m has no parameter, and
-// otherwise "".
-func SurplusWarning(object string, m command.Method, args []any) string {
-	if len(args) <= len(m.Params) || slices.Contains(m.Params, "...") {
-		return ""
-	}
-	for i := len(m.Params); i < len(args); i++ {
-		if args[i] != nil {
-			name := object + ":" + m.Name
-			return fmt.Sprintf("%s: argument #%d has no parameter; the usage is %s(%s)", name, i+1, name, strings.Join(m.Params, ", "))
-		}
-	}
-	return ""
-}
-
-// MethodPathWarning returns a warning if a path into an object's state starts with the name of a
-// method, which no field can have, and otherwise "".
-func MethodPathWarning(o command.Object, path []any) string {
-	if len(path) == 0 {
-		return ""
-	}
-	field, _ := path[0].(string)
-	m, isMethod := o.Method(field)
-	if !isMethod {
-		return ""
-	}
-	text := fmt.Sprintf("%s.%s is a method, not a field, so this path never changes", o.Name, field)
-	if m.Kind == command.QueryOnly {
-		text += fmt.Sprintf("; to follow its result, watch '%s:%s(%s)'", o.Name, field, strings.Join(m.Params, ", "))
-	}
-	return text
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -10,17 +9,6 @@ import (
 
 // TopicBytesMax is the length of the longest topic that a script can emit.
 const TopicBytesMax = 64
-
-// TopicWarning explains why a watch on a topic will probably never get an event, or returns "".
-func TopicWarning(topic string) string {
-	switch {
-	case topic != "*" && strings.ContainsAny(topic, "*,"):
-		return fmt.Sprintf(`the topic %.64q is one literal name, not a pattern or a list; watch each topic, or "*" for all`, topic)
-	case len(topic) > TopicBytesMax:
-		return fmt.Sprintf("no event can have the topic %.64q..., which is longer than %d bytes", topic, TopicBytesMax)
-	}
-	return ""
-}
 
 // NamesSeconds reports whether the name of a parameter or field suggests a duration in seconds.
 func NamesSeconds(name string) bool {
