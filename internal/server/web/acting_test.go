@@ -163,3 +163,28 @@ func TestKeysStayWithTheirVisitor(t *testing.T) {
 	site.expect(200, `/"values":\[`+servers, call, "", anna)
 	site.expect(200, `/"values":\[`+annas, call, "", anna, "Idempotency-Key: "+annas+".1")
 }
+
+func TestLinesNameTheirUsers(t *testing.T) {
+	admin := boardSite(t)
+	app, root := admin.newUserSite("app", "call:board.*", "as:shop:*"), admin.newUserSite("root", "admin")
+	const lines = `[{"as":"shop:anna"},"board","take"]
+["board","take"]
+[{"as":"shop:ben"},"board","mine"]
+[{"as":"bank:eve"},"board","take"]
+[{"as":""},"board","take"]
+[{"as":"shop:ben","and":1},"board","take"]`
+	app.expect(200, `/^.*\["shop:anna"\].*\n.*\["app"\].*\n.*\["shop:ben"\].*\n.*may not act.*\n.*"status":400.*\n.*"status":400`, "POST /v1/calls?as=lines", lines)
+	app.expect(400, `/expected lines`, "POST /v1/calls?as=shop:anna", lines)
+	// A line never overrides the header, which a proxy has set.
+	app.expect(200, `/^.*\["shop:anna"\].*\n.*\["shop:anna"\].*\n.*meant for the user 'shop:ben'`, "POST /v1/calls?as=lines", lines, "Syncsh-As: shop:anna")
+	root.expect(200, `/^{"values":\[\].*\n.*"values":\[1\].*\n{"values":\[\]`, "POST /v1/calls",
+		`{"create":"hits","prototype":"counter","as":"anna"}`+"\n"+`[{"as":"anna"},"hits","inc"]`+"\n"+`{"drop":"hits","as":"ben"}`)
+
+	// A long batch takes another connection. Its retry gets the same results.
+	key, long := "Idempotency-Key: "+app.session()+".1", strings.Repeat(`[{"as":"shop:anna"},"board","take"]`+"\n"+`[{"as":"shop:ben"},"board","take"]`+"\n", 50)
+	_, first := app.ask("POST /v1/calls", long, key)
+	if strings.Count(first, `["shop:anna"]`) != 50 || strings.Count(first, `["shop:ben"]`) != 50 {
+		t.Errorf("got %.300s", first)
+	}
+	app.expect(200, first, "POST /v1/calls", long, key)
+}

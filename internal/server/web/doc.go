@@ -7,6 +7,7 @@
 //
 // Start with server.go, which defines the routes. account.go holds the per-user state,
 // call.go executes calls, watch.go streams changes and live.go a query's results. shared.go
-// carries many streams on one connection. On a node, streams bypass the client and read the
-// node's watches directly, which saves a connection per stream.
+// carries many streams on one connection, and visitors.go keeps a proxy's visitors apart. On a
+// node, streams bypass the client and read the node's watches directly, which saves a
+// connection per stream.
 package web

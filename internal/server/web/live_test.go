@@ -166,7 +166,7 @@ func TestLiveQueryAcrossDeploys(t *testing.T) {
 func TestLiveItemsActForTheirUsers(t *testing.T) {
 	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
 		s.deploySource("shelf.lua", shelf)
-		sh := s.openSharedStream(ctx, "Syncsh-As: ann")
+		sh := s.openSharedStream(ctx)
 		var tokens []string
 		for i, name := range []string{"ann", "bob"} {
 			s.expect(204, ``, sh.addItemRequest(i+1, "/v1/live/shelf/mine?heartbeat=15s"), "", "Syncsh-As: "+name)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
@@ -23,7 +24,7 @@ type mirror struct {
 
 // syncer is a stream's entry in Server.streams.
 type syncer struct {
-	user string
+	owner access.User
 	syncable
 }
 
@@ -62,14 +63,15 @@ func (st *stream) setMirror(r *http.Request) error {
 }
 
 // postSync handles POST /v1/sync/STREAM?index=N.
-func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, _ *options) error {
+func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
 	index, err := strconv.ParseUint(r.URL.Query().Get("index"), 10, 53)
 	if err != nil {
 		return badArgument("invalid index=%s: expected a log index", r.URL.Query().Get("index"))
 	}
 	found, _ := s.streams.Load(r.PathValue("stream"))
 	stream, ok := found.(syncer)
-	if !ok || stream.user != a.user.Name {
+	_, isLease := stream.syncable.(*lease) // a visitor who has logged out may act for nobody
+	if !ok || !o.mayUse(a.user, stream.owner) || isLease && a.user.Acting != stream.owner.Acting {
 		return notFound("no such stream on this node")
 	}
 	stream.Sync(index)
@@ -85,7 +87,7 @@ func (st *stream) syncWith(sync syncable) (stop func()) {
 	}
 	name, streams := st.a.server.newStreamID(), &st.a.server.streams
 	st.mirror.stream = name
-	streams.Store(name, syncer{st.a.user.Name, sync})
+	streams.Store(name, syncer{st.a.user, sync})
 	it, shared := st.out.(*item)
 	if shared {
 		it.syncWith(sync)

@@ -52,7 +52,7 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	if s.sharedCount.Add(1) > sharedMax {
 		return &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("this node has reached its limit of %d shared streams", sharedMax)}
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := s.streamContext(w, r, a, o)
 	sh := &sharedStream{
 		a: a, ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
 		items: map[uint64]*item{}, withdrawn: map[uint64]bool{},
@@ -65,7 +65,7 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	id := s.newStreamID()
 	sh.turn <- struct{}{}
 	s.shared.Store(id, sh)
-	s.streams.Store(id, syncer{a.user.Name, sh})
+	s.streams.Store(id, syncer{a.user, sh})
 	defer s.streams.Delete(id)
 	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
 	<-sh.turn
@@ -183,35 +183,51 @@ func (sh *sharedStream) Sync(index uint64) {
 var errNoStream = refuse(http.StatusMisdirectedRequest, client.CodeClosed.String(), "no such stream on this node: it has ended, or belongs to another node")
 
 // findItem returns the shared stream and the item number that a request names.
-func (s *Server) findItem(a *account, id, number string) (*sharedStream, uint64, error) {
+func (s *Server) findItem(a *account, o *options, id, number string) (*sharedStream, uint64, error) {
 	n, err := strconv.ParseUint(number, 10, 53)
 	if err != nil || n == 0 {
 		return nil, 0, badArgument("invalid item %q: expected a positive integer", number)
 	}
 	found, _ := s.shared.Load(id)
 	sh, ok := found.(*sharedStream)
-	if !ok || sh.a.user.Name != a.user.Name {
+	if !ok || !o.mayUse(a.user, sh.a.user) {
 		return nil, 0, errNoStream
 	}
 	return sh, n, nil
 }
 
 // deleteItem handles DELETE /v1/stream/ID/N.
-func (s *Server) deleteItem(w http.ResponseWriter, r *http.Request, a *account, _ *options) error {
-	sh, n, err := s.findItem(a, r.PathValue("stream"), r.PathValue("item"))
+func (s *Server) deleteItem(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	sh, n, err := s.findItem(a, o, r.PathValue("stream"), r.PathValue("item"))
 	if err != nil {
 		return err
 	}
+	if !sh.withdraw(n, a.user.Acting) {
+		return errNoStream
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// withdraw closes item n, which may be yet to arrive. It reports whether a request that acts for
+// the given name may do that.
+func (sh *sharedStream) withdraw(n uint64, acting string) bool {
 	sh.mu.Lock()
-	if it := sh.items[n]; it != nil {
+	defer sh.mu.Unlock()
+	it, owner := sh.items[n], sh.a.user.Acting
+	if it != nil {
+		owner = it.acting
+	}
+	switch {
+	case acting != "" && acting != owner:
+		return false
+	case it != nil:
 		it.cancel()
-	} else {
+	default:
 		if len(sh.withdrawn) >= withdrawnMax {
 			clear(sh.withdrawn)
 		}
 		sh.withdrawn[n] = true
 	}
-	sh.mu.Unlock()
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return true
 }
