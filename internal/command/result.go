@@ -44,6 +44,17 @@ func AppendError(b []byte, index uint64, code Code, message, traceback string, v
 	return append(b, value...)
 }
 
+// deferredMessage identifies the result of AppendDeferred, and so must never change.
+const deferredMessage = "the call is still queued behind earlier ones; retry it to keep its place"
+
+// AppendDeferred appends the result of an attempt that had no effect, and whose place in the
+// leader's queue is kept for a retry. Its code is CodeTimeout, because after that code a client
+// of any release retries with the same sequence number.
+func AppendDeferred(b []byte) []byte { return AppendError(b, 0, CodeTimeout, deferredMessage, "", nil) }
+
+// Deferred reports whether r is the result of AppendDeferred.
+func Deferred(r *Result) bool { return r.Code == CodeTimeout && r.Message == deferredMessage }
+
 // DecodeResult decodes a result. Its byte slices alias d's buffer.
 func DecodeResult(d *codec.Decoder) (Result, error) {
 	r := d.Reader()

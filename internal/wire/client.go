@@ -108,6 +108,9 @@ func openRequest(r *codec.Reader, baseCount int, frameType uint64) (acts bool) {
 }
 
 func appendRequest(b []byte, r Request, head []byte) []byte {
+	if r.Final {
+		r.Mode |= finalBit
+	}
 	b = codec.AppendUints(b, r.ID, uint64(r.Op), uint64(r.Mode), uint64(r.TimeoutMs))
 	b = codec.AppendBytesLen(b, len(head)+len(r.Payload))
 	b = append(append(b, head...), r.Payload...)
@@ -128,6 +131,9 @@ func readRequest(r *codec.Reader, acts bool) Request {
 	q := Request{
 		ID: r.Uint(), Op: Op(r.UintIn("operation", uint64(OpPropose), uint64(opMax))), Mode: Mode(r.Uint()),
 		TimeoutMs: uint32(r.UintIn("timeout", 0, math.MaxUint32)), Payload: r.Binary(),
+	}
+	if q.Op == OpPropose && q.Mode&finalBit != 0 {
+		q.Mode, q.Final = q.Mode&^finalBit, true
 	}
 	if !q.Mode.valid(q.Op) {
 		r.Refuse(fmt.Errorf("invalid request mode %d: %w", q.Mode, codec.ErrRange))

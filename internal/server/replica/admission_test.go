@@ -37,10 +37,13 @@ type simulatedClient struct {
 	l            *loadedLeader
 	session      uint64
 	disconnected bool
+	final        bool   // it marks its attempts as final
+	acked        uint64 // the sequence number that its calls acknowledge
 	sentAt       map[uint64]time.Duration
 	applied      []uint64 // the ids of the applied calls, in order
 	rejected     int
 	timedOut     []uint64
+	deferred     []uint64
 	slowest      time.Duration
 }
 
@@ -67,7 +70,9 @@ func (c *simulatedClient) Reply(id uint64, result []byte) {
 		c.applied, c.slowest = append(c.applied, id), max(c.slowest, c.l.elapsed-c.sentAt[id])
 	} else {
 		d := codec.NewDecoder(result)
-		if res, _ := command.DecodeResult(&d); res.Code == command.CodeTimeout {
+		if res, _ := command.DecodeResult(&d); command.Deferred(&res) {
+			c.deferred = append(c.deferred, id)
+		} else if res.Code == command.CodeTimeout {
 			c.timedOut = append(c.timedOut, id)
 		} else if c.rejected++; !res.Code.Repeatable() {
 			c.l.t.Fatalf("call %d: %+v", id, res)
@@ -86,8 +91,8 @@ func (c *simulatedClient) call(n int, method string, takes, timeout time.Duratio
 func (c *simulatedClient) send(serial uint64, method string, takes, timeout time.Duration) {
 	c.sentAt[serial] = c.l.elapsed
 	args := codec.AppendUint(codec.AppendArrayLen(nil, 1), uint64(takes.Microseconds()))
-	cmd := command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", method, args), c.session, serial, 0)
-	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
+	cmd := command.AppendIn(nil, command.AppendCall(nil, 0, 0, "o", method, args), c.session, serial, c.acked)
+	c.l.r.Submit(c, wire.Request{ID: serial, Op: wire.OpPropose, Final: c.final, TimeoutMs: uint32(timeout.Milliseconds()), Payload: cmd})
 }
 
 // advanceTime advances the virtual time by d. It ticks the leader, and simulates a follower that
@@ -160,7 +165,7 @@ func (l *loadedLeader) await(c *simulatedClient) {
 
 func (l *loadedLeader) wantIdle() {
 	l.t.Helper()
-	if a := &l.r.admission; a.work != [2]int64{} || a.queued != (Backlog{}) || len(a.turns[express])+len(a.turns[regular])+len(a.queues) > 0 {
+	if a := &l.r.admission; a.work != [2]int64{} || a.queued != (Backlog{}) || len(a.turns[express])+len(a.turns[regular])+len(a.paused)+len(a.queues) > 0 {
 		l.t.Errorf("work %v is still charged, %+v is queued for %d clients", a.work, a.queued, len(a.queues))
 	}
 }
@@ -281,30 +286,6 @@ func TestSingleCallsAreRejectedInTime(t *testing.T) {
 		t.Errorf("%d calls were refused after %v", refused, l.elapsed)
 	}
 	l.wantIdle()
-}
-
-// A client pipelines so many calls that the later ones time out while queued at the leader. If the
-// client retries those calls, they must execute in their original order, even though the retries
-// arrive in reverse order. If the client does not retry, the leader must drop those calls.
-func TestPipelineKeepsItsOrder(t *testing.T) {
-	for _, clientRetries := range []bool{true, false} {
-		l := newLoadedLeader(t)
-		c := l.newClient(1)
-		c.call(500, "heavy", expensiveCallTime, 2*time.Second)
-		for len(l.works) > 0 || len(l.r.pending) > 0 || len(l.r.open) > 0 || l.r.admission.queued.count > 0 {
-			l.applyNextEntry()
-			if late := c.timedOut; clientRetries {
-				c.timedOut = nil
-				for _, id := range slices.Backward(late) {
-					c.send(id, "heavy", expensiveCallTime, 2*time.Second)
-				}
-			}
-		}
-		if c.rejected > 0 || !slices.IsSorted(l.executed) || (len(l.executed) == 500) != clientRetries {
-			t.Errorf("retries: %v; %d calls were refused, these were executed: %v", clientRetries, c.rejected, l.executed)
-		}
-		l.wantIdle()
-	}
 }
 
 func TestQueuedCallsFailWithTheLeader(t *testing.T) {

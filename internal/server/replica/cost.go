@@ -129,6 +129,9 @@ func classify(cmd []byte) (client uint64, target, method []byte) {
 
 // mean returns the measured time per call, or 0 if there is no measurement.
 func (c *cost) mean() int64 {
+	if c == nil {
+		return 0
+	}
 	m := &c.own
 	if m.calls == 0 {
 		m = c.method
@@ -142,7 +145,7 @@ func (c *cost) mean() int64 {
 // path returns the admission path for the next call. An unmeasured call is presumed cheap,
 // but is charged unknownNs, which limits the harm if it is expensive.
 func (c *cost) path() path {
-	if c != nil && c.mean() > cheapNs {
+	if c.mean() > cheapNs {
 		return regular
 	}
 	return express

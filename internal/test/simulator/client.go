@@ -211,7 +211,7 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 	object, method, _ := strings.Cut(o.kind.String(), ":")
 	switch {
 	case o.kind.writes(): // outside a session, the sequence number identifies the op in the log
-		req.Payload = command.AppendCall(nil, 0, o.id, object, method, o.args())
+		req.Payload, req.Final = command.AppendCall(nil, 0, o.id, object, method, o.args()), o.id%2 == 0
 		if o.session != 0 {
 			req.Payload = command.AppendIn(nil, req.Payload, o.session, o.serial, o.acked)
 		}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRequestWithAName(t *testing.T) {
@@ -27,5 +28,24 @@ func TestRequestWithAName(t *testing.T) {
 	}
 	if forward.Since() != ActingSince {
 		t.Errorf("the request would be forwarded to a node with protocol %d", forward.Since())
+	}
+}
+
+// The flag of a final attempt combines with any mode. A peer that doesn't know it gets the call without it.
+func TestFinalAttempt(t *testing.T) {
+	for _, mode := range []Mode{Linearizable, Timed, Bounded(time.Second)} {
+		want := Request{ID: 9, Op: OpPropose, Final: true, Mode: mode, Payload: []byte("call")}
+		if got, err := DecodeRequest(AppendRequest(nil, want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		for _, version := range []int{FinalSince - 1, FinalSince} {
+			got, err := DecodePeer(AppendPeer(nil, PeerMessage{Forward: &want}.For(version)))
+			if err != nil || got.Forward.Final != (version >= FinalSince) || got.Forward.Mode != mode {
+				t.Errorf("protocol %d: got %+v, %v", version, got.Forward, err)
+			}
+		}
+	}
+	if got, err := DecodeRequest(AppendRequest(nil, Request{Op: OpQuery, Final: true})); err == nil {
+		t.Errorf("a final query was read as %+v", got)
 	}
 }
