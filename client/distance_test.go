@@ -100,7 +100,7 @@ func TestReturnToNearNode(t *testing.T) {
 // the client must wait for the session as usual.
 func TestOneShot(t *testing.T) {
 	for machineVersion, want := range map[int]string{
-		1: "describe open(0) call",
+		1: "describe open(2) call",
 		2: "describe open(40) call open(40) call",
 	} {
 		var mu sync.Mutex

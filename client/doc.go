@@ -27,13 +27,16 @@
 // client retries through any node until the timeout. The cluster executes each sequence
 // number once and returns the first result to every retry. A session has at most 1,024
 // calls in flight, counted from the oldest without a response; further calls wait in the
-// client. Deploy, Create, Drop and SetSetting have the same guarantees.
+// client. So do calls beyond the bytes that the network carries in about a second. One that
+// waits too long fails with CodeOverloaded. Deploy, Create, Drop and SetSetting have the same
+// guarantees. [Client.Lane] gives calls a session of their own.
 //
 // CodeTimeout means that the outcome is unknown: no response arrived before the timeout, or
 // the session expired in the meantime (see the session_ttl setting). Once a later call of
-// the same client gets a result, the call can no longer take effect. An expired session is
-// replaced, and calls that cannot have run yet move to the new one. CodeHappened means that
-// the call ran, but its response was lost and the result was too large to keep for a retry.
+// the same client gets a result, the call can no longer take effect, unless one of them used a
+// named lane. An expired session is replaced, and calls that cannot have run yet move to the
+// new one. CodeHappened means that the call ran, but its response was lost and the result was
+// too large to keep for a retry.
 //
 // A call that was not sent, or that a node rejected with overloaded, no_leader or closed,
 // had no effect and is retried until the timeout. Queries are always safe to retry. A query
@@ -79,8 +82,8 @@
 // # Source layout
 //
 // client.go has the synchronous API and request.go the asynchronous one beneath it.
-// session.go makes retries safe, conn.go runs one connection, and connect.go and nearest.go
-// choose the node. watch.go runs a watch across failovers, through a feed (feed.go): its own
-// connection, or for mirrors and live queries the one in shared.go. warn.go has
-// the warnings.
+// session.go makes retries safe, lane.go assigns calls to sessions, and window.go limits what
+// is in flight. conn.go runs one connection, and connect.go and nearest.go choose the node.
+// watch.go runs a watch across failovers, through a feed (feed.go): its own connection, or for
+// mirrors and live queries the one in shared.go. warn.go has the warnings.
 package client

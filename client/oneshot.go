@@ -76,12 +76,12 @@ func (c *Client) Prefetched(ctx context.Context) (d Description, fromLeader bool
 
 // chooseSession starts a session with an id that the client chooses, if the cluster allows
 // that. Calls can be sent before such a session is open; see confirm.
-func (c *Client) chooseSession() bool {
+func (c *Client) chooseSession(l *lane) bool {
 	if !c.cfg.OneShot || c.chosen || c.seenIndex == 0 {
 		return false
 	}
 	c.chosen = true // if the cluster rejects the id, the next session is opened as usual
-	c.sess = &session{id: 1 + rand.Uint64N(1<<53-1), unconfirmed: c.seenIndex}
+	l.sess = &session{id: 1 + rand.Uint64N(1<<53-1), unconfirmed: c.seenIndex}
 	return true
 }
 

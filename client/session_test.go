@@ -375,8 +375,8 @@ func TestSessionWindow(t *testing.T) {
 		mu.Unlock()
 	}
 	ended.Wait()
-	if c.sess.floor != total {
-		t.Errorf("the floor is %d", c.sess.floor)
+	if floor := c.lanes[0].sess.floor; floor != total {
+		t.Errorf("the floor is %d", floor)
 	}
 }
 

@@ -407,7 +407,7 @@ func TestOverload(t *testing.T) {
 		server.http.Handler.ServeHTTP(w, r)
 		return w
 	}
-	server.calls.Store(callsMax)
+	server.calls.Store(2 * callsMax)
 	for _, methodAndPath := range []string{"POST /v1/call/counter/inc", "POST /v1/calls", "GET /v1/call/counter/get", "GET /v1/state/counter", "POST /v1/session"} {
 		body := ""
 		if methodAndPath == "POST /v1/calls" {
@@ -417,8 +417,8 @@ func TestOverload(t *testing.T) {
 			t.Errorf("%s: %d %v %s", methodAndPath, w.Code, w.Header(), w.Body)
 		}
 	}
-	if n := server.calls.Load(); n != callsMax {
-		t.Errorf("%d calls count after those that were refused", n-callsMax)
+	if n := server.calls.Load(); n != 2*callsMax {
+		t.Errorf("%d calls count after those that were refused", n-2*callsMax)
 	}
 	server.calls.Store(0)
 	if w := serve("GET /v1/call/counter/get", ""); !strings.Contains(w.Body.String(), `"values":[0]`) {

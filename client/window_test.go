@@ -1,0 +1,148 @@
+package client
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// unsent returns how many requests wait for room in one of the client's windows.
+func unsent(c *Client) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := len(c.queries.waiting)
+	for _, l := range c.lanes {
+		if l.sess != nil {
+			n += len(l.sess.waiting)
+		}
+	}
+	return n
+}
+
+// While the node doesn't respond, only the first window of a burst is sent. A call that waits until
+// its deadline fails with no effect. Responses then widen the window, and the rest is sent in order.
+func TestBurstWaitsInTheClient(t *testing.T) {
+	const calls, fit = 40, 4
+	c, held := dialHolding(t, 0)
+	var ended []<-chan error
+	for range calls {
+		ended = append(ended, startCall(c, windowBytesMin/fit, 0))
+	}
+	var sent []heldRequest
+	for range fit {
+		sent = append(sent, receive(t, held))
+	}
+	wantCode(t, receive(t, startCall(c, 0, time.Millisecond)), CodeOverloaded, "nothing happened")
+	if n := unsent(c); n != calls-fit {
+		t.Fatalf("%d of %d calls wait", n, calls)
+	}
+	for i := range calls {
+		if i >= fit {
+			sent = append(sent, receive(t, held))
+		}
+		if sent[i].respond(t, okResult); receive(t, ended[i]) != nil || sent[i].serial != uint64(i+1) {
+			t.Fatalf("call %d was sent as number %d, or failed", i+1, sent[i].serial)
+		}
+	}
+}
+
+// Large queries have a window of their own, which small queries bypass.
+func TestLargeQueriesWaitInTheClient(t *testing.T) {
+	c, held := dialHolding(t, 0)
+	ended := make(chan error, 4)
+	query := func(bytes int, timeout time.Duration) {
+		payload, _ := EncodeQuery("o", "q", strings.Repeat("x", bytes))
+		c.Do(OpQuery, Linearizable, timeout, payload, func(_ Result, err error) { ended <- err })
+	}
+	query(windowBytesMin, 0)
+	query(windowBytesMin, 0)
+	query(windowBytesMin, time.Millisecond)
+	query(1, 0)
+	wantCode(t, receive(t, ended), CodeOverloaded, "nothing happened")
+	large, small := receive(t, held), receive(t, held)
+	if n := unsent(c); n != 1 {
+		t.Fatalf("%d queries wait", n)
+	}
+	small.respond(t, okResult)
+	large.respond(t, okResult)
+	receive(t, held).respond(t, okResult)
+	for range 3 {
+		if err := receive(t, ended); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// A window settles at about a second's worth of what a link carries, in either direction. A long
+// latency that is not due to queueing makes it larger, not smaller.
+func TestWindowFollowsTheLink(t *testing.T) {
+	const bytesPerSecond, size = 1e6, 10_000
+	for _, link := range []struct {
+		name              string
+		request, response int
+		latency           time.Duration
+		atLeast, atMost   time.Duration
+	}{
+		{"large requests", size, 0, 10 * time.Millisecond, 800 * time.Millisecond, 1300 * time.Millisecond},
+		{"large responses", 0, size, 10 * time.Millisecond, 800 * time.Millisecond, 1300 * time.Millisecond},
+		{"a slow cluster", size, 0, 1200 * time.Millisecond, 2 * time.Second, 4 * time.Second},
+	} {
+		c, s := &Client{core: &core{}}, new(session)
+		var inFlight []*request
+		var now int64
+		for range 3000 {
+			for len(inFlight) < command.SessionWindow && float64(s.bytes) < max(s.size(now), windowBytesMin) {
+				r := &request{sess: s, payload: make([]byte, link.request+1), timeoutMs: 10_000, sentAt: now}
+				s.add(r)
+				inFlight = append(inFlight, r)
+			}
+			r := inFlight[0]
+			now = max(now+int64(size*time.Second/bytesPerSecond), r.sentAt+int64(link.latency))
+			c.measure(r, link.response, now)
+			r.leaveWindow()
+			inFlight = inFlight[1:]
+		}
+		if worth := time.Duration(len(inFlight)) * size * time.Second / bytesPerSecond; worth < link.atLeast || worth > link.atMost {
+			t.Errorf("%s: the link needs %v for what is in flight", link.name, worth)
+		}
+	}
+}
+
+// When room appears, a waiting call with too little time left is rejected rather than sent.
+func TestLateCallIsNotSent(t *testing.T) {
+	c, held := dialHolding(t, 0)
+	startCall(c, windowBytesMin, 0)
+	first := receive(t, held)
+	late, timely := startCall(c, 0, 0), startCall(c, 0, 0)
+	c.mu.Lock()
+	c.lanes[0].sess.waiting[0].limit = c.now() + int64(answerMargin)
+	c.mu.Unlock()
+	first.respond(t, okResult)
+	wantCode(t, receive(t, late), CodeOverloaded, "nothing happened")
+	if receive(t, held).respond(t, okResult); receive(t, timely) != nil {
+		t.Error("the next call failed")
+	}
+}
+
+// A deferred attempt had no effect. So the call is retried with the same sequence number, and a
+// later rejection is definite. Only the last attempt is final, and only for a node that knows the flag.
+func TestDeferredCallIsRetried(t *testing.T) {
+	for _, version := range []int{wire.FinalSince - 1, wire.FinalSince} {
+		c, held := dialHolding(t, version)
+		ended := startCall(c, 0, 0)
+		first := receive(t, held)
+		c.mu.Lock()
+		c.cur.slots[first.ID].limit = c.now() + int64(20*time.Minute) // a third of the timeout
+		c.mu.Unlock()
+		first.respond(t, command.AppendDeferred(nil))
+		last := receive(t, held)
+		if first.Final || last.Final != (version >= wire.FinalSince) || last.serial != first.serial {
+			t.Errorf("protocol %d: the attempts are %+v and %+v", version, first, last)
+		}
+		last.respond(t, errorResult(CodeOverloaded))
+		wantCode(t, receive(t, ended), CodeOverloaded, "not now")
+	}
+}
