@@ -20,9 +20,18 @@ func newMember(id raft.ID, expect int) Member {
 func bootstrapStep(b *Bootstrap, m *Member, seen []Member) Decision {
 	d := b.Decide(m.Name, m.Meta, seen)
 	if d.Kind == Publish {
-		m.Meta.Generation, m.Meta.Promise, m.Meta.View = d.State.Generation, d.State.Promise, d.View
+		m.Meta = d.Meta
 	}
 	return d
+}
+
+// settle is like bootstrapStep, but continues until there is nothing more to publish.
+func settle(b *Bootstrap, m *Member, seen []Member) Decision {
+	for {
+		if d := bootstrapStep(b, m, seen); d.Kind != Publish {
+			return d
+		}
+	}
 }
 
 func TestBootstrapOfOne(t *testing.T) {
@@ -74,7 +83,7 @@ func TestBootstrapOfThree(t *testing.T) {
 		t.Errorf("n4: %+v", last[3])
 	}
 	ms[0].Meta.Cluster, ms[0].Meta.HasData = last[0].Cluster, true
-	if d := bootstrapStep(bs[3], &ms[3], ms); d.Kind != Join || d.Cluster != last[0].Cluster {
+	if d := settle(bs[3], &ms[3], ms); d.Kind != Ask || d.Cluster != last[0].Cluster {
 		t.Errorf("n4 after the founding: %+v", d)
 	}
 	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
@@ -84,7 +93,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
 		t.Fatalf("restarted: %+v", d)
 	}
-	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
+	if d := settle(restarted, &ms[1], ms[:2]); d.Kind != Found || !reflect.DeepEqual(d.Config, last[0].Config) {
 		t.Errorf("restarted: %+v", d)
 	}
 }
@@ -110,7 +119,7 @@ func TestBootstrapWaits(t *testing.T) {
 			with(newMember(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
 		}, "members of both"},
 	} {
-		if d := NewBootstrap(BootstrapState{}).Decide(c.self.Name, c.self.Meta, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
+		if d := settle(NewBootstrap(BootstrapState{}), &c.self, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
 			t.Errorf("%s: got %+v", c.name, d)
 		}
 	}
@@ -212,14 +221,14 @@ func (w *world) decide(i int, crash bool) {
 			w.boot(n)
 			return
 		}
-		n.Meta.Generation, n.Meta.Promise, n.Meta.View = d.State.Generation, d.State.Promise, d.View
+		n.Meta = d.Meta
 		n.history = append(n.history, n.Meta)
 	case Found:
 		n.founded = &d
 		n.Meta.Cluster, n.Meta.HasData = d.Cluster, true
 		n.history = append(n.history, n.Meta)
 		w.checkCluster(n)
-	case Join:
+	case Ask: // the leader admits the node at once
 		n.joined = d.Cluster
 		n.Meta.Cluster, n.Meta.HasData = d.Cluster, true
 		n.history = append(n.history, n.Meta)

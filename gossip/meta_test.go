@@ -17,6 +17,7 @@ func fullMeta() Meta {
 		Generation: math.MaxUint32, View: strings.Repeat("a", 32), Promise: strings.Repeat("b", 32),
 		Observer: true, HasData: true, Full: true, Build: strings.Repeat("b", buildBytesMax), Role: strings.Repeat("r", roleBytesMax),
 		Term: math.MaxUint64, Leader: strings.Repeat("l", NameBytesMax), SaveTime: paceMsMax * time.Millisecond,
+		Seats: Seats(strings.Repeat("s", seatsMax*seatBytes)), Heard: strings.Repeat("d", 32),
 	}
 }
 
@@ -48,6 +49,8 @@ func TestMetaRefused(t *testing.T) {
 		"short cluster":   func(m *Meta) { m.Cluster = "abcd" },
 		"cluster no hex":  func(m *Meta) { m.Cluster = strings.Repeat("x", 32) },
 		"view too long":   func(m *Meta) { m.View += "aa" },
+		"many seats":      func(m *Meta) { m.Seats += unknownSeat },
+		"part of a seat":  func(m *Meta) { m.Seats = "abc" },
 		"negative expect": func(m *Meta) { m.Expect = -1 },
 		"large expect":    func(m *Meta) { m.Expect = ExpectMax + 1 },
 	} {
@@ -98,15 +101,31 @@ func TestMetaOfLaterBuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	later := append(codec.AppendArrayLen(nil, metaValues+2), b[1:]...)
+	head := len(codec.AppendArrayLen(nil, metaValues))
+	later := append(codec.AppendArrayLen(nil, metaValues+2), b[head:]...)
 	later = codec.AppendString(codec.AppendUint(later, 5), "news")
 	if got, err := decodeMeta(later); err != nil || got != m {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	other := append([]byte(nil), b...)
-	other[1] = metaVersion + 1
+	other[head] = metaVersion + 1
 	if _, err := decodeMeta(other); !errors.Is(err, errBadMeta) {
 		t.Errorf("other version: got %v", err)
+	}
+}
+
+// The metadata of release 0.4 ends before the seats.
+func TestMetaOfEarlierRelease(t *testing.T) {
+	m := Meta{ID: 7, Addr: "x:1", Leader: "n1"}
+	b, err := m.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, tail := len(codec.AppendArrayLen(nil, metaValues)), 2*len(codec.AppendBytes(nil, nil))
+	earlier := append(codec.AppendArrayLen(nil, metaValuesMin), b[head:len(b)-tail]...)
+	m.Legacy = true
+	if got, err := decodeMeta(earlier); err != nil || got != m {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 

@@ -463,3 +463,15 @@ func TestRelayedMember(t *testing.T) {
 		}
 	}
 }
+
+// A node that has heard of a cluster must not be told to bootstrap another.
+func TestAdviceWithoutCluster(t *testing.T) {
+	for why, want := range map[string]string{
+		"waiting for 3 nodes, found 1: n1":                                                 "a single node needs --expect 1",
+		"cluster " + strings.Repeat("c", 32) + " has no running member; start its members": "start its members",
+	} {
+		if c := noCluster("x:1", "no cluster yet: "+why); c.Status != Fail || !strings.HasSuffix(c.Advice, want) {
+			t.Errorf("%s: %+v", why, c)
+		}
+	}
+}

@@ -28,6 +28,7 @@ var conditions = []struct {
 	{wire.AlarmApplyLag, (*loop).lagging},
 	{wire.AlarmClockSkew, func(l *loop) string { return l.replica.ClockSkew() }},
 	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
+	{wire.AlarmMembersLost, (*loop).lostMembers},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
 	{wire.AlarmTooManyClients, (*loop).refusingClients},

@@ -76,6 +76,9 @@ func (n *Node) awaitNoDuplicate() error {
 // refused records that a peer has rejected this node. The node acts only when a majority of
 // the other members give the same reason.
 func (l *loop) refused(by raft.ID, why wire.Refusal) {
+	if l.replica == nil {
+		return
+	}
 	l.refusers[by] = why.Reason
 	agree, others := 0, 0
 	for _, m := range l.replica.Configuration().Members {
@@ -97,7 +100,9 @@ func (l *loop) unwanted(why wire.Refusal) {
 	case wire.RefusedRemoved:
 		if !l.removed {
 			l.removed = true
-			l.log.Error("this node was removed from the cluster; disconnecting from its peers", "why", why.Text)
+			if l.leaving == nil { // a node that is stopping has asked for its removal
+				l.log.Error("this node was removed from the cluster; disconnecting from its peers", "why", why.Text)
+			}
 			time.AfterFunc(removedGrace, func() {
 				l.inbox.do(func(l *loop) {
 					for id, p := range l.peers {

@@ -112,3 +112,8 @@ func (n *Node) openNewestSnapshot() (*persist.RawSnapshot, error) {
 	}
 	return n.dir.OpenNewestRaw()
 }
+
+// answered is a Replier whose channel is closed when the response arrives.
+type answered chan struct{}
+
+func (a answered) Reply(uint64, []byte) { close(a) }

@@ -183,10 +183,12 @@ func (l *loop) joinRefused(why *wire.JoinRefused) error {
 		l.log.Error("this node can't join yet", "why", replica.ErrClusterFull)
 		return nil
 	}
-	if _, in := l.replica.Configuration().Member(l.id); in {
-		return nil
+	if l.replica != nil {
+		if _, in := l.replica.Configuration().Member(l.id); in {
+			return nil
+		}
 	}
-	if l.refusals++; l.refusals <= refusalsMax*int(max(l.replica.ElectionTimeoutMs()/1000, 1)) {
+	if l.refusals++; l.refusals <= refusalsMax*max(int(l.cfg.ElectionTimeout/time.Second), 1) {
 		return nil
 	}
 	return l.refusedName(why.By, why.Addr)

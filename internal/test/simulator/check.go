@@ -32,6 +32,8 @@ const (
 	leaderPlaced     check = "the preferred voter leads after healing"
 	eachOnce         check = "a healthy link carries each entry once"
 	staysLive        check = "a healthy cluster stays live under load"
+	neverSplits      check = "no bootstrap while a known member runs"
+	bootstrapsAgain  check = "restarted members form a cluster again"
 	enoughHappens    check = "enough happens"
 	ownInvariant     check = "invariant of the code itself"
 	simulatorItself  check = "the simulator itself"

@@ -14,7 +14,8 @@
 // and operator actions. check.go names the checks: history.go checks calls and states,
 // sessions.go models sessions, logs.go checks logs, votes and disks, and linear.go runs
 // porcupine. The counters in stats.go show that rare states were reached. links.go and
-// wide.go implement wide-area worlds, and mutants.go runs mutation tests.
+// wide.go implement wide-area worlds. restarts.go and newcomer.go add gossip and bootstrap, for
+// members that restart without data. mutants.go runs mutation tests.
 package main
 
 import (

@@ -70,6 +70,9 @@ type stats struct {
 	Wide             int `done:"wide-area worlds put under load"`
 	SentOnce         int `done:"entries checked to be sent once"`
 	ChunksOnce       int `done:"parts of snapshots checked to be sent once"`
+	Successions      int `done:"clusters bootstrapped in place of one whose members had all restarted"`
+	Withheld         int `done:"bootstraps withheld because a member might be running"`
+	Remedies         int `done:"clusters without voters ended as their status advises"`
 	Events           int `done:"events"`
 	Dropped          int `injected:"messages lost"`
 	Doubled          int `injected:"messages doubled"`

@@ -84,6 +84,9 @@ func (w *world) run() (err error) {
 			err = &failure{ownInvariant, fmt.Errorf("panic: %v\n%s", x, trace())}
 		}
 	}()
+	if w.seed%restartsEvery == 0 {
+		w.playRestarts()
+	}
 	for _, m := range w.members {
 		w.After(w.between(0, 100*time.Millisecond), m.start)
 	}
