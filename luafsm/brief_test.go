@@ -20,7 +20,7 @@ func TestBrief(t *testing.T) {
 	if !r.m.Brief(nextEntry(r.m, call, command.AppendOpen(nil), command.AppendBy(nil, "ann:key", call))) {
 		t.Error("calls with the default budget are not brief")
 	}
-	for _, cmd := range [][]byte{raise, command.AppendDeploy(nil, 0, 0, nil), command.AppendCreate(nil, 0, 0, "a", "b")} {
+	for _, cmd := range [][]byte{raise, command.AppendDeploy(nil, 0, 0, nil), command.AppendExec(nil, "", nil), command.AppendCreate(nil, 0, 0, "a", "b")} {
 		if r.m.Brief(nextEntry(r.m, call, cmd, call)) {
 			t.Errorf("an entry with %q is brief", cmd)
 		}
