@@ -147,6 +147,8 @@ const (
 	// Any command of a login may use any of its sessions: none is private, or bound to the name
 	// that it was opened for.
 	quirkSessionsOfWholeLogin quirk = 5
+	// A login that needs room for a session evicts one of its own, however many another login has.
+	quirkOwnSessionsEvicted quirk = 5
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -90,7 +90,7 @@ func (m *Machine) Memory() Memory {
 	eventsEvicted := count("event_first") - min(count("event_first"), m.skippedByRestores())
 	return Memory{CallBytes: int64(l.callBytes), MessageBytes: int64(l.messageBytes), Holders: []Holder{
 		{"state", m.used(), l.quota(), 0},
-		{"sessions", m.sizeOf(sectionSessions, sectionOwned), int64(l.sessionsBytes()), count(sessionsEvicted)},
+		{"sessions", m.sessionsSize(), int64(l.sessionsBytes()), count(sessionsEvicted)},
 		{"events", m.sizeOf(sectionEvents), int64(l.eventsBytes()), eventsEvicted},
 		{"failed_timers", m.sizeOf(sectionFailed), int64(l.failedBytes()), count("timers_evicted")},
 		{"scripts", m.sizeOf(sectionScripts, sectionDeploys), scriptsBytesMax + previousBytesMax, 0},

@@ -37,6 +37,7 @@ func (m *Machine) Rebase(skip uint64) error {
 		machine.SetString("session_bytes", lua.LNil), m.store.Section(sectionGaps).Set(lua.LNumber(from), lua.LNumber(m.index)))
 	empty(m.store.Section(sectionSessions))
 	empty(m.store.Section(sectionOwned))
+	empty(m.store.Section(sectionOwners))
 	m.commit()
 	return nil
 }

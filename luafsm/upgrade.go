@@ -63,9 +63,13 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	}
 	m.keepCallLimits(&raised)
 	unlisted, noWaits := m.limits.has(quirkTimersLost), m.limits.has(quirkNoWaits)
+	unindexed := m.limits.has(quirkOwnSessionsEvicted)
 	*m.limits, m.code, p.x.limits = readLimits(m.store), next, m.limits
 	if unlisted {
 		m.listOwners()
+	}
+	if unindexed && !m.limits.has(quirkOwnSessionsEvicted) {
+		m.indexOwners()
 	}
 	if noWaits && !m.limits.has(quirkNoWaits) {
 		m.unpark(p, m.roots) // timers that a migration blocks will be parked again, this time with their blocker

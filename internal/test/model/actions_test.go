@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	_ "embed"
 	"fmt"
 	"math/rand/v2"
@@ -71,6 +72,21 @@ var actions = []action{
 		}
 		return deploy(scripts...)
 	}},
+	{"deploy all again", 1, func(g *generator) []byte { return deploy(describe(g.m).Scripts...) }},
+	{"roll back", 2, func(g *generator) []byte {
+		scripts := []command.Script{clockScript}
+		if g.m.Version() > 2 {
+			for _, d := range queryOne(g.m, command.AppendDeploymentsQuery(nil, true), command.DecodeDeployments) {
+				if d.Previous != "" && g.IntN(2) == 0 {
+					scripts = append(scripts, command.Script{Name: d.Script, Source: d.Previous})
+				}
+			}
+		}
+		return deploy(scripts...)
+	}},
+	{"open a session", 4, func(g *generator) []byte {
+		return command.AppendBy(nil, (*g.m.Users())[pick(g, users...)].Login(), command.AppendOpen(nil))
+	}},
 	{"deploy module", 2, func(g *generator) []byte { return deploy(moneyModule(g.IntN(2) == 0)) }},
 	{"replace module", 1, func(g *generator) []byte {
 		return command.AppendReplace(nil, []command.Script{moneyModule(g.IntN(2) == 0)}, []command.Script{moneyModule(g.IntN(2) == 0)})
@@ -89,6 +105,16 @@ type generator struct {
 }
 
 const session = 42
+
+// users open more sessions than the cluster allows. They must never displace the generator's only one.
+var users = []string{"site", "worker"}
+
+const sessionsMax = 6
+
+func addUser(i int) []byte {
+	key := bytes.Repeat([]byte{byte(i + 1)}, 32)
+	return command.AppendSetUser(nil, 0, 0, users[i], key, key, []string{"call"})
+}
 
 func (g *generator) next() action {
 	total := 0

@@ -26,6 +26,7 @@ var oracles = []oracle{
 	{"restore", checkRestore},
 	{"batching", checkBatching},
 	{"stepwise", checkStepwise},
+	{"sessions", checkSessions},
 	{"watch", checkWatch},
 	{"live", checkLive},
 	{"history", checkHistory},
@@ -42,6 +43,7 @@ var requiredSituations = map[string]func(s step) bool{
 	"a mistyped argument":        func(s step) bool { return strings.Contains(s.result.Message, "rows[2].n: expected integer") },
 	"a private method":           func(s step) bool { return strings.Contains(s.result.Message, "is private") },
 	"a conflicting deploy":       func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
+	"an evicted session":         func(s step) bool { return s.evictedSessions > 0 || *version < 5 },
 	"a stack overflow":           func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {
 		return s.command.Kind == command.Upgrade && s.runningMigrations > 0 || *version == 2

@@ -80,6 +80,14 @@ func checkBatching(r *run) error {
 	return nil
 }
 
+// checkSessions checks that the sessions of other logins have not displaced the generator's.
+func checkSessions(r *run) error {
+	if i := slices.IndexFunc(r.steps, func(s step) bool { return s.result.Code == command.CodeSession }); i >= 0 {
+		return fmt.Errorf("index %d: %s", i, r.steps[i].result.Message)
+	}
+	return nil
+}
+
 // settle makes the state machine finish all pending migrations and timers. It removes the state
 // quota, and fixes the deliberate bug in money.lua that halts migrations. It then applies tick
 // commands, as a leader would, until no work is left. While the migrations run, it keeps a timer

@@ -43,6 +43,7 @@ type step struct {
 	objects map[string]command.Result // the result of reading each object
 
 	runningMigrations, haltedMigrations, failedTimers int
+	evictedSessions                                   uint64
 	nextTimer                                         int64 // when the next timer is due, or 0 if there is none
 }
 
@@ -68,6 +69,7 @@ func generate(seed uint64, version int) *run {
 	}
 	g.commit(command.AppendUpgrade(nil, first))
 	g.commit(command.AppendSetting(nil, 0, 0, "instructions", 30_000), command.AppendSetting(nil, 0, 0, "events", 20), command.AppendOpenChosen(nil, session, 0))
+	g.commit(command.AppendSetting(nil, 0, 0, "sessions", sessionsMax), addUser(0), addUser(1))
 	g.commit(deploy(firstScripts()...))
 	batchMax := pick(g, 2, 4, 8)
 	for i := range entries {
@@ -126,7 +128,7 @@ func (r *recorder) commit(commands ...[]byte) {
 }
 
 func (r *recorder) observe() step {
-	s := step{clock: r.m.Clock(), objects: readObjects(r.m), failedTimers: r.m.FailedTimers()}
+	s := step{clock: r.m.Clock(), objects: readObjects(r.m), failedTimers: r.m.FailedTimers(), evictedSessions: r.m.ActiveSessionsEvicted()}
 	s.runningMigrations, s.haltedMigrations = r.m.Migrations()
 	s.nextTimer, _ = r.m.NextTimer()
 	return s
