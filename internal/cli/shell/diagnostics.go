@@ -96,11 +96,7 @@ func (r *reporter) forget() {
 func (s *Session) newReporter() *reporter {
 	r := &reporter{collector: diag.Collector{Policy: s.conf.Policy}, show: s.conf.Report, commented: map[string]string{}}
 	if r.show == nil {
-		r.show = func(d diag.Diagnostic) {
-			s.out.Lock()
-			defer s.out.Unlock()
-			fmt.Fprintln(s.conf.Err, command.Warning+d.Message())
-		}
+		r.show = func(d diag.Diagnostic) { s.output.errorf("%s%s\n", command.Warning, d.Message()) }
 	}
 	return r
 }

@@ -83,9 +83,7 @@ func (b *ioLibrary) standard(w io.Writer) *file {
 		w = &tty.Canvas{Terminal: g.Terminal}
 	}
 	return &file{w: b.yieldingWriter(writerFunc(func(p []byte) (int, error) {
-		b.out.Lock()
-		defer b.out.Unlock()
-		return w.Write(p)
+		return b.Session.output.writeTo(w, p)
 	}))}
 }
 

@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 
@@ -34,9 +33,7 @@ func (w *subscription) delay(why *client.Error) {
 	case w.live != nil:
 		w.live.delayed = true
 	default:
-		w.s.out.Lock()
-		defer w.s.out.Unlock()
-		fmt.Fprintf(w.s.conf.Err, "watch of %s: %v; retrying\n", w.name, why)
+		w.s.output.errorf("watch of %s: %v; retrying\n", w.name, why)
 	}
 }
 

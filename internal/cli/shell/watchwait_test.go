@@ -152,7 +152,7 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 			n := make(chan bool)
 			s.sched.post(func() {
 				established := false
-				for w := range s.watches {
+				for w := range s.work.watches {
 					established = established || len(w.news.waiting) > 0 && w.index > 0
 				}
 				n <- established
