@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/transfer"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 func newExport() *cobra.Command {
@@ -35,6 +36,7 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 	}
 	var format string
 	f := addClientFlags(cmd)
+	policy := addIgnoreFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var x transfer.Export
 		write := x.JSONLines
@@ -46,7 +48,6 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
 			return err
 		}
-		warnOfEscapes("", args[0])
 		clearBar := func() {}
 		if bar := newBar(f.json); bar != nil && !tty.Is(os.Stdout) {
 			clearBar = bar.Clear
@@ -60,14 +61,10 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 			x.Source = pageSource(ctx, c, f.mode())
 			err := write(&tty.WholeCharacters{To: tty.Stdout})
 			clearBar()
-			if err == nil && x.Apostrophes > 0 {
-				fmt.Fprintf(tty.Stderr, "syncsh: added a leading apostrophe to %s that a spreadsheet would run as a formula; 'syncsh import --apostrophes strip' removes it\n",
-					tty.Count(x.Apostrophes, "cell"))
-			}
 			if err == nil {
-				if status, err := c.NodeStatus(ctx); err == nil {
-					for _, text := range doubtsAboutCopy(status, "export") {
-						warn(cmd, text)
+				for _, d := range append(policy.Unknown(), exportWarnings(ctx, c, &x)...) {
+					if !policy.Ignores(d) {
+						warn(cmd, d.Message())
 					}
 				}
 			}
@@ -85,6 +82,20 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 	cmd.Flags().StringVar(&format, "format", transfer.JSONLines, "output format: jsonl or csv")
 	completeFlag(cmd, "format", transfer.CSV, transfer.JSONLines)
 	return cmd
+}
+
+// exportWarnings returns the ways in which a finished export differs from the cluster's state.
+func exportWarnings(ctx context.Context, c *client.Client, x *transfer.Export) (list []diag.Diagnostic) {
+	if x.Apostrophes > 0 {
+		list = append(list, diag.New(diag.RowAltered, "added a leading apostrophe to %s that a spreadsheet would run as a formula; 'syncsh import --apostrophes strip' removes it",
+			tty.Count(x.Apostrophes, "cell")))
+	}
+	if status, err := c.NodeStatus(ctx); err == nil {
+		for _, text := range doubtsAboutCopy(status, "export") {
+			list = append(list, diag.New(diag.UnreliableNode, "%s", text))
+		}
+	}
+	return list
 }
 
 func pageSource(ctx context.Context, c *client.Client, mode client.Mode) scan.Source {

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/transfer"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // A resumed import says how many rows it skipped without comparing them, even if refusals don't matter.
 func TestImportNotesUncomparedRows(t *testing.T) {
 	var o importFlags
 	notes := ""
-	o.Note = func(text string) { notes += text }
+	o.Warn = func(d diag.Diagnostic) { notes += d.Text }
 	l := &transfer.Loader{OnRefusal: transfer.RefusalIgnore, Applied: 9, Earlier: 5}
 	if err := reportImport(t.Context(), l, &clientFlags{}, &o, "rows.jsonl", nil); err != nil {
 		t.Fatal(err)

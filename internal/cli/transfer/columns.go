@@ -86,29 +86,20 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 			return nil, key, missing(f.Name, "for the method's parameter "+rowParam.Name)
 		}
 	}
-	typedBy := map[int]string{} // the name in the --type that applies to each column
+	typed := map[int]bool{} // the columns that --type names
 	for _, name := range slices.Sorted(maps.Keys(o.Types)) {
 		i, ok := find(name)
 		if !ok {
 			return nil, key, missing(name, "for --type")
 		}
-		if other, twice := typedBy[i]; twice && o.Types[other] != o.Types[name] {
-			o.notef("--type %s=%s has no effect, because --type %s=%s names the same column", other, o.Types[other], name, o.Types[name])
-		}
-		columns[i].typ, typedBy[i] = o.Types[name], name
-	}
-	for i, c := range columns {
-		if !found[i] && slices.ContainsFunc(otherTypes(rowParam.Type, c.name, o.Declared, 0), o.excludesStrings) {
-			o.notef("the column %q stays a string, because only the named fields of a single class give types; pass --type; later columns are not listed", c.name)
-			break
-		}
+		columns[i].typ, typed[i] = o.Types[name], true
 	}
 	if len(columns) == 0 {
 		return nil, key, fmt.Errorf("the header in line %d has no named columns", l.headerLine)
 	}
 	if o.Key == "" {
-		if len(found) == 0 && o.HeaderLine == 0 && o.Method != "" { // nothing tells this header from a row of plain words
-			o.notef("line %d is taken as the header, with the columns %.40q; --header-line %[1]d confirms that", l.headerLine, l.header[:min(len(l.header), 20)])
+		if len(found) == 0 { // no flag or annotation confirms the header
+			l.warnIfHeaderIsData(o)
 		}
 		return columns, column{index: -1}, nil
 	}
@@ -117,41 +108,10 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		return nil, key, missing(o.Key, "for --key")
 	}
 	annotated := o.Declared.Only(keyParam.Type, signature.String) || o.Declared.Only(keyParam.Type, signature.Number)
-	if key = columns[i]; (key.typ == typeString || annotated) && typedBy[i] == "" {
+	if key = columns[i]; (key.typ == typeString || annotated) && !typed[i] {
 		key.typ = typeOf(keyParam.Type, o.Declared, 0)
 	}
 	return columns, key, nil
-}
-
-// otherTypes returns the types that a row's annotation allows for a field, in the forms that
-// don't convert a column: a map, an index such as [string], or a member of a union.
-func otherTypes(row signature.Type, name string, declared signature.Types, depth int) (types []signature.Type) {
-	if row = declared.Resolve(row); row.Kind == signature.Map && row.Exact != nil {
-		row = *row.Exact
-	}
-	switch row.Kind {
-	case signature.Map, signature.Record:
-		if i := slices.IndexFunc(row.Fields, func(f signature.Field) bool { return f.Name == name }); i >= 0 {
-			return []signature.Type{row.Fields[i].Type}
-		}
-		for pair := range slices.Chunk(row.Of, 2) {
-			if typeOf(pair[0], declared, 0) == typeString {
-				types = append(types, pair[1])
-			}
-		}
-	case signature.Union:
-		if depth > 1 { // a type alias may refer to itself
-			break
-		}
-		for _, one := range row.Of {
-			types = append(types, otherTypes(one, name, declared, depth+1)...)
-		}
-	}
-	return types
-}
-
-func (o *Options) excludesStrings(t signature.Type) bool {
-	return typeOf(t, o.Declared, 0) != typeString
 }
 
 // typeOf returns the column type for an annotation. It prefers typeString if the annotation
@@ -208,7 +168,7 @@ func (c *column) appendCell(b []byte, cell string) ([]byte, error) {
 		if v, ok := booleans[strings.ToLower(text)]; ok {
 			return codec.AppendBool(b, v), nil
 		}
-		err = errors.New("is not a boolean: true, false, yes, no, 1 or 0")
+		err = errors.New("is not a boolean: true, false, t, f, yes, no, 1 or 0")
 	case c.typ == typeJSON && c.required && text == "null":
 		err = errors.New("is null, but the method requires a value")
 	case c.typ == typeJSON:
@@ -237,7 +197,7 @@ func (c *column) String() string {
 	return fmt.Sprintf("column %q", c.name)
 }
 
-var booleans = map[string]bool{"true": true, "yes": true, "1": true, "false": false, "no": false, "0": false}
+var booleans = map[string]bool{"true": true, "t": true, "yes": true, "1": true, "false": false, "f": false, "no": false, "0": false}
 
 var (
 	decimalNumber = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)

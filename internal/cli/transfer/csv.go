@@ -6,220 +6,158 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // csvFile reads the data rows of a CSV file.
 type csvFile struct {
 	layout
-	reader  *csv.Reader
+	reader  *cellReader
 	limit   *io.LimitedReader // bounds the size of the current row
 	line    int               // line number of the most recent record
+	null    []bool            // which of its cells stand for a missing value
 	columns []column
-	names   map[string]bool // of the columns, in lower case
-	key     column          // the Options.Key column; index is -1 if there is none
+	key     column // the Options.Key column; index is -1 if there is none
 	from    int
 	options *Options
-	merges  int // the number of rows that looked like several
-}
 
-// mergeWarningsMax limits the warnings about rows that look like several.
-const mergeWarningsMax = 10
+	rowNumber int // the latest number in an unnamed first column; -1 before the first
+}
 
 func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	l, err := findLayout(sample, o)
 	if err != nil {
 		return nil, err
 	}
-	f := &csvFile{layout: l, limit: &io.LimitedReader{R: &quotedCRLF{Reader: file, options: o}}, from: max(o.From, l.headerLine+1), options: o}
-	o.foundHeader = l.headerLine
+	f := &csvFile{layout: l, limit: &io.LimitedReader{R: file, N: rowBytesMax}, from: max(o.From, l.headerLine+1), options: o, rowNumber: -1}
 	named := l // f.layout keeps the header as written, to recognize a repetition
 	named.header = slices.Clone(l.header)
 	f.handleApostrophes(l.headerLine, named.header)
+	if o.Quoting == QuotingBackslash {
+		for i, name := range named.header {
+			named.header[i] = unescape(name)
+		}
+	}
 	if f.columns, f.key, err = columnsOf(named, o); err != nil {
 		return nil, err
 	}
-	f.names = map[string]bool{}
-	for _, c := range f.columns {
-		f.names[strings.ToLower(c.name)] = true
-	}
-	if l.padded {
-		o.notef("the header has a space after each delimiter, so leading spaces are removed from all cells, except inside quotes")
-	}
-	if o.NoKey {
-		o.notef("--no-key has no effect on CSV")
-	}
-	isNumber := func(c column) bool { return c.typ == typeNumber || c.typ == typeInteger }
-	if o.Decimal != "" && !isNumber(f.key) && !slices.ContainsFunc(f.columns, isNumber) {
-		o.notef("--decimal has no effect, because no column is a number; pass --type COLUMN=number")
-	}
-	f.reader = l.reader(f.limit)
-	f.reader.ReuseRecord = true
-	return f.next, nil
+	f.reader = newCellReader(f.limit, &f.layout, o.Quoting)
+	f.reader.options = o
+	return f.next, f.reader.skipTitles()
 }
 
 func (f *csvFile) next() (Row, error) {
 	for {
-		f.limit.N = rowBytesMax
-		cells, err := f.reader.Read()
-		var syntax *csv.ParseError
-		switch {
-		case errors.As(err, &syntax):
-			f.line, err = syntax.StartLine, fmt.Errorf(`%w; a cell that contains " must be quoted, with each " doubled`, syntax.Err)
-		case err == nil:
-			f.line, _ = f.reader.FieldPos(0)
-		case errors.Is(err, io.EOF):
+		cells, err := f.read()
+		if err != nil {
 			return Row{}, err
-		default: // a read error: resume after the last row that was returned
-			return Row{}, &RowError{f.line + 1, err}
 		}
-		if f.limit.N == 0 {
-			return Row{}, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
-		}
-		if err == nil && f.line == f.headerLine {
-			f.warnIfMerged(cells)
-		}
-		if err == nil && f.line > f.headerLine && f.line < f.from && f.from <= f.lastLine(cells) {
-			f.options.notef("line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
-		}
-		reordered := err == nil && len(cells) > 1 && !f.repeatsHeader(cells) && f.hasHeaderNames(cells, equal)
-		if reordered && f.headerLine < f.line && f.line < f.from {
-			f.options.noteOncef("line %d, which is skipped, repeats the header in another order; all rows are read in the order of line %d", f.line, f.headerLine)
-		}
-		// Skip blank rows, and rows before the line where the import resumes. Do not skip a
-		// malformed row that extends past that line, such as one with an unclosed quote.
-		if f.line < f.from && (syntax == nil || syntax.Line < f.from) || err == nil && filled(cells) == 0 {
+		if f.skips(cells) {
 			continue
 		}
-		if err == nil && f.repeatsHeader(cells) {
-			f.options.noteOncef("line %d repeats the header, so it is skipped, like any later repetition", f.line)
+		f.warnIfAmbiguous(cells)
+		first := cells[0]
+		f.decode(cells)
+		if filled(cells) == 0 {
 			continue
 		}
-		if err == nil && cells[0] == "sep=" && filled(cells) == 1 {
-			f.options.noteOncef("line %d declares a delimiter, so it is skipped, like any later such line", f.line)
-			continue
-		}
-		if reordered {
-			err = fmt.Errorf("this row repeats the header in line %d in another order; import the files separately", f.headerLine)
-		}
-		var args []byte
-		if err == nil {
-			f.handleApostrophes(f.line, cells)
-			if args, err = f.args(cells); err != nil && isTotal(cells[0]) {
+		args, err := f.args(cells)
+		if err != nil {
+			if isTotal(first) {
 				err = fmt.Errorf("%w; if this row is a total, delete it", err)
 			}
-		}
-		if err != nil {
 			return Row{}, &RowError{f.line, err}
 		}
-		f.warnIfShifted(cells)
-		if isTotal(cells[0]) {
-			f.options.noteOncef("line %d, %q, looks like a total, and is imported like any other row; later cases are not listed", f.line, cells[0])
-		}
-		if f.hasHeaderNames(cells, strings.EqualFold) || f.resemblesHeader(cells) {
-			f.options.noteOncef("line %d looks like a header, and is imported like any other row; if it is one, import the files separately; later cases are not listed", f.line)
-		}
-		if slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\x00") }) {
-			f.options.noteOncef("line %d contains a NUL byte, which is imported as part of its cell; the file may be damaged; later cases are not listed", f.line)
-		}
-		if strings.HasPrefix(cells[0], bom) {
-			f.options.noteOncef("line %d starts with a byte order mark, which is imported as part of its first cell; were two files joined? Later cases are not listed", f.line)
-		}
-		if len(f.below) > 0 && f.line == f.below[0].line && startsWithUnits(f.below) {
-			f.options.notef("line %d looks like a row of units, and is imported like any other row; if it is one, delete it", f.line)
-		}
-		f.warnIfMerged(cells)
-		for i := range f.columns {
-			if c := &f.columns[i]; c.typ == typeJSON {
-				f.options.checkRepeatedKey(f.line, []byte(cells[c.index]))
-			}
-		}
+		f.warnIfAltered(cells)
 		return Row{f.line, args}, nil
 	}
 }
 
-// lastLine returns the line in which the current row ends.
-func (f *csvFile) lastLine(cells []string) int {
-	line := f.line
+// read returns the next record that starts at or after the line where the import begins.
+func (f *csvFile) read() ([]string, error) {
+	for {
+		f.limit.N = rowBytesMax
+		cells, line, err := f.reader.read()
+		syntax, malformed := errors.AsType[*csv.ParseError](err)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil, err
+		case err != nil && !malformed: // resume after the last row that was returned
+			return nil, &RowError{f.line + 1, err}
+		}
+		f.line = line
+		switch {
+		case f.limit.N == 0:
+			return nil, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
+		case malformed && syntax.Line >= f.from: // even if it starts earlier, as it may with an unclosed quote
+			return nil, &RowError{f.line, fmt.Errorf("%w; %s", syntax.Err, quotingAdvice)}
+		case f.line >= f.from:
+			return cells, nil
+		case f.line > f.headerLine && f.from <= f.line+lineBreaks(cells):
+			f.options.warn(diag.RowSkipped, "line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
+		}
+	}
+}
+
+const quotingAdvice = `a cell that contains " must be quoted, with each " doubled; if the file quotes no cells, pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text`
+
+func lineBreaks(cells []string) (n int) {
 	for _, cell := range cells {
-		line += strings.Count(cell, "\n")
+		n += strings.Count(cell, "\n")
 	}
-	return line
+	return n
 }
 
-// quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
-// drops its CR. It also warns of a line break there that crLines may have converted, and of a
-// lone CR elsewhere.
-type quotedCRLF struct {
-	io.Reader
-	options *Options
-	lines   int // the number of complete lines
-	quoted  bool
-	afterCR bool
-}
-
-func (r *quotedCRLF) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	for _, c := range p[:n] {
-		switch c {
-		case '"':
-			r.quoted = !r.quoted
-		case '\n':
-			switch r.lines++; {
-			case !r.quoted || r.lines < r.options.From:
-			case r.options.crLines:
-				r.options.noteOncef("line %d ends inside quotes; any CR there is imported as LF, whereas JSON Lines preserves it", r.lines)
-			case r.afterCR:
-				r.options.noteOncef("line %d ends with CRLF inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves them", r.lines)
-			}
-		}
-		if r.afterCR && !r.quoted && c != '\n' && c != '"' && r.lines+1 >= r.options.From {
-			r.options.noteOncef("line %d contains a CR, which is imported as part of its cell; does the file mix line ends? Later cases are not listed", r.lines+1)
-		}
-		r.afterCR = c == '\r'
+// skips reports whether a record belongs to the start of another file that was appended.
+func (f *csvFile) skips(cells []string) bool {
+	switch {
+	case f.repeatsHeader(cells):
+		f.options.warnOnce(diag.RowSkipped, "line %d repeats the header, so it is skipped, like any later repetition", f.line)
+	case cells[0] == "sep=" && filled(cells) == 1:
+		f.options.warnOnce(diag.RowSkipped, "line %d declares a delimiter, so it is skipped, like any later such line", f.line)
+	default:
+		return false
 	}
-	return n, err
+	return true
 }
 
-// warnIfMerged warns about a row that spans several lines, each of which has enough delimiters
-// to be a row. Two stray quotes in one column, such as inch marks, are valid CSV for a single
-// cell that holds all the rows between them.
-func (f *csvFile) warnIfMerged(cells []string) {
-	if f.merges > mergeWarningsMax || !slices.ContainsFunc(cells, func(cell string) bool { return strings.Contains(cell, "\n") }) {
+// decode replaces the cells of a record by their values, and sets f.null.
+func (f *csvFile) decode(cells []string) {
+	cells[0] = strings.TrimPrefix(cells[0], bom) // concatenated files can have one on any line
+	escaped := f.options.Quoting == QuotingBackslash
+	f.null = f.null[:0]
+	for i, cell := range cells {
+		null := cell != "" && cell == f.options.Null || escaped && cell == backslashNull
+		if null {
+			cells[i] = ""
+		} else if escaped {
+			cells[i] = unescape(cell)
+		}
+		f.null = append(f.null, null)
+	}
+	f.handleApostrophes(f.line, cells)
+	if f.header[0] == "" {
+		f.dropRowNumber(cells)
+	}
+}
+
+// dropRowNumber empties the unnamed first cell if it is a row number, as pandas and R write it.
+// Numbers that don't count the rows may be data, so they get a warning.
+func (f *csvFile) dropRowNumber(cells []string) {
+	n, err := strconv.Atoi(cells[0])
+	if err != nil || n < 0 {
 		return
 	}
-	delimiter, needed := string(f.delimiter), f.columns[len(f.columns)-1].index
-	lines, rows := strings.Split(strings.Join(cells, delimiter), "\n"), 0
-	for _, line := range lines {
-		if strings.TrimSpace(line) == "" {
-			continue
-		}
-		if strings.Count(line, delimiter) < needed {
-			return
-		}
-		rows++
+	startsCount := f.rowNumber < 0 && f.from > f.headerLine+1 || n <= 1 // each of several appended files starts over
+	if !startsCount && n != f.rowNumber+1 {
+		f.options.warnOnce(diag.RowAltered, "the first column has no name, so it is not imported; if %d in line %d is more than a row number, name the column in the header", n, f.line)
 	}
-	if rows < 2 {
-		return
-	}
-	if f.merges++; f.merges > mergeWarningsMax {
-		f.options.notef("line %d and possibly later lines also start rows that look like several", f.line)
-		return
-	}
-	f.options.notef(`lines %d to %d look like %d rows, but quotes join them, so they are imported as one; if a " is part of the text, quote its cell and double it`,
-		f.line, f.line+len(lines)-1, rows)
-}
-
-// warnIfShifted warns about a row that differs from the header in width, but only by empty cells at
-// its end. An unquoted delimiter causes that if the last column is empty.
-func (f *csvFile) warnIfShifted(cells []string) {
-	if len(cells) != len(f.header) && len(f.header) > 1 {
-		f.options.noteOncef("line %d has %d cells, but the header has %d; check that its cells are not shifted, as by an unquoted %q; later such rows are not listed",
-			f.line, len(cells), len(f.header), f.delimiter)
-	}
+	cells[0], f.rowNumber = "", n
 }
 
 // handleApostrophes removes the apostrophes that an export adds, or warns that they are
@@ -231,7 +169,57 @@ func (f *csvFile) handleApostrophes(line int, cells []string) {
 		case f.options.Apostrophes == ApostrophesStrip:
 			cells[i] = cell[1:]
 		case f.options.Apostrophes == "":
-			f.options.noteOncef("line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
+			f.options.warnOnce(diag.AmbiguousFile, "line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
+		}
+	}
+}
+
+// warnIfAmbiguous warns about a record that can be read in two ways, unless a flag has chosen one.
+func (f *csvFile) warnIfAmbiguous(cells []string) {
+	o := f.options
+	if o.HeaderLine == 0 && f.reordersHeader(cells) {
+		o.warnOnce(diag.AmbiguousFile, "line %d has the header's names in another order, and is imported as a row; if it starts another file, the rows below it get the wrong columns; otherwise pass --header-line %d",
+			f.line, f.headerLine)
+	}
+	if o.Quoting != "" {
+		return
+	}
+	tabs, quoted := f.delimiter == '\t', f.reader.quoting == QuotingCSV
+	for _, cell := range cells {
+		switch {
+		case cell == o.Null:
+		case tabs && !quoted && mayBeEscaped(cell):
+			o.warnOnce(diag.AmbiguousFile, "line %d: the backslashes in %.40s and similar cells are imported as text; if PostgreSQL or MySQL wrote the file, pass --quoting backslash, otherwise --quoting none", f.line, cell)
+		case cell == backslashNull && o.Null == "":
+			o.warnOnce(diag.AmbiguousFile, `line %d: \N is imported as text; pass --null '\N' if it stands for a missing value, otherwise --quoting csv`, f.line)
+		case f.mayBeUnquoted() && strings.Contains(cell, "\n") && f.mayBeSeveralRows(cells):
+			o.warnOnce(diag.AmbiguousFile, "quotes join lines %d to %d into one row; if the quotes are part of the text, pass --quoting none, otherwise --quoting csv", f.line, f.line+lineBreaks(cells))
+		}
+	}
+}
+
+// mayBeSeveralRows reports whether each line of a record is as wide as the header.
+func (f *csvFile) mayBeSeveralRows(cells []string) bool {
+	delimiter := string(f.delimiter)
+	for line := range strings.Lines(strings.Join(cells, delimiter)) {
+		if strings.Count(line, delimiter) != len(f.header)-1 {
+			return false
+		}
+	}
+	return true
+}
+
+// warnIfAltered warns about a row that is imported, but possibly not as it was meant.
+func (f *csvFile) warnIfAltered(cells []string) {
+	// The surplus cells are empty. An unquoted delimiter causes that if the last column is empty, but
+	// so does a program that ends every row with a delimiter.
+	if len(cells) > len(f.header) && len(f.header) > 1 && f.fitting > 1 {
+		f.options.warnOnce(diag.RowAltered, "line %d has %d cells, but the header has %d; an unquoted %q shifts the cells after it; later cases are not listed",
+			f.line, len(cells), len(f.header), f.delimiter)
+	}
+	for i := range f.columns {
+		if c := &f.columns[i]; c.typ == typeJSON {
+			f.options.checkRepeatedKey(f.line, []byte(cells[c.index]))
 		}
 	}
 }
@@ -246,6 +234,19 @@ func (f *csvFile) repeatsHeader(cells []string) bool {
 	return len(cells) > 1 && slices.EqualFunc(withoutEmptyEnd(cells), withoutEmptyEnd(f.header), func(cell, name string) bool { return columnName(cell) == name })
 }
 
+// reordersHeader reports whether cells, which don't repeat the header, have its names.
+func (f *csvFile) reordersHeader(cells []string) bool {
+	if len(cells) < 2 || !slices.Contains(f.header, columnName(cells[0])) { // spares most rows the copies
+		return false
+	}
+	var names []string
+	for _, cell := range withoutEmptyEnd(cells) {
+		names = append(names, columnName(cell))
+	}
+	slices.Sort(names)
+	return slices.Equal(names, slices.Sorted(slices.Values(withoutEmptyEnd(f.header))))
+}
+
 // withoutEmptyEnd removes the empty cells at the end of a row, whose number varies between files.
 func withoutEmptyEnd(cells []string) []string {
 	for len(cells) > 1 && strings.TrimSpace(cells[len(cells)-1]) == "" {
@@ -254,65 +255,41 @@ func withoutEmptyEnd(cells []string) []string {
 	return cells
 }
 
-// resemblesHeader reports whether cells has the names of at least half of the columns, as the
-// header of a similar file does. A single name counts only in its own column.
-func (f *csvFile) resemblesHeader(cells []string) bool {
-	inPlace, moved := 0, 0
-	for _, c := range f.columns {
-		if name := columnName(cells[c.index]); strings.EqualFold(name, c.name) {
-			inPlace++
-		} else if f.names[strings.ToLower(name)] {
-			moved++
+// checkCells rejects a row that does not fit the header, or is not UTF-8.
+func (f *csvFile) checkCells(cells []string) error {
+	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
+		return fmt.Errorf("too few cells: found %d, expected %d as in the header in line %d", len(cells), last.index+1, f.headerLine)
+	}
+	for i, cell := range cells {
+		switch unnamed := (i >= len(f.header) || f.header[i] == "") && strings.TrimSpace(cell) != ""; {
+		case unnamed && i == 0:
+			return fmt.Errorf("the first column has no name, but %.40q is not a row number; name that column in line %d, or remove it", cell, f.headerLine)
+		case unnamed:
+			return fmt.Errorf("cell %d, %.40q, has no name in the header in line %d; quote cells that contain %q, or pass --header-line if that is not the header",
+				i+1, cell, f.headerLine, f.delimiter)
+		case !utf8.ValidString(cell):
+			return fmt.Errorf("cell %d, %.40q, %w", i+1, cell, errNotUTF8)
 		}
 	}
-	same := inPlace + moved
-	return 2*same >= len(f.columns) && (inPlace > 0 || moved > 1)
+	return nil
 }
 
-// hasHeaderNames reports whether cells are the header's names in any order. The rows below
-// such a header would be imported with their columns swapped.
-func (f *csvFile) hasHeaderNames(cells []string, same func(a, b string) bool) bool {
-	cells = withoutEmptyEnd(cells)
-	if len(cells) != len(withoutEmptyEnd(f.header)) {
-		return false
-	}
-	matches := func(cell string) func(string) bool {
-		return func(name string) bool { return same(columnName(cell), name) }
-	}
-	if !slices.ContainsFunc(f.header, matches(cells[0])) { // spares most rows the copy
-		return false
-	}
-	unmatched := slices.Clone(f.header)
-	for _, cell := range cells {
-		i := slices.IndexFunc(unmatched, matches(cell))
-		if i < 0 {
-			return false
-		}
-		unmatched = slices.Delete(unmatched, i, i+1)
-	}
-	return true
+// omits reports whether a column is left out of the current row's table.
+func (f *csvFile) omits(c *column, cells []string) bool {
+	return f.null[c.index] || c.omits(cells[c.index])
 }
-
-func equal(a, b string) bool { return a == b }
 
 func (f *csvFile) args(cells []string) (b []byte, err error) {
-	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
-		return nil, fmt.Errorf("too few cells: found %d, expected %d as in the header in line %d", len(cells), last.index+1, f.headerLine)
+	if err := f.checkCells(cells); err != nil {
+		return nil, err
 	}
 	size, present := 0, 0
-	for i, cell := range cells {
-		if (i >= len(f.header) || f.header[i] == "") && strings.TrimSpace(cell) != "" {
-			return nil, fmt.Errorf("cell %d, %.40q, has no name in the header in line %d; quote cells that contain %q, or pass --header-line if that is not the header",
-				i+1, cell, f.headerLine, f.delimiter)
-		}
-		if !utf8.ValidString(cell) {
-			return nil, fmt.Errorf("cell %d, %.40q, %w", i+1, cell, errNotUTF8)
-		}
-		size += len(cell)
-	}
 	for i := range f.columns {
-		if c := &f.columns[i]; !c.omits(cells[c.index]) {
-			present, size = present+1, size+len(c.name)+16
+		switch c := &f.columns[i]; {
+		case !f.omits(c, cells):
+			present, size = present+1, size+len(c.name)+len(cells[c.index])+16
+		case c.required:
+			return nil, fmt.Errorf("%v is null, but the method requires a value", c)
 		}
 	}
 	b = make([]byte, 0, size+32)
@@ -325,11 +302,21 @@ func (f *csvFile) args(cells []string) (b []byte, err error) {
 	}
 	b = codec.AppendMapLen(b, present)
 	for i := range f.columns {
-		if c := &f.columns[i]; err == nil && !c.omits(cells[c.index]) {
-			b, err = c.appendCell(codec.AppendString(b, c.name), cells[c.index])
+		if c := &f.columns[i]; !f.omits(c, cells) {
+			if b, err = c.appendCell(codec.AppendString(b, c.name), cells[c.index]); err != nil {
+				return nil, withNullAdvice(err, cells[c.index])
+			}
 		}
 	}
-	return b, err
+	return b, nil
+}
+
+// withNullAdvice adds advice to the error about a cell that some programs write for a missing value.
+func withNullAdvice(err error, cell string) error {
+	if !slices.Contains([]string{backslashNull, "NULL", "NA", "NaN", "N/A", "#N/A", "n/a"}, cell) {
+		return err
+	}
+	return fmt.Errorf("%w; if it stands for a missing value, pass --null '%s'", err, cell)
 }
 
 var errNotUTF8 = errors.New(`is not UTF-8; save the file as "CSV UTF-8", or convert it with iconv`)

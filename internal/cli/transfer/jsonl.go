@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
@@ -75,8 +76,6 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	if exported {
 		row = value
 		fields, _ = value.(map[string]any)
-	} else if o.NoKey {
-		o.noteOncef("--no-key has no effect on line %d, which is not from an export; later cases are not listed", line)
 	}
 	switch column := fields[o.Key]; {
 	case o.Key == "" && (!exported || o.NoKey):
@@ -84,7 +83,7 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 	case o.Key == "" && len(o.Params) == 1 && o.Params[0].Name != "...":
 		isPosition := key == float64(line) && row != true // a set has its members as keys
 		if !isPosition && !o.keyIsAField(key, fields) {
-			o.noteOncef("%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
+			o.warnOnce(diag.RowAltered, "%s has only one parameter, so the exported keys are not imported; --no-key confirms that", o.Method)
 		}
 		return typedArgs(o, row)
 	case exported && (o.Key == "" || o.Key == keyField || o.Key == keyColumn):
@@ -92,11 +91,10 @@ func jsonArgs(line int, text []byte, o *Options) ([]byte, error) {
 		return nil, fmt.Errorf("the row has no field %q (required by --key)", o.Key)
 	default:
 		if exported && !o.keyIsAField(key, fields) {
-			o.noteOncef("--key %s replaces the exported keys, which are not imported; omit --key to keep them", o.Key)
+			o.warnOnce(diag.RowAltered, "--key %s replaces the exported keys, which are not imported; omit --key to keep them", o.Key)
 		}
 		key = column
 	}
-	o.foundExport = exported
 	return typedArgs(o, key, row)
 }
 
@@ -113,17 +111,6 @@ func (o *Options) keyIsAField(key any, fields map[string]any) bool {
 	}
 	o.keyFields = slices.DeleteFunc(o.keyFields, func(name string) bool { return fields[name] != key })
 	return len(o.keyFields) > 0
-}
-
-// declaresNumber reports whether a parameter, or one of its fields, is annotated as a number.
-func (o *Options) declaresNumber() bool {
-	isNumber := func(f signature.Field) bool {
-		typ := typeOf(f.Type, o.Declared, 0)
-		return typ == typeNumber || typ == typeInteger
-	}
-	return slices.ContainsFunc(o.Params, func(p signature.Field) bool {
-		return isNumber(p) || slices.ContainsFunc(o.Declared.Resolve(p.Type).Fields, isNumber)
-	})
 }
 
 // typedArgs encodes args after converting them, and any fields of a table argument, to

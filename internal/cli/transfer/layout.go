@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 const (
@@ -40,11 +43,14 @@ type record struct {
 	cells []string
 }
 
-func (l *layout) reader(file io.Reader) *csv.Reader {
+func (l *layout) csvReader(file io.Reader) *csv.Reader {
 	r := csv.NewReader(file)
 	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = l.delimiter, -1, l.padded
 	return r
 }
+
+// mayBeUnquoted reports whether the delimiter is one that databases write without quoting the cells.
+func (l *layout) mayBeUnquoted() bool { return l.delimiter == '\t' || l.delimiter == '|' }
 
 // separatorLine matches the "sep=" line with which Excel declares the delimiter.
 var separatorLine = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
@@ -61,7 +67,7 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 	var all []layout
 	for _, delimiter := range candidates {
 		l := layout{delimiter: delimiter}
-		l.findHeader(l.records(sample, firstLine), o)
+		l.findHeader(l.records(sample, firstLine, o), o)
 		if delimiter == '\t' && o.Tabs && len(l.header) > 1 {
 			return l, l.check(sample, o)
 		}
@@ -74,9 +80,12 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 			return best, err
 		}
 	}
+	if o.Tabs && len(best.header) == 1 && len(candidates) > 1 {
+		best = all[strings.Index(delimiters, "\t")]
+	}
 	endsInDelimiter := func(r record) bool { return len(r.cells) > 1 && filled(r.cells[1:]) == 0 }
 	if len(best.header) == 1 && len(candidates) > 1 && slices.ContainsFunc(best.below, endsInDelimiter) {
-		o.notef("the header has one column, but %q in the rows is taken as a delimiter and removed; pass another --delimiter to keep it", best.delimiter)
+		o.warn(diag.AmbiguousFile, "the header has one column, but %q in the rows is taken as a delimiter and removed; pass another --delimiter to keep it", best.delimiter)
 	}
 	return best, best.check(sample, o)
 }
@@ -90,8 +99,8 @@ func (l *layout) checkRival(other *layout, o *Options) error {
 	case !plausible || other.delimiter == l.delimiter || other.delimiter == ',':
 	case l.delimiter == ',' && other.fitting == l.fitting && (other.delimiter == '\t' || other.delimiter == ';' && len(other.header) == len(l.header)):
 		return fmt.Errorf("the delimiter may be %q or %q; pass --delimiter", l.delimiter, other.delimiter)
-	default:
-		o.notef("the delimiter is taken to be %q, but may be %q; pass --delimiter to choose", l.delimiter, other.delimiter)
+	case other.headerLine == l.headerLine: // otherwise only the cells have it, as in a column of tags
+		o.warn(diag.AmbiguousFile, "the delimiter is taken to be %q, but may be %q; pass --delimiter to choose", l.delimiter, other.delimiter)
 	}
 	return nil
 }
@@ -106,16 +115,20 @@ func (l *layout) betterThan(other *layout) bool {
 }
 
 // records parses the sample leniently, starting at firstLine.
-func (l *layout) records(sample []byte, firstLine int) (records []record) {
-	r := l.reader(bytes.NewReader(sample))
-	for r.LazyQuotes = true; len(records) < sampleRecords; {
-		cells, err := r.Read()
-		if err != nil || len(sample) == sampleBytes && r.InputOffset() == sampleBytes { // the sample may end in the middle of this record
+func (l *layout) records(sample []byte, firstLine int, o *Options) (records []record) {
+	r := newCellReader(bytes.NewReader(sample), l, cmp.Or(o.Quoting, QuotingCSV))
+	r.lenient = true
+	for len(records) <= sampleRecords {
+		cells, line, err := r.read()
+		if err != nil {
 			break
 		}
-		if line, _ := r.FieldPos(0); line >= firstLine && filled(cells) > 0 {
+		if line >= firstLine && filled(cells) > 0 {
 			records = append(records, record{line, cells})
 		}
+	}
+	if len(records) > sampleRecords || len(records) > 0 && len(sample) == sampleBytes { // the sample may end in the middle of the last record
+		records = records[:len(records)-1]
 	}
 	return records
 }
@@ -163,8 +176,20 @@ func (l *layout) take(records []record, at int) bool {
 	return true
 }
 
-// dataCell matches a number, date, time, email address or URL, none of which is a likely column name.
-var dataCell = regexp.MustCompile(`^([-+]?\d[-\d.,:/ TZ]*|\S+@\S+\.\w+|\w+://\S+)$`)
+var (
+	// dataCell matches a number, date, time, email address or URL, none of which is a likely column name.
+	dataCell = regexp.MustCompile(`^([-+]?\d[-\d.,:/ TZ]*|\S+@\S+\.\w+|\w+://\S+)$`)
+	// period matches a year or a month, which name the columns of a pivot table.
+	period = regexp.MustCompile(`^(19|20)\d\d(-\d\d)?$`)
+)
+
+// warnIfHeaderIsData warns if the file may have no header, as sqlite3 and psql write it by default.
+func (l *layout) warnIfHeaderIsData(o *Options) {
+	i := slices.IndexFunc(l.header, func(name string) bool { return dataCell.MatchString(name) && !period.MatchString(name) })
+	if i >= 0 && o.HeaderLine == 0 {
+		o.warn(diag.AmbiguousFile, "line %d is taken as the header, so %.40q names a column; add a header row, or pass --header-line %[1]d", l.headerLine, l.header[i])
+	}
+}
 
 // check rejects an implausible header, and tells the user about skipped title rows.
 func (l *layout) check(sample []byte, o *Options) error {
@@ -177,6 +202,9 @@ func (l *layout) check(sample []byte, o *Options) error {
 		return errors.New("the input is empty; CSV needs a header row")
 	case !utf8.ValidString(strings.Join(l.header, " ")):
 		return fmt.Errorf("the header in line %d %w", l.headerLine, errNotUTF8)
+	case o.Quoting == "" && o.From == 0 && l.mixesQuoting(sample):
+		return errors.New("some cells are in quotes, but others contain a quote without being quoted; if the quotes are part of the text, " +
+			"pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text; otherwise pass --quoting csv")
 	case o.HeaderLine != 0:
 		return nil
 	case decimalNumber.MatchString(l.header[0]):
@@ -184,13 +212,24 @@ func (l *layout) check(sample []byte, o *Options) error {
 	case len(l.header) == 1 && l.detached && l.header[0] != o.Key:
 		return fmt.Errorf("line %d may be a title or the header; pass --header-line", l.headerLine)
 	}
-	if i := slices.IndexFunc(l.header, dataCell.MatchString); i >= 0 {
-		o.notef("line %d is taken as the header and not imported, but %.40q looks like data; add a header row, or pass --header-line %[1]d", l.headerLine, l.header[i])
-	}
 	for _, title := range l.titles {
-		o.notef("line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine)
+		o.warn(diag.RowSkipped, "line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine)
 	}
 	return nil
+}
+
+// mixesQuoting reports whether a file seems quoted at first, but the sample goes on to refute
+// that. The rows up to there would be imported without their quotes.
+func (l *layout) mixesQuoting(sample []byte) bool {
+	r := newCellReader(bytes.NewReader(sample), l, "")
+	if !l.mayBeUnquoted() || r.skipTitles() != nil {
+		return false
+	}
+	for {
+		if _, _, err := r.read(); err != nil {
+			return errors.Is(err, csv.ErrBareQuote)
+		}
+	}
 }
 
 func columnName(cell string) string { return strings.TrimSpace(strings.TrimPrefix(cell, bom)) }

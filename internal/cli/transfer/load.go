@@ -7,7 +7,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -107,9 +106,6 @@ type Loader struct {
 	// Earlier is the number of rows in Applied that an earlier run applied, and whose results
 	// the cluster no longer has. Refused can't include them.
 	Earlier int
-
-	// Whether any call returned no result, or a result that is no refusal.
-	sawNothing, sawAcceptance atomic.Bool
 
 	matched  bool // the cluster has run a row, or recognised it as the earlier run's
 	session  uint64
@@ -295,33 +291,16 @@ func (l *Loader) isRefusal(r client.Result, err error) bool {
 	if err != nil || l.OnRefusal == RefusalIgnore {
 		return false
 	}
-	switch {
-	case l.OnRefusal == refusalWithReason:
-		return hasReason(r.Values) && refuses(r.Values, l.Returns)
-	case refuses(r.Values, l.Returns):
-		return true
-	case onlyNils(r.Values):
-		l.sawNothing.Store(true)
-	default:
-		l.sawAcceptance.Store(true)
+	if l.OnRefusal == refusalWithReason && !hasReason(r.Values) {
+		return false
 	}
-	return false
+	return refuses(r.Values, l.Returns)
 }
 
 // MayRefuse reports whether the method is expected to refuse rows through its results.
 func (l *Loader) MayRefuse() bool {
 	declaresNone := len(l.Returns) == 1 && succeedsWithNil(l.Returns) || l.OnRefusal == refusalWithReason
 	return l.OnRefusal != RefusalIgnore && (!declaresNone || l.Refused.Count > 0)
-}
-
-// MixedResults reports whether the method returned a result for some rows and none for others.
-// Those may be refusals by a bare return, which Refused includes only for an annotated method.
-func (l *Loader) MixedResults() bool { return l.sawNothing.Load() && l.sawAcceptance.Load() }
-
-// OnlyEmptyResults reports whether the method has returned nothing for every row, although its
-// annotations don't say that it would.
-func (l *Loader) OnlyEmptyResults() bool {
-	return len(l.Returns) == 0 && l.sawNothing.Load() && !l.sawAcceptance.Load() && l.Refused.Count == 0
 }
 
 // attemptTimeout returns the timeout of one attempt, which leaves time to try other nodes.

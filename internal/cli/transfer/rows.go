@@ -1,9 +1,9 @@
 // Package transfer implements `syncsh import` and `syncsh export`, which move rows between
 // files and a cluster in constant memory.
 //
-// NewRows turns CSV or JSON Lines into call arguments. It does not guess at ambiguous
-// input, but fails with the line number and the flag that resolves the ambiguity. A Loader
-// makes the calls in order, exactly once each. Export writes a table.
+// NewRows turns CSV or JSON Lines into call arguments. For ambiguous input it fails or warns,
+// with the line number and the flag that resolves the ambiguity. A Loader makes the calls in
+// order, exactly once each. Export writes a table.
 package transfer
 
 import (
@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
@@ -42,7 +43,9 @@ type Options struct {
 
 	// For CSV:
 	Delimiter   rune
-	Tabs        bool // the file is named *.tsv, so a tab in the header makes that the delimiter
+	Tabs        bool   // the file is named *.tsv, so a tab in the header makes that the delimiter
+	Quoting     string // one of QuotingNames; if empty, QuotingCSV, but see cellReader
+	Null        string // a cell with this text has no value
 	HeaderLine  int
 	Types       map[string]string // column name to one of TypeNames
 	Apostrophes string            // ApostrophesKeep or ApostrophesStrip; if empty, they are kept with a warning
@@ -53,34 +56,26 @@ type Options struct {
 	Params   []signature.Field
 	Declared signature.Types
 
-	// Note, if set, receives warnings.
-	Note func(text string)
+	// Warn, if set, receives warnings.
+	Warn func(diag.Diagnostic)
 
-	noted       map[string]bool // the warnings that isFirst has seen
-	keyFields   []string        // see keyIsAField
-	foundHeader int             // the line of the CSV header, or 0
-	crLines     bool            // the lines end with a carriage return alone
-	foundExport bool            // the latest JSON row is an exported entry, whose key is passed too
+	warned    map[string]bool // the formats that warnOnce has seen
+	keyFields []string        // see keyIsAField
+	crLines   bool            // the lines end with a carriage return alone
 }
 
-func (o *Options) notef(format string, args ...any) {
-	if o.Note != nil {
-		o.Note(fmt.Sprintf(format, args...))
+func (o *Options) warn(code diag.Code, format string, args ...any) {
+	if o.Warn != nil {
+		o.Warn(diag.New(code, format, args...))
 	}
 }
 
-// noteOncef is like notef, for a warning that many rows may cause. It reports only the first.
-func (o *Options) noteOncef(format string, args ...any) {
-	if o.isFirst(format) {
-		o.notef(format, args...)
+// warnOnce is like warn, for a warning that many rows may cause. It reports only the first.
+func (o *Options) warnOnce(code diag.Code, format string, args ...any) {
+	if !o.warned[format] {
+		o.warned[format] = true
+		o.warn(code, format, args...)
 	}
-}
-
-// isFirst reports whether a warning occurs for the first time, and records that it has.
-func (o *Options) isFirst(warning string) bool {
-	first := !o.noted[warning]
-	o.noted[warning] = true
-	return first
 }
 
 // Row holds the arguments of one call.
@@ -105,7 +100,7 @@ var errRowSize = fmt.Errorf("the row is larger than %d MiB", rowBytesMax>>20)
 
 // NewRows returns an iterator over the rows of file.
 func NewRows(file io.Reader, o Options) (Rows, error) {
-	o.noted = map[string]bool{}
+	o.warned = map[string]bool{}
 	text, err := textfile.NewReader(file)
 	if err != nil {
 		return nil, err
@@ -131,13 +126,14 @@ func NewRows(file io.Reader, o Options) (Rows, error) {
 		}
 		return checked(rows, input, &o), nil
 	}
-	if len(o.Types) > 0 || o.Delimiter != 0 || o.HeaderLine != 0 || o.Apostrophes != "" {
-		return nil, errors.New("--type, --delimiter, --header-line and --apostrophes apply only to CSV, but the input is JSON Lines")
-	}
-	if o.Decimal != "" && !o.declaresNumber() {
-		o.notef("--decimal has no effect, because no annotation of the method declares a number")
+	if o.hasCSVOptions() {
+		return nil, errors.New("--type, --delimiter, --quoting, --null, --header-line and --apostrophes apply only to CSV, but the input is JSON Lines")
 	}
 	return checked(jsonRows(input, &o), input, &o), nil
+}
+
+func (o *Options) hasCSVOptions() bool {
+	return len(o.Types) > 0 || o.Delimiter != 0 || o.Quoting != "" || o.Null != "" || o.HeaderLine != 0 || o.Apostrophes != ""
 }
 
 // firstLine truncates text one byte past the first carriage return.

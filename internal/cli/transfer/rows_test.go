@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
@@ -90,6 +91,21 @@ func TestRows(t *testing.T) {
 		{"PK\x03\x04", Options{}, "! input is a workbook"},
 		{"", Options{Format: CSV}, "! the input is empty"},
 		{"", Options{}, ""},
+		{"email\nann\nemail\n", Options{}, `[{"email":"ann"}] [{"email":"email"}]`},
+		{"id,n\n\ufeffa,1\n", Options{}, `[{"id":"a","n":"1"}]`},
+		{"en,de\nde,en\n", Options{}, `[{"en":"de","de":"en"}]`},
+
+		{"\"\",\"a\",\"n\"\n\"1\",\"x\",NA\n\"2\",NA,3\n", Options{Types: number.Types, Null: "NA"}, `[{"a":"x"}] [{"n":3}]`}, // as R's write.csv
+		{"\"\",\"n\"\n\"1\",NA\n", number, `! line 2: column "n": "NA" is not a number; enter a number, or leave it empty if the method does not require it; if it stands for a missing value, pass --null 'NA'`},
+		{",n\nann,1\n", Options{}, `! line 2: the first column has no name, but "ann" is not a row number; name that column`},
+		{"a\tb\n\"Al\" Lee\t\"x\"\n", Options{}, `[{"a":"\"Al\" Lee","b":"\"x\""}]`},
+		{"a\tb\n1\t2\n\"x\ny\"\t3\n4\n", Options{}, `[{"a":"1","b":"2"}] [{"a":"x\ny","b":"3"}] ! line 5: too few cells`},
+		{"a\tb\n1\t\"x\"\n2\t5\" nail\n", Options{}, "! some cells are in quotes, but others contain a quote"},
+		{"a\tb\n1\t\"x\"\n2\t5\" nail\n", Options{Quoting: QuotingNone}, `[{"a":"1","b":"\"x\""}] [{"a":"2","b":"5\" nail"}]`},
+		{"a\tb\n1\t5\" nail\n", Options{Quoting: QuotingCSV}, `! line 2: bare "`},
+		{"Sizes in \"\n\na\tb\n1\t\"x\"\n", Options{}, `[{"a":"1","b":"x"}]`},
+		{"name\n5\" nail, steel\n", Options{Tabs: true}, `[{"name":"5\" nail, steel"}]`},
+		{"a\tb\nx\\\ty\\\\\tp\\\nq\\0\n3\n", Options{Quoting: QuotingBackslash}, `[{"a":"x\ty\\","b":"p\nq\u0000"}] ! line 4: too few cells`}, // as MySQL's INTO OUTFILE
 
 		{"a,n\nx, -1.5\nx,\n", number, `[{"a":"x","n":-1.5}] [{"a":"x"}]`},
 		{"a;n\nx;1,5\nx;1.234\n", number, `[{"a":"x","n":1.5}] ! line 3: column "n": "1.234" may have a decimal or a thousands separator`},
@@ -106,6 +122,7 @@ func TestRows(t *testing.T) {
 		{"id,n\n1,2\n", annotated("string|number"), `["1",{"id":"1","n":2}]`},
 		{"id,n\n1,1.2E+15\n", annotated("string"), `! line 2: column "n": "1.2E+15" is in scientific notation`},
 		{"id,n\n1,\n", annotated("string"), `! line 2: column "n" is empty`},
+		{"id,n\n1,NULL\n", func() Options { o := annotated("string"); o.Null = "NULL"; return o }(), `! line 2: column "n" is null`},
 		{"ID,N\n1,2\n", annotated("string"), `["1",{"id":"1","n":2}]`},
 		{"id,m\n1,2\n", annotated("string"), `! no column "n" for the method's parameter row`},
 
@@ -136,24 +153,43 @@ func TestRows(t *testing.T) {
 
 func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 	checkNotes(t, Options{}, map[string]string{
-		"last, first;price, EUR\nLee, Ann;1,50\n": "the delimiter is taken to be ',', but may be ';'",
-		"id,lat|lon\n1,2|3\n":                     "the delimiter is taken to be ',', but may be '|'",
-		"id;name;price, EUR\n1;tea;1,50\n":        "",
-		"id,\"a;b\"\n1,\"2;3\"\n":                 "",
-		"ann,100\nbob,200\n":                      `line 1 is taken as the header and not imported, but "100" looks like data`,
-		"ann@x.org,Ann\nbob@x.org,Bob\n":          `line 1 is taken as the header`,
-		"ann,2024-01-01\nbob,2024-01-02\n":        `line 1 is taken as the header`,
-		"name,2nd line\nann,x\n":                  "",
+		"last, first;price, EUR\nLee, Ann;1,50\n":          "the delimiter is taken to be ',', but may be ';'",
+		"id,lat|lon\n1,2|3\n":                              "the delimiter is taken to be ',', but may be '|'",
+		"id;name;price, EUR\n1;tea;1,50\n":                 "",
+		"id,\"a;b\"\n1,\"2;3\"\n":                          "",
+		"ann,100\nbob,200\n":                               `line 1 is taken as the header, so "100" names a column`,
+		"ann@x.org,Ann\nbob@x.org,Bob\n":                   `line 1 is taken as the header`,
+		"ann,2024-01-01\nbob,2024-01-02\n":                 `line 1 is taken as the header`,
+		"name,2nd line\nann,x\n":                           "",
+		"country,2025,2026\nChile,1,2\n":                   "",
+		"id,tags\na,x|y\nb,y|z\n":                          "",
+		"id,tags\na,x;y\nb,y;z\n":                          "",
+		"name,weight\n,kg\nann,61\nTotal,61\n":             "",
+		"id, name\n1, ann\n":                               "",
+		"id,name\n1,ann,\n2,bob,\n":                        "",
+		"id,name,note\n1,ann,\n2,Lee, Bob,\n":              "line 3 has 4 cells, but the header has 3",
+		"id,address\n1,\"Flat 2, Mill Lane\nLeeds, UK\"\n": "",
+		"en,de\nde,en\n":                                   "line 2 has the header's names in another order",
+		",name\n0,ann\n1,bob\n2,cy\n":                      "",
+		",name\n1,ann\n2,bob\n7,cy\n":                      "the first column has no name, so it is not imported; if 7 in line 4",
+		"id\tsize\n1\t\"5\n2\t7\"\n":                       "quotes join lines 2 to 3 into one row",
+		"id\tsize\n1\t5\" nail\r\n2\t\r\n":                 "",
+		"id\tpath\n1\tC:\\Users\\tom\n":                    "",
+		"id\tpath\n1\ta\\tb\n":                             `line 2: the backslashes in a\tb`,
+		"id,name\n1,\\N\n":                                 `line 2: \N is imported as text; pass --null`,
 	})
 }
 
-// In a single column, the header's name may be a value, so the row is kept.
-func TestRepeatedHeaderOfOneColumn(t *testing.T) {
-	checkNotes(t, Options{}, map[string]string{
-		"email\nann@x.org\nemail\nbob@x.org\n": "line 3 looks like a header, and is imported",
-		"email\nann@x.org\nEmail\nbob@x.org\n": "line 3 looks like a header, and is imported",
-		"email\nann@x.org\nbob@x.org\n":        "",
-	})
+// A flag that chooses one reading of a file ends the warning about the other.
+func TestFlagsSettleDoubts(t *testing.T) {
+	checkNotes(t, Options{HeaderLine: 1}, map[string]string{"en,de\nde,en\n": "", "ann,100\nbob,200\n": ""})
+	checkNotes(t, Options{Key: "id"}, map[string]string{"id,2026-01-01\na,1\n": ""})
+	checkNotes(t, Options{Delimiter: ','}, map[string]string{"id,lat|lon\n1,2|3\n": ""})
+	checkNotes(t, Options{Null: `\N`}, map[string]string{"id,name\n1,\\N\n": ""})
+	checkNotes(t, Options{From: 3}, map[string]string{",name\n6,ann\n7,bob\n8,cy\n": ""})
+	for _, quoting := range QuotingNames {
+		checkNotes(t, Options{Quoting: quoting}, map[string]string{"id\tsize\n1\t\"5\n2\t7\"\n3\t\\N\n": ""})
+	}
 }
 
 // checkNotes reads each file, whose notes must start with the given text. If that is empty,
@@ -162,35 +198,12 @@ func checkNotes(t *testing.T, o Options, files map[string]string) {
 	t.Helper()
 	for file, want := range files {
 		var got string
-		o.Note = func(text string) { got += text }
+		o.Warn = func(d diag.Diagnostic) { got += d.Text }
 		rows := readRows(strings.NewReader(file), o)
 		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}
-}
-
-func TestRowOfUnitsIsNoted(t *testing.T) {
-	const units = "line 2 looks like a row of units"
-	checkNotes(t, Options{}, map[string]string{
-		"name,weight,height\n,kg,cm\nann,61.5,170\nbob,80,\ncy,70,181\n": units,
-		"time;speed\ns;m/s\n0;1,5\n1;2,5\n":                              units,
-		"day,rain\nyyyy-mm-dd,l/m2\n2026-01-01,3\n2026-01-02,0\n":        units,
-		"name,price\n[-],[€]\ntea,3\ncake,4\n":                           units,
-		"name,price\nUnit,EUR\ntea,3\ncake,4\n":                          units,
-		"name,price\n-----,-----\ntea,3\ncake,4\n":                       units,
-
-		"name,price\nwater,free\ntea,3\ncake,4\n": "",
-		"name,price\nwater,\ntea,3\ncake,4\n":     "",
-		"x,y\nNaN,N/A\n1,2\n3,4\n":                "",
-		"x,y\n0,none\n1,2\n3,4\n":                 "",
-		"x,y\n,5\n1,2\n3,4\n":                     "",
-		"x,y\n$1,<5\n1,2\n3,4\n":                  "",
-		"size,code\nXL,b\n42,1\nS,c\n":            "",
-		"size\nXL\n42\n44\n":                      "",
-		"a,b\nx,y\n1,2\n":                         "",
-	})
-	checkNotes(t, Options{From: 3}, map[string]string{"time,speed\ns,m/s\n0,1\n1,2\n": ""})
 }
 
 func TestNullInArrayIsNoted(t *testing.T) {
@@ -218,7 +231,7 @@ func (endlessReader) Read(p []byte) (int, error) {
 }
 
 func TestRowSizeIsBounded(t *testing.T) {
-	for _, start := range []string{"a,b\n1,\"", "{}\n{"} {
+	for _, start := range []string{"a,b\n1,\"", "a\tb\n1\t", "{}\n{"} {
 		if got, want := readRows(io.MultiReader(strings.NewReader(start), endlessReader{}), Options{}), fmt.Sprint("! line 2: ", errRowSize); !strings.Contains(got, want) {
 			t.Errorf("%q: %.200s", start, got)
 		}

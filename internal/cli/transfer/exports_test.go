@@ -1,0 +1,73 @@
+package transfer
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+)
+
+// readExport reads a file in testdata/exports like readRows. Any warning is appended as an error.
+func readExport(t *testing.T, name string, o Options) string {
+	content, err := os.ReadFile(filepath.Join("testdata", "exports", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var warnings string
+	o.Warn = func(d diag.Diagnostic) { warnings += " ! " + d.Text }
+	rows := readRows(bytes.NewReader(content), o)
+	return rows + warnings
+}
+
+// decodeRows decodes a result of readRows, so that the order of fields does not matter.
+func decodeRows(text string) (rows []any) {
+	for d := json.NewDecoder(strings.NewReader(text)); d.More(); {
+		var row any
+		if err := d.Decode(&row); err != nil {
+			return append(rows, text)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// The files were written by sqlite3 3.40, psql 15, pandas 1.5 and LibreOffice 7.4; see write.sh.
+// Each yields the rows of clean.csv without a warning.
+func TestExportsOfOtherPrograms(t *testing.T) {
+	method := command.Method{Params: []string{"id", "row"}, Doc: "@param row {name: string, qty?: integer, price?: number, active: boolean}"}
+	options := Options{Key: "id", Params: signature.Of(method).Params}
+	want := decodeRows(`["a",{"id":"a","name":"5\" nail","qty":100,"price":0.25,"active":true,"note":"Zoë, Ltd; \"Z\""}]
+		["b",{"id":"b","name":"washer","price":1234.5,"active":false,"note":"\"quoted\""}]
+		["c",{"id":"c","name":"3\" screw","qty":-7,"active":true,"note":"C:\\new\\table"}]`)
+	for name, quoting := range map[string]string{
+		"clean.csv": "", "libreoffice.csv": "", "libreoffice.tsv": "", "pandas.csv": "", "pandas.jsonl": "", "pandas.tsv": "",
+		"psql.csv": "", "sqlite.csv": "", "sqlite.txt": "",
+		// In these two, only the program that wrote the file tells what a backslash means.
+		"psql.tsv": QuotingBackslash, "sqlite.tsv": QuotingNone,
+	} {
+		o := options
+		if quoting != "" {
+			if got := readExport(t, name, o); !strings.Contains(got, "--quoting "+quoting) {
+				t.Errorf("%s: no advice to pass --quoting %s in %s", name, quoting, got)
+			}
+		}
+		o.Quoting = quoting
+		if got := readExport(t, name, o); !reflect.DeepEqual(decodeRows(got), want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestEscapesOfPostgreSQL(t *testing.T) {
+	const want = `[{"text":"a\tb\r\nc\\","literal":"\\N"}]`
+	if got := readExport(t, "psql-escapes.tsv", Options{Quoting: QuotingBackslash}); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
