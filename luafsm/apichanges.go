@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
@@ -15,61 +16,113 @@ import (
 // A codeChange holds the code without and with a deploy.
 type codeChange struct {
 	before, after Outline
+	affected      map[string]bool // the changed scripts, and those that require them
 	results       signature.Matcher
+}
+
+func newCodeChange(before, after Outline) *codeChange {
+	var changed []string
+	for _, s := range after.Scripts() {
+		if old, _ := before.code.source(s.Name); old != s.Source {
+			changed = append(changed, s.Name)
+		}
+	}
+	return &codeChange{before: before, after: after, affected: after.requirers(changed...)}
+}
+
+// keeps reports whether the deploy leaves the methods of the named definition alone. Not comparing
+// those keeps the cost of a dry run in proportion to what changes.
+func (c *codeChange) keeps(name string) bool {
+	o := &object{class: name}
+	old, d := c.before.prog.class(o), c.after.prog.class(o)
+	return old != nil && d != nil && old.name == d.name && old.script == d.script && !c.affected[d.script]
+}
+
+// sharedModules returns a line for each changed module that scripts outside the deploy
+// require, directly or indirectly.
+func (c *codeChange) sharedModules(scripts []command.Script) (lines []string) {
+	for _, s := range scripts {
+		if old, _ := c.before.code.source(s.Name); old == s.Source {
+			continue
+		}
+		requirers := c.after.requirers(s.Name)
+		for _, deployed := range scripts {
+			delete(requirers, deployed.Name)
+		}
+		var users []string
+		for _, other := range c.after.Scripts() {
+			if requirers[other.Name] {
+				users = append(users, other.Name)
+			}
+		}
+		if len(users) > 0 {
+			lines = append(lines, s.Name+AlsoRequired+strings.Join(users, ", "))
+		}
+	}
+	return lines
 }
 
 // apiChanges lists, for each object, the methods that the deploy removes. It also lists
 // those that clients can no longer call, or not as before, and the private ones that they now can.
 // It names an object that becomes strict, and warns of one that stops being strict.
 func (c *codeChange) apiChanges() (lines []string) {
-	p, next := c.before.prog, c.after.prog
-	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+	for _, name := range slices.Sorted(maps.Keys(c.before.prog.defs)) {
 		o := &object{class: name}
-		old, d := p.class(o), next.class(o)
+		old, d := c.before.prog.class(o), c.after.prog.class(o)
 		if d == nil || old.name != name && old.name == d.name { // already reported for the object or its prototype
 			continue
 		}
 		if old.strict && !d.strict {
-			lines = append(lines, command.Warning+name+" loses strict = true: its arguments are no longer checked")
+			lost := diag.New(diag.StrictLost, "%s loses strict = true: its arguments are no longer checked", name)
+			lines = append(lines, lost.At(d.script, d.line, 1).String())
 		} else if !old.strict && d.strict {
 			lines = append(lines, name+": becomes strict: clients' arguments must now match its annotations")
 		}
-		var removed, hidden, exposed, changed, unchecked, redeclared []string
-		for _, was := range old.order {
-			switch now := d.methods[was.name]; {
-			case now == nil:
-				removed = append(removed, was.name)
-			case was.served() && now.private():
-				hidden = append(hidden, was.name+" (now private)")
-			case was.served() && !now.served():
-				hidden = append(hidden, was.name+" (now local)")
-			case was.private() && now.served():
-				exposed = append(exposed, was.name)
-			}
-			switch now := d.methods[was.name]; {
-			case now == nil || was.served() && now.kind == command.Local: // listed above
-			case !was.served() || !now.served():
-				changed = append(changed, c.breaksCallers(was, now)...)
-			default:
-				narrowed, untyped := was.retypedIn(now)
-				changed, unchecked = slices.Concat(changed, c.breaksCallers(was, now), narrowed), append(unchecked, untyped...)
-				if !c.sameResults(was, now) {
-					redeclared = append(redeclared, was.name)
-				}
-			}
+		if !c.keeps(name) {
+			lines = append(lines, c.methodChanges(name, old, d)...)
 		}
-		list := func(text string, methods []string) {
-			if len(methods) > 0 {
-				lines = append(lines, name+": "+text+strings.Join(methods, ", "))
-			}
-		}
-		list(command.RemovesMethods, removed)
-		list(command.RemovesMethods+"from its API: ", hidden)
-		list("lets clients call methods that were private: ", exposed)
-		list("changes how methods are called: ", changed)
-		list("no longer checks arguments: ", unchecked)
-		list("declares other results, which may change what clients receive: ", redeclared)
 	}
+	return lines
+}
+
+// methodChanges is the part of apiChanges that compares the methods of one object.
+func (c *codeChange) methodChanges(name string, old, d *definition) (lines []string) {
+	var removed, hidden, exposed, changed, unchecked, redeclared []string
+	for _, was := range old.order {
+		now := d.methods[was.name]
+		switch {
+		case now == nil:
+			removed = append(removed, was.name)
+		case was.served() && now.private():
+			hidden = append(hidden, was.name+" (now private)")
+		case was.served() && !now.served():
+			hidden = append(hidden, was.name+" (now local)")
+		case was.private() && now.served():
+			exposed = append(exposed, was.name)
+		}
+		switch {
+		case now == nil || was.served() && now.kind == command.Local: // listed above
+		case !was.served() || !now.served():
+			changed = append(changed, c.breaksCallers(was, now)...)
+		default:
+			narrowed, untyped := was.retypedIn(now)
+			changed, unchecked = slices.Concat(changed, c.breaksCallers(was, now), narrowed), append(unchecked, untyped...)
+			if !c.sameResults(was, now) {
+				redeclared = append(redeclared, was.name)
+			}
+		}
+	}
+	list := func(text string, methods []string) {
+		if len(methods) > 0 {
+			lines = append(lines, name+": "+text+strings.Join(methods, ", "))
+		}
+	}
+	list(command.RemovesMethods, removed)
+	list(command.RemovesMethods+"from its API: ", hidden)
+	list("lets clients call methods that were private: ", exposed)
+	list("changes how methods are called: ", changed)
+	list("no longer checks arguments: ", unchecked)
+	list("declares other results, which may change what clients receive: ", redeclared)
 	return lines
 }
 

@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/diag"
 	lua "github.com/yuin/gopher-lua"
-
-	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A Discarded is a warning about an init or migrate that returned a result in a dry run. The result
-// may be meant as the state, a failure or a cursor.
+// A Discarded is a warning about an init or migrate that returned false, or nil and a reason. Neither
+// makes it fail.
 type Discarded struct {
 	Finding      // at the function's first line
 	LastLine int // of the function
@@ -19,8 +18,8 @@ type Discarded struct {
 // discardedMax limits Trial.Discarded.
 const discardedMax = 20
 
-// tryMethod is program.method for a dry run. It records a result in p.discarded, and reports
-// whether that was a true value.
+// tryMethod is program.method for a dry run. It reports whether the result was a true value, and
+// records in p.discarded one that looks like a failure.
 func (p *program) tryMethod(o *object, mt *method, args ...lua.LValue) (truthy bool, err error) {
 	x, self := p.x, o.table.UserData()
 	x.mode, x.object = modeReplicated, o.name
@@ -29,7 +28,7 @@ func (p *program) tryMethod(o *object, mt *method, args ...lua.LValue) (truthy b
 		first, second := x.L.Get(-2), x.L.Get(-1)
 		x.L.Pop(2)
 		truthy = lua.LVAsBool(first)
-		if first != self && (first != lua.LNil || second != lua.LNil) {
+		if first == lua.LFalse || first == lua.LNil && second != lua.LNil {
 			p.noteDiscarded(p.class(o), mt, first, second)
 		}
 	})
@@ -51,7 +50,7 @@ func (p *program) noteGivenUp(o *object, first, reason lua.LValue) {
 	d := p.class(o)
 	p.noteDiscarded(d, d.migrate, first, reason)
 	if p.x.print != nil {
-		p.x.print(o.name, command.Warning+discardedText(d, d.migrate, first, reason))
+		p.x.print(o.name, diag.New(diag.IgnoredResult, "%s", discardedText(d, d.migrate, first, reason)).String())
 	}
 }
 
@@ -66,12 +65,5 @@ func discardedText(d *definition, mt *method, first, second lua.LValue) string {
 	if second != lua.LNil {
 		results += ", " + brief(nil, second, 1)
 	}
-	advice := "which is ignored; assign to the fields of self"
-	switch {
-	case !lua.LVAsBool(first):
-		advice = doesNotFail
-	case mt == d.migrate:
-		advice += ", or add stepwise = true if it is a cursor"
-	}
-	return fmt.Sprintf("%s:%s returned %s, %s", d.name, mt.name, results, advice)
+	return fmt.Sprintf("%s:%s returned %s, %s", d.name, mt.name, results, doesNotFail)
 }

@@ -2,14 +2,10 @@ package luafsm
 
 import (
 	"fmt"
-	"maps"
-	"math"
-	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -192,127 +188,6 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 		return true
 	})
 	return n
-}
-
-// orphans returns warnings about pending and parked timers whose methods a deploy removes,
-// or gives parameters that their arguments don't fit. The deploy of the scripts has itself set the
-// timers after the id newest.
-func (m *Machine) orphans(c *codeChange, scripts []command.Script, newest int64) (warnings []string) {
-	p, r := c.after.prog, c.after.roots
-	if !c.before.losesMethods(c.after) && !c.after.losesMethods(c.before) {
-		return nil
-	}
-	counts, misfits, shifted, restored := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
-	arities := map[*method]arity{}
-	arityOf := func(in Outline, o *object, name string) arity {
-		mt := in.prog.class(o).methods[name]
-		if _, known := arities[mt]; !known {
-			arities[mt] = in.arity(mt)
-		}
-		return arities[mt]
-	}
-	rolledBack := map[string]bool{} // such a script restores the methods as they were
-	for _, s := range scripts {
-		rolledBack[s.Name] = m.lastDeployReplaced(s) != nil
-	}
-	visit := func(id int64, t *state.Table) bool {
-		o, method := r.ownerOf(t), textOf(t, nil, "method")
-		if o == nil {
-			return true
-		}
-		args := codec.NewReader(timerSet(t).Args)
-		switch had, has := m.prog.x.hasReplicated(o, method), p.x.hasReplicated(o, method); {
-		case had && !has:
-			counts[o.class+":"+method]++
-		case had:
-			was, is, n := arityOf(c.before, o, method), arityOf(c.after, o, method), args.Len()
-			if is.breaks(was, n) {
-				misfits[o.class+":"+method]++
-			} else if is.shifts(was, n) {
-				shifted[o.class+":"+method]++
-			}
-		case has && id <= newest && !rolledBack[p.class(o).script]:
-			if !arityOf(c.after, o, method).fits(args.Len()) {
-				restored[o.class+":"+method]++
-			}
-		}
-		return true
-	}
-	eachTimer(m.store.Section(sectionTimers), nil, visit)
-	eachTimer(m.store.Section(sectionParked), nil, visit)
-	fate := "such a timer fails and is kept until a deploy restores the method (see 'syncsh timers')"
-	if m.limits.has(quirkTimersLost) {
-		fate = "under machine version 1 such a timer is lost"
-	}
-	for _, method := range slices.Sorted(maps.Keys(counts)) {
-		warnings = append(warnings, fmt.Sprintf("%sthis deploy removes %s, which has pending timers (%d); %s", command.Warning, method, counts[method], fate))
-	}
-	for _, method := range slices.Sorted(maps.Keys(misfits)) {
-		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the parameters of %s, which has pending timers (%d) with another number of arguments; "+
-			"keep the old parameters, and mark new ones as optional (---@param name? type)", command.Warning, method, misfits[method]))
-	}
-	for _, method := range slices.Sorted(maps.Keys(shifted)) {
-		warnings = append(warnings, fmt.Sprintf("%sthis deploy changes the number of parameters before the ... of %s, which has pending timers (%d) whose arguments would shift; "+
-			"keep the old parameters, or add a new method", command.Warning, method, shifted[method]))
-	}
-	for _, method := range slices.Sorted(maps.Keys(restored)) {
-		warnings = append(warnings, fmt.Sprintf("%sthis deploy restores %s, which has pending timers (%d) with another number of arguments; "+
-			"keep the old parameters, and mark optional ones (---@param name? type)", command.Warning, method, restored[method]))
-	}
-	return warnings
-}
-
-// An arity describes the number of arguments that a method expects.
-type arity struct {
-	least, most int
-	named       int // parameters other than "..."
-	required    int // like least, but counts only what annotations require
-}
-
-func (a arity) fits(args int) bool { return a.least <= args && args <= a.most }
-
-// breaks reports whether a call with the given number of arguments suffers if a replaces was.
-func (a arity) breaks(was arity, args int) bool {
-	reshaped := a.named != was.named || a.most != was.most
-	return reshaped && !a.fits(args) || was.required <= args && args < a.required
-}
-
-// shifts reports whether "..." begins at another of a call's arguments if a replaces was.
-func (a arity) shifts(was arity, args int) bool {
-	bothVariadic := a.most == math.MaxInt && was.most == math.MaxInt
-	return bothVariadic && a.named != was.named && args > min(a.named, was.named)
-}
-
-// arity counts a parameter towards least unless it is annotated with an optional type.
-func (o Outline) arity(m *method) (a arity) {
-	params := signature.Of(command.Method{Name: m.name, Kind: m.kind, Params: m.arguments(), Doc: m.doc}).Params
-	a.most, a.named, a.required = len(params), len(params), o.required(m)
-	for i, p := range params {
-		switch {
-		case p.Name == "...":
-			a.most, a.named = math.MaxInt, i
-		case !p.Optional || p.Type.Kind == signature.Any:
-			a.least = i + 1
-		}
-	}
-	return a
-}
-
-// losesMethods reports whether replacing o with next may remove a replicated method, or change
-// the number of arguments that it expects.
-func (o Outline) losesMethods(next Outline) bool {
-	for name, d := range o.prog.defs {
-		now := next.prog.defs[name]
-		if now == nil || now.prototype != d.prototype {
-			return true
-		}
-		for _, mt := range d.order {
-			if kept := now.methods[mt.name]; mt.kind == kindReplicated && (kept == nil || kept.kind != kindReplicated || next.arity(kept) != o.arity(mt)) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // resolveTimers retries or discards failed timers, and appends the number affected. The

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -79,8 +80,7 @@ func Forgotten(before, after *Version, oldInit, newInit InitFields, objects []st
 		}
 	}
 	others = map[string]int{}
-	gaps, _ := g.unexplained(oldInit)
-	for _, gap := range gaps {
+	for _, gap := range g.unexplained(oldInit) {
 		path := briefPath(gap.path)
 		paths, others[path] = append(paths, path), gap.others
 	}
@@ -144,8 +144,8 @@ func (f *gapFinder) search(o *object, fields fieldTree) {
 }
 
 // unexplained returns one gap for each field, except for those that the old init set too and
-// that were gone before the migration. It returns those as stillNil.
-func (f *gapFinder) unexplained(oldInit InitFields) (gaps, stillNil []gap) {
+// that were gone before the migration.
+func (f *gapFinder) unexplained(oldInit InitFields) (gaps []gap) {
 	reported := map[string]int{} // indexes into the result
 	for _, g := range f.gaps {
 		tree, wasSet := oldInit[g.definition]
@@ -153,7 +153,6 @@ func (f *gapFinder) unexplained(oldInit InitFields) (gaps, stillNil []gap) {
 			tree, wasSet = tree[field.String()]
 		}
 		if wasSet && g.wasNil {
-			stillNil = append(stillNil, g)
 			continue
 		}
 		if i, seen := reported[g.field()]; seen {
@@ -163,69 +162,52 @@ func (f *gapFinder) unexplained(oldInit InitFields) (gaps, stillNil []gap) {
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps, stillNil
+	return gaps
 }
 
-// findGaps searches the objects that the open dry run has finished migrating. The notes say
-// what it could not search.
-func (m *Machine) findGaps(before *Version) (f *gapFinder, notes []string) {
+// findGaps searches the objects that the open dry run has finished migrating.
+func (m *Machine) findGaps(before *Version) *gapFinder {
 	var objects []*object
-	var definitions, unfinished []string
+	var definitions []string
 	for _, name := range m.roots.names() {
-		switch was, is := before.roots.named(name), m.roots.named(name); {
-		case was == nil || was.version == is.version:
-		case !is.migrating:
+		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating {
 			if objects = append(objects, is); !slices.Contains(definitions, is.class) {
 				definitions = append(definitions, is.class)
 			}
-		case !slices.Contains(unfinished, is.class):
-			unfinished = append(unfinished, is.class)
-			notes = append(notes, "not checked: whether the later steps of the migration of "+is.class+" set the fields of init; 'syncsh rehearse' runs them")
 		}
 	}
 	newInit := m.initFields(definitions)
-	for _, name := range definitions {
-		if _, ok := newInit[name]; !ok {
-			notes = append(notes, name+": the migrated state was not compared with the fields of init, because a new instance fails or exceeds the quota")
+	f := &gapFinder{before: before, left: previewEntriesMax}
+	for _, o := range objects {
+		if f.left > 0 {
+			f.search(o, newInit[o.class])
 		}
 	}
-	f = &gapFinder{before: before, left: previewEntriesMax}
-	for i, o := range objects {
-		if f.left <= 0 {
-			return f, append(notes, fmt.Sprintf("migrated objects that were not compared with the fields of init: %d", len(objects)-i))
-		}
-		f.search(o, newInit[o.class])
-	}
-	return f, notes
+	return f
 }
 
 // gapsShown limits the warnings about gaps in a deploy's report.
 const gapsShown = 10
 
 // gapWarnings returns the warnings about what f has found in a dry run that has been rolled back.
-// They are placed at the init of next, the program that was tried. It also returns Trial.StillNil.
-func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines, stillNil []string) {
+// They are placed at the init of next, the program that was tried.
+func (m *Machine) gapWarnings(f *gapFinder, next *program) (lines []string) {
 	var definitions []string
 	for _, g := range f.gaps {
 		if g.wasNil {
 			definitions = append(definitions, g.definition)
 		}
 	}
-	gaps, earlier := f.unexplained(m.initFields(definitions))
-	for _, g := range earlier[:min(len(earlier), gapsShown)] {
-		stillNil = append(stillNil, briefPath(g.path))
-	}
-	if len(earlier) > gapsShown {
-		stillNil = append(stillNil, "...")
-	}
+	gaps := f.unexplained(m.initFields(definitions))
 	for _, g := range gaps[:min(len(gaps), gapsShown)] {
 		init := next.class(&object{class: g.definition}).init
-		lines = append(lines, command.LintWarning(init.script, init.line, 1, ForgottenText(briefPath(g.path), g.others)))
+		d := diag.New(diag.UnmigratedField, "%s", ForgottenText(briefPath(g.path), g.others))
+		lines = append(lines, d.At(init.script, init.line, 1).String())
 	}
 	if more := len(gaps) - gapsShown; more > 0 {
 		lines = append(lines, fmt.Sprintf("more fields of init that are nil after the migration: %d", more))
 	}
-	return lines, stillNil
+	return lines
 }
 
 // ForgottenText returns the warning about a path that Forgotten has returned, given the number

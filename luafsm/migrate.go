@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -28,17 +29,17 @@ func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
 	if !u.m.current.dry {
 		return u.p.method(o, d.migrate, lua.LNumber(from))
 	}
-	warn := func(format string, args ...any) {
+	warn := func(code diag.Code, script string, line int, format string, args ...any) {
 		// One warning serves an object and all its instances. It names an instance only if the object's
 		// own version does not change.
 		was := u.m.roots.named(d.name)
 		if (o.name == d.name || was == nil || was.version == d.version) && !slices.Contains(u.warned, d) {
 			u.warned = append(u.warned, d)
-			u.line(command.Warning+format, args...)
+			u.line("%s", diag.New(code, format, args...).At(script, line, 1))
 		}
 	}
 	if d.migrate == nil {
-		warn("%s: version %d has no function migrate, so the state stays as it is; if that is intended, define an empty one", o.name, d.version)
+		warn(diag.NoMigrate, d.script, d.line, "%s: version %d has no function migrate, so the state stays as it is; if that is intended, define an empty one", o.name, d.version)
 		return nil
 	}
 	unfinished, err := u.p.tryMethod(o, d.migrate, lua.LNumber(from))
@@ -49,6 +50,6 @@ func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
 		return &failure{command.CodeBadArgument, fmt.Sprintf("%s:%d:1: %s:migrate returned a cursor, but would not be called again; add stepwise = true to the object's options",
 			d.migrate.script, d.migrate.line, d.name)}
 	}
-	warn("%s:migrate takes a cursor, but runs only once without stepwise = true", o.name)
+	warn(diag.UnusedCursor, d.migrate.script, d.migrate.line, "%s:migrate takes a cursor, but runs only once without stepwise = true", o.name)
 	return err
 }

@@ -30,6 +30,8 @@ var builtinModules = luastd.Modules(func(L *lua.LState) luastd.ModuleHost { retu
 func IsModule(name string) bool { return builtinModules[name] != nil }
 
 // ModuleLacks reports whether module is built in, but has no field of the given name.
+//
+// Deprecated: It served a check that no longer exists.
 func ModuleLacks(module, field string) bool {
 	_, has := builtinModules[module][field]
 	return IsModule(module) && !has

@@ -10,7 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An Outline describes what deployed scripts offer each other.
+// An Outline describes what deployed scripts offer each other. Apart from its deprecated methods,
+// it reads nothing that the machine changes, so one other goroutine may use it.
 type Outline struct {
 	code       *code
 	prog       *program
@@ -32,6 +33,11 @@ func (o Outline) Scripts() []command.Script { return o.code.scripts }
 // The caller must not modify them.
 func (o Outline) Modules(script string) []string { return o.prog.modules.required[script] }
 
+// requirers returns the given scripts, and those that required one while they were loaded.
+func (o Outline) requirers(scripts ...string) map[string]bool {
+	return command.Requirers(o.Scripts(), func(s command.Script) []string { return o.Modules(s.Name) }, scripts...)
+}
+
 // Prototype returns the name of the definition that supplies an object's methods, or "" if there
 // is none.
 func (o Outline) Prototype(object string) string {
@@ -47,6 +53,8 @@ func (o Outline) Created(object string) bool {
 }
 
 // Defined returns the sorted names of the objects that a script defines.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Defined(script string) (objects []string) {
 	for name, d := range o.prog.defs {
 		if d.script == script {
@@ -76,12 +84,16 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 
 // HasField reports whether an object has a top-level field in the machine's current state, which
 // lacks the changes of a trial.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) HasField(object, field string) bool {
 	found := o.roots.named(object)
 	return found != nil && found.table.GetString(nil, field) != lua.LNil
 }
 
 // Lacking returns the first instance of the named object for which HasField is false, or "".
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Lacking(name, field string) (lacking string) {
 	if len(o.instances) == 0 {
 		o.roots.each(func(instance *object) {
@@ -100,6 +112,8 @@ func (o Outline) Lacking(name, field string) (lacking string) {
 
 // Replaced returns the position of a definition's init or migrate that a later one has replaced. The
 // script is "" if there is none.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Replaced(definition, method string) (script string, line int) {
 	if d := o.prog.defs[definition]; d != nil && d.replaced[method] != nil {
 		return d.replaced[method].script, d.replaced[method].line
@@ -109,6 +123,8 @@ func (o Outline) Replaced(definition, method string) (script string, line int) {
 
 // Lacks reports whether there is a definition with this name, and it does not have the method,
 // which may be init or migrate.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Lacks(definition, method string) bool {
 	switch d := o.prog.defs[definition]; {
 	case d == nil:
@@ -121,6 +137,8 @@ func (o Outline) Lacks(definition, method string) bool {
 }
 
 // LacksOption reports whether there is a definition with this name, and it was not given the option.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) LacksOption(definition, option string) bool {
 	d := o.prog.defs[definition]
 	return d != nil && !slices.Contains(d.options, option)
@@ -141,6 +159,8 @@ func (o Outline) Export(script string, path []string) (kind lua.LValueType, know
 
 // Callable reports whether the value at a path in a module's table is known to be a function, or
 // a table with __call.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Callable(script string, path []string) bool {
 	v := o.export(script, path)
 	if v == nil {
@@ -197,6 +217,8 @@ func (o Outline) Private(object, method string) bool {
 }
 
 // Position returns the script and line that define a method's function.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) Position(object, method string) (script string, line int) {
 	if m := o.method(object, method); m != nil {
 		return m.script, m.line
@@ -214,6 +236,8 @@ type MethodSite struct {
 
 // AddedByModules returns the methods, including init and migrate, whose functions are not in the
 // script that defines their object.
+//
+// Deprecated: It served a check that no longer exists.
 func (o Outline) AddedByModules() (sites []MethodSite) {
 	for _, name := range slices.Sorted(maps.Keys(o.prog.defs)) {
 		d := o.prog.defs[name]

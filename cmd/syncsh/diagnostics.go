@@ -54,3 +54,10 @@ func completeCodes(*cobra.Command, []string, string) (codes []cobra.Completion, 
 	}
 	return codes, cobra.ShellCompDirectiveNoFileComp
 }
+
+// addDiagnostics adds diagnostics to a command's JSON result, both as objects and as strings.
+func addDiagnostics(result map[string]any, found []diag.Diagnostic) {
+	if len(found) > 0 {
+		result["diagnostics"], result["warnings"] = found, diag.Messages(found)
+	}
+}

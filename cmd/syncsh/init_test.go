@@ -94,7 +94,7 @@ func TestDefinitionsAreComplete(t *testing.T) {
 			t.Errorf("types/syncsh.lua has %s, which no script can reach", name)
 		}
 	}
-	if f := lint.Annotations([]command.Script{{Name: "syncsh.lua", Source: string(source)}}); len(f) > 0 {
+	if f := lint.Warnings([]command.Script{{Name: "syncsh.lua", Source: string(source)}}); len(f) > 0 {
 		t.Errorf("annotations: %v", f)
 	}
 }

@@ -28,9 +28,6 @@ func AppendReplace(b []byte, read, scripts []Script) []byte {
 // Conflict is the suffix of the error message when a Replace finds a changed script.
 const Conflict = " was changed by another deploy since it was read; nothing was deployed"
 
-// BrokenCall begins each warning in a deploy's report about a call that would fail.
-const BrokenCall = Warning + "this deploy leaves a broken call: "
-
 // These strings identify the lines in a deploy's report that describe a removal.
 const (
 	RemovesMethods = "removes methods "

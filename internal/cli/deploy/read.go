@@ -56,21 +56,6 @@ func readScripts(files, deployed []string) ([]command.Script, error) {
 	return out, nil
 }
 
-// Shadowed returns a warning for each name that ReadScripts takes for a built-in script, although
-// a different file of that name with .lua exists.
-func Shadowed(files []string) (warnings []string) {
-	for _, f := range files {
-		builtIn, ok := scripts.Get(f + ".lua")
-		if _, err := os.Stat(f); !ok || !errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if own, err := os.ReadFile(f + ".lua"); err == nil && string(own) != builtIn.Source {
-			warnings = append(warnings, fmt.Sprintf("%s is the built-in object; for the file in this directory, write %[1]s.lua", f))
-		}
-	}
-	return warnings
-}
-
 func ScriptNames(scripts []command.Script) []string {
 	names := make([]string, len(scripts))
 	for i, sc := range scripts {

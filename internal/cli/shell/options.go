@@ -12,8 +12,8 @@ import (
 
 // openUsages makes each function that syncsh adds to Lua warn about options that it ignores.
 func (s *Session) openUsages() {
-	for _, u := range slices.Concat(luastd.CommonUsages, luastd.ClientUsages) {
-		if f, ok := s.builtin(u.Name()).(*lua.LFunction); ok { // builtinModule handles the modules
+	for _, u := range luastd.Usages {
+		if f, ok := s.builtin(u.Name).(*lua.LFunction); ok { // builtinModule handles the modules
 			f.GFunction = s.checked(u, f.GFunction)
 		}
 	}
@@ -21,9 +21,6 @@ func (s *Session) openUsages() {
 
 // checked returns f, extended to warn about the options that u does not accept.
 func (s *Session) checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
-	if u.OptionsAt == 0 || u.Checked {
-		return f
-	}
 	return func(l *lua.LState) int {
 		if options, ok := l.Get(u.OptionsAt).(*lua.LTable); ok {
 			for k, v := options.Next(lua.LNil); k != lua.LNil; k, v = options.Next(k) {
@@ -36,13 +33,12 @@ func (s *Session) checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
 	}
 }
 
-// moduleUsage returns the usage of a function in a built-in module. The modules of standard
-// Lua have none.
+// moduleUsage returns the usage of a function in a built-in module. Most have none.
 func moduleUsage(module, function string) (luastd.Usage, bool) {
 	name := strings.TrimPrefix(module, "syncsh.") + "." + function
-	i := slices.IndexFunc(luastd.CommonUsages, func(u luastd.Usage) bool { return u.Name() == name })
+	i := slices.IndexFunc(luastd.Usages, func(u luastd.Usage) bool { return u.Name == name })
 	if i < 0 {
 		return luastd.Usage{}, false
 	}
-	return luastd.CommonUsages[i], true
+	return luastd.Usages[i], true
 }

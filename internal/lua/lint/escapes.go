@@ -8,63 +8,42 @@ import (
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
-var (
-	// lexeme matches the opening of a long string or comment, a line comment, or a
-	// quoted string.
-	lexeme = regexp.MustCompile(`(?s)(?:--)?\[(=*)\[|--[^\r\n]*|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'`)
-	escape = regexp.MustCompile(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
-)
+var escape = regexp.MustCompile(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
 
-// Escapes reports a backslash before a letter that is no escape in Lua 5.1, such as the \x, \u
+// escapes reports a backslash before a letter that is no escape in Lua 5.1, such as the \x, \u
 // and \z of later versions, or before a special character of patterns. Lua 5.1 drops the
 // backslash, so "\x41" is "x41".
-func Escapes(scripts []command.Script) (out []luafsm.Finding) {
+func escapes(scripts []command.Script) (out []diag.Diagnostic) {
 	for _, s := range scripts {
-		if !strings.Contains(s.Source, `\`) {
+		for _, d := range EscapesIn(s.Source) {
+			out = append(out, d.At(s.Name, d.Line, d.Col))
+		}
+	}
+	return out
+}
+
+// EscapesIn is like escapes, for a piece of Lua that is not a script. The positions have no file.
+func EscapesIn(source string) (out []diag.Diagnostic) {
+	if !strings.Contains(source, `\`) {
+		return nil
+	}
+	text := strings.TrimPrefix(source, "\ufeff")
+	for start, end := range diag.Lexemes(text) {
+		if isComment := text[start] == '-'; isComment {
 			continue
 		}
-		text, earlier := strings.TrimPrefix(s.Source, "\ufeff"), len(out)
-		for _, quoted := range quotedStrings(text) {
-			for _, m := range escape.FindAllStringIndex(text[quoted[0]:quoted[1]], -1) {
-				before, found := text[:quoted[0]+m[0]], text[quoted[0]+m[0]:quoted[0]+m[1]]
-				if advice := escapeAdvice(found); advice != "" && len(out)-earlier <= findingsMax {
-					out = append(out, luafsm.Finding{
-						File: s.Name, Line: strings.Count(before, "\n") + 1, Col: len(before) - strings.LastIndexByte(before, '\n'),
-						Text: fmt.Sprintf(`Lua 5.1 has no %s escape and reads "%s" as "%s"; %s`, found[:2], found, found[1:], advice),
-					})
-				}
+		for _, m := range escape.FindAllStringIndex(text[start:end], -1) {
+			before, found := text[:start+m[0]], text[start+m[0]:start+m[1]]
+			if advice := escapeAdvice(found); advice != "" && len(out) < findingsMax {
+				d := diag.New(diag.UnknownEscape, `Lua 5.1 has no %s escape and reads "%s" as "%s"; %s`, found[:2], found, found[1:], advice)
+				out = append(out, d.At("", strings.Count(before, "\n")+1, len(before)-strings.LastIndexByte(before, '\n')))
 			}
 		}
 	}
-	return limited(out, findingsMax)
-}
-
-// EscapesIn is like Escapes, for a piece of Lua that is not a script.
-func EscapesIn(source string) []luafsm.Finding {
-	return Escapes([]command.Script{{Source: source}})
-}
-
-func quotedStrings(text string) (out [][2]int) {
-	for at := 0; ; {
-		m := lexeme.FindStringSubmatchIndex(text[at:])
-		if m == nil {
-			return out
-		}
-		start, end := at+m[0], at+m[1]
-		if m[2] >= 0 {
-			length := strings.Index(text[end:], "]"+text[at+m[2]:at+m[3]]+"]")
-			if length < 0 {
-				return out
-			}
-			end += length
-		} else if text[start] != '-' {
-			out = append(out, [2]int{start, end})
-		}
-		at = end
-	}
+	return out
 }
 
 // escapeAdvice suggests a replacement for an invalid escape. It returns "" for a valid one.

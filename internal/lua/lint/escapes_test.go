@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 func TestEscapes(t *testing.T) {
@@ -24,7 +25,7 @@ func TestEscapes(t *testing.T) {
 		"--[[\n'\\x41' ]]":              `[]`,
 		`x = [==[ ]] "\x41" ]==] .. ""`: `[]`,
 	} {
-		if got := fmt.Sprint(Escapes([]command.Script{{Name: "a.lua", Source: source}})); got != want {
+		if got := strings.ReplaceAll(fmt.Sprint(diag.Messages(escapes([]command.Script{{Name: "a.lua", Source: source}}))), " [unknown-escape]", ""); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", source, got, want)
 		}
 	}

@@ -102,6 +102,9 @@ object("y", "x")
 		`local lib = {} function lib.run(s) return loadstring(s)() end function lib.quit() os.exit(1) end ` + prelude + `function X.replicated:m() return lib end`,
 		`local next_entry = pairs({}) ` + prelude + `function X.query:m() return next_entry(self.t) end`,
 		prelude + `function X.query:m() self = {} self.n = 1 end`,
+		prelude + `function X.replicated:m() if self.hook then self:hook() end end`,
+		prelude + `local lib = {} function lib.wait() sleep(1) end local pause = function() sleep(1) end function X:here() lib.wait() pause() end`,
+		prelude + `X.wait = function(self) sleep(1) end`,
 		prelude + `function X.replicated:m(s) s:nosuch() s.inc = 1 end`,
 		prelude + `function X.query:m() local t = self.t or {} t.a = 1 table.insert(t, 1) end`,
 		prelude + `function X.query:m() local t = copy(self.t) t.a = 1 table.sort(t) rawset(t, "b", 2) setmetatable(t, {}) end`,
@@ -292,7 +295,7 @@ func decode(b []byte) command.Result {
 	return r
 }
 
-// A mistake in a type annotation is reported by the function Annotations. It must not be reported
+// A mistake in a type annotation is reported by the function Warnings. It must not be reported
 // by Check, because any finding of Check would cause the deploy to be rejected.
 func TestAnnotations(t *testing.T) {
 	scripts := []command.Script{{Name: "t.lua", Source: `#!/usr/bin/env syncsh
@@ -305,10 +308,10 @@ local T = object "t"
 function T.replicated:add(n, ...) return n end
 `}, {Name: "u.lua", Source: "---@class Thing"}}
 	var got []string
-	for _, f := range Annotations(scripts) {
-		got = append(got, f.String())
+	for _, f := range Warnings(scripts) {
+		got = append(got, f.Message())
 	}
-	want := "t.lua:4:13: unknown type 'numbr'\nt.lua:5:11: the method has no parameter 'm'"
+	want := "t.lua:4:13: unknown type 'numbr' [bad-annotation]\nt.lua:5:11: the method has no parameter 'm' [bad-annotation]"
 	if strings.Join(got, "\n") != want {
 		t.Errorf("got %s", strings.Join(got, "\n"))
 	}

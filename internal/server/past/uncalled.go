@@ -10,26 +10,17 @@ import (
 // withDependents returns the names of the given scripts, and of the deployed scripts that
 // require them, directly or indirectly.
 func withDependents(deployed, given []command.Script) map[string]bool {
-	requiredBy := map[string][]string{}
-	for _, s := range deployed {
+	modules := func(s command.Script) (names []string) {
 		for _, r := range lint.Requires(s) {
-			requiredBy[r.Module+".lua"] = append(requiredBy[r.Module+".lua"], s.Name)
+			names = append(names, r.Module+".lua")
 		}
+		return names
 	}
-	names := map[string]bool{}
-	var add func(name string)
-	add = func(name string) {
-		if !names[name] {
-			names[name] = true
-			for _, dependent := range requiredBy[name] {
-				add(dependent)
-			}
-		}
-	}
+	var names []string
 	for _, s := range given {
-		add(s.Name)
+		names = append(names, s.Name)
 	}
-	return names
+	return command.Requirers(deployed, modules, names...)
 }
 
 // listUntested sorts the methods that the named scripts define, but that the rehearsal has not seen

@@ -62,6 +62,25 @@ function Big.replicated:run() return self.s end`}}))
 	}
 }
 
+// lintInline is an Effects that lints a deploy at once.
+type lintInline struct {
+	Effects
+	done *Done
+}
+
+func (e lintInline) Lint(d DryRun) {
+	d.Lint()
+	e.done.DryRuns = append(e.done.DryRuns, d)
+}
+
+// tryDeploy returns the result of a deploy's dry run.
+func tryDeploy(a *Applier, deploy []byte) []byte {
+	var done Done
+	a.effects = lintInline{done: &done}
+	a.dryRun(DryRun{Payload: deploy, Propose: true}, 1, &done)
+	return done.DryRuns[0].Result
+}
+
 // A deploy with lint errors is rejected before it is proposed. Once such a deploy is in the log,
 // however, it must be applied, or members with different versions of the linter would diverge.
 func TestLogIsNotLinted(t *testing.T) {
@@ -70,7 +89,7 @@ function X.replicated:m() return os.time() end`}}
 	deploy := command.AppendDeploy(nil, 0, 0, scripts)
 	m := luafsm.New(luafsm.Options{})
 	a := newApplier(m, nil)
-	d := codec.NewDecoder(a.dryRun(deploy, 1, false))
+	d := codec.NewDecoder(tryDeploy(a, deploy))
 	if r, err := command.DecodeResult(&d); err != nil || r.Code != command.CodeBadArgument || len(lint.Check(scripts, nil)) == 0 {
 		t.Fatalf("the dry run gave %v, %v", r.Code, err)
 	}
@@ -95,7 +114,7 @@ func TestRetryOfExecutedDeployIsNotLinted(t *testing.T) {
 	deploy := command.AppendIn(nil, command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "x.lua", Source: `local X = object "x"
 function X.replicated:m() return os.time() end`}}), uint64(m.Index()), 1, 0)
 	for _, want := range []command.Code{command.CodeBadArgument, command.CodeOK} {
-		d := codec.NewDecoder(a.dryRun(deploy, 1, false))
+		d := codec.NewDecoder(tryDeploy(a, deploy))
 		if r, err := command.DecodeResult(&d); err != nil || r.Code != want {
 			t.Errorf("at index %d the dry run gave %v: %s, want %v (%v)", m.Index(), r.Code, r.Message, want, err)
 		}

@@ -190,6 +190,14 @@ func (m *member) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
+// Lint implements Effects. Like a snapshot, the result is delayed until the next tick.
+func (m *member) Lint(d DryRun) {
+	m.pendingSnapshots = append(m.pendingSnapshots, func() {
+		d.Lint()
+		m.r.Tried(d)
+	})
+}
+
 // Install implements Effects.
 func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return m.store.Install(meta)

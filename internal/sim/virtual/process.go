@@ -339,6 +339,11 @@ func (p *Process) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
+func (p *Process) Lint(d replica.DryRun) {
+	d.Lint()
+	p.After(0, func() { p.Input(func() { p.Tried(d) }) })
+}
+
 func (p *Process) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	return p.store.Install(meta)
 }
