@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -25,13 +27,18 @@ const (
 
 func addSupervised(fs *pflag.FlagSet, on *bool, prints string) {
 	fs.BoolVar(on, "supervised", false, "run as a program's child: print "+prints+" as a line\n"+
-		"of JSON once ready, and stop at any input, at its end, or when the parent exits")
+		"of JSON once ready, and stop at any input, at its end, or when the parent exits,\n"+
+		"but not on SIGTERM")
 }
 
 // untilParentEnds returns a context that is cancelled when the parent process exits, or writes
 // to or closes this process's input. The end of the input alone would not do, because the
 // parent's forked children keep it open.
+//
+// It also ignores SIGTERM from now on. A service manager sends that to all of a service's
+// processes at once, and the parent still needs this one for its last calls.
 func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGTERM)
 	ctx, cancel := context.WithCancel(ctx)
 	parent := os.Getppid()
 	go func() {
@@ -46,19 +53,34 @@ func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) 
 	return ctx, cancel
 }
 
-// reportMembers waits until the node has deployed its startup scripts. It then prints the
-// members' addresses, its own first, and again whenever they change. It returns an error only
-// if the deploy has failed.
-func reportMembers(ctx context.Context, n *service.Service) error {
+// stopSignals returns the signals that stop a node.
+func stopSignals(supervised bool) []os.Signal {
+	if supervised {
+		return []os.Signal{os.Interrupt}
+	}
+	return []os.Signal{os.Interrupt, syscall.SIGTERM}
+}
+
+// reportMembers waits until the node has deployed its startup scripts, and then reports it to
+// the standbys and the parent. It returns an error only if the deploy has failed.
+func reportMembers(ctx context.Context, n *service.Service, own *claim) error {
 	c, err := n.Client(ctx)
 	if ctx.Err() != nil || err == service.ErrStopped {
 		return nil
 	} else if err != nil {
 		return err
 	}
+	own.publish(func(h *holder) { h.Name, h.Addr = n.Node().Name(), n.Node().Addr() })
+	tellMembers(ctx, c, n.Node().Addr(), os.Getpid())
+	return nil
+}
+
+// tellMembers prints a node's process id and the members' addresses, its own first. It does so
+// again whenever they change, until ctx is done.
+func tellMembers(ctx context.Context, c *client.Client, addr string, pid int) {
 	var reported []string
 	followMembers(ctx, c, func(members []client.Member) {
-		addrs := []string{n.Node().Addr()}
+		addrs := []string{addr}
 		for _, m := range members {
 			if m.Addr != "" && !slices.Contains(addrs, m.Addr) {
 				addrs = append(addrs, m.Addr)
@@ -66,10 +88,9 @@ func reportMembers(ctx context.Context, n *service.Service) error {
 		}
 		if !slices.Equal(addrs, reported) {
 			reported = addrs
-			tellParent("members", addrs)
+			tellParent(map[string]any{"members": addrs, "pid": pid})
 		}
 	})
-	return nil
 }
 
 // followMembers passes the members to each, at once and then periodically, until ctx is done.
@@ -82,8 +103,8 @@ func followMembers(ctx context.Context, c *client.Client, each func([]client.Mem
 	}
 }
 
-func tellParent(key string, value any) {
-	_ = json.NewEncoder(os.Stdout).Encode(map[string]any{key: value}) // if the parent has gone, untilParentEnds notices
+func tellParent(line map[string]any) {
+	_ = json.NewEncoder(os.Stdout).Encode(line) // if the parent has gone, untilParentEnds notices
 }
 
 // pauseFor waits for d and reports whether ctx is still active.

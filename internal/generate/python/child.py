@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import subprocess
 import sys
+import sysconfig
 import threading
 import typing
 from typing import Any
@@ -13,6 +15,19 @@ from typing import Any
 from .threads import _join, _shielded, _spawn
 
 _STOP = 15.0  # seconds for a clean stop, which a node limits to 10
+
+
+def _find_program() -> str:
+    """Returns the syncsh command. The wheel's is on PATH only while its environment is activated."""
+    import importlib.metadata  # slow, and few programs need it
+
+    directories = []
+    for wheel in importlib.metadata.distributions(name="syncsh"):
+        directories.append(str(wheel.locate_file("bin")))  # of pip install --target, which records a wrong path
+        directories += [os.path.realpath(str(wheel.locate_file(file.parent))) for file in wheel.files or [] if file.stem == "syncsh"]
+    if sys.prefix != sys.base_prefix:
+        directories.append(sysconfig.get_path("scripts"))
+    return shutil.which("syncsh", path=os.pathsep.join(directories)) or "syncsh"
 
 
 class _Child:

@@ -9,8 +9,10 @@ declare global {
 const _START = 60_000; // milliseconds for a child that waits for no other
 const _SWITCHES = ["insecure", "leaseReads", "observer"]; // the options that take a boolean
 const _DIRECTORIES = ["data", "backupTo"]; // any text would be created
+const _OF_MEMBERS = ["name", "addr", "advertise", "join", "expect", "data", "keyFile"]; // without these, the node is a throwaway one
+const _OF_THROWAWAYS = { name: "n1", addr: "127.0.0.1:0", expect: 1, logLevel: "error" }; // defaults
 
-/** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case, and make the node a member. */
+/** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case. */
 export interface _NodeOptions {
   /** The deadline of a call in milliseconds. */
   timeout?: number;
@@ -34,8 +36,7 @@ export interface _NodeOptions {
 export class _LocalNode extends Cluster {
   /** The node's host:port, for other clients. */
   readonly address: string;
-  /** The node's process id. */
-  readonly pid: number;
+  #pid: number;
   #children: _Child[];
   #closing = false;
 
@@ -43,7 +44,7 @@ export class _LocalNode extends Cluster {
     super(target, timeout);
     const report = typeof onExit === "function" ? onExit : console.error;
     this.address = address;
-    this.pid = children[0]!.pid;
+    this.#pid = children[0]!.pid;
     this.#children = children;
     for (const child of children) {
       const what = child === children[0] ? "the node" : "the proxy of the node";
@@ -51,11 +52,19 @@ export class _LocalNode extends Cluster {
     }
   }
 
+  /** The node's process id. It changes when one process takes the node over from another. */
+  get pid(): number {
+    return this.#pid;
+  }
+
   /**
    * Starts `syncsh` from PATH, and resolves once the given script files or built-in objects are deployed.
    *
-   * If the last argument has options of a node, it runs a full member, and calls fail over to its peers. Otherwise it is a
-   * throwaway node on a free port, whose data is deleted when it ends.
+   * If the last argument has a name, an address, peers, a data directory or a key, it runs a full member, and calls fail over to
+   * its peers. Otherwise it is a throwaway node on a free port, whose data is deleted when it ends.
+   *
+   * If another process already runs a member with the same data directory and options, it uses that one, and starts its own when
+   * that ends.
    */
   static async start(...args: string[] | [...string[], _NodeOptions]): Promise<_LocalNode> {
     const last = args.at(-1), options = typeof last === "object" ? last : {};
@@ -70,17 +79,25 @@ export class _LocalNode extends Cluster {
         const address = await dev.ready(startTimeout ?? _START, (line) => /^n1 .* (127\.0\.0\.1:\d+) /.exec(line)?.[1]);
         return new _LocalNode(address, address, children, options);
       }
-      if (!options.join?.length && options.expect === undefined) flags.push("--expect=1");
-      let direct: _LocalNode | undefined = undefined, members: string[] = [];
+      let node: _LocalNode | undefined = undefined, members: string[] = [], pid: number | undefined;
+      const update = () => {
+        if (node && pid) node.#pid = pid; // an older binary doesn't report it
+        if (keyFile === undefined) node?._learn(members);
+      };
       await run(["node", "--supervised", ...flags, "--", ...scripts]).ready(startTimeout ?? Infinity, (line) => {
-        members = JSON.parse(line).members;
-        direct?._learn(members);
+        ({ members, pid } = JSON.parse(line));
+        update();
         return members;
       });
-      if (keyFile === undefined) return (direct = new _LocalNode(members.join(), members[0]!, children, options));
-      // This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
-      const proxy = run(["web", "--supervised", "--addr=127.0.0.1:0", `--key-file=${keyFile}`, `--connect=${members.join()}`]);
-      return new _LocalNode(await proxy.ready(_START, (line) => JSON.parse(line).target), members[0]!, children, options);
+      let target = members.join();
+      if (keyFile !== undefined) {
+        // This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
+        const proxy = run(["web", "--supervised", "--addr=127.0.0.1:0", `--key-file=${keyFile}`, `--connect=${target}`]);
+        target = await proxy.ready(_START, (line) => JSON.parse(line).target);
+      }
+      node = new _LocalNode(target, members[0]!, children, options);
+      update();
+      return node;
     } catch (e) {
       await Promise.all(children.map((child) => child.stop()));
       throw e;
@@ -99,7 +116,7 @@ export class _LocalNode extends Cluster {
   }
 }
 
-/** Turns options into flags of `syncsh node`, which rejects those that it doesn't know. */
+/** Turns options into flags of `syncsh node`, which rejects those that it doesn't know. Returns none if none are given. */
 function nodeFlags(options: _NodeOptions): string[] {
   const given = Object.entries(options).filter(([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key));
   for (const [key, value] of given) {
@@ -108,7 +125,11 @@ function nodeFlags(options: _NodeOptions): string[] {
       throw new globalThis.TypeError(`the option ${key} can't be ${kind}; to leave it out, pass undefined`);
     }
   }
-  return given.map(([key, value]) => `--${key.replace(/[A-Z]/g, (capital) => "-" + capital.toLowerCase())}=${value}`);
+  if (given.length === 0) return [];
+  const member = given.some(([key]) => _OF_MEMBERS.includes(key));
+  const defaults = !member ? _OF_THROWAWAYS : options.join?.length ? {} : { expect: 1 };
+  const all = Object.entries({ ...defaults, ...Object.fromEntries(given) });
+  return all.map(([key, value]) => `--${key.replace(/[A-Z]/g, (capital) => "-" + capital.toLowerCase())}=${value}`);
 }
 
 /** Reports whether a value keeps its meaning as the text of a flag. `data: false` would name a directory "false". */

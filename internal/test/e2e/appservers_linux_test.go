@@ -23,6 +23,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -81,6 +82,10 @@ var appServers = []appSetup{
 	{"celery", []string{"redis-server --bind 127.0.0.1 --port PORT", celery, "gunicorn --bind ADDR --workers 2 --timeout 600 tasks"}, true},
 }
 
+// uvicorn runs testdata/appservers/asgi.py. Gunicorn manages its workers, because Debian's uvicorn
+// doesn't replace one that has exited.
+var uvicorn = appSetup{"uvicorn", []string{gunicorn + "-k uvicorn.workers.UvicornWorker asgi"}, false}
+
 // TestAppServers runs an application that uses the generated Python client under real application
 // servers, such as Gunicorn. Meanwhile, the servers replace their worker processes, requests are
 // interrupted, and the cluster's leader is killed.
@@ -91,14 +96,19 @@ var appServers = []appSetup{
 // number of requests instead of a fixed time, so a busy host only makes it slower.
 func TestAppServers(t *testing.T) {
 	if *appServersRun == "" {
-		t.Skip("needs gunicorn, gevent, uWSGI, Celery and Redis: make appservers")
+		t.Skip("needs gunicorn, gevent, uvicorn, uWSGI, Celery and Redis: make appservers")
 	}
 	pattern := regexp.MustCompile(*appServersRun)
 	setups := slices.DeleteFunc(slices.Clone(appServers), func(s appSetup) bool { return !pattern.MatchString(s.name) })
-	if len(setups) == 0 {
+	if len(setups) == 0 && !pattern.MatchString(uvicorn.name) {
 		t.Fatalf("no server matches %q", pattern)
 	}
-	t.Run("http", func(t *testing.T) { runAppServers(t, setups, false) })
+	if pattern.MatchString(uvicorn.name) {
+		t.Run(uvicorn.name, runUvicorn)
+	}
+	if len(setups) > 0 {
+		t.Run("http", func(t *testing.T) { runAppServers(t, setups, false) })
+	}
 	// Test HTTPS with the gevent_preload setup, in which gevent patches Python's ssl module after
 	// the client has begun to use it.
 	if i := slices.IndexFunc(setups, func(s appSetup) bool { return s.name == "gevent_preload" }); i >= 0 {
@@ -173,16 +183,47 @@ func runAppServers(t *testing.T, setups []appSetup, https bool) {
 	done.Wait()
 
 	for _, s := range servers {
-		var stored map[string]int
-		value, err := cluster.Get(t.Context(), s.name, "stored")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &stored) != nil {
-			s.fail("stored is %v", value)
-		}
-		s.checkStoredCalls(stored)
+		s.checkStoredCalls(s.readStored(cluster, s.name))
 	}
+}
+
+// runUvicorn runs an application whose workers each create the same LocalNode. Whenever the worker
+// that runs the node is replaced, another takes it over. No request may fail, and no call be lost.
+func runUvicorn(t *testing.T) {
+	c, dir := newCluster(t, 1), t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/appservers")); err != nil {
+		t.Fatal(err)
+	}
+	linkPackages(t, dir)
+	runIn(t, dir, binary, "generate", "py", "--runtime", "import", "books.lua", "-o", "objects.py")
+	node := c.nodes[0]
+	s := startAppServer(t, dir, uvicorn, []string{"NODE=" + node.addr, "DATA=" + node.data, "PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH")})
+	const takeovers = 3
+	s.sendRequests(func(int64) bool {
+		return len(slices.Compact(slices.Sorted(slices.Values(s.records("node"))))) > takeovers
+	})
+	s.stop()
+	if t.Failed() {
+		return
+	}
+
+	c.await("the end of the workers' node", func() bool { return !isListening(node.addr) })
+	c.startAll()
+	cluster := c.dial(t.Context())
+	defer cluster.Close()
+	s.checkStoredCalls(s.readStored(cluster, "books"))
+}
+
+// readStored returns how often each id is stored in an object.
+func (s *appServer) readStored(cluster *client.Client, object string) (stored map[string]int) {
+	value, err := cluster.Get(s.t.Context(), object, "stored")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &stored) != nil {
+		s.fail("stored is %v", value)
+	}
+	return stored
 }
 
 // appServer is a running application server.

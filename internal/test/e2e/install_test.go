@@ -127,6 +127,20 @@ func testWheel(t *testing.T) {
 	commandOutput(t, root, nil, python, "-m", "pip", "install", "--no-index", wheel)
 	requireFiles(t, root, "lib/*/site-packages/syncsh-*.dist-info/licenses/THIRD_PARTY_LICENSES")
 
+	// LocalNode finds the wheel's binary, although its directory is not on PATH.
+	const program = "from syncsh import LocalNode\nwith LocalNode() as cluster: print(cluster.status()['leader'])"
+	target := t.TempDir()
+	commandOutput(t, root, nil, python, "-m", "pip", "install", "--no-index", "--target", target, wheel)
+	outside, err := filepath.EvalSymlinks(python) // the interpreter without the virtual environment
+	if err != nil {
+		t.Fatal(err)
+	}
+	for interpreter, modules := range map[string]string{python: "", outside: target} {
+		if got := commandOutput(t, root, []string{"PATH=", "PYTHONPATH=" + modules}, interpreter, "-c", program); got != "n1" {
+			t.Errorf("%s printed %q", interpreter, got)
+		}
+	}
+
 	p := newPageWithInstalledBinary(t, "docs/PYSYNCOBJ.md", binDir)
 	steps := 0
 	for _, s := range parsePage(mustReadFile(t, "../../../docs/PYSYNCOBJ.md")) {

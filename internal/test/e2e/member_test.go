@@ -34,6 +34,25 @@ func TestClientsAreTheCluster(t *testing.T) {
 				m.runLifecycle()
 			})
 		}
+		// Python shares a node with a key, and TypeScript one without.
+		t.Run(command[0]+"/shared", func(t *testing.T) {
+			m := &memberCluster{cluster: newCluster(t, 0), dir: t.TempDir(), addrs: wiretest.Addrs(t, 1)}
+			m.command = []string{command[0], filepath.Join(dir, command[1])}
+			if command[0] == "python3" {
+				m.keyFile = filepath.Join(m.dir, "cluster.key")
+				m.syncsh("keygen", m.keyFile)
+			}
+			m.runShared()
+		})
+		t.Run(command[0]+"/throwaway", func(t *testing.T) {
+			m := &memberCluster{cluster: newCluster(t, 0), dir: t.TempDir(), command: []string{command[0], filepath.Join(dir, command[1])}}
+			// Both have a log level, which must not make them compete for the default port.
+			for _, p := range []*program{m.run(map[string]any{}, "counter"), m.run(map[string]any{}, "counter")} {
+				m.awaitNodePID(p)
+				m.wantCount = 0
+				m.inc(p)
+			}
+		})
 		t.Run(command[0]+"/errors", func(t *testing.T) {
 			m := &memberCluster{cluster: newCluster(t, 0), dir: t.TempDir(), command: []string{command[0], filepath.Join(dir, command[1])}}
 			if err := os.WriteFile(filepath.Join(m.dir, "bad.lua"), []byte(`local B = object "b" function B:init() error("on purpose") end`), 0o600); err != nil {
@@ -102,6 +121,68 @@ func (m *memberCluster) runLifecycle() {
 	for _, p := range programs {
 		p.sendLine("close")
 		m.expect(p, "closed")
+	}
+}
+
+// runShared starts several programs with the same node.
+func (m *memberCluster) runShared() {
+	options := map[string]any{"name": "a", "addr": m.addrs[0], "data": "data"}
+	if m.keyFile != "" {
+		options["keyFile"] = m.keyFile
+	}
+	writeScript := func(source string) {
+		if err := os.WriteFile(filepath.Join(m.dir, "own.lua"), []byte(source), 0o600); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	writeScript(`object "own"`)
+	first := m.run(options, "counter", "own.lua")
+	pid := m.awaitNodePID(first)
+	second := m.run(options, "counter", "own.lua")
+	if got := m.awaitNodePID(second); got != pid {
+		m.t.Errorf("the second program has the node %d, want %d", got, pid)
+	}
+	m.inc(first)
+	m.inc(second)
+
+	// A program that starts after an edit deploys it, or fails if it is rejected. So does one with
+	// other options. Neither disturbs the node.
+	writeScript(`local Own = object "own" local B = object "b" function B:init() error("on purpose") end`)
+	m.expect(m.run(options, "counter", "own.lua"), "on purpose")
+	const edited = `object "own" -- edited`
+	writeScript(edited)
+	third := m.run(options, "counter", "own.lua")
+	m.awaitNodePID(third)
+	third.sendLine("close")
+	m.expect(third, "closed")
+	options["priority"] = 5
+	m.expect(m.run(options, "counter"), "--priority=0 instead of --priority=5")
+
+	// A service manager's SIGTERM leaves the node to its program.
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		m.t.Fatal(err)
+	}
+	m.inc(first)
+
+	// The second program takes over when the node is killed, and doesn't bring its old script back.
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		m.t.Fatal(err)
+	}
+	m.expect(first, "has ended: "+map[string]string{"python3": "signal 9", "node": "SIGKILL"}[m.command[0]])
+	m.inc(second)
+	m.await("the new node's process id", func() bool {
+		second.sendLine("pid")
+		return m.awaitNodePID(second) != pid
+	})
+	m.key = m.keyFile
+	if got := m.syncsh("scripts", "show", "own", "-c", m.addrs[0]); strings.TrimSpace(got) != edited {
+		m.t.Errorf("after the takeover, own.lua is %q", got)
+	}
+	second.sendLine("close")
+	m.expect(second, "closed")
+	m.key = ""
+	if got := m.syncsh("verify", filepath.Join(m.dir, "data")); strings.Contains(got, "supervised") {
+		m.t.Errorf("verify reports the claim:\n%s", got)
 	}
 }
 

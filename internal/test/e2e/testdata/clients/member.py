@@ -16,6 +16,8 @@ print(cluster.pid, flush=True)
 for command in sys.stdin:
     if command == "inc\n":
         print(Counter(cluster).inc(), flush=True)
+    elif command == "pid\n":
+        print(cluster.pid, flush=True)
     elif command == "status\n":
         status = cluster.status()
         print(sum(node["alive"] for node in status["nodes"]), "alive, led by", status["leader"], flush=True)

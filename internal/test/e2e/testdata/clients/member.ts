@@ -10,6 +10,8 @@ if (cluster) {
   for await (const command of createInterface({ input: process.stdin })) {
     if (command === "inc") {
       console.log(`${await new Counter(cluster).inc()}`);
+    } else if (command === "pid") {
+      console.log(`${cluster.pid}`);
     } else if (command === "status") {
       const { nodes, leader } = await cluster.status();
       console.log(`${nodes.filter((node) => node.alive).length} alive, led by ${leader}`);
