@@ -65,6 +65,24 @@ func TestClientsAreTheCluster(t *testing.T) {
 	}
 }
 
+// A program that is restarted at once waits until its old node has released the port.
+func TestSupervisedNodeWaitsForItsPort(t *testing.T) {
+	t.Parallel()
+	addr := wiretest.Addrs(t, 1)[0]
+	old, err := net.Listen("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Close()
+	c := &cluster{t: t}
+	p := c.startProgram(t.TempDir(), []string{"sh", "-c", `exec "$0" node --supervised --expect 1 --addr "$1" 2>&1`, binary, addr})
+	for !strings.Contains(p.readLine(), "the port is in use") {
+	}
+	old.Close()
+	for !strings.HasPrefix(p.readLine(), `{"members":["`+addr) {
+	}
+}
+
 // memberCluster is a cluster formed by instances of testdata/clients/member.py or member.ts, each
 // of which runs its own node.
 type memberCluster struct {
