@@ -19,6 +19,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -249,8 +250,8 @@ func (s *standby) follow(ctx context.Context, h *holder) error {
 
 func (s *standby) deploy(ctx context.Context, c *client.Client) error {
 	return c.DeployAtStart(ctx, s.following.Name, s.conf.Scripts, func(line string) {
-		if text, warns := command.WarningText(line); warns {
-			s.conf.Logger.Warn(text)
+		if d, warns := diag.Parse(line); warns {
+			s.conf.Logger.Warn(d.Message())
 		} else {
 			s.conf.Logger.Info("deployed", "what", line)
 		}
