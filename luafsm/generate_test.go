@@ -229,7 +229,9 @@ func (g *generator) statement() {
 			"local t = {} while true do t[#t + 1] = {} end", "local function f() return f() + 1 end f()", "while true do pcall(error, 1) end"))
 		return
 	}
-	switch g.IntN(24) {
+	switch g.IntN(28) {
+	case 24, 25, 26, 27:
+		g.lookalikes()
 	case 0, 1:
 		g.declareLocal(numberVars, g.numberExpr(3))
 	case 2, 3:
@@ -375,6 +377,64 @@ func (g *generator) matches() {
 	g.vars[stringVars] = append(g.vars[stringVars], s)
 }
 
+// sites pairs code that has a cache or a fast path with operands that it could mistake for each other.
+// The code is the body of a function of two such operands, x and y.
+var sites = []struct{ code, operands []string }{
+	{ // keys of equal length, with a common prefix, or in another order
+		[]string{"return {[x] = 1}", "return {[x] = 1, [y] = 2}", "return {id = x, [y] = true}", "return {a = x, b = y}", "local t = {a = 1} t[x] = 2 t[y] = nil return t"},
+		[]string{"'a'", "'b'", "'ab'", "'ba'", "'id'", "'prefix-1'", "'prefix-2'", "'long-prefix-1'", "'long-prefix-2'", "1", "2", "false", "nil"},
+	},
+	{ // functions on one line, with equal code but other constants or upvalues, and other callables
+		[]string{"return (x(1))", "return x(1)", "return x(y(1))"},
+		[]string{"function() return 1 end", "function() return 2 end", "function(n) return n end", "function(...) return select('#', ...) end",
+			"(function(n) return function() return n end end)(3)", "type", "tostring", "setmetatable({}, {__call = function() return 4 end})"},
+	},
+	{ // records whose field is at another position, is missing or is inherited
+		[]string{"return x.b, y.b", "return x.len", "x.b = 7 return x", "x.b = nil return x", "return x[1], x[2]", "x[2] = 7 return x", "return #x"},
+		[]string{"{a = 1, b = 2}", "{b = 3, c = 4}", "{a = 5, c = 6}", "{b = 7}", "{8, b = 9}", "{1, nil, 3}", "{[2] = 2, [1.5] = 3}", "{len = 1}", "'text'",
+			"setmetatable({a = 1}, {__index = {10, b = 11}})", "setmetatable({}, {__newindex = function(t, k) rawset(t, k, 12) end})"},
+	},
+	{ // values that are equal, or print the same, only in some respects
+		[]string{"return x .. y", "return x .. '-' .. y", "return type(x)", "return x == y, x ~= nil", "return x < y", "return x <= y", "return 1 / (x * y), 1 / (x - y)",
+			"return x % y, 1 / -x", "local n = 0 for i = x, y do n = n + 1 if n == 3 then break end end return n"},
+		[]string{"0", "-1", "1", "'1'", "1.5", "1e15", "2^53", "0/0", "''", "('x'):rep(120)", "{}", "h1", "false", "nil"},
+	},
+	{ // loops that share an iterator, or change their table
+		[]string{
+			"local l = {} for i, v in ipairs(x) do l[i] = v end return l",
+			"local l = {} for k, v in pairs(x) do l[#l + 1] = k x[k] = nil end return l",
+			"local l, f = {}, pairs(x) for k in f, y do l[#l + 1] = k end return l",
+			"local l, f, t = {}, pairs(x) for k in f, t do l[#l + 1] = k break end for k in f, t do l[#l + 1] = k end return l",
+		},
+		[]string{"{}", "{1, 2, 3}", "{1, false, 3}", "{1, nil, 3}", "{a = 1, b = 2}", "{1, a = 2}", "setmetatable({1}, {__index = {1, 2}})"},
+	},
+}
+
+// lookalikes generates code that runs one site with several similar operands in turn. It prints the
+// results, so that they are compared even if the call fails later.
+func (g *generator) lookalikes() {
+	site := pick(g, sites...)
+	operands := make([]string, 6)
+	for i := range operands {
+		operands[i] = pick(g, site.operands...)
+	}
+	f, list := g.name(), g.name()
+	g.line("local function %s(x, y) %s end", f, pick(g, site.code...))
+	g.line("local %s = {%s}", list, strings.Join(operands, ", "))
+	g.line("for i = 1, %d do print(spell(pcall(%s, %s[i], %[3]s[i + 1]))) end", len(operands)-1, f, list)
+}
+
+// spellFunction defines the Lua function "spell", which formats its arguments with their entries.
+const spellFunction = `local function spell(...)
+  local parts = {}
+  for i = 1, select('#', ...) do
+    local v = select(i, ...)
+    parts[#parts + 1] = tostring(v)
+    if type(v) == 'table' then for k, w in pairs(v) do parts[#parts + 1] = tostring(k) .. '=' .. tostring(w) end end
+  end
+  return table.concat(parts, ' ')
+end`
+
 // topLevelCode generates a script's top-level code, which defines local variables for the methods
 // to use. That code runs when the script is loaded, and again after every restore.
 func (g *generator) topLevelCode() {
@@ -397,6 +457,7 @@ func (g *generator) script(name string, version int, otherObjects []string) stri
 	g.topLevelCode()
 	g.line("local function h1(a, b) return a + b * %s end", pick(g, "2", "0.5", "-1"))
 	g.line("local function h2(...) local t = {...} return %s, ... end", pick(g, "#t", "t[1]", "shared.x"))
+	g.line("%s", spellFunction)
 	g.line("function X:init() self.n = 0 self.list = {} self.map = {} self.nums = {} self.made = index() end")
 	g.line("function X:migrate(from) self.n = self.n + from self.list = self.list or {} %s end", pick(g, "", "", "", "error('no')", "emit('migrated', from)"))
 	g.line("function X.replicated:fire(x) self.fired = (self.fired or 0) + 1 self.last = x %s end", pick(g, "", "emit('fired', x)", "if self.fired > 3 then error('bad') end", "after(1, 'fire', self.fired)"))

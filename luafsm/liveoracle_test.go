@@ -46,6 +46,13 @@ function W.replicated:detach(t, k, j, v) local old = self[t] self[t] = nil old[k
 function W.replicated:fail(t, k, j, v) self[t][k] = v error("no") end
 function W.replicated:later(t, k, j, v) after(0, "set", t, k, j, v) end
 function W.replicated:inherit(t, k, j, v) self.meta.__index = {x = v} self.meta.__metatable = v > 4 and v or nil end
+-- These write beyond either end of a table, where a range that is exhausted has found nothing.
+local function edge(t, reverse) for k in table.range(t, {reverse = reverse}) do return k end end
+function W.replicated:append(t, k, j, v)
+  local last = edge(self[t], true)
+  self[t][type(last) == "string" and last .. "z" or (tonumber(last) or 0) + 1] = v
+end
+function W.replicated:prepend(t, k, j, v) self[t][(tonumber(edge(self[t], false)) or 0) - 1] = v end
 function W.replicated:bump() self.n = self.n + 1 end
 function W.replicated:count(t, k, j, v) self[t].x = v end
 
@@ -78,6 +85,8 @@ local function range(t, options, most)
 end
 function W.query:top(t, k, j, v) return range(self[t], {reverse = v %% 2 == 0}, 2) end
 function W.query:from(t, k, j, v) return range(self[t], {from = k, reverse = v > 7}, 2) end
+function W.query:exhaust(t, k, j, v) return range(self[t], {reverse = v %% 2 == 0}) end
+function W.query:rest(t, k, j, v) return range(self[t], {from = k, reverse = v %% 2 == 0}) end
 function W.query:between(t, k, j, v) return range(self[t], {from = k, to = j, reverse = v %% 2 == 0}, v) end
 function W.query:prefix(t, k, j, v) return range(self[t], {prefix = tostring(k), reverse = v %% 2 == 0}, v) end
 function W.query:other(t, k) return w2 and w2[t][k] end
