@@ -22,7 +22,7 @@ func (s *Status) addMachine(members []Member, answers []*timed) {
 		s.Machine, highest = max(s.Machine, a.Machine), max(highest, a.MachineMax)
 		if a.Applied == s.Index.Applied {
 			s.FailedTimers, s.Migrating = a.FailedTimers, a.Migrating
-			s.VotersTarget = a.VotersTarget
+			s.VotersTarget, s.SessionsEvicted = a.VotersTarget, a.SessionsEvicted
 		}
 	}
 	if highest <= s.Machine {

@@ -141,6 +141,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	s.DigestIndex = uint64(applied.Index)
 	s.Machine, s.MachineMax, s.UpgradeError = applied.Version, luafsm.MachineVersion, l.replica.UpgradeRefusal()
 	s.FailedTimers, s.Migrating = applied.FailedTimers, applied.Migrating
+	s.SessionsEvicted = applied.SessionsEvicted
 	s.VotersTarget = applied.Autopilot.Voters
 	s.SnapshotIndex = uint64(l.replica.Snapshot().Index)
 	s.LogFirst = uint64(st.FirstIndex)
