@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
+	"log/slog"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -35,7 +38,11 @@ func (n *Node) callFailed(f luafsm.Failure) {
 		what = "query failed"
 	}
 	attrs := appendSender([]any{"object", f.Object, "method", f.Method}, f.User, f.Acting)
-	n.log.Warn(what, append(attrs, "index", f.Result.Index, "at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)...)
+	level := slog.LevelInfo // raising an error is how a method refuses a call, and its caller gets it
+	if f.Result.Code == command.CodeBudget {
+		level = slog.LevelWarn
+	}
+	n.log.Log(context.Background(), level, what, append(attrs, "index", f.Result.Index, "at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", leftOut+1)...)
 }
 
 // position matches the source position at the start of a script's error message.

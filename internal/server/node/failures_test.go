@@ -39,6 +39,9 @@ object("twin", "shop")`)
 	failed(anna.Call(t.Context(), "twin", "buy"))
 	failed(anna.Query(t.Context(), "shop", "look"))
 	failed(anna.Call(t.Context(), "shop", "nothing"))
+	if text := log.String(); strings.Count(text, `level=INFO msg="call failed"`) != 2 {
+		t.Errorf("a method's error is not logged as information:\n%s", text)
+	}
 	var got string
 	for line := range strings.Lines(log.String()) {
 		if _, rest, ok := strings.Cut(line, " failed\" node=solo "); ok {
