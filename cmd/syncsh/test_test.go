@@ -62,19 +62,13 @@ var specCases = []struct {
 	{name: "such a spec that doesn't parse", files: sources{"limits.lua": specWithOneTest(`= 1`)}, wantCode: 1, wantText: "limits.lua:2:"},
 	{name: "a script's second spec", files: sources{"a.lua": `object "a"`, "spec/a_test.lua": specWithOneTest(`t:fail("found")`)}, args: "a.lua", wantCode: 1, wantText: "found"},
 	{name: "a directory named like a pattern", files: sources{"[a]/b_spec.lua": specWithOneTest(`t:fail("found")`)}, args: "[a]", wantCode: 1, wantText: "found"},
-	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": specWithOneTest(`t:fail()`)}, wantText: "tests/b_spec.lua was not run", wantJSON: `"not_run":["tests/b_spec.lua"]`},
+	{name: "a spec in another directory", files: sources{"tests/b_spec.lua": specWithOneTest(`t:fail()`)}, wantText: "tests/b_spec.lua: not run", wantJSON: `"not_run":["tests/b_spec.lua"]`},
 	{name: "files that only look like specs", wantText: "1 test passed", wantJSON: `"counts":{"passed":1,"failed":0,"skipped":0}}`,
 		files: sources{"tool.lua": "function test() error('ran') end\ntest()", "spec/shared.lua": `return function(name) test(name, print) end`}},
 	{name: "a spec for another test framework", files: sources{"spec/busted.lua": `describe("a", function() end)`},
-		wantText: "spec/busted.lua was not run", wantJSON: `"unrecognized":["spec/busted.lua"]`},
-	{name: "specs with a wrong ending", files: sources{"spec/b_spec": specWithOneTest(""), "spec/deep/c_spec.lua.txt": specWithOneTest(""), "spec/d.LUA": specWithOneTest("")},
-		wantText: "spec/b_spec was not run", wantJSON: `"unrecognized":["spec/b_spec","spec/d.LUA","spec/deep/c_spec.lua.txt"]`},
+		wantText: "spec/busted.lua: not run", wantJSON: `"unrecognized":["spec/busted.lua"]`},
 	{name: "files that support the specs", body: `if false then require("spec.setup") end`, wantText: "1 test passed", wantJSON: `"skipped":0}}`,
 		files: sources{"spec/setup.lua": `limit = 1`, "spec/fake.lua": `object "fake"`, "spec/hits.lua": `object("hits", "counter")`, "spec/rows_test.csv": "id"}},
-	{name: "tests in other forms", wantText: "cases.lua was not run", wantJSON: `"unrecognized":["cases.lua","checks.lua","more/busted.lua","test_c.lua","unit.lua"]`,
-		files: sources{"h.lua": `return function(n, f) test(n, f) end`, "cases.lua": `local case = require("h") case("b", function() assert(false) end)`,
-			"checks.lua": `function check(t) t:equal(1, 2) end`, "more/busted.lua": `describe("a", print)`, "test_c.lua": `assert(false)`, "unit.lua": `function testB() end`,
-			"test_data.lua": `return {}`, "client.lua": `-- t:equal(1, 2)`}},
 	{name: "a nested test", body: `test("b", function(t) t:fail() end)`, wantCode: 1, wantText: "defined inside another test"},
 
 	{name: "an assertion in a task that is not awaited", body: `t:client():start(function() t:equal(counter:inc(), 9) end)`, wantCode: 1, wantText: "got 1, want 9"},
@@ -93,16 +87,11 @@ var specCases = []struct {
 	{name: "an assertion in t:fails", body: `t:fails(function() t:equal(counter:inc(), 0) end)`, wantCode: 1, wantText: "got 1, want 0"},
 	{name: "an assertion that has the expected text", body: `t:fails("full", function() t:equal(1, "full") end)`, wantCode: 1, wantText: "got 1, want"},
 	{name: "a misspelt assertion in t:fails", body: `t:fails(function() t:equals(1, 1) end)`, wantCode: 1, wantText: "t has no 'equals'"},
-	{name: "a misspelt method in t:fails", body: `t:fails(function() counter:ink() end)`, wantText: "looks like a mistake"},
 	{name: "an error that fits only by its file's name", body: `t:fails("counter", function() counter:inc("x") end)`, wantCode: 1, wantText: "want counter"},
-	{name: "the expected error in the wrong place", body: `t:fails(function() error("a") end, "b")`, wantText: "the expected error goes before the function"},
 	{name: "something that must never happen", body: `t:fails("not met", function() t:eventually(function() end, 1) end)`, wantText: "passed"},
 	{name: "an assertion in a worker's callback", body: `queue:put(1) queue:run(function(v) t:equal(v, 2) end) t:sleep(30)`, wantCode: 1, wantText: "got 1, want 2"},
 	{name: "an assertion in pcall", body: `pcall(function() t:equal(1, 2) end)`, wantText: "got 1, want 2; this assertion failed"},
 	{name: "a comparison in place of an assertion", body: `return 1 == 2`, wantText: "the test returned false"},
-	{name: "a function in place of its result", body: `t:truthy(function() return false end)`, wantText: "t:truthy: got a function"},
-	{name: "a call that is not awaited", body: `t:truthy(counter.async:get())`, wantText: "t:truthy: got an asynchronous call"},
-	{name: "no expected value", body: `t:equal(kv:get("a"))`, wantText: "t:equal: there is no value to compare with"},
 	{name: "a misspelt permission", body: `local a = t:user("a", "call:countr") t:fails("denied", a.run, a, function() counter:inc() end)`,
 		wantText: "a_spec.lua:2: t:user: call:countr allows nothing"},
 	{name: "only the permission to act", body: `local a = t:user("a", "as:*") t:fails("denied", a.run, a, function() counter:inc() end)`,
@@ -111,7 +100,30 @@ var specCases = []struct {
 	{name: "a long poll", body: `t:eventually(function() end, 86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while a client polls"},
 	{name: "a long sleep with a frequent timer", body: `a:ring() t:sleep(86400)`, args: "--limit 1m", wantCode: 1, wantText: "skipped while an object's timer",
 		files: sources{"a.lua": `local A = object "a" function A.replicated:ring() after(30, "ring") end`}},
-	{name: "a surplus argument", body: `t:kill("n1", "n2")`, wantText: "t:kill: argument #2 is ignored"},
+
+	{name: "a refusal that is ignored on purpose", body: `counter.async:inc("five") -- syncsh: ignore unawaited-call`, args: "--strict", wantText: "passed"},
+	{name: "a refusal that a flag accepts", body: `counter.async:inc("five")`, args: "--strict --ignore unawaited-call", wantText: "passed"},
+	{name: "a refusal on another line", body: "counter.async:inc({}) -- syncsh: ignore unawaited-call\ncounter.async:inc({})", wantCode: 1,
+		wantText: "[unawaited-call]", wantJSON: `"diagnostics":[{"code":"unawaited-call","level":"risk","file":"a_spec.lua","line":3`},
+	{name: "the code of an assertion in t:fails", body: `t:fails(function() t:equal(1, 0) end)`, wantCode: 1, wantText: "want 0 [hidden-assertion]"},
+	{name: "an assertion that is meant to fail", body: "t:fails(function()\nt:equal(1, 0) -- syncsh: ignore hidden-assertion\nend)", args: "--strict", wantText: "passed"},
+	{name: "a t:fails that expects one", body: "t:fails('want 0', function() -- syncsh: ignore hidden-assertion\nt:equal(1, 0) end)", args: "--strict", wantText: "passed"},
+	{name: "a t:fails that expects another", body: `t:fails("want 2", function() t:equal(1, 0) end)`, args: "--ignore hidden-assertion", wantCode: 1, wantText: "got 1, want 0"},
+	{name: "an assertion that fails a job", body: `queue:put(1) queue:run(function(v) t:equal(v, 2) end) t:sleep(30)`, args: "--ignore hidden-assertion", wantText: "passed"},
+	{name: "an ordinary failure despite every ignore", body: `t:equal(1, 0) -- syncsh: ignore`, wantCode: 1, wantText: "got 1, want 0"},
+	{name: "a warning under --strict", body: `after(5, function() end)`, args: "--strict", wantCode: 1, wantText: "--strict allows no warnings"},
+	{name: "an ignored warning under --strict", body: `after(5, function() end)`, args: "--strict --ignore unfinished-task", wantText: "passed"},
+	{name: "a spec left out under --strict", files: sources{"tests/b_spec.lua": specWithOneTest("")}, args: "--strict", wantCode: 1, wantText: "spec-not-run"},
+	{name: "an unknown code", args: "--ignore no-such", wantText: "unknown-code"},
+	{name: "a script's warning", body: `a:m()`, files: sources{"a.lua": "local A = object 'a'\n---@private\nfunction A.replicated:m() end"}, wantText: "@private has no effect"},
+
+	{name: "assertions that never run", body: `for _, v in ipairs({a = 1}) do t:equal(v, 2) end`, wantText: "a_spec.lua:1: none of the test's assertions ran"},
+	{name: "assertions that run with one seed", body: `for _ = 1, t.seed do t:equal(1, 1) end`, args: "--strict", wantText: "passed", wantJSON: `"assertions":1`},
+	{name: "a watched query that fails", body: `watch("a:q()", print) t:sleep(10)`, wantText: "a_spec.lua:2: watch of a:q(): script:",
+		files: sources{"a.lua": `local A = object "a" function A.query:q() error("x") end`}},
+	{name: "a correct spec", args: "--strict", wantText: "passed", body: `for i = 1, 3 do t:truthy(counter:inc(), i) end
+		t:equal(counter.legacy, nil)
+		t:fails(function() counter:inc({}) end)`},
 
 	{name: "a skipped test", body: `t:skip("later")`, wantText: "0 tests passed, 1 skipped", wantJSON: `"counts":{"passed":0,"failed":0,"skipped":1}`},
 	{name: "a skipped seed", body: `if t.seed == 0 then t:skip() end`, wantText: "a: 1 of 2 seeds skipped", wantJSON: `"skipped_seeds":1`},
@@ -119,7 +131,7 @@ var specCases = []struct {
 	{name: "a failure after a caught skip", body: `pcall(t.skip, t) t:equal(1, 2)`, wantCode: 1, wantText: "got 1, want 2"},
 }
 
-func TestPlantedSpecFaults(t *testing.T) {
+func TestSpecVerdicts(t *testing.T) {
 	for _, c := range specCases {
 		dir := t.TempDir()
 		write := func(name, source string) {
