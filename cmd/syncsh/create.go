@@ -15,7 +15,7 @@ func newCreate() *cobra.Command {
 		Example: "  syncsh create hits counter",
 		Args:    cobra.ExactArgs(2),
 	}
-	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		if err := c.Create(ctx, args[0], args[1]); err != nil {
 			return err
 		}

@@ -22,7 +22,7 @@ func newEval() *cobra.Command {
   cat report.lua | syncsh eval -`,
 		Args: cobra.ExactArgs(1),
 	}
-	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	f := clientCommand(cmd, readFlags|actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		if err := shell.RejectDryRun(args[0]); err != nil { // before any of its lines runs
 			return err
 		}

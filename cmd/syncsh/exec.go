@@ -35,7 +35,7 @@ budget is the setting deploy_instructions. It requires the deploy permission.
 		Args: cobra.MinimumNArgs(1),
 	}
 	var dryRun, readOnly, text, asJSON bool
-	f := addClientFlags(cmd)
+	f := addClientFlags(cmd, readFlags|actingFlag)
 	f.policy = addIgnoreFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if dryRun && readOnly {

@@ -35,7 +35,7 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var format string
-	f := addClientFlags(cmd)
+	f := addClientFlags(cmd, readFlags)
 	policy := addIgnoreFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var x transfer.Export

@@ -69,6 +69,11 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 		case timeout <= 0:
 			return errTimeoutFlag
 		}
+		for _, variable := range []string{"SYNCSH_CONNECT", "SYNCSH_KEY_FILE"} {
+			if len(args) == 0 && !forget && os.Getenv(variable) != "" {
+				warn(cmd, "commands don't use the saved login by default while "+variable+" is set")
+			}
+		}
 		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 			t, err := change(ctx, strings.Join(args, ""))
 			if err != nil {
@@ -79,11 +84,6 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 				warnings := addressWarnings(ctx, loginConfig(t, timeout))
 				for i, text := range warnings {
 					warnings[i] = strings.ReplaceAll(text, "--connect", "the connection string")
-				}
-				for _, variable := range []string{"SYNCSH_CONNECT", "SYNCSH_KEY_FILE"} {
-					if len(args) == 0 && os.Getenv(variable) != "" {
-						warn(cmd, "commands don't use the saved login by default while "+variable+" is set")
-					}
 				}
 				result = withWarnings(cmd, result, warnings)
 			}

@@ -60,7 +60,7 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 		Example: "  syncsh member " + name + " n4",
 		Args:    cobra.ExactArgs(1),
 	}
-	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	f := clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		m, err := findMember(ctx, c, args[0])
 		already := "" // the member's state, if the command had nothing to change
 		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == idDigits && do(c, ctx, args[0]) == nil {
@@ -124,7 +124,7 @@ empty disk.`,
 		Example: "  syncsh member replace n2 n5\n  syncsh member replace n2",
 		Args:    cobra.RangeArgs(1, 2),
 	}
-	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	f := clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		members, err := currentMembers(ctx, c)
 		if err != nil {
 			return err
@@ -213,7 +213,7 @@ the leadership back soon afterwards.`,
 		Example: "  syncsh transfer n2",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	f := clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	f := clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		var to client.Member
 		if len(args) == 1 {
 			var err error

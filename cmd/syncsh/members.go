@@ -26,7 +26,7 @@ Exits with 3 if no node responds.`,
 		Example: "  syncsh members\n  syncsh members --json",
 		Args:    cobra.NoArgs,
 	}
-	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {
+	clientCommand(cmd, connectionOnly, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {
 		return repl.Repeat(ctx, watch, !f.json, func(w io.Writer) error {
 			node, err := c.NodeStatus(ctx)
 			if err != nil {

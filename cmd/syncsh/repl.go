@@ -21,7 +21,7 @@ With --json, each expression or call prints one line of JSON.`,
   echo 'kv.data' | syncsh repl --json`,
 		Args: cobra.NoArgs,
 	}
-	f := addClientFlags(cmd)
+	f := addClientFlags(cmd, readFlags|actingFlag)
 	var data string
 	cmd.Flags().StringVar(&data, "data", "", "data directory of a node on this host, for .at and .blame")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -18,7 +18,7 @@ half of --timeout, or with --stale, the snapshot has what the node has applied.`
 		Example: "  syncsh snapshot -c 127.0.0.1:7401",
 		Args:    cobra.NoArgs,
 	}
-	clientCommand(cmd, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
+	clientCommand(cmd, readFlags|actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
 		index, err := c.Snapshot(ctx)
 		if err != nil {
 			return err

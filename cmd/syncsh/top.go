@@ -37,7 +37,7 @@ one interval. docs/MONITORING.md explains each column.`,
   syncsh top --json --interval 10s`,
 		Args: cobra.NoArgs,
 	}
-	f := addClientFlags(cmd)
+	f := addClientFlags(cmd, connectionOnly)
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "refresh interval")
 	cmd.Flags().BoolVar(&once, "once", false, "print one sample and exit")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
