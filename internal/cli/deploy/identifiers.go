@@ -21,12 +21,16 @@ type Words struct {
 	Instances, Prototypes map[string]bool
 	// Methods is set if the script defines a replicated method or a query, at any depth.
 	Methods bool
+	// Inits is set if the script defines init on a variable that holds a result of object.
+	Inits bool
+
+	definitions map[string]bool // the names of those variables
 }
 
 func newWords() Words {
 	return Words{
 		Names: map[string]bool{}, Calls: map[string]bool{}, Objects: map[string]bool{},
-		Instances: map[string]bool{}, Prototypes: map[string]bool{},
+		Instances: map[string]bool{}, Prototypes: map[string]bool{}, definitions: map[string]bool{},
 	}
 }
 
@@ -75,6 +79,13 @@ func (w *Words) note(node any) {
 		w.Names[node.Value] = true
 	case *ast.FuncDefStmt:
 		w.Methods = w.Methods || definesMethod(node)
+		if receiver, ok := node.Name.Receiver.(*ast.IdentExpr); ok && node.Name.Method == "init" {
+			w.Inits = w.Inits || w.definitions[receiver.Value]
+		}
+	case *ast.LocalAssignStmt:
+		if len(node.Exprs) > 0 && callsObject(node.Exprs[0]) {
+			w.definitions[node.Names[0]] = true
+		}
 	case *ast.FuncCallExpr:
 		f, ok := node.Func.(*ast.IdentExpr)
 		if !ok {
@@ -98,6 +109,15 @@ func (w *Words) note(node any) {
 			w.Objects[name.Value] = true
 		}
 	}
+}
+
+func callsObject(e ast.Expr) bool {
+	call, ok := e.(*ast.FuncCallExpr)
+	if !ok {
+		return false
+	}
+	f, ok := call.Func.(*ast.IdentExpr)
+	return ok && f.Value == "object"
 }
 
 // definesMethod reports whether def has the form X.replicated:name or X.query:name.

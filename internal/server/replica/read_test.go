@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -258,6 +259,7 @@ func TestCheckWaitsForTheReadIndex(t *testing.T) {
 	if check(wire.Stale); !started() {
 		t.Error("a stale check waits for a leader")
 	}
+	o.r.Tried(DryRun{Ticket: Ticket{To: o}, Payload: inc(), Result: command.AppendOK(nil, 1, nil)})
 
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	check(wire.Linearizable)

@@ -785,15 +785,19 @@ func TestDryRunsAreBounded(t *testing.T) {
 	for i := range DryRunsMax {
 		submit([]wire.Op{wire.OpCheck, wire.OpDeploy}[i%2], deploy)
 	}
-	if len(o.works) != DryRunsMax || len(o.responses) != 0 {
+	if len(o.works) != 1 || len(o.responses) != 0 {
 		t.Fatalf("%d works, answers %v", len(o.works), o.responses)
 	}
 	submit(wire.OpDeploy, deploy)
 	submit(wire.OpCheck, deploy)
-	if want := []string{"1 overloaded", "1 overloaded"}; len(o.works) != DryRunsMax || !slices.Equal(o.responses, want) {
+	if want := []string{"1 overloaded", "1 overloaded"}; len(o.works) != 1 || !slices.Equal(o.responses, want) {
 		t.Fatalf("%d works, answers %v, want %v", len(o.works), o.responses, want)
 	}
-	for _, w := range o.works {
+	for i := range DryRunsMax { // each starts when the previous one is done
+		if o.processOutput(); len(o.works) != i+1 {
+			t.Fatalf("%d dry runs have started after %d were done", len(o.works), i)
+		}
+		w := o.works[i]
 		w.DryRun.Propose = false
 		w.DryRun.Result = command.AppendOK(nil, 1, nil)
 		o.r.Done(Done{Applied: Applied{Index: 1}, DryRuns: []DryRun{w.DryRun}})

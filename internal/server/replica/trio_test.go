@@ -57,6 +57,9 @@ type member struct {
 	changes  []luafsm.Change // the state changes that the applier has reported
 	replaced []raft.Index
 	users    []access.Users // every set of users that the replica has reported
+
+	slowLint bool // Lint only adds to unlinted
+	unlinted []DryRun
 }
 
 const counterScript = `local Counter = object "counter"
@@ -190,12 +193,14 @@ func (m *member) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-// Lint implements Effects. Like a snapshot, the result is delayed until the next tick.
+// Lint implements Effects.
 func (m *member) Lint(d DryRun) {
-	m.pendingSnapshots = append(m.pendingSnapshots, func() {
-		d.Lint()
-		m.r.Tried(d)
-	})
+	if m.slowLint {
+		m.unlinted = append(m.unlinted, d)
+		return
+	}
+	d.Lint()
+	m.r.Tried(d)
 }
 
 // Install implements Effects.
