@@ -2,6 +2,7 @@ package generate
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -475,7 +476,26 @@ print(*m.value, sep=",")`,
 		want: "1,2",
 	},
 	{
-		name: "a batch acts for one user, and a caller's calls keep their order across users",
+		name: "a batch's lines name their users",
+		ts: `
+const users = [cluster.actingAs("ann"), cluster, cluster.actingAs(" é%")];
+console.log(...(await Promise.all(users.map((user) => user.call("o", "m", [])))))`,
+		py: `
+cluster._sender("write").hold_until(gate := Future())
+futures = [user.submit("o", "m") for user in (cluster.acting_as("ann"), cluster, cluster.acting_as(" é%"))]
+gate.set_result(None)
+print(*(future.result() for future in futures))`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			for lines := json.NewDecoder(r.Body); lines.More(); {
+				var line []any
+				lines.Decode(&line)
+				fmt.Fprintf(w, "{\"values\":[\"%d%s:%v\"]}\n", c.calls.Load(), r.Header.Get("Syncsh-As"), line[0])
+			}
+		},
+		want: "1:map[as:ann] 1:o 1:map[as: é%]",
+	},
+	{
+		name: "an older node gets a batch for each user, and a caller's calls keep their order",
 		ts: `
 const users = [cluster.actingAs("ann"), cluster.actingAs("ann"), cluster, cluster.actingAs(" é%"), cluster.actingAs("ann")];
 console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m", [])))))`,
@@ -486,6 +506,11 @@ futures = [user.submit(f"o{i}", "m") for i, user in enumerate(users)]
 gate.set_result(None)
 print(*(future.result() for future in futures))`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("as") {
+				c.calls.Add(-1)
+				refuseWith(w, 400, "bad_argument", `unknown option "as": valid options are values, read`)
+				return
+			}
 			body, _ := io.ReadAll(r.Body)
 			for range strings.Lines(string(body)) {
 				fmt.Fprintf(w, "{\"values\":[\"%d/%d:%s:%s\"]}\n", c.executed.Add(1), c.calls.Load(), r.Header.Get("Syncsh-As"), r.URL.Query().Get("acting"))
@@ -501,6 +526,8 @@ await new Promise((resolve) => setTimeout(resolve));
 console.log(await cluster.actingAs("ben").call("o", "m", []), await slow)`,
 		py: `
 slow = pool.submit(cluster.acting_as("ann").submit, "o", "m").result()
+while not cluster._sender("write")._dispatcher._stalled:
+    time.sleep(0.01)
 print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			switch r.Header.Get("Syncsh-As") {
@@ -512,6 +539,85 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 			c.executeBatch(w, r, func(string) bool { return true })
 		},
 		want: "1 2",
+	},
+	{
+		name: "a renewal waits for a slow node while it tries the others",
+		ts:   `console.log(await cluster._call("renewal", ["o", "m"], 1, 9000, 9000))`,
+		py:   `print(cluster._run(["o", "m"], "renewal", 1, 9))`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			first := c.executed.Add(1) == 1
+			io.Copy(io.Discard, r.Body)
+			if !first {
+				c.release()
+				<-r.Context().Done()
+				return
+			}
+			<-c.released
+			io.WriteString(w, "{\"values\":[\"first\"]}\n")
+		},
+		want: "first",
+	},
+	{
+		name: "a renewal passes a frozen node",
+		ts:   `console.log(await cluster._call("renewal", ["o", "m"], 1, 9000, 9000))`,
+		py:   `print(cluster._run(["o", "m"], "renewal", 1, 9))`,
+		serve: func(_ *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
+			if io.Copy(io.Discard, r.Body); node == 0 {
+				<-r.Context().Done()
+				return
+			}
+			io.WriteString(w, "{\"values\":[\"next\"]}\n")
+		},
+		want: "next",
+	},
+	{
+		name: "calls that the link has no room for fail with no effect, and small ones pass them",
+		ts: `
+const large = [];
+for (let i = 0; i < 20; i++, await new Promise((resolve) => setTimeout(resolve))) {
+  large.push(cluster.call("o" + i, "m", ["x".repeat(100_000)], 1, i ? 2000 : 20_000).catch((e) => e.happened));
+}
+console.log(await cluster.call("small", "m", []), (await Promise.all(large.slice(1))).filter((happened) => happened === false).length)`,
+		py: `
+import asyncio
+async def main():
+    large = []
+    for i in range(20):
+        large.append(asyncio.ensure_future(cluster.acall(f"o{i}", "m", "x" * 100_000)))
+        await asyncio.sleep(0)
+        cluster.timeout = 2
+    cluster.timeout = 20
+    print(await cluster.acall("small", "m"), sum(e.happened is False for e in await asyncio.gather(*large[1:], return_exceptions=True)))
+asyncio.run(main())`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength < 1000 {
+				c.executeBatch(w, r, func(string) bool { return true })
+				return
+			}
+			io.Copy(io.Discard, r.Body)
+			for ; r.Context().Err() == nil; time.Sleep(100 * time.Millisecond) { // a response that takes forever to arrive
+				io.WriteString(w, " ")
+				w.(http.Flusher).Flush()
+			}
+		},
+		want: "1 19",
+	},
+	{
+		name: "an overloaded node responds before the earliest deadline of a batch",
+		ts: `
+const calls = [cluster.call("o", "m", [], 1, 4000), cluster.call("o", "m", [], 1, 20_000)];
+await calls[0].catch((e) => console.log(e.code, e.happened))`,
+		py: `
+cluster._sender("write").hold_until(gate := Future())
+calls = [cluster._sender("write").submit(cluster._new_call(["o", "m"], 1, timeout)) for timeout in (4, 20)]
+gate.set_result(None)
+print(calls[0].exception().code, str(calls[0].exception().happened).lower())`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			timeout, _ := time.ParseDuration(r.URL.Query().Get("timeout"))
+			time.Sleep(timeout * 7 / 10)
+			c.executeBatch(w, r, func(string) bool { return false })
+		},
+		want: "overloaded false",
 	},
 	{
 		name: "a mirror whose first request is slow to arrive",

@@ -6,7 +6,7 @@ python.go reserves it.
 
 Read process.py and threads.py first: their rules for forks and interruptions hold everywhere.
 A call goes from cluster.py to sender.py, then through dispatcher.py unless its caller is alone,
-to lane.py, which retries it, and link.py, which speaks HTTP. A mirror (mirror.py) or a live
+to lane.py, which retries it at the pace of pace.py, and link.py, which speaks HTTP. A mirror (mirror.py) or a live
 query (live.py) has, in each process, a copy (copy.py) that a stream (stream.py) keeps up to date.
 The streams of a client share one connection (shared.py).
 """

@@ -6,6 +6,7 @@ import concurrent.futures
 import contextlib
 import typing
 from typing import Any
+from urllib.parse import unquote
 
 from .link import _Nodes
 from .process import _now
@@ -41,6 +42,24 @@ class _Call:
         self.loop: Any = None  # the event loop or backlog that completes the future
         self.caller: object = None  # set if later calls of this caller, or with this subject, must follow this one
         self.after: typing.Collection[concurrent.futures.Future[Any]] = ()  # it is not sent before these are done
+
+    def copy(self) -> _Call:
+        """Returns an independent call with the same line and deadline."""
+        copy = _Call.__new__(_Call)
+        for name in self.__slots__:
+            setattr(copy, name, getattr(self, name))
+        return copy
+
+    def size(self) -> int:
+        """Returns about the bytes that it takes in a batch."""
+        return len(self.line) + (len(self.acting) + 11 if self.acting else 1)
+
+    def line_with_user(self) -> bytes:
+        """Returns its line for a batch with several users."""
+        if not self.acting:
+            return self.line
+        user = b'"as":' + _encode(unquote(self.acting)).encode()
+        return (b"[{%s}," if self.line.startswith(b"[") else b"{%s,") % user + self.line[1:]
 
     def pending(self, now: float) -> bool:
         return self.answer is None and not self.abandoned and now < self.by

@@ -12,6 +12,7 @@ import typing
 from .call import _Call, _Kind, _wake
 from .lane import _Lane
 from .order import _Order
+from .pace import _Pace
 from .process import _now
 from .threads import _Bell, _Worker
 
@@ -20,14 +21,15 @@ _OVERLAP = 128  # calls per batch from which the node and the callers work at th
 _STALL = 0.05  # seconds for which a batch in flight delays the next one
 _LANES = 32  # batches in flight; each has a thread, a connection and a session
 _LANES_IDLE = 4  # that are kept after a stall
-_LANES_KEPT = 10.0  # seconds for which all are kept after batches for several users
 
 
 class _Flight:
     """A batch in flight."""
 
-    def __init__(self, calls: list[_Call], lane: _Lane, worker: _Worker):
+    def __init__(self, calls: list[_Call], size: int, delivered: int, lane: _Lane, worker: _Worker):
         self.calls, self.lane, self.worker = calls, lane, worker
+        self.size, self.delivered = size, delivered  # for _Pace.measure()
+        self.began, self.took = _now(), 0.0
         self.open = len(calls)
         self.stalled = self.finished = False
         self.landed = _Bell()
@@ -37,17 +39,17 @@ class _Dispatcher:
     """Gathers calls into batches, gives these to lanes, and enforces deadlines. Its thread does no I/O.
 
     Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes
-    longer than _STALL is left to its lane, and other calls continue on another. Calls for different
-    users need a batch each, and these are in flight together.
+    longer than _STALL is left to its lane, and other calls continue on another. So is one that has passed
+    over other calls, at once.
 
     Many calls are split into two batches that take turns, so that the node executes one while the callers
     handle the other's results. These are held until the next batch is sent: woken callers would keep the GIL.
     """
 
-    def __init__(self, kind: _Kind, finish: typing.Callable[[list[_Call]], object]):
+    def __init__(self, kind: _Kind, pace: _Pace, finish: typing.Callable[[list[_Call]], object]):
         """finish() wakes the callers of calls that have ended. It must not block."""
         self._kind: _Kind = kind
-        self._finish, self._pid = finish, os.getpid()
+        self._pace, self._finish, self._pid = pace, finish, os.getpid()
         self._inbox: collections.deque[_Call] = collections.deque()
         self._bell = _Bell()
         self._order = _Order()
@@ -56,7 +58,6 @@ class _Dispatcher:
         self._idle: list[tuple[_Lane, _Worker]] = []
         self._size_max = 1 << 20  # of a batch: nginx's default limit
         self._due = math.inf  # no deadline is earlier
-        self._keep_until = 0.0  # idle lanes are not retired before
         self._progressed = self._stopping = self._stopped = False
 
     def put(self, call: _Call) -> None:
@@ -79,22 +80,17 @@ class _Dispatcher:
         while self._pid == os.getpid():
             stopping = self._stopping
             self._receive()
-            batches = self._next_batches()
-            if batches:
-                self._dispatch(batches)
-            if not batches or self._stalled:
+            dispatched = self._dispatch()
+            if not dispatched or self._stalled:
                 self._release()
-            keeping = len(self._idle) > _LANES_IDLE and _now() < self._keep_until
-            if not self._stalled and not keeping:
+            if not self._stalled:
                 self._retire(keep=_LANES_IDLE)
-            if self._order.changed_user:
-                self._order.changed_user, self._progressed = False, True
-            if not batches:
+            if not dispatched:
                 if stopping and not self._order and not self._stalled:
                     self._stopped = True
                     self._refuse()
                     return self._retire(keep=0)
-                self._bell.wait(min(self._due, self._keep_until) if keeping else self._due)
+                self._bell.wait(self._due)
 
     def _receive(self) -> None:
         """Takes in new calls, the progress of stalled batches, and the passing of deadlines."""
@@ -110,32 +106,40 @@ class _Dispatcher:
             _wake([c for c in calls if c.by <= now and not c.abandoned and c.answer is None])
         if self._progressed:
             self._progressed = False
-            for flight in [f for f in self._stalled if f.finished]:
+            for flight in [f for f in reversed(self._stalled) if f.finished]:
                 self._stalled.remove(flight)
-                self._idle.append((flight.lane, flight.worker))
-            self._order.reconsider([c for flight in self._stalled for c in flight.calls if c.pending(now)])
+                self._collect(flight)
+            self._order.reconsider([c for flight in self._stalled for c in flight.calls if c.pending(now)], len(self._stalled) >= _LANES // 2)
 
-    def _next_batches(self) -> list[list[_Call]]:
+    def _dispatch(self) -> bool:
+        """Sends the next batch, and waits a moment for it. Returns whether there was one."""
         if len(self._stalled) >= _LANES:
-            return []
+            return False
         callers = len(self._order.ready) + sum(map(len, self._held.copy()))
         most = min(_LINES, callers if callers < 2 * _OVERLAP else callers * 5 // 8)
-        return self._order.take(_LANES - len(self._stalled), most, self._size_max)
+        calls, size, passed_over = self._order.take(most, self._size_max, self._pace.window)
+        if not calls:
+            return False
+        flight = _Flight(calls, size, self._pace.delivered, *(self._idle.pop() if self._idle else (_Lane(self._kind, self._pace), _Worker())))
+        flight.worker.call_soon_threadsafe(self._fly, flight)
+        if not passed_over and flight.landed.wait(_now() + _STALL):
+            self._collect(flight)
+            self._progressed = self._progressed or flight.lane.too_old
+        else:
+            flight.stalled = self._progressed = True
+            self._stalled.append(flight)
+        return True
 
-    def _dispatch(self, batches: list[list[_Call]]) -> None:
-        """Sends batches, and waits a moment for them."""
-        flights = [_Flight(calls, *(self._idle.pop() if self._idle else (_Lane(self._kind), _Worker()))) for calls in batches]
-        for flight in flights:
-            flight.worker.call_soon_threadsafe(self._fly, flight)
-        by = _now() + _STALL
-        if len(flights) > 1:
-            self._keep_until = by + _LANES_KEPT
-        for flight in flights:
-            if flight.landed.wait(by):
-                self._idle.append((flight.lane, flight.worker))
-            else:
-                flight.stalled = self._progressed = True
-                self._stalled.append(flight)
+    def _collect(self, flight: _Flight) -> None:
+        """Frees the lane of a finished batch, and learns from it."""
+        calls = flight.calls
+        self._idle.append((flight.lane, flight.worker))
+        if flight.lane.too_old:
+            return self._order.split_by_user([c for c in calls if c.answer is None])
+        codes = {c.last.code for c in calls if c.last is not None and c.last.status >= 503}
+        if not codes and any(type(c.answer) is list for c in calls):
+            self._pace.measure(flight.size, flight.delivered, flight.took, calls[0].timeout)
+        self._order.note_speed(calls, flight.took > self._pace.latency + _STALL or "overloaded" in codes)
 
     def _fly(self, flight: _Flight) -> None:
         """Runs on the lane's thread."""
@@ -153,8 +157,9 @@ class _Dispatcher:
             flight.lane.send(flight.calls, report)
         finally:
             self._size_max = min(self._size_max, flight.lane.size_max)
-            flight.finished = True
-            report([c for c in flight.calls if c.answer is None and not c.abandoned])  # their deadline has passed
+            expired = [] if flight.lane.too_old else [c for c in flight.calls if c.answer is None and not c.abandoned]
+            flight.took, flight.finished = _now() - flight.began, True
+            report(expired)
             flight.landed.ring()
 
     def _release(self) -> None:

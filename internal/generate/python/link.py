@@ -144,10 +144,10 @@ class _Link:
     def stopped(self) -> bool:
         return self._stopped or self._pid != os.getpid()
 
-    def open(self, nodes: _Nodes, patience: float, by: float) -> None:
-        """Connects for an attempt in which the node has `patience` seconds, and which ends at `by`."""
+    def open(self, nodes: _Nodes, patience: float, by: float, due: float = math.inf) -> None:
+        """Connects for an attempt in which the node has `patience` seconds, and which ends at `by`. The node must also respond by `due`."""
         at = nodes._at if self._pinned is None else self._pinned
-        self._patience, self._by = patience, by
+        self._patience, self._by, self._due = patience, by, due
         if self._sock is not None and at == self._at and _now() - self._used < _IDLE and not self.stopped:
             return
         self.close()
@@ -191,7 +191,7 @@ class _Link:
         After an error, here or in the response, further requests go to the next node.
         """
         self.began = _now()
-        timeout = 0.9 * (self._by - self.began)  # the node times out first, because it knows better what became of a call
+        timeout = 0.9 * (min(self._by, self._due) - self.began)  # the node times out first, because it knows better what became of a call
         target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
         start = f"{method} {self._root}{target}{self._head}"
         data = (f"{start}{head}\r\n" if body is None else f"{start}{head}Content-Length: {len(body)}\r\n\r\n").encode() + (body or b"")

@@ -1,11 +1,15 @@
 // Batching and ordering of concurrent calls.
 import { type _Call, type _Kind, _Lane, bytes } from "./lane.js";
 import type { _Nodes } from "./nodes.js";
-import { after } from "./time.js";
+import { _Pace } from "./pace.js";
+import { after, now } from "./time.js";
 
 const LINES = 1024; // calls per batch: a session's window
 const _STALL = 50; // milliseconds for which a batch in flight delays the next one
 const _LANES = 32; // batches in flight; each has a connection and a session
+const _SMALL = 4 << 10; // bytes that a batch may have even if the window is full
+const _SLOW_MAX = 8; // objects that get batches of their own
+const _OLD_NODES = 60_000; // milliseconds for which batches act for one user each, after a node has required that
 
 /** Stands for a call's object and user. The calls that have one such subject keep their order. */
 function subjectOf({ object, acting }: _Call): string {
@@ -17,23 +21,29 @@ function subjectOf({ object, acting }: _Call): string {
  *
  * Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes longer than _STALL is left to
  * its lane, and other calls continue on another. Only those wait that must follow one of its calls, or that would be refused like
- * one of them.
+ * one of them, or that the link has no room for.
  *
- * A batch acts for one user. If calls for others are waiting, it is left to its lane at once, so that users don't take turns.
+ * A node runs a batch's calls in order. So an object whose last batch was slow shares its next one only with the same callers. If
+ * that passes over other calls, the batch is left to its lane at once.
  */
 export class _Dispatcher {
   #newLane: () => _Lane;
   #waiting: (_Call | { passable: boolean })[] = [];
-  #parked: _Call[] = []; // taken from #waiting because of the next two, or of their user
+  #parked: _Call[] = []; // taken from #waiting because of the next three, or because they don't fit a batch
   #refused = new globalThis.Set<unknown>(); // objects whose calls are being retried
   #busy = new globalThis.Set<unknown>(); // subjects and callers whose ordered calls are in flight or parked
+  #crowding = new globalThis.Set<string>(); // once half the lanes have stalled, their objects: the rest are for others
   #stalled = new globalThis.Set<_Call[]>();
+  #unanswered = 0; // bytes in stalled batches
+  #slow: string[] = []; // objects, the latest last
+  #oneUserUntil = 0;
+  #pace = new _Pace();
   #idle: _Lane[] = [];
   #sizeMax = 1 << 20;
   #running = false;
 
   constructor(nodes: _Nodes, kind: _Kind) {
-    this.#newLane = () => new _Lane(nodes, kind);
+    this.#newLane = () => new _Lane(nodes, kind, this.#pace);
   }
 
   add(call: _Call) {
@@ -56,39 +66,51 @@ export class _Dispatcher {
     this.#running = true;
     await null; // for what else is called now
     while (this.#stalled.size < _LANES) {
-      const { calls, passedOver } = this.#batch();
+      const { calls, size, passedOver } = this.#batch();
       if (calls.length === 0) break;
-      await this.#dispatch(calls, passedOver);
+      await this.#dispatch(calls, size, passedOver);
     }
     this.#running = false;
   }
 
-  /** Takes the next batch. passedOver: it has parked calls only because they act for another user. */
-  #batch(): { calls: _Call[]; passedOver: boolean } {
-    const calls: _Call[] = [];
-    let taken = 0, size = 0, others = 0;
+  /** Takes the next batch. passedOver: it has parked calls only because they belong in another. */
+  #batch(): { calls: _Call[]; size: number; passedOver: boolean } {
+    const calls: _Call[] = [], callers = new globalThis.Set<unknown>(), { window } = this.#pace, oneUser = now() < this.#oneUserUntil;
+    let taken = 0, size = 0, others = 0, room = Math.min(this.#sizeMax, Math.max(window - this.#unanswered, _SMALL));
     for (const c of this.#waiting) {
+      const first = calls[0];
       if ("passable" in c) {
         if (!c.passable) break;
       } else if (c.ended) {
         // Its deadline has passed.
       } else if (this.#refused.has(c.object)) {
         this.#parked.push(c);
-      } else if (this.#busy.has(subjectOf(c)) || this.#busy.has(c.caller)) {
+      } else if (this.#busy.has(subjectOf(c)) || this.#busy.has(c.caller) || this.#crowding.has(c.object)) {
         this.#park(c);
-      } else if (calls.length > 0 && c.acting !== calls[0]!.acting) {
+      } else if (first && ((oneUser && c.acting !== first.acting) || (!callers.has(c.caller) && this.#keptApart(c, first)))) {
         if (others === LINES) break; // enough to keep all lanes busy
         others++;
         this.#park(c);
       } else {
-        size += bytes(c);
-        if (calls.length === LINES || (calls.length > 0 && size > this.#sizeMax)) break;
-        calls.push(c);
+        const more = bytes(c);
+        if (first && (calls.length === LINES || size + more > room)) break;
+        if (more > room && this.#unanswered > window / 2) {
+          this.#park(c);
+          room = _SMALL; // so that it is not overtaken forever
+        } else {
+          size += more;
+          calls.push(c);
+          if (c.caller) callers.add(c.caller);
+        }
       }
       taken++;
     }
     this.#waiting.splice(0, taken);
-    return { calls, passedOver: others > 0 };
+    return { calls, size, passedOver: others > 0 };
+  }
+
+  #keptApart(a: _Call, b: _Call): boolean {
+    return a.object !== b.object && (this.#slow.includes(a.object) || this.#slow.includes(b.object));
   }
 
   /** Sets a call aside, and with it those that must follow it. */
@@ -98,8 +120,8 @@ export class _Dispatcher {
   }
 
   /** Sends a batch. Resolves when it has ended or stalled, which it does at once if others are waiting. */
-  #dispatch(calls: _Call[], othersWait: boolean): Promise<void> {
-    const lane = this.#idle.pop() ?? this.#newLane();
+  #dispatch(calls: _Call[], size: number, othersWait: boolean): Promise<void> {
+    const lane = this.#idle.pop() ?? this.#newLane(), began = now(), { delivered } = this.#pace;
     return new Promise((resolve) => {
       const stall = () => {
         this.#stalled.add(calls);
@@ -112,17 +134,36 @@ export class _Dispatcher {
         clearTimeout(timer);
         this.#idle.push(lane);
         this.#sizeMax = Math.min(this.#sizeMax, lane.sizeMax);
-        if (this.#stalled.delete(calls)) this.#reconsider();
+        this.#learn(calls, size, delivered, now() - began);
+        const left = calls.filter((c) => !c.ended);
+        if (left.length > 0) this.#oneUserUntil = now() + _OLD_NODES;
+        this.#parked.unshift(...left);
+        if (this.#stalled.delete(calls) || left.length > 0) this.#reconsider();
         resolve();
       });
     });
+  }
+
+  /** Records how long a batch has taken. */
+  #learn(calls: _Call[], size: number, delivered: number, took: number) {
+    const sent = calls.some((c) => c.inFlight); // that stays set when a call succeeds
+    if (sent && !calls.some((c) => c.last)) this.#pace.measure(size, delivered, took, calls[0]!.timeout);
+    const slow = took > this.#pace.latency + _STALL || calls.some((c) => c.last?.code === "overloaded");
+    if (!slow && this.#slow.length === 0) return;
+    const objects = new globalThis.Set(calls.map((c) => c.object));
+    this.#slow = this.#slow.filter((object) => !objects.has(object));
+    if (slow && objects.size <= _SLOW_MAX) this.#slow = [...this.#slow, ...objects].slice(-_SLOW_MAX);
   }
 
   /** Works out anew which calls must wait for stalled batches. */
   #reconsider() {
     this.#refused.clear();
     this.#busy.clear();
+    this.#crowding.clear();
+    this.#unanswered = 0;
     for (const c of [...this.#stalled].flat().filter((c) => !c.ended)) {
+      if (!c.last) this.#unanswered += bytes(c);
+      if (this.#stalled.size >= _LANES / 2) this.#crowding.add(c.object);
       if (c.last && (c.caller || c.last.code === "overloaded")) this.#refused.add(c.object);
       else if (c.caller) this.#busy.add(subjectOf(c)).add(c.caller);
     }

@@ -1,12 +1,11 @@
 // One connection that carries many streams: docs/HTTP.md.
 import { type _Message, messagesOf } from "./messages.js";
-import { type _Attempt, type _Nodes, type _Request, _TRY } from "./nodes.js";
+import { type _Attempt, type _Nodes, type _Request, _MISSES, _TRY } from "./nodes.js";
 import { now, uptime } from "./time.js";
 import { type _Problem, decode, lost } from "./values.js";
 
 const _BACKLOG = 8 << 20; // characters that an item may have unread; it is then closed, and resumes once they are read
 const _TURNS = 32; // requests in flight that open or close items: each needs a connection meanwhile
-const _MISSES = 8; // attempts to reach the link's node through a load balancer
 
 /** Why an item has ended. After "closed" it may reconnect; "unshared" means that it needs a connection of its own. */
 export type _Ending = "closed" | "unshared" | _Problem;

@@ -39,6 +39,8 @@ export interface _Source { object: string; request: _Request; content: _Content 
 
 /** A live local copy of an object's state, from Cluster.mirror(), or of a query's result, from Cluster.live(). */
 export class _Mirror<T = _Value> {
+  /** @internal Whom a proxy has opened it for. */
+  _visitor: string | undefined;
   #name: string;
   #content: _Content;
   #limit: number;
@@ -141,6 +143,11 @@ export class _Mirror<T = _Value> {
     if (this.#content instanceof _Result) this.#content.assume(value);
   }
 
+  /** @internal Resolves to the error that ends it. */
+  _ended(): Promise<SyncshError> {
+    return new Promise((resolve) => (this.#error ? resolve(this.#error) : this.#stop.signal.addEventListener("abort", () => resolve(this.#error!))));
+  }
+
   /** @internal Resolves once it is loaded and current. A load may take any time while pages arrive. */
   async _loaded(timeout: number): Promise<this> {
     while (!this.#isFresh()) {
@@ -224,7 +231,8 @@ export class _Mirror<T = _Value> {
     let present: _Origin | undefined, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
     let slept = suspended();
     const late = () => uptime() - confirmed > 2 * heartbeat;
-    for await (const { records, origin } of streams.follow(request, "", this.#stop.signal, () => repeat)) {
+    for await (const { records, origin, visitor } of streams.follow(request, "", this.#stop.signal, () => repeat)) {
+      this._visitor = visitor;
       if (present !== origin) {
         [present, confirmed, elapsed] = [origin, origin.began, 0];
         [slow, repeat] = [late(), false];

@@ -1,6 +1,7 @@
 // The choice of a node, and HTTP requests to it.
 import { after, now, sleep } from "./time.js";
 import { type _Problem, type _Value, lost, problemOf } from "./values.js";
+import { _Visitor } from "./visitor.js";
 import { _warnOnce } from "./warnings.js";
 
 export const _TRY = 3000; // milliseconds for one node to respond
@@ -8,6 +9,7 @@ const SPEED = 500; // bytes of a request that need a millisecond more, at worst
 const SILENCE = 4000, SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
 const _NEAR = 50; // a request that takes longer starts a search for a nearer node
 const _SEEK = 5000, _SEEK_MAX = 300_000; // between two searches; it doubles
+export const _MISSES = 8; // attempts to reach a stream's node through a load balancer
 
 export interface _Request {
   method: "GET" | "POST" | "DELETE";
@@ -17,6 +19,8 @@ export interface _Request {
   body?: string;
   /** The user that it acts for. */
   acting?: string | undefined;
+  /** Without `acting`: it fails unless a proxy makes it act for this visitor. */
+  expects?: string | undefined;
   /** It asks for events without their values, if the permissions allow no more. */
   signals?: boolean;
   /** The response has no end. */
@@ -30,13 +34,16 @@ export interface _Attempt {
   patience: number;
   /** The deadline. A stream has none once it has begun. */
   by: number;
-  stop?: AbortSignal;
+  /** The node has to respond by this time, if that is earlier. */
+  due?: number;
+  stop?: AbortSignal | undefined;
   /** Its failure doesn't move other requests to the next node. */
   pinned?: boolean;
 }
 
 /** The addresses of a cluster. Requests go to the first. */
 export class _Nodes {
+  readonly visitor = new _Visitor();
   #nodes: string[];
   #login: Record<string, string> = {};
   #seekAt = 0;
@@ -107,7 +114,8 @@ export class _Nodes {
       return what.finally(() => clearTimeout(timer));
     };
     // The node times out first, because it knows better what became of a call.
-    const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * (by - now()), 3_600_000), 1));
+    const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * ((attempt.due ?? by) - now()), 3_600_000), 1));
+    let named = false, renewLease = () => {};
     let problem: _Problem | undefined, silence = patience + Math.min(patience / 4, 1000);
     try {
       // An older node would ignore the header and run the request as the login, but it rejects the parameter.
@@ -116,12 +124,14 @@ export class _Nodes {
       const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(url, init));
       const warning = r.headers.get("Syncsh-Warning"); // a batch repeats them in its lines
       if (warning && r.ok && !request.path.startsWith("calls")) _warnOnce(decodeURIComponent(warning));
+      named = this.#noteVisitor(request, r, began);
       if (!r.ok) {
-        problem = problemOf(r.status, await within(silence, r.text()));
-        if (problem.detail.startsWith('unknown option "acting"')) problem.detail = "acting for a user requires a newer version of syncsh: upgrade the nodes";
+        problem = this.#explained(request, problemOf(r.status, await within(silence, r.text())));
       } else if (stream) {
         by = Infinity;
         silence = r.headers.get("Preference-Applied")?.split(/, */).includes("heartbeat=1") ? SILENCE : SILENCE_OLD;
+        this.visitor.changed.addEventListener("abort", () => end.abort(new Error("the user has changed")), { signal: end.signal });
+        renewLease = this.#leaseRenewal(r.headers.get("Syncsh-Lease"), acting, node, end);
       } else if (now() - began > _NEAR) {
         this.#seekNearer();
       }
@@ -129,6 +139,7 @@ export class _Nodes {
       for (const reader = r.ok && r.body?.getReader(); reader; ) {
         const { value, done } = await within(silence, reader.read());
         if (done) break;
+        renewLease();
         const text = decoder.decode(value, { stream: true }), whole = text.lastIndexOf("\n") + 1;
         if (whole > 0) yield rest + text.slice(0, whole);
         rest = (whole > 0 ? "" : rest) + text.slice(whole);
@@ -141,6 +152,7 @@ export class _Nodes {
     }
     if (stop?.aborted) return; // that is no error of the node
     if ((problem || stream) && !attempt.pinned) this.leave(node); // a node that ends a stream is out of service
+    if (problem && !named && !stream) this.visitor.missed();
     if (problem) throw problem;
   }
 
@@ -151,8 +163,55 @@ export class _Nodes {
     return text;
   }
 
-  #headers({ head, acting, signals }: _Request): Record<string, string> {
-    const headers = { ...this.#login, Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`, ...head };
-    return acting === undefined ? headers : { ...headers, "Syncsh-As": encodeURIComponent(acting) };
+  /** Records whom a proxy has made a request act for. Returns whether the response says so. */
+  #noteVisitor({ acting }: _Request, response: globalThis.Response, sent: number): boolean {
+    const name = response.headers.get("Syncsh-As");
+    if (name !== null && acting === undefined) this.visitor.saw(decodeURIComponent(name), sent);
+    return name !== null;
+  }
+
+  /** Returns the problem that a node's refusal amounts to. */
+  #explained({ expects }: _Request, problem: _Problem): _Problem {
+    if (problem.detail.startsWith('unknown option "acting"')) return { ...problem, detail: "acting for a user requires a newer version of syncsh: upgrade the nodes" };
+    // The request was meant for the last visitor that we knew of. A retry decides whether it began for the new one.
+    if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current) return { ...problem, status: 503 };
+    return problem;
+  }
+
+  /**
+   * Returns a function that renews a visitor's stream if that is due, and ends it after a logout. The stream's heartbeats call it,
+   * since a background tab's timers may wait for a minute.
+   */
+  #leaseRenewal(header: string | null, acting: string | undefined, node: string, end: AbortController): () => void {
+    if (header === null) return () => {};
+    const [seconds, id] = header.split(" "), period = (Number(seconds) * 1000) / 3;
+    const request: _Request = { method: "POST", path: `sync/${encodeURIComponent(id!)}?index=0&`, acting };
+    let due = now() + period;
+    const renew = async (): Promise<number> => {
+      for (let misses = 0; misses < _MISSES && !end.signal.aborted; misses++) {
+        const sent = now();
+        try {
+          await this.text(request, { node, patience: _TRY, by: sent + _TRY, stop: end.signal, pinned: true });
+          return sent + period;
+        } catch (e: _Value) {
+          if (e.status === 401 || e.status === 403) end.abort(new Error("the login has ended"));
+          if (e.status !== 404) break;
+        }
+      }
+      return now() + period / 15;
+    };
+    return () => {
+      if (now() < due) return;
+      due = Infinity;
+      void renew().then((next) => (due = next));
+    };
+  }
+
+  #headers({ head, acting, expects, signals }: _Request): Record<string, string> {
+    const headers: Record<string, string> = { ...this.#login, Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`, ...head };
+    const user = acting ?? expects;
+    if (acting !== undefined) headers["Syncsh-As"] = encodeURIComponent(acting);
+    if (user !== undefined) headers["If-Acting-For"] = encodeURIComponent(user) || '""'; // a proxy replaces only Syncsh-As
+    return headers;
   }
 }

@@ -4,6 +4,7 @@ import { type _Message, messagesOf } from "./messages.js";
 import { type _Attempt, type _Nodes, type _Request, _TRY } from "./nodes.js";
 import { now, sleep, uptime } from "./time.js";
 import { type _Value, SyncshError, decode } from "./values.js";
+import { _otherVisitor } from "./visitor.js";
 
 /** The request that a stream's messages respond to. */
 export interface _Origin {
@@ -13,8 +14,8 @@ export interface _Origin {
   sync(token: string, index: number): Promise<unknown>;
 }
 
-/** The records of whole messages, possibly none. */
-export interface _Records { records: _Value[]; origin: _Origin }
+/** The records of whole messages, possibly none, and the visitor that a proxy has opened the stream for. */
+export interface _Records { records: _Value[]; origin: _Origin; visitor: string | undefined }
 
 /** Opens streams, on a shared connection where the node allows that. */
 export class _Streams {
@@ -28,20 +29,25 @@ export class _Streams {
   }
 
   /**
-   * Follows a stream from the id `last` until `stop` aborts. Once begun, it outlasts outages. After each yield, `reconnect` says
-   * whether to replace the request.
+   * Follows a stream from the id `last` until `stop` aborts. Once begun, it outlasts outages, but not a change of the visitor.
+   * After each yield, `reconnect` says whether to replace the request.
    */
   async *follow(request: _Request, last: string, stop: AbortSignal, reconnect = () => false): AsyncGenerator<_Records, void> {
     let patience = this.#nodes.firstTry(this.#timeout), by = now() + this.#timeout;
+    const { visitor } = this.#nodes, began = now(), follows = request.acting === undefined;
+    let owner: string | undefined; // the visitor who has received records
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {
+      const expects = follows ? (owner ?? visitor.at(began) ?? visitor.current) : undefined;
+      if (follows && expects !== visitor.current) throw new SyncshError(_otherVisitor());
       const node = [...this.#links.values()].find((link) => !link.suspect)?.node ?? this.#nodes.current;
-      const resumed: _Request = { ...request, head: last ? { "Last-Event-ID": last } : {}, stream: true };
+      const resumed: _Request = { ...request, expects, head: last ? { "Last-Event-ID": last } : {}, stream: true };
       try {
         for await (const [messages, origin] of this.#read(resumed, { node, patience, by, stop })) {
           const records = messages.flatMap(({ data }) => decode(data ?? "[]"));
           for (const { id } of messages) last = id ?? last;
           [patience, by] = [_TRY, Infinity];
-          yield { records, origin };
+          if (follows) owner ??= expects ?? visitor.at(began) ?? visitor.current;
+          yield { records, origin, visitor: owner };
           if (reconnect()) break;
         }
       } catch (e: _Value) {

@@ -28,15 +28,15 @@ export function after(ms: number, run: () => void) {
   return setTimeout(run, Math.max(0, Math.min(ms, 2 ** 31 - 1))); // a longer timer would fire at once
 }
 
-/** Waits for so many milliseconds, or until a signal aborts. */
-export function sleep(ms: number, stop?: AbortSignal): Promise<void> {
+/** Waits for so many milliseconds, or until one of the signals aborts. */
+export function sleep(ms: number, ...stops: (AbortSignal | undefined)[]): Promise<void> {
   return new Promise((resolve) => {
     const done = () => {
       clearTimeout(timer);
-      stop?.removeEventListener("abort", done);
+      for (const stop of stops) stop?.removeEventListener("abort", done);
       resolve();
     };
-    const timer = after(stop?.aborted ? 0 : ms, done);
-    stop?.addEventListener("abort", done);
+    const timer = after(stops.some((stop) => stop?.aborted) ? 0 : ms, done);
+    for (const stop of stops) stop?.addEventListener("abort", done);
   });
 }
