@@ -130,7 +130,7 @@ export class _Nodes {
       } else if (stream) {
         by = Infinity;
         silence = r.headers.get("Preference-Applied")?.split(/, */).includes("heartbeat=1") ? SILENCE : SILENCE_OLD;
-        this.visitor.changed.addEventListener("abort", () => end.abort(new Error("the user has changed")), { signal: end.signal });
+        this.visitor.abortOnChange(end);
         renewLease = this.#leaseRenewal(r.headers.get("Syncsh-Lease"), acting, node, end);
       } else if (now() - began > _NEAR) {
         this.#seekNearer();
