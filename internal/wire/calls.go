@@ -84,6 +84,7 @@ type CallSample struct {
 	AgoMs   int64  `msgpack:"ago_ms" json:"ago_ms"` // time since the call ended
 	Code    string `msgpack:"code" json:"code"`
 	Message string `msgpack:"message,omitempty" json:"message,omitempty"`
+	Acting  string `msgpack:"as,omitempty" json:"as,omitempty"` // the user that the call acted for
 }
 
 // A latency histogram has one bucket per microsecond up to 7 µs, then eight buckets per

@@ -84,6 +84,7 @@ type Sample struct {
 	SecondsAgo float64 `json:"seconds_ago"`
 	Code       string  `json:"code"`
 	Message    string  `json:"message,omitempty"`
+	Acting     string  `json:"as,omitempty"` // the user that the call acted for
 }
 
 const samplesMax = 32
@@ -269,7 +270,7 @@ func (t *tally) subtract(before *client.StatusNode, now *wire.CallCount) {
 func (b *builder) samples(n *client.StatusNode) {
 	take := func(to *[]Sample, from []wire.CallSample) {
 		for _, s := range from {
-			*to = append(*to, Sample{s.Object, s.Method, n.Name, float64(s.Micros) / 1000, float64(s.AgoMs) / 1000, s.Code, s.Message})
+			*to = append(*to, Sample{s.Object, s.Method, n.Name, float64(s.Micros) / 1000, float64(s.AgoMs) / 1000, s.Code, s.Message, s.Acting})
 		}
 	}
 	take(&b.view.Slowest, n.Calls.Slowest)

@@ -64,7 +64,7 @@ func (d *denial) respond(id uint64, result []byte) {
 	if d.names != nil {
 		object, method := splitNames(d.names)
 		res, _ := command.ParseResult(result) // the error only repeats res
-		d.node.CountRejected(object, method, res.Code, res.Message)
+		d.node.CountRejected(object, method, d.acting, res.Code, res.Message)
 	}
 	d.to.Reply(id, result)
 }

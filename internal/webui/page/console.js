@@ -243,8 +243,8 @@ function showStatus() {
   const recent = errors.filter(e => e.seconds_ago < 60).length, tab = $("views").querySelector("[data-view=errors]");
   tab.classList.toggle("error", recent > 0);
   tab.title = recent ? "Calls have failed in the last minute" : "";
-  showTable("failures", ["when", "call", "node", "error"], errors.map(e =>
-    [duration(e.seconds_ago) + " ago", callName(e), e.node, {text: e.code + (e.message ? ": " + e.message : ""), style: "wrap error"}]));
+  showTable("failures", ["when", "call", "for", "node", "error"], errors.map(e =>
+    [duration(e.seconds_ago) + " ago", callName(e), {text: e.as || "", style: "wrap"}, e.node, {text: e.code + (e.message ? ": " + e.message : ""), style: "wrap error"}]));
   setText("failures-note", withheld || (errors.length ? "" : none));
   setText("cluster-id", "Nodes" + (cluster.cluster ? " of cluster " + cluster.cluster.slice(0, 8) : ""));
   showTable("nodes", ["node", "role", "address", "term", "applied", "lag", "calls/s", "trouble"], (cluster.nodes || []).map(n => n.alive

@@ -190,7 +190,9 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	must(admin.ExecLua(t.Context(), `
 		shop.keys = {[true] = 1, [5] = 2, ["5"] = 3, ["a b"] = 4, ["true"] = 5, ["\255\0"] = 6, [""] = 7}
 		shop.digits = {["10"] = 1, ["20"] = 2, ["30"] = 3}
-		shop.mixed = {{a = 1}, {b = "x"}, 3}
+		shop.mixed = {{a = 1, id = 1}, {b = "x", id = 2}, 3}
+		shop.by_user = {ann = {[7] = {show = "Aida"}}, bob = {[9] = {show = "Tosca"}}}
+		shop.only_ann = {ann = {x7 = {show = "Aida"}}, bob = {}}
 		shop.wide, shop.large = {}, {}
 		for i = 1, 30 do shop.wide[i] = {["field" .. i] = i} end
 		for i = 1, 4 do shop.large[i] = i % 2 == 0 and ("x"):rep(50000) or {("y"):rep(50000), 2} end`))
@@ -211,8 +213,13 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	if got := shopRecords(t, c, recordsQuery{Seek: `"5"`}, "keys").Rows[0].Label; got != `"5"` {
 		t.Errorf("a quoted key: %s", got)
 	}
-	if r := shopRecords(t, c, recordsQuery{}, "mixed"); len(r.Columns) != 2 || r.Rows[1].Cells[0] != nil || r.Rows[1].Cells[1].Text != `"x"` || r.Rows[2].Value.Text != "3" {
+	if r := shopRecords(t, c, recordsQuery{}, "mixed"); len(r.Columns) != 3 || r.Rows[1].Cells[0] != nil || r.Rows[1].Cells[1].Text != `"x"` || r.Rows[2].Value.Text != "3" {
 		t.Errorf("records with different fields: %s", must(json.Marshal(r)))
+	}
+	for _, name := range []string{"by_user", "only_ann"} {
+		if r := shopRecords(t, c, recordsQuery{}, name); len(r.Columns) != 0 || !strings.Contains(r.Rows[0].Value.Text, "Aida") {
+			t.Errorf("%s, records by id: %s", name, must(json.Marshal(r)))
+		}
 	}
 	if r := shopRecords(t, c, recordsQuery{}, "wide"); len(r.Columns) != 0 || r.Rows[29].Value.Text != "{field30 = 30}" {
 		t.Errorf("too many fields: %s", must(json.Marshal(r)))

@@ -121,9 +121,10 @@ func TestConsole(t *testing.T) {
 			b.clickButton("timers", "Next")
 			b.awaitText("pending", "shop:ship(51)")
 
-			b.run(`shop:fail("out of stock")`)
+			b.run(`acting_as("visitor:ann", function() shop:fail("out of stock") end)`)
 			b.clickButton("views", "Errors")
 			b.awaitText("failures", "out of stock")
+			b.awaitText("failures", "visitor:ann")
 			b.checkFitsWindow(screen.name + "-errors")
 			b.clickButton("views", "Cluster")
 			b.awaitText("calls", "shop:ship")

@@ -75,7 +75,7 @@ func kindOf(encoded []byte) valueKind {
 	return kindString
 }
 
-// gridOf lays out entries. If asRecords is set, the fields of their values become columns.
+// gridOf lays out entries. If asRecords is set, the fields that their values share become columns.
 func gridOf(entries []entry, asRecords bool) grid {
 	g := grid{Columns: []key{}, Rows: make([]row, len(entries))}
 	fields := make([]map[string][]byte, len(entries))
@@ -121,14 +121,20 @@ func fieldsOf(encoded []byte) map[string][]byte {
 	return fields
 }
 
-// columnsOf returns all fields of the records, or none if there are too many. Either way, no
-// field is left out.
+// columnsOf returns all fields of the records, or none if there are too many or the records don't
+// share them. Either way, no field is left out.
 func columnsOf(records []map[string][]byte) []key {
-	all := map[string][]byte{}
+	all := map[string]int{} // the number of records that have each field
 	for _, fields := range records {
-		if maps.Copy(all, fields); len(all) > columnsMax {
+		for name := range fields {
+			all[name]++
+		}
+		if len(all) > columnsMax {
 			return []key{}
 		}
+	}
+	if !shareFields(records, all) {
+		return []key{}
 	}
 	columns := []key{}
 	for name := range all {
@@ -136,6 +142,16 @@ func columnsOf(records []map[string][]byte) []key {
 	}
 	slices.SortFunc(columns, func(a, b key) int { return strings.Compare(a.Label+string(a.Key), b.Label+string(b.Key)) })
 	return columns
+}
+
+// shareFields tells records from collections, such as each user's bookings by id. Most records have
+// some field in common. A single one has a field that is not a table.
+func shareFields(records []map[string][]byte, counts map[string]int) bool {
+	records = slices.DeleteFunc(slices.Clone(records), func(fields map[string][]byte) bool { return len(fields) == 0 })
+	if len(records) == 1 {
+		return slices.ContainsFunc(slices.Collect(maps.Values(records[0])), func(value []byte) bool { return kindOf(value) != kindTable })
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Values(counts)), func(n int) bool { return 2*n > len(records) })
 }
 
 // keyOf labels a key. A string loses its quotes, unless it could then be mistaken for another key.

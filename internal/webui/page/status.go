@@ -101,6 +101,7 @@ func (s status) unreachable(err error) status {
 func statusOf(v *top.View, why string) status {
 	s := status{Cluster: v.Cluster, Healthy: v.Healthy, Health: health(v, why), Nodes: v.Nodes, Calls: v.Calls[:min(len(v.Calls), callsMax)], Errors: slices.Clone(v.Failed)}
 	for i := range s.Errors {
+		s.Errors[i].Acting = tty.Harmless(s.Errors[i].Acting)
 		s.Errors[i].Message = tty.Harmless(s.Errors[i].Message)
 	}
 	return s
