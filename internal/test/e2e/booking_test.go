@@ -1,12 +1,20 @@
 package e2e
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +38,7 @@ func startBookingSite(t *testing.T) *page {
 	if err != nil {
 		t.Fatal(err)
 	}
+	linkPackages(t, filepath.Join(p.dir, "packages"))
 	p.shell = openTerminal(t, p.dir, p.env())
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -46,27 +55,88 @@ func startBookingSite(t *testing.T) *page {
 	return p
 }
 
-// A visitor is a browser profile that is logged in to the booking page.
+// startRoundRobin starts a proxy that knows no node names, and does only what docs/WEB.md requires.
+// It leaves the page and the login service to nginx, and returns its own address.
+func startRoundRobin(t *testing.T, p *page) string {
+	login, err := url.Parse(strings.TrimSpace(p.shell.run("echo ${login%@*}@host", nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret, _ := login.User.Password()
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	t.Cleanup(transport.CloseIdleConnections)
+	upstream := &httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0)}
+	var turn atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.URL.Scheme, r.URL.Host = "https", p.addrs[3]
+		if path, ok := strings.CutPrefix(r.URL.Path, "/syncsh"); ok {
+			me, ask := httptest.NewRecorder(), httptest.NewRequest("GET", "https://"+p.addrs[3]+"/me", nil)
+			ask.Header.Set("Cookie", r.Header.Get("Cookie"))
+			if upstream.ServeHTTP(me, ask); me.Code != http.StatusOK {
+				w.WriteHeader(me.Code)
+				return
+			}
+			r.Header.Set("Syncsh-As", `%proxy "visitor:`+me.Body.String()+`"`)
+			r.SetBasicAuth(login.User.Username(), secret)
+			r.URL.Host, r.URL.Path = p.addrs[turn.Add(1)%3], path
+		}
+		upstream.ServeHTTP(w, r)
+	}))
+	server.EnableHTTP2, server.Config.ErrorLog = true, upstream.ErrorLog
+	server.StartTLS()
+	t.Cleanup(func() {
+		server.CloseClientConnections()
+		server.Close()
+	})
+	return server.Listener.Addr().String()
+}
+
+// A visitor is a browser profile with tabs of the booking page.
 type visitor struct {
 	t    *testing.T
 	name string
 	tabs []*chromium.Tab
 }
 
+// instrumented runs before the page. It shortens the streams' leases, and lets the test cut the tab off
+// from the cluster. It counts renewed leases, and keeps each state of the list of bookings.
+const instrumented = `{
+	const realFetch = fetch;
+	Object.assign(window, {offline: false, refused: 0, renewed: 0, shown: []});
+	window.fetch = async (url, init) => {
+		if (!url.startsWith("/syncsh")) return realFetch(url, init);
+		if (offline) throw refused++, new TypeError("offline");
+		const response = await realFetch(url, {...init, headers: {...init.headers, Prefer: init.headers.Prefer + ", lease=6"}});
+		if (response.ok && url.includes("?index=0&")) renewed++;
+		return response;
+	};
+	new MutationObserver(() => {
+		const rows = [...document.querySelectorAll("#mine li")].map(li => li.firstChild.data).join(", ");
+		if (rows !== (shown.at(-1) ?? "")) shown.push(rows);
+	}).observe(document, {childList: true, characterData: true, subtree: true});
+}`
+
+// newVisitor logs in, and opens so many tabs.
 func newVisitor(t *testing.T, browser *chromium.Browser, addr, name string, tabs int) *visitor {
 	v, profile := &visitor{t: t, name: name}, browser.NewProfile()
 	for i := range tabs {
 		tab := browser.NewTab(profile)
-		// Log in by loading one URL that contains the password, which the browser profile then
-		// remembers. The booking page itself must be opened without the password, because
-		// JavaScript's fetch fails on a page whose URL contains credentials.
-		if i == 0 {
-			tab.Must("Page.navigate", map[string]any{"url": fmt.Sprintf("https://%s:%[1]s-password@%s/page.js", name, addr)}, nil)
-		}
+		tab.Must("Page.enable", map[string]any{}, nil)
+		tab.Must("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": instrumented}, nil)
 		tab.Must("Page.navigate", map[string]any{"url": "https://" + addr}, nil)
-		v.tabs = append(v.tabs, tab)
+		if v.tabs = append(v.tabs, tab); i == 0 {
+			v.logIn(0, name)
+		}
+		v.await(i, `document.querySelectorAll("#shows li").length`, 12.0)
 	}
 	return v
+}
+
+// logIn fills in a tab's form, once it is shown.
+func (v *visitor) logIn(tab int, name string) {
+	v.t.Helper()
+	v.await(tab, fmt.Sprintf(`login.elements.name.value = %q, login.elements.password.value = "secret", login.requestSubmit(), true`, name), true)
+	v.await(tab, `visitor.innerText`, name)
 }
 
 // await waits until a JavaScript expression has the expected value in a tab.
@@ -88,62 +158,125 @@ func (v *visitor) await(tab int, js string, want any) {
 func (v *visitor) awaitRows(listID, want string) {
 	v.t.Helper()
 	for tab := range v.tabs {
-		v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, listID), want)
+		v.awaitRowsIn(tab, listID, want)
 	}
+}
+
+func (v *visitor) awaitRowsIn(tab int, listID, want string) {
+	v.t.Helper()
+	v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s:not(.stale) li")].map(li => li.firstChild.data).join(", ")`, listID), want)
+}
+
+// awaitLoggedOut waits until a tab asks for a login, and shows no rows.
+func (v *visitor) awaitLoggedOut(tab int) {
+	v.t.Helper()
+	v.await(tab, `!!document.querySelector("#login") && !document.querySelector("li")`, true)
 }
 
 // clickRow finds the row that starts with rowPrefix in the HTML list with the given id, and clicks
-// that row's button. It uses the visitor's last tab.
-func (v *visitor) clickRow(listID, rowPrefix string) {
+// that row's button.
+func (v *visitor) clickRow(tab int, listID, rowPrefix string) {
 	v.t.Helper()
-	v.await(len(v.tabs)-1, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, listID, rowPrefix), true)
+	v.await(tab, fmt.Sprintf(`[...document.querySelectorAll("#%s li")].find(li => li.innerText.startsWith(%q)).lastChild.click(), true`, listID, rowPrefix), true)
 }
 
-// Two visitors each see only their own bookings, updated live, across a leader failure and a
-// deploy. One of them has ten tabs open.
+// Visitors each see and change only their own bookings, live, while they log in and out and the
+// nodes restart. Ann shares her browser with Bob, whereas Cat has her own and stays logged in. Each
+// of them exists twice: behind nginx, and behind a plain proxy.
 func TestBookingPage(t *testing.T) {
 	p := startBookingSite(t)
-	browser := chromium.Start(t, "--ignore-certificate-errors", "--process-per-site")
-	ann, bob := newVisitor(t, browser, p.addrs[3], "ann", 10), newVisitor(t, browser, p.addrs[3], "bob", 1)
-	bob.await(0, `document.querySelectorAll("#shows li").length`, 12.0)
-	bob.await(0, `window.shown = "", new MutationObserver(() => shown += mine.textContent).observe(mine, {childList: true}), true`, true)
-
-	ann.clickRow("shows", "Aida")
-	bob.clickRow("shows", "Tosca")
-	ann.awaitRows("mine", "Aida")
-	bob.awaitRows("mine", "Tosca")
-	ann.awaitRows("top", "Aida: 1, Tosca: 1")
-
-	// Bob tries to read Ann's bookings by naming her in the Syncsh-As header. nginx overwrites that
-	// header, so he must get his own bookings. nginx also adds the parameter acting=true, so a
-	// request in which Bob supplies that parameter himself must be rejected.
-	const forged = `fetch("/syncsh/v1/call/booking/mine%s", {headers: {"Syncsh-As": "visitor:ann"}}).then(r => r.json()).then(r => r.code ?? r.values[0].map(t => t.show).join())`
-	bob.await(0, fmt.Sprintf(forged, ""), "Tosca")
-	bob.await(0, fmt.Sprintf(forged, "?acting=true"), "bad_argument")
-
-	c := &cluster{t: t, key: filepath.Join(p.dir, "run/cluster.key")}
-	for _, addr := range p.addrs[:3] {
-		c.nodes = append(c.nodes, &process{addr: addr})
+	addrs := map[string]string{"nginx": p.addrs[3], "plain": startRoundRobin(t, p)}
+	browser := chromium.Start(t, "--ignore-certificate-errors", "--process-per-site", "--disable-background-timer-throttling")
+	type site struct {
+		ann, cat *visitor
+		bob      string
 	}
-	if out := p.shell.run("examples/nodes kill "+c.awaitHealthy(3).Leader, nil); out != "" {
-		t.Fatal(out)
+	var sites []site
+	for proxy, addr := range addrs {
+		sites = append(sites, site{newVisitor(t, browser, addr, "änn@"+proxy, 2), newVisitor(t, browser, addr, "cat@"+proxy, 1), "bob@" + proxy})
 	}
-	bob.clickRow("shows", "Norma")
-	ann.clickRow("shows", "Tosca")
-	ann.awaitRows("mine", "Aida, Tosca")
-	bob.awaitRows("mine", "Tosca, Norma")
-	ann.awaitRows("top", "Tosca: 2, Aida: 1, Norma: 1")
+	// The sites take each step together, so that their waits overlap.
+	step := func(do func(s site)) {
+		for _, s := range sites {
+			do(s)
+		}
+	}
+	step(func(s site) {
+		s.ann.clickRow(0, "shows", "Aida")
+		s.cat.clickRow(0, "shows", "Faust")
+		s.ann.awaitRows("mine", "Aida")
+		s.cat.awaitRows("mine", "Faust")
+	})
+	step(func(s site) { s.cat.awaitRows("top", "Aida: 2, Faust: 2") })
 
-	// Deploy a version of the script that returns show titles in capitals. The open pages must
-	// update without a reload.
-	script := filepath.Join(t.TempDir(), "booking.lua")
-	p.shell.run(`sed 's/rows\[#rows + 1\] = ticket/rows[#rows + 1] = {id = ticket.id, show = ticket.show:upper()}/' examples/booking/booking.lua >`+script, nil)
-	c.syncsh("deploy", script, "-c", c.connect())
-	ann.awaitRows("mine", "AIDA, TOSCA")
-	bob.awaitRows("mine", "TOSCA, NORMA")
-	ann.clickRow("mine", "TOSCA")
-	ann.awaitRows("mine", "AIDA")
-	bob.awaitRows("top", "Aida: 1, Norma: 1, Tosca: 1")
-	bob.awaitRows("mine", "TOSCA, NORMA")
-	bob.await(0, `/norma/i.test(shown) && !/aida/i.test(shown)`, true)
+	// Ann books during an outage. While that is retried, Bob logs in from the other tab.
+	step(func(s site) {
+		s.ann.await(0, `offline = true`, true)
+		s.ann.clickRow(0, "shows", "Carmen")
+		s.ann.await(0, `refused > 0`, true)
+		s.ann.await(1, fmt.Sprintf(`fetch("/login", {method: "POST", body: JSON.stringify({name: %q, password: "secret"})}).then(r => r.ok)`, s.bob), true)
+		s.ann.await(0, `offline = false`, false)
+		s.ann.await(0, `problem.innerText !== ""`, true)
+	})
+	step(func(s site) {
+		s.ann.awaitLoggedOut(0)
+		s.ann.awaitLoggedOut(1)
+		s.ann.logIn(1, s.bob)
+		s.ann.clickRow(1, "shows", "Tosca")
+		s.ann.awaitRowsIn(1, "mine", "Tosca")
+	})
+
+	// Ann returns, and both tabs show her bookings. Then she logs out in one of them.
+	step(func(s site) {
+		s.ann.await(1, `logout.click(), true`, true)
+		s.ann.logIn(1, s.ann.name)
+		s.ann.awaitRowsIn(1, "mine", "Aida")
+		s.ann.await(0, `/Tosca/.test(shown)`, false)
+		s.ann.tabs[0].Must("Page.reload", map[string]any{}, nil)
+		s.ann.awaitRows("mine", "Aida")
+		s.ann.await(1, `logout.click(), true`, true)
+	})
+	step(func(s site) {
+		s.ann.awaitLoggedOut(0)
+		s.ann.logIn(1, s.ann.name)
+	})
+	step(func(s site) { s.ann.awaitRows("mine", "Aida") })
+
+	// Her session expires. When she renews it in one tab, both recover.
+	step(func(s site) { s.ann.tabs[0].Must("Network.clearBrowserCookies", map[string]any{}, nil) })
+	step(func(s site) {
+		s.ann.awaitLoggedOut(0)
+		s.ann.awaitLoggedOut(1)
+		s.ann.logIn(0, s.ann.name)
+	})
+	step(func(s site) {
+		s.ann.awaitRows("mine", "Aida")
+		s.cat.await(0, `renewed > 0`, true)
+	})
+
+	for _, name := range []string{"n1", "n2", "n3"} {
+		if out := p.shell.run("examples/nodes restart "+name, nil); out != "" {
+			t.Fatal(out)
+		}
+	}
+	step(func(s site) {
+		s.ann.clickRow(1, "shows", "Norma")
+		s.cat.clickRow(0, "shows", "Otello")
+		s.ann.awaitRows("mine", "Aida, Norma")
+		s.cat.awaitRows("mine", "Faust, Otello")
+	})
+
+	// A deploy that changes the query's result reaches the open pages.
+	p.shell.run(`sed 's/rows\[#rows + 1\] = ticket/rows[#rows + 1] = {id = ticket.id, show = ticket.show:upper()}/' examples/booking/booking.lua >booking.lua`, nil)
+	p.shell.run("bin/syncsh deploy booking.lua", nil)
+	step(func(s site) {
+		s.ann.awaitRows("mine", "AIDA, NORMA")
+		s.ann.clickRow(0, "mine", "NORMA")
+		s.ann.awaitRows("mine", "AIDA")
+	})
+	step(func(s site) {
+		s.cat.awaitRows("top", "Aida: 2, Faust: 2, Otello: 2, Tosca: 2") // nobody got Carmen
+		s.cat.await(0, `shown.join(" / ")`, "Faust / Faust, Otello / FAUST, OTELLO")
+		s.ann.await(0, `/tosca|faust/i.test(shown)`, false)
+	})
 }

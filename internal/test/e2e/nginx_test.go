@@ -39,7 +39,7 @@ func startNginx(t *testing.T, block string) string {
 		t.Fatal(err)
 	}
 	writeCertificate(t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "cert-key.pem"))
-	if err := os.WriteFile(filepath.Join(dir, "visitors.txt"), []byte("ann:{PLAIN}secret\na%6en:{PLAIN}secret\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "visitors.txt"), []byte("ann:{PLAIN}secret\na%6en:{PLAIN}secret\nann :{PLAIN}secret\njörg|7:{PLAIN}secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"-p", dir, "-e", "error.log", "-c", "nginx.conf"}
@@ -64,15 +64,50 @@ func startNginx(t *testing.T, block string) string {
 	return ""
 }
 
-// The nginx configuration in docs/CLIENTS.md must serve the requests that a web page makes from a
-// browser.
-func TestNginxConfiguration(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/CLIENTS.md")
+// webPageBlocks returns the code blocks of docs/WEB.md that are in the given language.
+func webPageBlocks(t *testing.T, language string) (blocks []string) {
+	page, err := os.ReadFile("../../../docs/WEB.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, block, _ := strings.Cut(string(page), "```nginx\n")
-	block, _, _ = strings.Cut(block, "```")
+	for _, rest := range strings.Split(string(page), "```"+language+"\n")[1:] {
+		block, _, _ := strings.Cut(rest, "```")
+		blocks = append(blocks, block)
+	}
+	return blocks
+}
+
+// The booking example's configuration, which a browser tests, is exactly that of docs/WEB.md with
+// the changes that the page shows.
+func TestExampleHasTheDocumentedProxy(t *testing.T) {
+	example, err := os.ReadFile("../../../examples/booking/nginx.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	counts := map[string]int{}
+	count := func(text string, n int) {
+		for line := range strings.Lines(text) {
+			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+				counts[line] += n
+			}
+		}
+	}
+	count(strings.Replace(webPageBlocks(t, "nginx")[0], "8443", "127.0.0.1:7403", 1)+"}", 1)
+	for line := range strings.Lines(strings.Join(webPageBlocks(t, "diff"), "")) {
+		count(line[1:], map[byte]int{'+': 1, '-': -1}[line[0]])
+	}
+	count(string(example[strings.Index(string(example), "upstream syncsh"):]), -1)
+	for line, n := range counts {
+		if n != 0 {
+			t.Errorf("the manual has this %+d times, compared with the example: %s", n, line)
+		}
+	}
+}
+
+// The nginx configuration in docs/WEB.md must serve the requests that a web page makes from a
+// browser.
+func TestNginxConfiguration(t *testing.T) {
+	block := webPageBlocks(t, "nginx")[0]
 	c := newCluster(t, 3)
 	proxy := startNginx(t, strings.NewReplacer(
 		"127.0.0.1:7400", c.nodes[0].addr, "127.0.0.1:7401", c.nodes[1].addr, "127.0.0.1:7402", c.nodes[2].addr, "listen 8443", "listen 8080",
@@ -155,13 +190,17 @@ func TestNginxConfiguration(t *testing.T) {
 	}
 
 	// A visitor must not be able to impersonate another. The first attempt sends a forged Syncsh-As
-	// header. A later one logs in as "a%6en", which the node would percent-decode to "ann".
+	// header. Later ones log in with names that decoding or trimming would turn into "ann".
 	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:bob")
 	user = "bob"
 	expect(401, "", "GET", "/v1/call/booking/mine", "")
-	user = "a%6en"
-	expect(400, "requires the header", "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:ann")
+	for _, user = range []string{"a%6en", "ann ", "jörg|7"} {
+		expect(200, `"values":[[]]`, "GET", "/v1/call/booking/mine", "", "Syncsh-As", "visitor:ann")
+	}
+	expect(403, "meant for the user", "GET", "/v1/call/booking/mine?acting=true", "", "Syncsh-As", "visitor:ann")
+	expect(403, "may only use objects", "GET", "/v1/status", "")
 	user = "ann"
+	expect(200, `"show":"Aida"`, "GET", "/v1/call/booking/mine?acting=true", "", "Syncsh-As", "visitor%3Aann")
 
 	for _, p := range c.nodes {
 		p.Kill()

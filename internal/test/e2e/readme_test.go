@@ -50,6 +50,14 @@ func TestClientsPage(t *testing.T) {
 	}
 }
 
+// TestWebPage builds and runs the application in docs/WEB.md.
+func TestWebPage(t *testing.T) {
+	t.Parallel()
+	if steps, _ := runDocument(t, "docs/WEB.md"); !t.Failed() && steps < 20 {
+		t.Errorf("%d steps: are the blocks not recognised?", steps)
+	}
+}
+
 func TestPySyncObjPage(t *testing.T) {
 	t.Parallel()
 	if steps, _ := runDocument(t, "docs/PYSYNCOBJ.md"); !t.Failed() && steps < 2 {
