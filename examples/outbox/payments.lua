@@ -25,7 +25,7 @@ function Payments.replicated:charge(id, cents)
       error("too many payments are waiting for the provider", 0)
     end
     self.by_id[id] = {cents = cents, state = "pending"}
-    self.collector = self.collector or after(collect_seconds, "collect")
+    self.collector = self.collector or after(collect_seconds, "tick")
   end
   return self.by_id[id].state
 end
@@ -44,19 +44,30 @@ function Payments.replicated:settle(receipt, id, decision)
   return true
 end
 
+--- Starts `collect` for as long as there are jobs. The timer that sets itself again does no work of
+--- its own, because a call that fails is rolled back with the timers that it set.
+---@private
+function Payments.replicated:tick()
+  local ready, reserved, dead = outbox:qsize()
+  self.collector = nil
+  if ready + reserved + dead > 0 then
+    self.collector = after(collect_seconds, "tick")
+    after(0, "collect")
+  end
+end
+
 --- Marks the payments whose jobs have used up their tries. The provider may have received one
 --- of those tries, so somebody has to ask it.
 ---@private
 function Payments.replicated:collect()
-  for _, letter in ipairs(outbox:dead_letters(collect_limit)) do
+  local letters = outbox:dead_letters(collect_limit)
+  for _, letter in ipairs(letters) do
     self.by_id[letter.value.id].state = "unknown"
     emit("unknown", letter.value.id)
     outbox:forget(letter.id)
   end
-  local ready, reserved, dead = outbox:qsize()
-  self.collector = nil
-  if ready + reserved + dead > 0 then
-    self.collector = after(dead > 0 and 0 or collect_seconds, "collect")
+  if #letters == collect_limit then
+    after(0, "collect")
   end
 end
 
