@@ -2,6 +2,7 @@ package scripts_test
 
 import (
 	"archive/zip"
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,11 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/zones"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 	"github.com/syncsh/syncsh/scripts"
@@ -27,16 +30,18 @@ type cronMachine struct {
 	querier *luafsm.Querier
 }
 
-func newCronMachine(t *testing.T) *cronMachine {
-	deploy := command.AppendDeploy(nil, 0, 0, scripts.WithCron([]command.Script{{Name: "t.lua", Source: `local cron = require "syncsh.cron"
+func newCronMachine(t *testing.T) *cronMachine { return newCronMachineWith(t, zones.BuiltIn()) }
+
+func newCronMachineWith(t *testing.T, rules zones.Rules) *cronMachine {
+	module, _ := scripts.Module(scripts.Cron)
+	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{rules.Into(module), {Name: "t.lua", Source: `local cron = require "syncsh.cron"
 local T = object "t"
 function T.query:next(...) return (cron.next(...)) end
-function T.query:release() return cron.release end
 function T.query:date(...)
   local d = cron.date(...)
   return ("%04d-%02d-%02d %02d:%02d:%02d %d %d %d"):format(d.year, d.month, d.day, d.hour, d.min, d.sec, d.wday - 1, d.yday, d.offset)
 end
-function T.query:offset(...) return (cron.offset(...)) end`}}))
+function T.query:offset(...) return (cron.offset(...)) end`}})
 	m := luafsm.NewCurrent(luafsm.Options{})
 	m.Apply(raft.Entry{Index: 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, command.BatchHead{}, deploy)}, &luafsm.Results{})
 	return &cronMachine{t, m.Publish(), luafsm.NewQuerier()}
@@ -72,7 +77,14 @@ func TestCronNext(t *testing.T) {
 		{"a skipped time runs when the gap ends", "30 2 * * *", "Europe/Berlin", "2027-03-27T12:00:00Z", []string{"2027-03-28T03:00:00+02:00", "2027-03-29T02:30:00+02:00"}},
 		{"several skipped times run once", "*/30 * * * *", "Europe/Berlin", "2027-03-28T01:30:00+01:00", []string{"2027-03-28T03:00:00+02:00", "2027-03-28T03:30:00+02:00"}},
 		{"a repeated time runs once", "30 2 * * *", "Europe/Berlin", "2027-10-30T12:00:00Z", []string{"2027-10-31T02:30:00+02:00", "2027-11-01T02:30:00+01:00"}},
-		{"even if asked in the repeated hour", "* * * * *", "Europe/Berlin", "2027-10-31T02:00:00+01:00", []string{"2027-10-31T03:00:00+01:00"}},
+		{"even if asked in the repeated hour", "0-59 2,3 * * *", "Europe/Berlin", "2027-10-31T02:00:00+01:00", []string{"2027-10-31T03:00:00+01:00"}},
+		{"a wildcard runs through the repeated hour", "30 * * * *", "Europe/Berlin", "2027-10-31T02:30:00+02:00", []string{"2027-10-31T02:30:00+01:00", "2027-10-31T03:30:00+01:00"}},
+		{"so does one in the minutes", "*/40 2 * * *", "Europe/Berlin", "2027-10-31T02:40:00+02:00", []string{"2027-10-31T02:00:00+01:00", "2027-10-31T02:40:00+01:00", "2027-11-01T02:00:00+01:00"}},
+		{"half an hour is repeated", "*/20 * * * *", "Australia/Lord_Howe", "2027-04-04T01:40:00+11:00", []string{"2027-04-04T01:40:00+10:30", "2027-04-04T02:00:00+10:30"}},
+		{"the last hour of a day is repeated", "0 * * * SAT", "America/Santiago", "2025-04-05T23:00:00-03:00", []string{"2025-04-05T23:00:00-04:00", "2025-04-12T00:00:00-04:00"}},
+		{"a prefix overrides the zone", "TZ=Asia/Tokyo @daily", "Europe/Berlin", "2027-01-15T00:00:00Z", []string{"2027-01-16T00:00:00+09:00"}},
+		{"a step may span its field", "*/60 */24 ? * *", "UTC", "2027-01-15T00:00:00Z", []string{"2027-01-16T00:00:00Z"}},
+		{"Vancouver's clocks no longer go back", "0 9 * * *", "America/Vancouver", "2027-01-15T00:00:00Z", []string{"2027-01-15T16:00:00Z"}},
 		{"a whole day was skipped", "0 12 * * *", "Pacific/Apia", "2011-12-29T13:00:00-10:00", []string{"2011-12-31T00:00:00+14:00", "2011-12-31T12:00:00+14:00"}},
 		{"the weekday is local", "0 1 * * 7", "Pacific/Kiritimati", "2027-01-15T00:00:00Z", []string{"2027-01-17T01:00:00+14:00"}},
 		{"either day is enough", "0 0 20 * 1", "Asia/Kathmandu", "2027-01-15T00:00:00Z", []string{"2027-01-18T00:00:00+05:45", "2027-01-20T00:00:00+05:45"}},
@@ -95,6 +107,10 @@ func TestCronNext(t *testing.T) {
 		"time must be a number of seconds":                     {"0 9 * * *", 2e12}, // 2e12 is a time in milliseconds
 		"known only from 2010":                                 {"0 9 * * *", 0, "Europe/Berlin"},
 		"bad hour '24'":                                        {"0 24 * * *", 2e9},
+		"bad day of week 'FRI-MON'":                            {"0 9 * * FRI-MON", 2e9},
+		"bad month 'ju'":                                       {"0 9 * ju *", 2e9},
+		"unknown macro '@reboot'":                              {"@reboot", 2e9},
+		"unknown time zone 'Mars'":                             {"CRON_TZ=Mars 0 9 * * *", 2e9},
 		"have five fields":                                     {"0 0 9 * * *", 2e9},
 		"is never due":                                         {"0 0 30 2 *", 2e9},
 	} {
@@ -112,32 +128,56 @@ func parseUnixTime(t *testing.T, text string) int64 {
 	return at.Unix()
 }
 
-// The cron module computes the same local time as Go's time package in every time zone. The test
-// checks just before and after each change of UTC offset up to 2040, and in one much later year.
+// With the rules that package zones generates, the cron module computes the same local time as Go's
+// time package. The test checks just before and after each change of UTC offset up to 2040, and in
+// one much later year. Go's own files list only the changes that no rule implies; most hosts' list all.
 func TestCronZonesAgreeWithGo(t *testing.T) {
+	t.Run("Go", func(t *testing.T) { compareZones(t, zonesOfGo(t)) })
+	t.Run("host", func(t *testing.T) {
+		dir := os.DirFS(cmp.Or(os.Getenv("ZONEINFO"), zones.HostDir))
+		if _, err := fs.Stat(dir, "tzdata.zi"); err != nil {
+			t.Skip("this host has no tzdata")
+		}
+		compareZones(t, dir)
+	})
+}
+
+// zonesOfGo returns the toolchain's time zone database.
+func zonesOfGo(t *testing.T) fs.FS {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, dir := newCronMachine(t), filepath.Join(strings.TrimSpace(string(root)), "lib", "time")
-	if script, _ := os.ReadFile(filepath.Join(dir, "update.bash")); !strings.Contains(string(script), fmt.Sprintf("\nDATA=%s\n", c.query("release"))) {
-		t.Skipf("this Go toolchain does not have release %s of the time zone database; run make zones if its release is newer", c.query("release"))
-	}
-	archive, err := zip.OpenReader(filepath.Join(dir, "zoneinfo.zip"))
+	archive, err := zip.OpenReader(filepath.Join(strings.TrimSpace(string(root)), "lib", "time", "zoneinfo.zip"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer archive.Close()
-	compared := 0
-	for i, file := range archive.File {
-		if testing.Short() && i%10 != 0 {
-			continue
-		}
+	dir := fstest.MapFS{"+VERSION": {Data: []byte("2000a")}} // any release will do
+	for _, file := range archive.File {
 		data, err := fs.ReadFile(archive, file.Name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		zone, err := time.LoadLocationFromTZData(file.Name, data)
+		dir[file.Name] = &fstest.MapFile{Data: data}
+	}
+	return dir
+}
+
+func compareZones(t *testing.T, dir fs.FS) {
+	rules, err := zones.Read(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, compared := newCronMachineWith(t, rules), 0
+	names, _ := fs.Glob(dir, "[A-Z]*/*") // the patterns are valid
+	deeper, _ := fs.Glob(dir, "America/*/*")
+	for i, name := range append(names, deeper...) {
+		data, err := fs.ReadFile(dir, name)
+		if err != nil || testing.Short() && i%10 != 0 { // it may be a directory
+			continue
+		}
+		zone, err := time.LoadLocationFromTZData(name, data)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -146,8 +186,8 @@ func TestCronZonesAgreeWithGo(t *testing.T) {
 				for _, side := range []time.Time{at.Add(-time.Second), at} {
 					_, offset := side.Zone()
 					want := fmt.Sprintf("%s %d %d %d", side.Format(time.DateTime), side.Weekday(), side.YearDay(), offset)
-					if got := c.query("date", side.Unix(), file.Name); got != want {
-						t.Fatalf("%s at %d: got %v, want %s", file.Name, side.Unix(), got, want)
+					if got := c.query("date", side.Unix(), name); got != want {
+						t.Fatalf("%s at %d: got %v, want %s", name, side.Unix(), got, want)
 					}
 					compared++
 				}

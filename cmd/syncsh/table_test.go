@@ -80,6 +80,8 @@ var exitCodesByCommand = map[string]string{
 	"syncsh version":        "0 2 json",
 	"syncsh watch":          "0 1 2 3 5 json",
 	"syncsh web":            "0 2 3 5",
+	"syncsh zones":          "0 2 3 4 5 130 json",
+	"syncsh zones update":   "0 1 2 3 4 5 130 json",
 }
 
 // scriptLine matches a line of a testscript file that runs syncsh and expects a particular exit
