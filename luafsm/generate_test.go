@@ -390,7 +390,8 @@ var sites = []struct{ code, operands []string }{
 			"(function(n) return function() return n end end)(3)", "type", "tostring", "setmetatable({}, {__call = function() return 4 end})"},
 	},
 	{ // records whose field is at another position, is missing or is inherited
-		[]string{"return x.b, y.b", "return x.len", "x.b = 7 return x", "x.b = nil return x", "return x[1], x[2]", "x[2] = 7 return x", "return #x"},
+		[]string{"return x.b, y.b", "return x.len", "x.b = 7 return x", "x.b = nil return x", "return #x",
+			"return x[1], x[2]", "return x[1.5], x[0], x[-1]", "x[2] = 7 return x", "x[1.5] = 7 return x"},
 		[]string{"{a = 1, b = 2}", "{b = 3, c = 4}", "{a = 5, c = 6}", "{b = 7}", "{8, b = 9}", "{1, nil, 3}", "{[2] = 2, [1.5] = 3}", "{len = 1}", "'text'",
 			"setmetatable({a = 1}, {__index = {10, b = 11}})", "setmetatable({}, {__newindex = function(t, k) rawset(t, k, 12) end})"},
 	},
