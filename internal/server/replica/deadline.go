@@ -88,7 +88,8 @@ func (a *admission) resume(q *clientQueue) {
 		return
 	}
 	for len(q.calls) > 0 && q.calls[0].deferred() {
-		if q.calls[0].serial > q.acked {
+		retried := len(q.calls) > 1 && q.calls[1].serial == q.calls[0].serial // before the attempt was deferred
+		if !retried && q.calls[0].serial > q.acked {
 			return
 		}
 		a.dequeue(q)

@@ -110,3 +110,21 @@ func TestRejectionTakesTheRestOfABatch(t *testing.T) {
 		t.Errorf("%d calls were rejected, and these ran: %v", c.rejected, c.applied)
 	}
 }
+
+// A client that has stopped waiting for an attempt may retry before the leader defers that attempt.
+// The queue must not pause for a retry that it already has.
+func TestEarlyRetryNeedsNoPlace(t *testing.T) {
+	l := newLoadedLeader(t)
+	c := l.newClient(1)
+	c.call(100, "heavy", expensiveCallTime, time.Second)
+	for l.elapsed < 500*time.Millisecond {
+		l.applyNextEntry()
+	}
+	c.send(100, "heavy", expensiveCallTime, time.Minute)
+	c.acked = 99
+	c.call(1, "heavy", expensiveCallTime, time.Minute)
+	if l.drain(); l.elapsed > retryGraceMs*time.Millisecond || !slices.Contains(c.deferred, 100) || !slices.Contains(c.applied, 100) {
+		t.Errorf("after %v, these calls were deferred: %v; these ran: %v", l.elapsed, c.deferred, c.applied)
+	}
+	l.wantIdle()
+}
