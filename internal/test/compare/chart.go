@@ -33,32 +33,24 @@ func (r *report) chart() string {
 	}
 	y := func(power float64) float64 { return bottom - (bottom-top)*(power-low)/(high-low) }
 
-	var b strings.Builder
-	text := func(x, y float64, anchor, s string) {
-		fmt.Fprintf(&b, `<text x="%.0f" y="%.0f" text-anchor="%s">%s</text>`+"\n", x, y, anchor, s)
-	}
-	line := func(points, style string) {
-		fmt.Fprintf(&b, `<polyline points="%s" fill="none" %s/>`+"\n", points, style)
-	}
+	b := newSVG(width, height)
 	style := func(i int) string {
 		return fmt.Sprintf(`stroke="%s" stroke-width="2.5" stroke-dasharray="%s"`, colours[i/2], []string{"none", "6 4"}[i%2])
 	}
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="13">`+"\n", width, height)
-	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
-	text(left, 22, "start", "Operations per second (log scale, higher is better)")
+	b.text(left, 22, "start", "Operations per second (log scale, higher is better)")
 	for power := low; power <= high; power++ {
-		text(left-8, y(power)+4, "end", number(math.Pow(10, power)))
+		b.text(left-8, y(power)+4, "end", number(math.Pow(10, power)))
 	}
 	for p, w := range panels {
 		x0 := float64(left + p*(panel+gap))
 		x := func(i int) float64 { return x0 + inset + float64(i*(panel-2*inset)/(len(inFlight)-1)) }
-		text(x0+panel/2, top-12, "middle", string(w))
-		text(x0+panel/2, bottom+38, "middle", "requests in flight")
+		b.text(x0+panel/2, top-12, "middle", string(w))
+		b.text(x0+panel/2, bottom+38, "middle", "requests in flight")
 		for power := low; power <= high; power++ {
-			line(fmt.Sprintf("%.0f,%.1f %.0f,%.1f", x0, y(power), x0+panel, y(power)), `stroke="#ddd"`)
+			b.line(fmt.Sprintf("%.0f,%.1f %.0f,%.1f", x0, y(power), x0+panel, y(power)), `stroke="#ddd"`)
 		}
 		for i, n := range inFlight {
-			text(x(i), bottom+18, "middle", thousands(n))
+			b.text(x(i), bottom+18, "middle", thousands(n))
 		}
 		for j, s := range systems {
 			if !r.measured(s) || !s.has(w) {
@@ -68,15 +60,35 @@ func (r *report) chart() string {
 			for i, n := range inFlight {
 				points = append(points, fmt.Sprintf("%.0f,%.1f", x(i), y(math.Log10(r.rate(cell{system: s, row: row{w, n}})))))
 			}
-			line(strings.Join(points, " "), style(j))
+			b.line(strings.Join(points, " "), style(j))
 		}
 	}
 	for j, s := range systems {
 		if r.measured(s) {
 			x, y := float64(width/4+j/2*160), float64(bottom+68+j%2*20)
-			line(fmt.Sprintf("%.0f,%.0f %.0f,%.0f", x, y, x+28, y), style(j))
-			text(x+36, y+4, "start", string(s))
+			b.line(fmt.Sprintf("%.0f,%.0f %.0f,%.0f", x, y, x+28, y), style(j))
+			b.text(x+36, y+4, "start", string(s))
 		}
 	}
-	return b.String() + "</svg>\n"
+	return b.end()
 }
+
+// An svg is a chart that is being drawn.
+type svg struct{ strings.Builder }
+
+func newSVG(width, height int) *svg {
+	b := new(svg)
+	fmt.Fprintf(b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="13">`+"\n", width, height)
+	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
+	return b
+}
+
+func (b *svg) text(x, y float64, anchor, s string) {
+	fmt.Fprintf(b, `<text x="%.0f" y="%.0f" text-anchor="%s">%s</text>`+"\n", x, y, anchor, s)
+}
+
+func (b *svg) line(points, style string) {
+	fmt.Fprintf(b, `<polyline points="%s" fill="none" %s/>`+"\n", points, style)
+}
+
+func (b *svg) end() string { return b.String() + "</svg>\n" }

@@ -174,6 +174,7 @@ func TestRatiosAgreeWithTheFigures(t *testing.T) {
 }
 
 func TestWriteReplacesOnlyItsPart(t *testing.T) {
+	beginMark, endMark := marks("compare")
 	dir := t.TempDir()
 	page, readme := filepath.Join(dir, "page.md"), filepath.Join(dir, "readme.md")
 	r := &report{options: options{accounts: 100, page: page, readme: readme}, samples: map[cell][]sample{}}

@@ -2,7 +2,8 @@
 
 // Command compare benchmarks syncsh against Redis, etcd, PySyncObj and Lua 5.1 on one host,
 // and rewrites the results in README.md and in docs/BENCHMARKS.md, which explains the
-// method. Run it with "make compare".
+// method. Run it with "make compare". With -overload, as in "make overload", it instead
+// measures how one node behaves beyond its capacity.
 //
 // It is a separate module so that the peers' clients are not dependencies of syncsh.
 package main
@@ -22,7 +23,7 @@ import (
 	"time"
 )
 
-//go:embed workloads/*.lua workloads/*.py
+//go:embed workloads/*.lua workloads/*.py workloads/*.ts
 var workloadFiles embed.FS
 
 const (
@@ -43,6 +44,8 @@ type options struct {
 	rounds        int
 	duration      time.Duration
 	limit         time.Duration
+	overload      bool
+	loops         int // of the overload benchmark's slow method
 }
 
 func main() {
@@ -66,7 +69,12 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
 	flag.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement in those rounds")
 	flag.DurationVar(&o.limit, "time", 20*time.Minute, "time from the start by which measurements end; noisy rows get what the rounds leave")
+	flag.BoolVar(&o.overload, "overload", false, "run the overload benchmark, whose rows are loads such as '10' and whose systems are clients")
+	flag.IntVar(&o.loops, "loops", 1_000_000, "iterations of the overload benchmark's slow method")
 	flag.Parse()
+	if o.overload && (o.duration <= callTimeout || o.loops < 1) {
+		log.Fatalf("compare: -overload requires a -duration over %v, and positive -loops", callTimeout)
+	}
 	if o.accounts < 2 || o.rounds < 1 || o.duration <= 0 || o.limit < 0 {
 		log.Fatal("compare: -accounts must be at least 2; -rounds and -duration must be positive; -time must not be negative")
 	}
@@ -80,7 +88,7 @@ func main() {
 
 func run(o options) (err error) {
 	trials, withRecords, withLua := o.selectTrials(), o.rows.MatchString("records"), o.rows.MatchString("lua")
-	if len(trials) == 0 && !withRecords && !withLua {
+	if len(trials) == 0 && !withRecords && !withLua && !o.overload {
 		return errors.New("-rows and -systems select nothing")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -94,6 +102,9 @@ func run(o options) (err error) {
 		return err
 	}
 	defer func() { t.close(err != nil) }()
+	if o.overload {
+		return t.runOverload()
+	}
 	r := &report{options: o, host: describeHost(t.dir), samples: map[cell][]sample{}}
 	if withRecords {
 		if err := t.measureRecords(r); err != nil && !r.skip(err) {

@@ -27,8 +27,8 @@ func (t *testbed) pythonClient(c *cluster) (driver, error) {
 	if t.version(python, "--version") == "" {
 		return driver{}, missing("Python", "apt-get install python3")
 	}
-	if out, err := t.command(t.syncsh, "generate", "py", "-c", c.addr, "-o", t.path("bank_client.py")).CombinedOutput(); err != nil {
-		return driver{}, fmt.Errorf("syncsh generate: %w: %s", err, out)
+	if _, err := t.output(t.syncsh, "generate", "py", "-c", c.addr, "-o", t.path("bank_client.py")); err != nil {
+		return driver{}, err
 	}
 	w, err := t.startWorker("python", python, t.path("drive_syncsh.py"), c.addr)
 	return driver{system: syncshPython, run: w.run}, err

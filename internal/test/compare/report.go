@@ -35,12 +35,12 @@ var systems = []system{syncsh3, etcd3, syncsh1, redis1, syncshPython, pySyncObj3
 // matchups are the pairs whose ratio is reported.
 var matchups = [][2]system{{syncsh3, etcd3}, {syncsh1, redis1}, {syncsh3, redis1}, {syncshPython, pySyncObj3}}
 
-// The generated part of the page lies between these lines.
-const (
-	beginMark = "<!-- begin: written by make compare -->\n"
-	endMark   = "<!-- end: written by make compare -->\n"
-	chartFile = "compare.svg"
-)
+const chartFile = "compare.svg"
+
+// marks returns the lines that enclose the part of a page that a make target writes.
+func marks(target string) (begin, end string) {
+	return "<!-- begin: written by make " + target + " -->\n", "<!-- end: written by make " + target + " -->\n"
+}
 
 type report struct {
 	options
@@ -281,7 +281,7 @@ func (r *report) headlines() string {
 // write updates the page, the chart next to it and the README, if the options name them.
 func (r *report) write() error {
 	if r.page != "" {
-		if err := replaceGenerated(r.page, r.markdown()); err != nil {
+		if err := replaceGenerated(r.page, "compare", r.markdown()); err != nil {
 			return err
 		}
 		if err := os.WriteFile(filepath.Join(filepath.Dir(r.page), chartFile), []byte(r.chart()), 0o644); err != nil {
@@ -291,11 +291,12 @@ func (r *report) write() error {
 	if r.readme == "" {
 		return nil
 	}
-	return replaceGenerated(r.readme, r.headlines())
+	return replaceGenerated(r.readme, "compare", r.headlines())
 }
 
-// replaceGenerated replaces the generated part of a page.
-func replaceGenerated(page, part string) error {
+// replaceGenerated replaces the part of a page that a make target writes.
+func replaceGenerated(page, target, part string) error {
+	beginMark, endMark := marks(target)
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err

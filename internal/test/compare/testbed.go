@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
@@ -101,6 +102,18 @@ func (t *testbed) start(name string, cmd *exec.Cmd) error {
 	}
 	t.children = append(t.children, cmd)
 	return nil
+}
+
+// output runs a command and returns what it printed. An error includes the command's messages.
+func (t *testbed) output(name string, args ...string) ([]byte, error) {
+	var messages bytes.Buffer
+	cmd := t.command(name, args...)
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %.2000s%s", name, err, out, &messages)
+	}
+	return out, nil
 }
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)

@@ -1,0 +1,202 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+)
+
+// The overload benchmark calls a slow method at multiples of its capacity, and a cheap one beside it.
+
+// loads are those multiples.
+var loads = []float64{0.5, 1, 3, 10}
+
+const (
+	callTimeout = 2 * time.Second
+	cheapRate   = 20 // calls per second
+
+	// The requirements, at a load of overloadMin or more:
+	overloadMin     = 3
+	acknowledgedMin = 0.8  // of the capacity
+	unknownMax      = 0.02 // of the slow calls
+	cheapMin        = 0.99 // of the cheap calls succeed
+	offeredMin      = 0.95 // of the intended load; otherwise the generator is too slow for a verdict
+)
+
+// A point is the result of one client at one load.
+type point struct {
+	client   string
+	load     float64
+	capacity float64 // calls per second
+	keptUp   bool    // the generator started its calls on schedule
+
+	offered, acknowledged float64 // rates of slow calls, divided by the capacity
+	refused, unknown      float64 // shares of the slow calls
+	cheap                 float64 // share of the cheap calls that succeeded
+	cheapP99              float64 // their latency in seconds
+}
+
+// newPoint evaluates the outcomes of an offer. The rate of acknowledgements omits the first timeout,
+// during which no call is late yet, and the time after the last call has started.
+func newPoint(client string, load, capacity float64, o offer, got outcomes) point {
+	p := point{client: client, load: load, capacity: capacity}
+	p.keptUp = float64(len(got.Slow)) >= offeredMin*o.SlowRate*o.Seconds
+	steady := count(got.Slow, func(c outcome) bool { return c.acknowledged() && c.Ended >= o.Timeout && c.Ended < o.Seconds })
+	p.offered = float64(len(got.Slow)) / o.Seconds / p.capacity
+	p.acknowledged = float64(steady) / (o.Seconds - o.Timeout) / p.capacity
+	p.unknown = share(got.Slow, outcome.unknown)
+	p.refused = share(got.Slow, func(c outcome) bool { return !c.acknowledged() && !c.unknown() })
+	p.cheap = share(got.Cheap, outcome.acknowledged)
+	latencies := slices.Sorted(slices.Values(each(got.Cheap, func(c outcome) float64 { return c.Ended - c.Sent })))
+	p.cheapP99 = latencies[len(latencies)*99/100]
+	return p
+}
+
+func count(calls []outcome, matches func(outcome) bool) (n int) {
+	for _, c := range calls {
+		if matches(c) {
+			n++
+		}
+	}
+	return n
+}
+
+func share(calls []outcome, matches func(outcome) bool) float64 {
+	return float64(count(calls, matches)) / float64(len(calls))
+}
+
+// misses returns the requirements that p doesn't meet.
+func (p point) misses() (errs []error) {
+	require := func(met bool, format string, args ...any) {
+		if !met && p.load >= overloadMin {
+			errs = append(errs, fmt.Errorf("%s at %g times the capacity: %s", p.client, p.load, fmt.Sprintf(format, args...)))
+		}
+	}
+	require(p.keptUp, "the generator offered only %.1f times; raise -loops", p.offered)
+	require(p.acknowledged >= acknowledgedMin, "%.2f of the capacity was acknowledged, required %g", p.acknowledged, acknowledgedMin)
+	require(p.unknown < unknownMax, "%s of the outcomes are unknown, required under %s", percent(p.unknown), percent(unknownMax))
+	require(p.cheap >= cheapMin, "%s of the cheap calls succeeded, required %s", percent(p.cheap), percent(cheapMin))
+	return errs
+}
+
+// overloadBench is one node with workloads/work.lua.
+type overloadBench struct {
+	*testbed
+	node *client.Client
+	addr string
+
+	capacity float64 // the latest measurement
+}
+
+// runOverload measures the selected points, writes the report and checks the requirements.
+func (t *testbed) runOverload() error {
+	r := &overloadReport{options: t.options, host: describeHost(t.dir)}
+	node, addr, err := t.startSyncsh("work", 1, "fsync")
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	if err := node.SetSetting(t.ctx, "instructions", float64(10*t.loops+1e6)); err != nil {
+		return err
+	}
+	b := &overloadBench{testbed: t, node: node, addr: addr}
+	if err := b.measureCapacity(); err != nil {
+		return err
+	}
+	for _, c := range []struct {
+		name    string
+		prepare func(addr string) (generator, error)
+	}{
+		{"Go", func(string) (generator, error) { return t.offerNative, nil }},
+		{"plain HTTP", func(string) (generator, error) { return t.offerHTTP, nil }},
+		{"Python", t.pythonGenerator},
+		{"TypeScript", t.typeScriptGenerator},
+	} {
+		if !t.systems.MatchString(c.name) {
+			continue
+		}
+		generate, err := c.prepare(addr)
+		if err != nil {
+			return err
+		}
+		for _, load := range loads {
+			if !t.rows.MatchString(fmt.Sprint(load)) {
+				continue
+			}
+			p, err := b.measure(c.name, load, generate)
+			if err != nil {
+				return fmt.Errorf("%s at %g times the capacity: %w", c.name, load, err)
+			}
+			log.Printf("%s at %g times %.0f calls a second: %.2f acknowledged", c.name, load, p.capacity, p.acknowledged)
+			r.points = append(r.points, p)
+		}
+	}
+	if len(r.points) == 0 {
+		return errors.New("-rows and -systems select nothing")
+	}
+	fmt.Print(r.markdown())
+	return errors.Join(r.write(), errors.Join(slices.Concat(each(r.points, point.misses)...)...))
+}
+
+// measure offers one load, and checks that the callers were told the truth. The host's speed drifts,
+// so the point's capacity is the mean of those before and after.
+func (b *overloadBench) measure(name string, load float64, generate generator) (point, error) {
+	capacity := b.capacity
+	before, err := b.callsRun()
+	if err != nil {
+		return point{}, err
+	}
+	o := offer{Addr: b.addr, Loops: b.loops, SlowRate: load * capacity, CheapRate: cheapRate, Seconds: b.duration.Seconds(), Timeout: callTimeout.Seconds()}
+	got, err := generate(o)
+	if err != nil {
+		return point{}, err
+	}
+	after, err := b.callsRun()
+	if err != nil {
+		return point{}, err
+	}
+	ran, acknowledged, unknown := int(after-before), count(got.Slow, outcome.acknowledged), count(got.Slow, outcome.unknown)
+	if ran < acknowledged || ran > acknowledged+unknown {
+		return point{}, fmt.Errorf("%d calls ran, but %d were acknowledged and %d have an unknown outcome", ran, acknowledged, unknown)
+	}
+	err = b.measureCapacity()
+	return newPoint(name, load, (capacity+b.capacity)/2, o, got), err
+}
+
+func (b *overloadBench) callsRun() (int64, error) {
+	value, err := b.node.Get(b.ctx, "work", "count")
+	return integer([]any{value}, err)
+}
+
+// measureCapacity sets b.capacity to the slow method's calls per second, with enough in flight to
+// keep the node busy.
+func (b *overloadBench) measureCapacity() error {
+	const callers, length = 8, 1500 * time.Millisecond
+	ctx, fail := context.WithCancelCause(b.ctx)
+	defer fail(nil)
+	var calls atomic.Int64
+	var all sync.WaitGroup
+	start := time.Now()
+	for range callers {
+		all.Go(func() {
+			for time.Since(start) < length && ctx.Err() == nil {
+				if _, err := b.node.Call(ctx, "work", "slow", b.loops); err != nil {
+					fail(err)
+				}
+				calls.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	b.capacity = float64(calls.Load()) / time.Since(start).Seconds()
+	return context.Cause(ctx)
+}

@@ -1,0 +1,43 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Each requirement is checked, and only under overload. Calls that were acknowledged during the
+// first timeout or after the offer don't count towards the rate.
+func TestOverloadRequirements(t *testing.T) {
+	calls := func(n int, ended float64, happened *bool) []outcome {
+		all := make([]outcome, n)
+		for i := range all {
+			all[i] = outcome{Ended: ended, Happened: happened}
+		}
+		return all
+	}
+	yes, no := new(true), new(false)
+	for _, c := range []struct {
+		load                                       float64
+		early, steady, refused, unknown, cheapLost int
+		want                                       string
+	}{
+		{load: 3, early: 20, steady: 80, refused: 200},
+		{load: 3, early: 60, steady: 40, refused: 200, want: "0.50 of the capacity"},
+		{load: 3, early: 20, steady: 80, refused: 194, unknown: 6, want: "2 % of the outcomes"},
+		{load: 3, early: 20, steady: 80, refused: 200, cheapLost: 2, want: "of the cheap calls"},
+		{load: 3, early: 20, steady: 80, refused: 100, want: "offered only 2.0"},
+		{load: 0.5, early: 10, steady: 40},
+	} {
+		got := outcomes{Cheap: append(calls(100-c.cheapLost, 1, yes), calls(c.cheapLost, 1, no)...)}
+		got.Slow = append(calls(c.early/2, 1, yes), calls(c.early/2, 11, yes)...)
+		got.Slow = append(got.Slow, calls(c.steady, 5, yes)...)
+		got.Slow = append(append(got.Slow, calls(c.refused, 5, no)...), calls(c.unknown, 5, nil)...)
+		misses := newPoint("Go", c.load, 10, offer{SlowRate: 10 * c.load, Seconds: 10, Timeout: 2}, got).misses()
+		if len(misses) != min(len(c.want), 1) || !strings.Contains(fmt.Sprint(misses), c.want) {
+			t.Errorf("%+v: %v", c, misses)
+		}
+	}
+}
