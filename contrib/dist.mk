@@ -57,7 +57,7 @@ wheel: build ## write the Python package for this platform, with the binary, to 
 	@ls dist/syncsh-*.whl
 
 npm: ## write the npm package to dist/ (needs npm)
-	@[ -x .ci/node_modules/.bin/tsc ] || npm install --prefix .ci --no-package-lock --no-audit --no-fund --silent
+	@npm ls --prefix .ci >/dev/null 2>&1 || npm install --prefix .ci --no-package-lock --no-audit --no-fund --silent
 	@rm -rf bin/npm dist/syncsh-*.tgz && mkdir -p dist
 	@$(GO) run ./contrib/npm $(PACKAGE_VERSION) bin/npm
 	@cp LICENSE bin/npm && ln -s ../../.ci/node_modules bin/npm
