@@ -2,14 +2,15 @@ package main
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
 
 // sessions models the state machine's open sessions. A session expires when the log's
 // timestamps show that it has been idle for session_ttl seconds. If opening a session would
-// exceed the limit, the least recently used session is evicted. Sessions of the same user
-// are evicted first.
+// exceed the limit, another is evicted; see fairVictim and ownVictim.
 type sessions struct {
 	floors map[uint64]uint64 // acknowledged sequence number of every session ever opened
 	used   map[uint64]int64  // last use of each open session
@@ -41,30 +42,62 @@ func (s *sessions) tick(now int64) {
 	}
 }
 
-// oldest returns the least recently used session of a user, or of anyone if user is empty.
-// It returns 0 if there is none.
-func (s *sessions) oldest(user string) (oldest uint64) {
+// oldest returns the least recently used of the sessions that match, or 0 if there is none.
+func (s *sessions) oldest(matches func(id uint64) bool) (oldest uint64) {
 	for x, used := range s.used {
-		if o, ok := s.used[oldest]; (user == "" || s.owner[x] == user) && (!ok || used < o || used == o && x < oldest) {
+		if o, ok := s.used[oldest]; matches(x) && (!ok || used < o || used == o && x < oldest) {
 			oldest = x
 		}
 	}
 	return oldest
 }
 
+const (
+	// fairSince is the machine version from which fairVictim replaces ownVictim.
+	fairSince = 5
+	// idleSeconds is the time after its last use from which a session counts as idle.
+	idleSeconds = 60
+)
+
 // open opens a session for a user and returns the number of sessions evicted.
-func (s *sessions) open(id uint64, user string, now int64) (pushed int) {
-	for s.most != 0 && len(s.used) >= s.most {
-		oldest := s.oldest(user)
-		if oldest == 0 {
-			oldest = s.oldest("")
+func (s *sessions) open(id uint64, user string, now int64, version int) (pushed int) {
+	s.floors[id], s.used[id], s.owner[id] = 0, now, user
+	for s.most != 0 && len(s.used) > s.most {
+		victim := s.fairVictim(id, now)
+		if version < fairSince {
+			victim = s.ownVictim(id)
 		}
-		delete(s.used, oldest)
-		s.pushed[oldest] = true
+		delete(s.used, victim)
+		s.pushed[victim] = true
 		pushed++
 	}
-	s.floors[id], s.used[id], s.owner[id] = 0, now, user
 	return pushed
+}
+
+// ownVictim returns the oldest other session of the user who has opened one, or else of anyone.
+func (s *sessions) ownVictim(opened uint64) uint64 {
+	user := s.owner[opened]
+	own := s.oldest(func(id uint64) bool { return id != opened && user != "" && s.owner[id] == user })
+	return cmp.Or(own, s.oldest(func(id uint64) bool { return id != opened }))
+}
+
+// fairVictim returns the oldest session of the owner that has the most, never the one just opened. The
+// oldest of all goes first if its owner has as many, or if it is idle and its owner has more than an
+// equal share.
+func (s *sessions) fairVictim(opened uint64, now int64) uint64 {
+	counts := map[string]int{}
+	for id := range s.used {
+		counts[s.owner[id]]++
+	}
+	largest := slices.MinFunc(slices.Collect(maps.Keys(counts)), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(loginOf(a), loginOf(b)))
+	})
+	oldest := s.oldest(func(id uint64) bool { return id != opened })
+	count := counts[s.owner[oldest]]
+	if count == counts[largest] || now-s.used[oldest] >= idleSeconds && count > len(s.used)/len(counts) {
+		return oldest
+	}
+	return cmp.Or(s.oldest(func(id uint64) bool { return id != opened && s.owner[id] == largest }), oldest)
 }
 
 type setting struct {
@@ -97,7 +130,7 @@ func (w *world) unset() *setting {
 func (h *history) opened(id uint64, user string) {
 	s := &h.w.stats
 	s.Sessions++
-	s.Pushed += h.sessions.open(id, user, h.clock/1000)
+	s.Pushed += h.sessions.open(id, user, h.clock/1000, h.version)
 	if len(h.sessions.used) > sessionsOpenMax {
 		h.w.fail(simulatorItself, "%d sessions are open, the model is good for %d", len(h.sessions.used), sessionsOpenMax)
 	}
