@@ -8,6 +8,7 @@ type check string
 const (
 	electionSafety   check = "election safety"
 	oneVote          check = "one vote a term"
+	voteKept         check = "a vote survives a restart"
 	logMatching      check = "log matching"
 	leaderComplete   check = "leader completeness"
 	commitDurable    check = "commit is on a majority of disks"

@@ -27,6 +27,10 @@ func (w *world) trapLease() {
 		return
 	}
 	w.stats.Traps++
+	if w.profile.Timeouts && w.rng.IntN(2) == 0 {
+		w.trapPatientLeader(l)
+		return
+	}
 	kind, reader := w.rng.IntN(3), l
 	if w.profile.wide() && len(w.members) > 3 && w.rng.IntN(2) == 0 {
 		kind = 3
@@ -55,6 +59,32 @@ func (w *world) trapLease() {
 	end := w.Now + w.between(leasePromiseTime, trapTime)
 	w.After(end-w.Now, w.net.heal)
 	w.bait(reader, end)
+}
+
+// trapPatientLeader makes the voter with the longest election timeout the leader, and then
+// partitions it. The others replace it long before it steps down, so only the end of its lease
+// keeps it from serving stale reads.
+func (w *world) trapPatientLeader(l *member) {
+	patient := l
+	for _, id := range l.Configuration().Voters() {
+		if m := w.machines[id]; m.up && m.ElectionTimeoutMs() > patient.ElectionTimeoutMs() {
+			patient = m
+		}
+	}
+	w.log("a trap for the lease of %v, which has the longest election timeout", patient)
+	if patient != l {
+		w.clients[0].ask(&op{kind: opTransfer, payload: wire.AppendTransfer(nil, patient.id)}, l)
+	}
+	// The transfer, the term's first entry and a round of heartbeats take four round trips.
+	w.After(4*w.profile.RoundTrip+leasePromiseTime/2, func() {
+		if !w.faults || w.leader() != patient {
+			return
+		}
+		w.net.isolate([]*member{patient})
+		w.reportPeerLost(patient)
+		w.After(fixedTimeoutMax, w.net.heal)
+		w.bait(patient, w.Now+fixedTimeoutMax)
+	})
 }
 
 // otherVoter returns a random transfer target, or 0 to let the leader choose.

@@ -81,7 +81,11 @@ func (m *member) configureTimeout(c *raft.Config) {
 		return
 	}
 	short := 200*time.Millisecond + 2*g.RoundTrip
-	fixed := replica.RaftConfig(pick(m.w.rng, 0, short, short, fixedTimeoutMax).Milliseconds(), false)
+	timeout := pick(m.w.rng, 0, short, short, fixedTimeoutMax)
+	if m.id == 1 { // trapPatientLeader needs one such member
+		timeout = fixedTimeoutMax
+	}
+	fixed := replica.RaftConfig(timeout.Milliseconds(), false)
 	c.ElectionTicks, c.HeartbeatTicks, c.FixedElectionTimeout = fixed.ElectionTicks, fixed.HeartbeatTicks, fixed.FixedElectionTimeout
 }
 

@@ -265,4 +265,5 @@ func (h *history) votes(m *member, term raft.Term, to raft.ID) {
 		h.w.fail(oneVote, "%v votes for %d in term %d, and voted for %d before", m, to, term, was)
 	}
 	h.logs.votes[vote{m.id, term}] = to
+	m.sentVote(term, to)
 }

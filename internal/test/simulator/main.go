@@ -11,7 +11,8 @@
 // checks.
 //
 // Start reading at world.go and member.go. nemesis.go, damage.go and fleet.go inject faults
-// and operator actions. check.go names the checks: history.go checks calls and states,
+// and operator actions; aimed.go and lease.go time faults for particular moments.
+// check.go names the checks: history.go checks calls and states,
 // sessions.go models sessions, logs.go checks logs, votes and disks, and linear.go runs
 // porcupine. The counters in stats.go show that rare states were reached. links.go and
 // wide.go implement wide-area worlds. restarts.go and newcomer.go add gossip and bootstrap, for

@@ -36,6 +36,7 @@ type member struct {
 	priority int
 	disk     *disk
 	durable  onDisk
+	lastVote ballot
 
 	skew  time.Duration // clock offset
 	drift float64       // relative error of the clock's rate
@@ -62,7 +63,8 @@ type running struct {
 	kept []raft.Save // Saves buffered because the disk is full
 	full bool        // the disk was full at the last tick
 
-	votedIn raft.Term // the last term in which the member began to save a vote
+	votedIn  raft.Term // the last term in which the member began to save a vote
+	transfer transfer
 
 	mono    uint64 // last monotonic clock reading; batches may still be timestamped with it after a save
 	stamped stamp  // the last batch timestamp that the member issued as leader
@@ -156,6 +158,7 @@ func (m *member) boot() error {
 
 // recovered records and checks the state loaded from disk.
 func (m *member) recovered(rec *persist.Recovered) {
+	m.checkVoteKept(rec.HardState)
 	prev := position{}
 	m.durable = onDisk{}
 	if s := rec.Snapshot; s != nil {
@@ -488,6 +491,7 @@ func (m *member) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 		return nil, err
 	}
 	m.w.stats.Installs++
+	m.maybeEchoTransfer()
 	m.w.log("%v installed the snapshot at %d", m, meta.Index)
 	m.w.history.restored(m, replica.Applied{Index: machine.Index(), Digest: machine.Digest()}, meta)
 	return machine, nil

@@ -41,6 +41,7 @@ func (w *world) nemesis() {
 	w.every(p.DeployEvery, func() { w.clients[0].ask(w.newDeploy(), w.anyMember()) })
 	w.every(p.RivalEvery, w.rivals)
 	w.every(p.TrapEvery, w.trapLease)
+	w.every(p.DeposeEvery, w.deposePair)
 	w.every(time.Second, w.operate)
 	w.every(3*time.Second, func() { w.clients[0].ask(&op{kind: opSnapshot}, w.anyMember()) })
 	w.every(2*time.Second, func() { w.anyMember().losePeerLater(w.anyMember().id) })

@@ -94,6 +94,9 @@ func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 	if r := msg.Raft; r != nil && r.Kind != raft.MsgHeartbeat && r.Kind != raft.MsgHeartbeatReply {
 		w.log("%v <- %v", to, r)
 	}
+	if r := msg.Raft; r != nil && r.Kind == raft.MsgSnapshot {
+		to.receivedChunk(from, r.Snapshot, frame)
+	}
 	to.Receive(msg)
 }
 
@@ -125,7 +128,13 @@ func (n *network) silence(m *member) {
 	}
 }
 
+// isolate partitions a group from the other members, and counts that as a fault.
 func (n *network) isolate(group []*member) {
+	n.cutOff(group)
+	n.w.stats.Partitions++
+}
+
+func (n *network) cutOff(group []*member) {
 	for _, a := range group {
 		for _, b := range n.w.members {
 			if !slices.Contains(group, b) {
@@ -134,7 +143,6 @@ func (n *network) isolate(group []*member) {
 			}
 		}
 	}
-	n.w.stats.Partitions++
 }
 
 func (n *network) heal() { clear(n.cut) }

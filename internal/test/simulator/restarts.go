@@ -46,6 +46,9 @@ func (w *world) playRestarts() {
 		r.start(fmt.Sprintf("n%d", i), fmt.Sprintf("host%d", i))
 	}
 	r.pass(r.between(0, 3*time.Second))
+	if r.mixed && r.rng.IntN(2) == 0 {
+		r.strand()
+	}
 	for step := range restartSteps {
 		switch x := r.rng.IntN(8); {
 		case x < 2:
@@ -72,6 +75,40 @@ func (r *restarts) partition() {
 		r.apart[n.meta.Addr] = r.rng.IntN(2) == 0
 	}
 	r.log("partition: %v", r.apart)
+}
+
+// strand tempts new nodes to split a running cluster. They start behind a partition, where the first
+// meets one member. That member then leaves them, or restarts and makes up their number.
+func (r *restarts) strand() {
+	r.awaitCluster()
+	old := slices.Clone(r.running)
+	met, sameNames := old[0], r.rng.IntN(2) == 0
+	r.apart = map[string]bool{met.meta.Addr: true}
+	r.log("%v is cut off, and meets new nodes", met)
+	add := func(i int) {
+		name, addr := fmt.Sprintf("n%d", len(r.running)), fmt.Sprintf("host%d", len(r.running))
+		if sameNames && i > 0 {
+			name = old[i].name
+		}
+		r.apart[addr] = true
+		r.start(name, addr)
+	}
+	r.pass(deadAfter) // a leader would still send its log to a new node
+	add(1)
+	r.pass(deadAfter)
+	if sameNames {
+		r.restart(met)
+	} else {
+		r.apart[met.meta.Addr] = false
+		r.pass(deadAfter)
+		add(0)
+	}
+	for i := 2; i < len(old); i++ {
+		add(i)
+	}
+	r.pass(deadAfter)
+	r.restart(r.running[len(old)]) // now the new nodes know of the cluster only from each other
+	r.pass(2 * deadAfter)
 }
 
 // startElsewhere starts a node at a new address. It may have the name of a node behind the

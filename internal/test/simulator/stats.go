@@ -81,12 +81,14 @@ type stats struct {
 	CutsBothWays     int `injected:"links cut both ways"`
 	Partitions       int `injected:"groups cut off"`
 	CutTransfers     int `fault:"snapshot transfers cut in the middle"`
+	EchoedTransfers  int `fault:"snapshots delivered again after their installation"`
 	LostAnswers      int `fault:"answers lost on the way to the client"`
 	Kills            int `injected:"processes killed"`
 	PowerFailures    int `injected:"power failures"`
 	AllCrashed       int `fault:"power failures of all at once"`
 	SomeCrashed      int `fault:"power failures of the leader and others"`
 	CrashedInSave    int `fault:"crashes with a write under way"`
+	CrashedAfterVote int `fault:"power failures just after a vote"`
 	CrashedAtDisk    int `fault:"power failures within a disk operation"`
 	CrashedAtBoot    int `fault:"power failures during a start"`
 	Stalls           int `injected:"writes that stalled"`
@@ -101,6 +103,7 @@ type stats struct {
 	Pauses           int `injected:"processes paused"`
 	Rivals           int `injected:"leaders that lost all their connections"`
 	Traps            int `fault:"leaders kept from hearing of the next one"`
+	DeposedPairs     int `fault:"leaders deposed while paused with a follower"`
 	Jumps            int `injected:"clock jumps"`
 	Transfers        int `fault:"transfers of leadership begun"`
 	Added            int `fault:"learners added"`
