@@ -197,7 +197,11 @@ func (c *column) String() string {
 	return fmt.Sprintf("column %q", c.name)
 }
 
-var booleans = map[string]bool{"true": true, "t": true, "yes": true, "1": true, "false": false, "f": false, "no": false, "0": false}
+// booleans has 1.0 and 0.0 because pandas writes a column of 1 and 0 as floats if it has an empty cell.
+var booleans = map[string]bool{
+	"true": true, "t": true, "yes": true, "1": true, "1.0": true,
+	"false": false, "f": false, "no": false, "0": false, "0.0": false,
+}
 
 var (
 	decimalNumber = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)

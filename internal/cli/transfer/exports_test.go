@@ -71,3 +71,29 @@ func TestEscapesOfPostgreSQL(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// SQLite stores booleans as 1 and 0, also in its JSON. pandas turns such a column into floats
+// if it has an empty cell.
+func TestNumbersAsBooleans(t *testing.T) {
+	method := command.Method{Params: []string{"row"}, Doc: "@param row {n: integer, ok?: boolean}"}
+	options := Options{Params: signature.Of(method).Params}
+	const rows = `[{"n":1,"ok":true}] [{"n":0,"ok":false}] [{"n":1}]`
+	for file, want := range map[string]string{
+		",n,ok\n0,1,1.0\n1,0,0.0\n2,1,\n":                                 rows,
+		"{\"n\":1,\"ok\":1}\n{\"n\":0,\"ok\":0.0}\n{\"n\":1,\"ok\":null}": rows,
+	} {
+		if got := readRows(strings.NewReader(file), options); !reflect.DeepEqual(decodeRows(got), decodeRows(want)) {
+			t.Errorf("%q:\n got %s\nwant %s", file, got, want)
+		}
+	}
+	for file, want := range map[string]string{
+		"n,ok\n1,0.5\n":    "is not a boolean",
+		"n,ok\n1,1.000\n":  "is not a boolean", // a thousand in some locales
+		`{"n":1,"ok":2}`:   "has the wrong type",
+		`{"n":1,"ok":0.5}`: "has the wrong type",
+	} {
+		if got := readRows(strings.NewReader(file), options); !strings.Contains(got, want) {
+			t.Errorf("%q:\n got %s\nwant %s", file, got, want)
+		}
+	}
+}

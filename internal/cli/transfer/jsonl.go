@@ -135,8 +135,8 @@ func typedArgs(o *Options, args ...any) (encoded []byte, err error) {
 	return client.EncodeArgs(args...)
 }
 
-// convert converts a JSON value to the type of f. A string is parsed like a CSV cell, and
-// an integer may become a string; other mismatches are errors.
+// convert converts a JSON value to the type of f. A string is parsed like a CSV cell, an
+// integer may become a string, and 1 or 0 a boolean; other mismatches are errors.
 func convert(v any, f signature.Field, o *Options) (any, error) {
 	declared := o.Declared
 	c := column{name: f.Name, typ: typeOf(f.Type, declared, 0), required: !f.Optional, decimal: cmp.Or(o.Decimal, "."), inJSON: true}
@@ -167,6 +167,9 @@ func convert(v any, f signature.Field, o *Options) (any, error) {
 		whole := v == math.Trunc(v) && math.Abs(v) <= 1<<53
 		if c.typ == typeString && whole && math.Abs(v) < 1<<53 { // 2^53 may be the result of rounding
 			return strconv.FormatInt(int64(v), 10), nil
+		}
+		if c.typ == typeBoolean && (v == 0 || v == 1) { // as SQLite and MySQL store them
+			return v == 1, nil
 		}
 		fits = fits || c.typ == typeNumber || c.typ == typeInteger && whole
 	case bool:
