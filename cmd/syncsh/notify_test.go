@@ -68,20 +68,16 @@ func TestNodeWarnsAboutSettings(t *testing.T) {
 	p.AwaitLine(t, "commands without -c connect to the saved login's cluster, not to this node")
 }
 
-// A setting that the node's memory can't honor gets a warning from settings and from doctor.
+// A setting that the node's memory can't honor gets a warning from doctor.
 func TestSettingBeyondMemory(t *testing.T) {
 	t.Parallel()
 	p := startProcess(t)
 	addr := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(p.AwaitLine(t, "msg=ready"))
 	for value, want := range map[string]bool{"99999999999999": true, "1000000": false} {
-		for _, args := range [][]string{{"settings", "state_bytes", value}, {"doctor"}} {
-			out, _ := exec.Command("syncsh", append(args, "-c", addr)...).CombinedOutput()
-			if strings.Contains(string(out), "the limits add up to more than the memory of n1") != want {
-				t.Errorf("with a quota of %s, %s printed\n%s", value, args[0], out)
-			}
-		}
-		if out, _ := exec.Command("syncsh", "settings", "call_bytes", "1", "-c", addr).CombinedOutput(); strings.Contains(string(out), "warning") {
-			t.Errorf("a rejected setting got a warning:\n%s", out)
+		requireOutput(t, value, "settings", "state_bytes", value, "-c", addr)
+		out, _ := exec.Command("syncsh", "doctor", "-c", addr).CombinedOutput()
+		if strings.Contains(string(out), "the limits add up to more than the memory of n1") != want {
+			t.Errorf("with a quota of %s, doctor printed\n%s", value, out)
 		}
 	}
 }

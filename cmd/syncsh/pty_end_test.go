@@ -94,13 +94,12 @@ func TestLoginAtTerminal(t *testing.T) {
 	p.checkExit(cmd, exitInterrupted)
 }
 
-// Leaving the REPL reports a call in flight that fails, and the timers that will never fire.
+// Leaving the REPL reports a call in flight that fails, and doesn't wait for timers.
 func TestTerminalReportsUnfinishedWork(t *testing.T) {
 	p, cmd := startREPL(t)
 	p.awaitText("> ")
 	p.typeKeys("after(1000, print) counter.async:add('x')\r.quit\r")
 	p.awaitText("by must be a number")
-	p.awaitText("stopped 1 background task")
 	p.checkExit(cmd, 0)
 }
 

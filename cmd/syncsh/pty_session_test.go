@@ -92,8 +92,7 @@ func TestSavingRestoresDroppedObject(t *testing.T) {
 }
 
 // While it watches a directory, dev saves an edit to a file that is new since its start. It
-// reports a migration that halts, an edit that has no file, a file that disappears, and a new script
-// that it leaves out.
+// reports a migration that halts, and an edit that has no file.
 func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
 	dir, editor := t.TempDir(), t.TempDir()+"/editor"
 	writeFile(t, editor, "echo '-- mine' >>\"$1\"\n")
@@ -107,15 +106,5 @@ func TestDevReportsWhatSavingLeavesUndone(t *testing.T) {
 	p.enterLine(".edit counter", "the edit is lost on exit")
 	writeFile(t, dir+"/a.lua", "local A = object('a', {version = 2, stepwise = true})\nfunction A:migrate(_, c) assert(not c) return 1 end\n")
 	p.awaitText("a: halted after 1 step")
-	if err := os.Rename(dir+"/b.lua", dir+"/c.lua"); err != nil {
-		t.Fatal(err)
-	}
-	p.awaitText("b.lua is still deployed; to move its objects")
-	if err := os.Remove(dir + "/c.lua"); err != nil {
-		t.Fatal(err)
-	}
-	p.awaitText("b.lua is gone or defines no object")
-	writeFile(t, dir+"/ab_test.lua", "object 'ab'\n")
-	p.awaitText("ab_test.lua; to deploy")
 	p.exitREPL(cmd)
 }

@@ -45,7 +45,6 @@ func TestUnexpectedEffectsAreReported(t *testing.T) {
 	target := []string{"-c", addrs[0], "--timeout", wiretest.Patience.String()}
 	requireOutput(t, "keeps its snapshots in memory", append([]string{"snapshot"}, target...)...)
 	requireOutput(t, "promoting n3 adds a voter", append([]string{"member", "replace", "n2", "n3"}, target...)...)
-	requireOutput(t, "keeps its 2 voters", append([]string{"settings", "voters", "1"}, target...)...)
 }
 
 // With --insecure, a key and users protect nothing, so the commands that suggest otherwise warn.

@@ -339,7 +339,7 @@ func (t *terminal) leave(ctx context.Context, s *shell.Session) {
 		defer context.AfterFunc(ctx, s.Close)() // nothing else ends a timer that never yields
 		return s.DrainWrites(ctx)
 	})
-	if err != nil {
+	if err != nil || ctx.Err() != nil {
 		fmt.Fprintln(t.err, diag.New(diag.UnfinishedTask, "calls or timers were still running, and their outcome is unknown"))
 	}
 }

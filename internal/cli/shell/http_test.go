@@ -41,7 +41,7 @@ func TestHTTP(t *testing.T) {
 	for _, c := range []struct{ in, want string }{
 		{"local r = http.post(url .. '/echo', 'body', {headers = {['X-Mine'] = 'mine: '}})\nprint(r.status, r.ok, r.body, r.headers['x-method'])", "201\ttrue\tmine:body\tPOST"},
 		{"print(http.get(url .. '/host', {headers = {host = 'shop.example'}}).body)", "shop.example"},
-		{"print(http.post(url .. '/302', 'body').headers['x-method'])", "warning: stdin:2: http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL\nGET"},
+		{"print(http.post(url .. '/302', 'body').headers['x-method'])", "warning: stdin:2: http.post: a redirect turned the request into a GET without its body, so the response is not to the POST; use the final URL [ignored-argument]\nGET"},
 		{"print(http.post(url .. '/303', 'body').headers['x-method'])", "GET"},
 		{"print(http.post(url .. '/307', 'body').body, http.get(url .. '/302').status)", "body\t201"},
 		{"local r = http.get(url .. '/nothing')\nprint(r.status, r.ok)", "404\tfalse"},
