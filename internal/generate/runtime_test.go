@@ -37,6 +37,7 @@ func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.Resp
 	var addrs []string
 	for i := range c.servers {
 		c.servers[i] = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header()["Syncsh-As"] = r.Header["Syncsh-As"]
 			switch r.URL.Path {
 			case "/v1/session":
 				fmt.Fprintf(w, "{\"session\":%d}\n", c.sessions.Add(1))
@@ -539,6 +540,36 @@ print(cluster.acting_as("ben").call("o", "m"), slow.result())`,
 			c.executeBatch(w, r, func(string) bool { return true })
 		},
 		want: "1 2",
+	},
+	{
+		name: "a call stays with the visitor for whom it began",
+		ts: `
+let visitor = "ann", offline = false, refused = () => {};
+const realFetch = fetch;
+globalThis.fetch = async (url, init) => {
+  if (offline) throw (refused(), new TypeError("offline"));
+  return realFetch(url, { ...init, headers: { ...init.headers, "Syncsh-As": visitor } });
+};
+const call = (c = cluster) => c.call("o", "m", []).catch((e) => e.code + ":" + e.happened);
+async function acrossLogin(next, c) {
+  offline = true;
+  const result = call(c);
+  await new Promise((resolve) => (refused = resolve));
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  [visitor, offline] = [next, false];
+  return result;
+}
+console.log(await call(), await acrossLogin("ann"), await acrossLogin("bob"), await call());
+console.log(await call(cluster.actingAs("bob")), await call(cluster.actingAs("ann")), await acrossLogin("cat", new Cluster()));`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			visitor := r.Header.Get("Syncsh-As")
+			if expected := r.Header.Get("If-Acting-For"); expected != "" && expected != visitor {
+				refuseWith(w, 403, "denied", "meant for another user")
+				return
+			}
+			fmt.Fprintf(w, "{\"values\":[%q]}\n", visitor)
+		},
+		want: "ann ann denied:null bob\nbob denied:false denied:false",
 	},
 	{
 		name: "a renewal waits for a slow node while it tries the others",

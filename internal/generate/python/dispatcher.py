@@ -26,9 +26,9 @@ _LANES_IDLE = 4  # that are kept after a stall
 class _Flight:
     """A batch in flight."""
 
-    def __init__(self, calls: list[_Call], size: int, delivered: int, lane: _Lane, worker: _Worker):
+    def __init__(self, calls: list[_Call], size: int, lane: _Lane, worker: _Worker):
         self.calls, self.lane, self.worker = calls, lane, worker
-        self.size, self.delivered = size, delivered  # for _Pace.measure()
+        self.size = size
         self.began, self.took = _now(), 0.0
         self.open = len(calls)
         self.stalled = self.finished = False
@@ -120,7 +120,7 @@ class _Dispatcher:
         calls, size, passed_over = self._order.take(most, self._size_max, self._pace.window)
         if not calls:
             return False
-        flight = _Flight(calls, size, self._pace.delivered, *(self._idle.pop() if self._idle else (_Lane(self._kind, self._pace), _Worker())))
+        flight = _Flight(calls, size, *(self._idle.pop() if self._idle else (_Lane(self._kind, self._pace), _Worker())))
         flight.worker.call_soon_threadsafe(self._fly, flight)
         if not passed_over and flight.landed.wait(_now() + _STALL):
             self._collect(flight)
@@ -137,9 +137,9 @@ class _Dispatcher:
         if flight.lane.too_old:
             return self._order.split_by_user([c for c in calls if c.answer is None])
         codes = {c.last.code for c in calls if c.last is not None and c.last.status >= 503}
+        self._order.note_speed(calls, self._pace.is_slow(flight.took - _STALL) or "overloaded" in codes)
         if not codes and any(type(c.answer) is list for c in calls):
-            self._pace.measure(flight.size, flight.delivered, flight.took, calls[0].timeout)
-        self._order.note_speed(calls, flight.took > self._pace.latency + _STALL or "overloaded" in codes)
+            self._pace.measure(flight.size, flight.took, calls[0].timeout)
 
     def _fly(self, flight: _Flight) -> None:
         """Runs on the lane's thread."""

@@ -99,7 +99,7 @@ class _Order:
         """
         self._refused, self._busy = set(), set()
         self._crowding = {call.object for call in stalled} if crowded else set()
-        self.unanswered = sum(call.size() for call in stalled if call.last is None)
+        self.unanswered = sum(call.size() for call in stalled if call.last is None or call.maybe)
         for call in stalled:
             if call.last is not None and (call.caller is not None or call.last.code == "overloaded"):
                 self._refused.add(call.object)

@@ -20,22 +20,27 @@ class _Pace:
 
     def __init__(self) -> None:
         self.window: float = _WINDOW_MIN  # bytes that may be unanswered; more would wait in buffers, where no node sees their deadline
-        self.latency = math.inf  # seconds that the quickest batch took
-        self.delivered = 0  # bytes of all batches that have been measured
+        self._latency = math.inf  # seconds that the quickest batch took
         self._took = 0.0  # seconds that the last batch took
         self._overloaded_at = -math.inf
 
-    def measure(self, size: int, before: int, took: float, timeout: float) -> None:
-        """Records a batch that needed no retry. before: what `delivered` was when it was sent."""
-        self.delivered += size
-        carried = self.delivered - before
+    def measure(self, size: int, took: float, timeout: float) -> None:
+        """Records a batch that needed no retry. Others may have shared the link, so the window errs on the small side."""
         self._took = took
-        self.latency = min(self.latency, took)
-        fitting = carried * (self.latency + min(_WINDOW_TIME, timeout / 4)) / max(took, 0.001)
-        if fitting >= carried:
-            self.window = min(max(self.window, min(fitting, 4 * carried)), _WINDOW_MAX)
-        elif carried > _WINDOW_MIN / 2:  # a small batch says nothing of the link
+        self._latency = min(self._latency, took)
+        fitting = size * (self._latency + min(_WINDOW_TIME, timeout / 4)) / max(took, 0.001)
+        if fitting >= size:
+            self.window = min(max(self.window, min(fitting, 4 * size)), _WINDOW_MAX)
+        elif size > _WINDOW_MIN / 2:  # a small batch says nothing of the link
             self.window = max(min(self.window, fitting), _WINDOW_MIN)
+
+    def is_slow(self, took: float) -> bool:
+        """Returns whether the network does not explain so many seconds. Before the first batch, it explains none."""
+        return took > (0 if self._latency == math.inf else self._latency)
+
+    def lost(self) -> None:
+        """Records that a request got no response, perhaps because too much was in flight."""
+        self.window = _WINDOW_MIN
 
     def overloaded(self) -> None:
         """Records that the cluster has refused a call as overloaded."""

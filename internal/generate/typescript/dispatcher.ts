@@ -121,7 +121,7 @@ export class _Dispatcher {
 
   /** Sends a batch. Resolves when it has ended or stalled, which it does at once if others are waiting. */
   #dispatch(calls: _Call[], size: number, othersWait: boolean): Promise<void> {
-    const lane = this.#idle.pop() ?? this.#newLane(), began = now(), { delivered } = this.#pace;
+    const lane = this.#idle.pop() ?? this.#newLane(), began = now();
     return new Promise((resolve) => {
       const stall = () => {
         this.#stalled.add(calls);
@@ -134,7 +134,7 @@ export class _Dispatcher {
         clearTimeout(timer);
         this.#idle.push(lane);
         this.#sizeMax = Math.min(this.#sizeMax, lane.sizeMax);
-        this.#learn(calls, size, delivered, now() - began);
+        this.#learn(calls, size, now() - began);
         const left = calls.filter((c) => !c.ended);
         if (left.length > 0) this.#oneUserUntil = now() + _OLD_NODES;
         this.#parked.unshift(...left);
@@ -145,10 +145,10 @@ export class _Dispatcher {
   }
 
   /** Records how long a batch has taken. */
-  #learn(calls: _Call[], size: number, delivered: number, took: number) {
+  #learn(calls: _Call[], size: number, took: number) {
+    const slow = this.#pace.isSlow(took - _STALL) || calls.some((c) => c.last?.code === "overloaded");
     const sent = calls.some((c) => c.inFlight); // that stays set when a call succeeds
-    if (sent && !calls.some((c) => c.last)) this.#pace.measure(size, delivered, took, calls[0]!.timeout);
-    const slow = took > this.#pace.latency + _STALL || calls.some((c) => c.last?.code === "overloaded");
+    if (sent && !calls.some((c) => c.last)) this.#pace.measure(size, took, calls[0]!.timeout);
     if (!slow && this.#slow.length === 0) return;
     const objects = new globalThis.Set(calls.map((c) => c.object));
     this.#slow = this.#slow.filter((object) => !objects.has(object));
@@ -162,7 +162,7 @@ export class _Dispatcher {
     this.#crowding.clear();
     this.#unanswered = 0;
     for (const c of [...this.#stalled].flat().filter((c) => !c.ended)) {
-      if (!c.last) this.#unanswered += bytes(c);
+      if (!c.last || c.maybe) this.#unanswered += bytes(c);
       if (this.#stalled.size >= _LANES / 2) this.#crowding.add(c.object);
       if (c.last && (c.caller || c.last.code === "overloaded")) this.#refused.add(c.object);
       else if (c.caller) this.#busy.add(subjectOf(c)).add(c.caller);

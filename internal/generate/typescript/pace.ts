@@ -11,21 +11,27 @@ const _OVERLOAD_LASTS = 5000; // milliseconds after the last refusal
 export class _Pace {
   /** Bytes that may be unanswered. More would wait in buffers, where no node sees their deadline. */
   window = _WINDOW_MIN;
-  /** Milliseconds that the quickest batch took. */
-  latency = Infinity;
-  /** Bytes of all batches that have been measured. */
-  delivered = 0;
+  #latency = Infinity; // milliseconds that the quickest batch took
   #took = 0; // milliseconds that the last batch took
   #overloadedAt = -Infinity;
 
-  /** Records a batch that needed no retry. before: what `delivered` was when it was sent. */
-  measure(size: number, before: number, took: number, timeout: number) {
-    const carried = (this.delivered += size) - before;
+  /** Records a batch that needed no retry. Others may have shared the link, so the window errs on the small side. */
+  measure(size: number, took: number, timeout: number) {
     this.#took = took;
-    this.latency = Math.min(this.latency, took);
-    const fitting = (carried * (this.latency + Math.min(_WINDOW_TIME, timeout / 4))) / Math.max(took, 1);
-    if (fitting >= carried) this.window = Math.min(Math.max(this.window, Math.min(fitting, 4 * carried)), _WINDOW_MAX);
-    else if (carried > _WINDOW_MIN / 2) this.window = Math.max(Math.min(this.window, fitting), _WINDOW_MIN); // a small batch says nothing of the link
+    this.#latency = Math.min(this.#latency, took);
+    const fitting = (size * (this.#latency + Math.min(_WINDOW_TIME, timeout / 4))) / Math.max(took, 1);
+    if (fitting >= size) this.window = Math.min(Math.max(this.window, Math.min(fitting, 4 * size)), _WINDOW_MAX);
+    else if (size > _WINDOW_MIN / 2) this.window = Math.max(Math.min(this.window, fitting), _WINDOW_MIN); // a small batch says nothing of the link
+  }
+
+  /** Whether the network does not explain so many milliseconds. Before the first batch, it explains none. */
+  isSlow(took: number): boolean {
+    return took > (this.#latency === Infinity ? 0 : this.#latency);
+  }
+
+  /** Records that a request got no response, perhaps because too much was in flight. */
+  lost() {
+    this.window = _WINDOW_MIN;
   }
 
   /** Records that the cluster has refused a call as overloaded. */
