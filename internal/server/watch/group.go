@@ -2,6 +2,8 @@ package watch
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -9,7 +11,11 @@ import (
 // A Group consumes many watches on one goroutine, such as those of one connection. A
 // goroutine for each would use more memory than the watches themselves.
 type Group struct {
-	wake    signal
+	// NoKeepalives may be set before the first Add, if the consumer sends its own.
+	NoKeepalives bool
+
+	wake signal
+
 	aliveAt time.Time // time of the last keepalive; guarded by the Hub's mutex
 
 	mu      sync.Mutex      // acquired after the Hub's mutex
@@ -40,12 +46,29 @@ func (g *Group) Add(w *Watch, deliver func([]*Update, error) bool) {
 	}
 }
 
-// list schedules a member for delivery.
+// watches returns the members.
+func (g *Group) watches() []*Watch {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.AppendSeq(make([]*Watch, 0, len(g.members)), maps.Keys(g.members))
+}
+
+// list schedules a member for delivery. The caller holds the Hub's mutex.
+//
+// During a task of the distributor, g is woken only afterwards. It then takes all that the task
+// has for it in one round, and so with one write.
 func (g *Group) list(w *Watch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if listed, member := g.members[w]; member && !listed {
-		g.members[w], g.ready = true, append(g.ready, w)
+	if listed, member := g.members[w]; !member || listed {
+		return
+	}
+	g.members[w], g.ready = true, append(g.ready, w)
+	switch h := w.hub; {
+	case len(g.ready) > 1: // the first has woken g, or will
+	case h.inTask:
+		h.waking = append(h.waking, g)
+	default:
 		g.wake.set()
 	}
 }

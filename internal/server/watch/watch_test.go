@@ -1,7 +1,9 @@
 package watch
 
 import (
+	"math"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -47,5 +49,42 @@ func TestEventsFollowPermissions(t *testing.T) {
 		if got := w.eventView("queue"); got != c.want {
 			t.Errorf("%s: the view is %d, want %d", c.name, got, c.want)
 		}
+	}
+}
+
+// unlimited is a Memory that has room for everything.
+type unlimited struct{ Memory }
+
+func (unlimited) Add(int64) int64 { return 0 }
+
+// The watches of a group were opened at different times. After a while their heartbeats must
+// coincide, and wake the group once. No watch may wait longer than its interval for one.
+func TestHeartbeatsOfAGroupCoincide(t *testing.T) {
+	h, g, start := &Hub{memory: unlimited{}, all: map[*Watch]bool{}}, NewGroup(), time.Now()
+	for _, opened := range []time.Duration{0, 300 * time.Millisecond, 700 * time.Millisecond} {
+		w := &Watch{hub: h, reported: start.Add(opened - time.Second), allowance: math.MaxInt}
+		w.spec.HeartbeatMs, h.all[w] = 1000, true
+		w.group, g.members[w] = g, false
+	}
+	rounds := 0
+	for at := time.Duration(0); at < 10*time.Second; at += HeartbeatMin {
+		h.runTask(func() {
+			if h.beat(start.Add(at)); len(g.wake) > 0 {
+				t.Fatal("the group was woken before the task had ended")
+			}
+		})
+		if len(g.wake) > 0 {
+			<-g.wake
+			rounds++
+		}
+		for w := range h.all {
+			if start.Add(at).Sub(w.reported) >= time.Second || len(w.queue) > 1 {
+				t.Fatalf("at %v, a watch has %d heartbeats, the last from %v", at, len(w.queue), w.reported.Sub(start))
+			}
+			w.queue, g.members[w], g.ready = nil, false, nil
+		}
+	}
+	if rounds < 10 || rounds > 12 {
+		t.Errorf("%d rounds in 10 s", rounds)
 	}
 }

@@ -22,6 +22,8 @@ type item struct {
 	// outcome receives nil before the first message, or the error that prevented it. Only
 	// the goroutine that serves the item uses the field, which is nil from then on.
 	outcome chan<- error
+	// grouped is set while the shared stream's group serves the item, and flushes its messages.
+	grouped bool
 
 	// Guarded by shared.mu.
 	sync   syncable // handles sync requests; nil unless a mirror's watch is open
@@ -105,6 +107,7 @@ func (it *item) joinGroup(st *stream, w *watch.Watch, unregister func()) {
 		w.Stop()
 		unregister() // the group does not deliver the end of the shared stream
 	})
+	it.grouped = true
 	it.shared.group().Add(w, func(updates []*watch.Update, err error) bool {
 		if err == nil {
 			_, err = st.send(updates)
@@ -112,6 +115,7 @@ func (it *item) joinGroup(st *stream, w *watch.Watch, unregister func()) {
 		if err != nil {
 			stop()
 			unregister()
+			it.grouped = false
 			go it.run(st, err)
 		}
 		return err == nil
@@ -162,7 +166,11 @@ func (it *item) send(pieces ...[]byte) error {
 			it.outcome <- nil
 			it.outcome = nil
 		}
-		defer sh.flushSoon() // also after a failure, which then ends the shared stream
+		if it.grouped { // the flush also follows a failure, and then ends the shared stream
+			sh.grouped = true
+		} else {
+			defer sh.flushSoon()
+		}
 		if err := sh.out.write(fmt.Appendf(nil, "event: %d\n", it.number)); err != nil {
 			return err
 		}

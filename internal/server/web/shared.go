@@ -33,9 +33,11 @@ type sharedStream struct {
 	ctx   context.Context     // the parent of the items' contexts
 	group func() *watch.Group // returns the consumer of the live queries, which starts on first use
 
-	out   *eventWriter
-	turn  chan struct{} // whoever has sent to this channel may use out; waiters are served in order
-	dirty chan struct{} // signals that there is something to flush, or an end to report
+	out     *eventWriter
+	turn    chan struct{} // whoever has sent to this channel may use out; waiters are served in order
+	dirty   chan struct{} // signals that there is something to flush, or an end to report
+	tick    *time.Ticker  // wakes run for its checks and keepalives
+	grouped bool          // the group has written since its last flush; only its goroutine uses the field
 
 	mu        sync.Mutex
 	items     map[uint64]*item // nil once the stream has ended
@@ -55,11 +57,13 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	ctx, cancel := s.streamContext(w, r, a, o)
 	sh := &sharedStream{
 		a: a, ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
-		items: map[uint64]*item{}, withdrawn: map[uint64]bool{},
+		items: map[uint64]*item{}, withdrawn: map[uint64]bool{}, tick: time.NewTicker(time.Second),
 	}
+	defer sh.tick.Stop()
 	sh.group = sync.OnceValue(func() *watch.Group {
 		g := watch.NewGroup()
-		go g.Run(ctx, func() {}) // each message has already requested a flush
+		g.NoKeepalives = true
+		go g.Run(ctx, sh.flushGroup)
 		return g
 	})
 	id := s.newStreamID()
@@ -101,18 +105,17 @@ func (s *Server) newStreamID() string {
 // run flushes the items' messages and sends keepalives, until the stream has to end. Like a
 // watch, it is silent while the node is stuck, and ends if the node lags or the user has changed.
 func (sh *sharedStream) run() {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	local, clock := sh.a.server.node, int64(-1)
 	for err := error(nil); err == nil; {
 		select {
 		case <-sh.dirty:
 			err = sh.inTurn(sh.ctx, sh.flush)
-		case <-tick.C:
+		case <-sh.tick.C:
+			sh.tick.Reset(time.Second)
+			if sh.mustEnd() {
+				return
+			}
 			if local != nil {
-				if local.Lags() || sh.a.user.Name != "" && !local.LoggedIn(sh.a.user) {
-					return
-				}
 				if local.Clock() == clock {
 					continue
 				}
@@ -123,6 +126,12 @@ func (sh *sharedStream) run() {
 			return
 		}
 	}
+}
+
+// mustEnd reports whether the node lags or the user has changed.
+func (sh *sharedStream) mustEnd() bool {
+	local := sh.a.server.node
+	return local != nil && (local.Lags() || sh.a.user.Name != "" && !local.LoggedIn(sh.a.user))
 }
 
 // inTurn calls write once nobody else is writing, unless ctx ends first.
@@ -139,7 +148,13 @@ func (sh *sharedStream) inTurn(ctx context.Context, write func() error) error {
 }
 
 // flush reports the items that have ended, and sends what is buffered.
+//
+// The items' heartbeats make keepalives unnecessary, so it puts off run's next tick until one is
+// overdue.
 func (sh *sharedStream) flush() error {
+	if !sh.mustEnd() {
+		sh.tick.Reset(progressEvery + progressEvery/2)
+	}
 	sh.mu.Lock()
 	ended := sh.ended
 	sh.ended = nil
@@ -149,6 +164,14 @@ func (sh *sharedStream) flush() error {
 		text = fmt.Appendf(text, "event: %d\ndata: [{\"kind\":\"end\"}]\n\n", n)
 	}
 	return sh.out.send(text)
+}
+
+// flushGroup sends what the live queries have written in one round.
+func (sh *sharedStream) flushGroup() {
+	if sh.grouped && sh.inTurn(sh.ctx, sh.flush) != nil {
+		sh.flushSoon() // run fails too, and ends the stream
+	}
+	sh.grouped = false
 }
 
 // flushSoon wakes run. Messages that are written meanwhile leave together.
