@@ -267,7 +267,7 @@ var differences = []difference{
 		wantResults: map[string]string{`xpcall(function() error("x") end, function() error("y") end)`: `false, "p.lua:14: y"`},
 	},
 	{
-		description: "`os.time` warns of a missing or invalid field, and ignores `isdst`",
+		description: "`os.time` takes a missing or invalid year, month or day for -1, and ignores `isdst`",
 		reason:      "gopher-lua accepts such dates",
 		scope:       inClientCode,
 	},
@@ -292,7 +292,7 @@ var differences = []difference{
 		scope:       inClientCode,
 	},
 	{
-		description: "`getfenv` returns the globals for nil or an invalid level, and `setmetatable` only warns of a number or a string",
+		description: "`getfenv` returns the globals for nil or an invalid level, and `setmetatable` on a number or a string changes the whole type",
 		reason:      "as in gopher-lua",
 		scope:       inClientCode,
 	},
