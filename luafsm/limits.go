@@ -39,43 +39,43 @@ type setting struct {
 	def      int
 	min, max int
 	field    func(*limits) *int
-	since    quirk // versions with this quirk lack the setting; 0 if all have it
+	since    quirk  // versions with this quirk lack the setting; 0 if all have it
+	meaning  string // for the table in docs/LIMITS.md
 }
 
 // settings lists the settings, sorted by name. An unknown name, or a value that is not an
 // integer in range, is a bad_argument. state_bytes is in quota.go. With little memory,
 // defaultOf lowers the defaults of call_bytes and message_bytes.
-//
-//	name                 default      min     max            meaning
-//	autopilot            1            0       1              whether the leader repairs the membership
-//	call_bytes           67108864     65536   1073741824     strings and tables allocated by one call
-//	dead_after           300          1       2592000        seconds after which a voter that is down loses its vote to a learner
-//	deploy_instructions  10000000     10000   1000000000     a whole deploy: chunks (1000000 each at most), init (like a call each), migrate
-//	events               100000       0       1000000        events kept for subscribers that resume (64 MiB at most)
-//	instructions         1000000      1000    1000000000     one call, from a client or a timer
-//	message_bytes        67108864     4096    67108864       arguments and results of one call, together; must fit in a frame
-//	nesting              100          4       100            depth of tables in arguments, results and JSON
-//	query_instructions   1000000000   1000    2000000000     one query on a node, or instructions if that is more
-//	script_bytes         262144       4096    1048576        one script
-//	session_ttl          3600         1       2592000        idle seconds after which a session expires
-//	sessions             10000        1       1000000        open sessions
-//	string_bytes         16777216     1024    268435456      one string
-//	voters               0            0       128            the autopilot's target; 0 means the current number
 var settings = []setting{
-	{"autopilot", 1, 0, 1, func(l *limits) *int { return &l.autopilot }, quirkFewerSettings},
-	{"call_bytes", 64 << 20, 1 << 16, 1 << 30, func(l *limits) *int { return &l.callBytes }, 0},
-	{"dead_after", 300, 1, 30 * 24 * 3600, func(l *limits) *int { return &l.deadAfter }, quirkFewerSettings},
-	{"deploy_instructions", 10_000_000, 10_000, 1_000_000_000, func(l *limits) *int { return &l.deploySteps }, 0},
-	{"events", 100_000, 0, settingEventsMax, func(l *limits) *int { return &l.events }, 0},
-	{"instructions", 1_000_000, 1_000, 1_000_000_000, func(l *limits) *int { return &l.instructions }, 0},
-	{"message_bytes", 64 << 20, 1 << 12, 64 << 20, func(l *limits) *int { return &l.messageBytes }, 0},
-	{"nesting", 100, 4, 100, func(l *limits) *int { return &l.nesting }, 0},
-	{"query_instructions", 1_000_000_000, 1_000, 2_000_000_000, func(l *limits) *int { return &l.querySteps }, quirkFewerSettings},
-	{"script_bytes", 256 << 10, 1 << 12, 1 << 20, func(l *limits) *int { return &l.scriptBytes }, 0},
-	{"session_ttl", 3600, 1, 30 * 24 * 3600, func(l *limits) *int { return &l.sessionTTL }, 0},
-	{"sessions", 10_000, 1, 1_000_000, func(l *limits) *int { return &l.sessions }, 0},
-	{"string_bytes", 16 << 20, 1 << 10, 256 << 20, func(l *limits) *int { return &l.stringBytes }, 0},
-	{"voters", 0, 0, 128, func(l *limits) *int { return &l.voters }, quirkFewerSettings},
+	{"autopilot", 1, 0, 1, func(l *limits) *int { return &l.autopilot }, quirkFewerSettings,
+		"whether the leader repairs the membership"},
+	{"call_bytes", 64 << 20, 1 << 16, 1 << 30, func(l *limits) *int { return &l.callBytes }, 0,
+		"memory allocated by one call"},
+	{"dead_after", 300, 1, 30 * 24 * 3600, func(l *limits) *int { return &l.deadAfter }, quirkFewerSettings,
+		"seconds until a learner replaces a voter that is down"},
+	{"deploy_instructions", 10_000_000, 10_000, 1_000_000_000, func(l *limits) *int { return &l.deploySteps }, 0,
+		"loading, `init` and `migrate` in one deploy, or one `exec`"},
+	{"events", 100_000, 0, settingEventsMax, func(l *limits) *int { return &l.events }, 0,
+		"events retained for subscribers that resume"},
+	{"instructions", 1_000_000, 1_000, 1_000_000_000, func(l *limits) *int { return &l.instructions }, 0,
+		"one call, timer or `init`, including library work"},
+	// The maximum must fit in a frame.
+	{"message_bytes", 64 << 20, 1 << 12, 64 << 20, func(l *limits) *int { return &l.messageBytes }, 0,
+		"arguments plus results of one call"},
+	{"nesting", 100, 4, 100, func(l *limits) *int { return &l.nesting }, 0,
+		"table depth in arguments, results and JSON"},
+	{"query_instructions", 1_000_000_000, 1_000, 2_000_000_000, func(l *limits) *int { return &l.querySteps }, quirkFewerSettings,
+		"one query; `instructions` applies if it is higher"},
+	{"script_bytes", 256 << 10, 1 << 12, 1 << 20, func(l *limits) *int { return &l.scriptBytes }, 0,
+		"one script"},
+	{"session_ttl", 3600, 1, 30 * 24 * 3600, func(l *limits) *int { return &l.sessionTTL }, 0,
+		"idle seconds until a session expires"},
+	{"sessions", 10_000, 1, 1_000_000, func(l *limits) *int { return &l.sessions }, 0,
+		"open sessions"},
+	{"string_bytes", 16 << 20, 1 << 10, 256 << 20, func(l *limits) *int { return &l.stringBytes }, 0,
+		"one string that a script builds"},
+	{"voters", 0, 0, 128, func(l *limits) *int { return &l.voters }, quirkFewerSettings,
+		"the number of voters that the autopilot aims for"},
 }
 
 const settingEventsMax = 1_000_000

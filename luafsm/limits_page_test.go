@@ -1,0 +1,86 @@
+package luafsm
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+)
+
+// The tables of settings and fixed limits in docs/LIMITS.md agree with the code. "make docs" also
+// uses this test to write them.
+func TestLimitsPageIsFresh(t *testing.T) {
+	const page = "../docs/LIMITS.md"
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := withRows(t, string(text), "setting", settingRows())
+	want = withRows(t, want, "fixed limit", fixedLimitRows())
+	if *update {
+		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(text) != want {
+		t.Error("docs/LIMITS.md is out of date; run make docs")
+	}
+}
+
+// withRows replaces the rows of the Markdown table whose first column has the given title.
+func withRows(t *testing.T, page, title string, rows []string) string {
+	t.Helper()
+	at := regexp.MustCompile(`(?m)^\| ` + title + ` \|.*\n\|-.*\n((?:\|.*\n)*)`).FindStringSubmatchIndex(page)
+	if at == nil {
+		t.Fatalf("the page has no table with the column %q", title)
+	}
+	return page[:at[2]] + strings.Join(rows, "") + page[at[3]:]
+}
+
+func settingRows() []string {
+	const row = "| `%s` | %d | %d | %d | %s |\n"
+	rows := []string{fmt.Sprintf(row, settingQuota, 0, 0, int64(quotaMax), "the quota for all objects and timers")}
+	for _, s := range settings {
+		rows = append(rows, fmt.Sprintf(row, s.name, s.def, s.min, s.max, s.meaning))
+	}
+	slices.Sort(rows)
+	return rows
+}
+
+func fixedLimitRows() (rows []string) {
+	for _, limit := range []struct {
+		what  string
+		value int
+	}{
+		{"instructions to load one script", chunkSteps},
+		{"call depth", callDepthMax},
+		{"stack values per call", registersMax},
+		{"arguments or results per call", argsMax},
+		{"events per call", eventsCallMax},
+		{"bytes of one event's values", eventBytesMax},
+		{"bytes of one timer's arguments", timerBytesMax},
+		{"pending timers", timersMax},
+		{"seconds of `after`", timerSecondsMax},
+		{"bytes of an object, method or script name", nameBytesMax},
+		{"deployed scripts", scriptsMax},
+		{"bytes of all deployed scripts", scriptsBytesMax},
+		{"bytes of one `print`", printBytesMax},
+		{"bytes of an error message", messageTextMax},
+		{"bytes of a doc comment (the rest is dropped)", docBytesMax},
+		{"nested blocks and brackets", nestingMax},
+		{"operators in one expression", operatorsMax},
+		{"`elseif` in one `if`", elseifsMax},
+		{"nested functions", functionsMax},
+		{"labels and gotos per script", labelsMax},
+		{"tokens per script", tokensMax},
+		{"upvalues per function", luacode.UpvaluesMax},
+		{"live locals and temporaries per function", luacode.RegistersMax},
+		{"open upvalues", openUpvaluesMax},
+	} {
+		rows = append(rows, fmt.Sprintf("| %s | %d |\n", limit.what, limit.value))
+	}
+	return rows
+}
