@@ -17,7 +17,8 @@
 // moves to another configured or discovered address. It prefers a nearby node: unless the
 // first address connects within 50 ms, all are dialed and the fastest wins. After falling
 // back to a distant node, the client returns to a closer one in Config.Addrs once that is
-// available again.
+// available again. Mirrors and live queries go to a random nearby node of Config.Addrs, unless
+// the first address is a loopback address or [Client.Use] has chosen a node.
 //
 // # Retries and errors
 //

@@ -355,3 +355,44 @@ func TestLiveAtOlderNode(t *testing.T) {
 	c = dialFirst(t, Config{Addrs: []string{old.addr, startLiveNode(t, 0).addr}, Timeout: wiretest.Patience})
 	wantValue(t, openLive(t, c, "o").Mirror, "red")
 }
+
+// Clients with the same addresses subscribe at different nodes, unless the user has chosen one.
+func TestSubscriptionsAreSpread(t *testing.T) {
+	nodes := map[string]*liveNode{}
+	for _, name := range []string{"a.test:1", "b.test:1", "localhost:1"} {
+		nodes[name] = startLiveNode(t, 0)
+		nodes[name].set(name, "")
+	}
+	subscribedAt := func(use string, addrs ...string) (at, current string) {
+		c := dial(t, Config{Addrs: addrs, Timeout: wiretest.Patience, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", nodes[addr].addr)
+		}})
+		defer c.Close()
+		if use != "" {
+			if err := c.Use(t.Context(), use); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l := openLive(t, c, "o")
+		defer l.Close()
+		value, _ := l.Get(t.Context())
+		_, current = c.connected()
+		return fmt.Sprint(value), current
+	}
+	// A busy host may make any dial lose against the next address, so these are only counts.
+	const clients = 100
+	for _, c := range []struct {
+		use, first string
+		spreads    bool
+	}{{"", "a.test:1", true}, {"a.test:1", "a.test:1", false}, {"", "localhost:1", false}} {
+		elsewhere := 0
+		for range clients {
+			if at, current := subscribedAt(c.use, c.first, "b.test:1"); at != current {
+				elsewhere++
+			}
+		}
+		if (elsewhere > clients/4) != c.spreads {
+			t.Errorf("%+v: %d of %d clients subscribed at another node than their own", c, elsewhere, clients)
+		}
+	}
+}

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"math/rand/v2"
+	"net"
 	"slices"
 	"time"
 )
@@ -59,4 +61,18 @@ func (c *Client) serves(k *conn) bool {
 	defer cancel()
 	s, err := k.status(ctx, nil)
 	return err == nil && s.Leader != "" && !s.Diverged
+}
+
+// spread returns the address to dial first for the connection of the mirrors and live queries, or ""
+// for the current node. It is a random one, or else all clients with the same Config.Addrs would
+// subscribe at one node. If that node is distant, connect finds a nearer one.
+//
+// A client stays where the user has put it: at the node given to Use, or at a first address on this
+// host. The caller holds c.mu.
+func (c *Client) spread() string {
+	host, _, _ := net.SplitHostPort(c.cfg.Addrs[0])
+	if c.placed || len(c.cfg.Addrs) == 1 || host == "localhost" || net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return c.cfg.Addrs[rand.IntN(len(c.cfg.Addrs))]
 }

@@ -703,6 +703,42 @@ asyncio.run(main())`,
 		want: "denied\n7",
 	},
 	{
+		name: "subscriptions are spread over the nodes that are ready",
+		ts: `
+const nodes = process.env.SYNCSH_CONNECT.replaceAll("127.0.0.1", "node.test"), used = new Set(), { fetch } = globalThis;
+globalThis.fetch = (url, init) => {
+  if (url.includes("/v1/stream")) used.add(nodes.split(",").findIndex((node) => url.includes(node + "/")));
+  return fetch(url.replace("node.test", "127.0.0.1"), init);
+};
+for (let i = 0; i < 20 || used.size < 2; i++) await new Cluster(nodes, 60_000).mirror("o").catch(() => {});
+console.log([...used].sort().join(" "));`,
+		py: `
+import http.client, syncsh
+nodes, used, stream = os.environ["SYNCSH_CONNECT"].replace("127.0.0.1", "node.test"), set(), syncsh._Link.stream
+def recorded(link, request):
+    if request.url.startswith("stream"):
+        used.add(nodes.split(",").index(link._node))
+    return stream(link, request)
+syncsh._Link.stream = recorded
+syncsh._Nodes.connect = lambda _, host, timeout: http.client.HTTPConnection(host.replace("node.test", "127.0.0.1"), timeout=timeout)
+clients = 0
+while (clients := clients + 1) < 20 or len(used) < 2:
+    try:
+        Cluster(nodes, timeout=60).mirror("o")
+    except SyncshError:
+        pass
+print(*sorted(used))`,
+		serve: func(_ *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/readyz" {
+				w.WriteHeader(http.StatusForbidden)
+				io.WriteString(w, refusal("denied", 403, "false"))
+			} else if node == 2 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		},
+		want: "0 1",
+	},
+	{
 		name: "an error from another process",
 		py: `
 try:

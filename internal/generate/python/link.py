@@ -35,6 +35,7 @@ _READ = 1 << 16  # bytes per read, and the limit of a response's headers
 _LOST = (OSError, http.client.HTTPException, ValueError)
 _PREFER = "values=exact, heartbeat=1, order=any"
 _NUMERIC = re.compile(r"[\d.:]+$|\[")  # an address that needs no lookup
+_LOOPBACK = re.compile(r"(localhost|127\.[\d.]+|\[::1])([:/]|$)")
 _HEADERS = re.compile(rb"\n(content-length|transfer-encoding|connection|preference-applied):[ \t]*([^\r]*)")
 # The head of the usual response: a success that keeps the connection open, and whose length is known.
 _PLAIN = re.compile(rb"HTTP/1\.1 200 OK\r\n(?:(?!(?i:connection|transfer-encoding))[^\r]+\r\n)*?Content-Length: (\d+)\r\n\r\n")
@@ -108,18 +109,42 @@ class _Nodes:
         self._seek_at, self._seek_wait = began + self._seek_wait, min(2 * self._seek_wait, _SEEK_MAX)
 
         def probe(step: int) -> None:
-            host, slash, prefix = self.nodes[(at + step) % len(self.nodes)].partition("/")
-            with contextlib.suppress(*_LOST), contextlib.closing(self.connect(host, timeout=_TRY)) as connection:
-                connection.request("GET", f"{slash}{prefix}/readyz")
-                ready = connection.getresponse().status == 200
-                if step == 0:
-                    present.set()
-                elif ready and not present.wait(_now() - began + _NEAR / 2) and self._at == at:
-                    self._at = at + step
+            ready = self._ready(at + step)
+            if step == 0 and ready is not None:
+                present.set()
+            elif step and ready and not present.wait(_now() - began + _NEAR / 2) and self._at == at:
+                self._at = at + step
 
         with contextlib.suppress(RuntimeError):
             for step in range(len(self.nodes)):
                 _spawn(probe, step)
+
+    def _spread(self, patience: float) -> int:
+        """Returns the node for a shared stream: a random one, if it is ready and about as near as the present one.
+
+        Otherwise all clients with the same addresses would subscribe at the first. That is kept if it is on this host.
+        """
+        at = self._at
+        step = int.from_bytes(os.urandom(4), "big") % len(self.nodes)
+        if step == 0 or _LOOPBACK.match(self.nodes[0]):
+            return at
+        try:
+            present, other = _in_thread(self._ready, at), _in_thread(self._ready, at + step)
+        except RuntimeError:
+            return at
+        concurrent.futures.wait([present, other], patience / 4, concurrent.futures.FIRST_COMPLETED)
+        near = concurrent.futures.wait([other], _NEAR / 2).done
+        return at + step if near and other.result() else at
+
+    def _ready(self, at: int) -> bool | None:
+        """Returns whether a node is ready, or None if it doesn't respond."""
+        host, slash, prefix = self.nodes[at % len(self.nodes)].partition("/")
+        try:
+            with contextlib.closing(self.connect(host, timeout=_TRY)) as connection:
+                connection.request("GET", f"{slash}{prefix}/readyz")
+                return connection.getresponse().status == 200
+        except _LOST:
+            return None
 
 
 class _Link:

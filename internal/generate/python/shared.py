@@ -76,6 +76,7 @@ class _Shared:
         """Runs on the hub's reader, until the connection ends."""
         error = SyncshError("closed", "the node has closed the stream", False, 503)
         try:
+            self._at = self.link._pinned = self._hub.nodes._spread(self._patience)
             self.link.open(self._hub.nodes, self._patience, math.inf)
             for messages in _messages(self.link.stream(_Request("stream?"))):
                 self._distribute(messages)

@@ -46,6 +46,7 @@ export class _Nodes {
   readonly visitor = new _Visitor();
   #nodes: string[];
   #login: Record<string, string> = {};
+  #local: boolean; // the first address given is on this host
   #seekAt = 0;
   #seekWait = _SEEK;
 
@@ -56,6 +57,7 @@ export class _Nodes {
     const protocol = scheme === "https" || (login && scheme !== "http") ? "https" : "http";
     const listed = nodes!.split(",").map((n) => n.trim()).filter((n) => n);
     this.#nodes = listed.map((n) => (/^(https?:|\/)/.test(n) ? n : `${protocol}://${n}`).replace(/\/+$/, ""));
+    this.#local = /\/\/(localhost|127\.[\d.]+|\[::1])([:/]|$)/.test(this.#nodes[0] ?? "");
   }
 
   get current(): string {
@@ -82,6 +84,27 @@ export class _Nodes {
     this.#nodes.push(this.#nodes.shift()!);
     this.#seekAt = now() + _SEEK;
     this.#seekWait = _SEEK;
+  }
+
+  /** Whether subscriptions should use spread(). They stay at a first address on this host. */
+  get spreads(): boolean {
+    return this.#nodes.length > 1 && !this.#local;
+  }
+
+  /**
+   * Picks a random node, if it is ready and about as near as the present one. Otherwise all clients with the same addresses would
+   * subscribe at the first.
+   */
+  async spread(patience: number): Promise<string> {
+    const present = this.current, other = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!;
+    if (other === present) return present;
+    const end = new AbortController(), { signal } = end, timer = after(patience / 4, () => end.abort());
+    const ready = (node: string) => fetch(`${node}/readyz`, { signal }).then((r) => r.ok, () => false);
+    void ready(present).then(() => sleep(_NEAR / 2, signal)).then(() => end.abort());
+    const near = await ready(other);
+    clearTimeout(timer);
+    end.abort();
+    return near ? other : this.current;
   }
 
   /** Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one. */

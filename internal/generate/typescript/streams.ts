@@ -21,6 +21,7 @@ export interface _Records { records: _Value[]; origin: _Origin; visitor: string 
 export class _Streams {
   #nodes: _Nodes;
   #timeout: number;
+  #picking: Promise<string> | undefined;
   #links = new Map<string, _Link>(); // by node; there are several only after a node has failed some items and kept others
 
   constructor(nodes: _Nodes, timeout: number) {
@@ -37,9 +38,12 @@ export class _Streams {
     const { visitor } = this.#nodes, began = now(), follows = request.acting === undefined;
     let owner: string | undefined; // the visitor who has received records
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {
+      const spreads = this.#nodes.spreads && /^(mirror|live)\//.test(request.path) && this.#linked() === undefined;
+      const picked = spreads ? await this.#pick(patience) : this.#nodes.current;
+      if (stop.aborted) return;
       const expects = follows ? (owner ?? visitor.at(began) ?? visitor.current) : undefined;
       if (follows && expects !== visitor.current) throw new SyncshError(_otherVisitor());
-      const node = [...this.#links.values()].find((link) => !link.suspect)?.node ?? this.#nodes.current;
+      const node = this.#linked() ?? picked;
       const resumed: _Request = { ...request, expects, head: last ? { "Last-Event-ID": last } : {}, stream: true };
       try {
         for await (const [messages, origin] of this.#read(resumed, { node, patience, by, stop })) {
@@ -61,6 +65,16 @@ export class _Streams {
         }
       }
     }
+  }
+
+  /** Returns the node of a shared connection that takes new items, if there is one. */
+  #linked(): string | undefined {
+    return [...this.#links.values()].find((link) => !link.suspect)?.node;
+  }
+
+  /** Chooses the node for a new shared connection, once for all streams that are waiting. */
+  #pick(patience: number): Promise<string> {
+    return (this.#picking ??= this.#nodes.spread(patience).finally(() => (this.#picking = undefined)));
   }
 
   /** Yields the messages of one attempt. Throws a _Problem. */
