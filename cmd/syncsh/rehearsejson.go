@@ -102,7 +102,7 @@ func rehearsedOf(r *past.Rehearsal, diagnostics []diag.Diagnostic) any {
 		Report:      append([]string{}, r.Report...),
 		Methods:     []methodJSON{},
 		Uncalled:    append([]string{}, r.Uncalled...),
-		Skipped:     append([]string{}, r.Skipped...),
+		Skipped:     append(append([]string{}, r.Predating...), r.Skipped...),
 		Failing:     append([]string{}, r.Failing...),
 		Unlogged:    append([]string{}, r.Unlogged...),
 		Unreached:   append([]string{}, r.Unreached...),

@@ -48,6 +48,9 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal, own []diag.Diagnostic, warni
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))
 	}
+	if len(r.Predating) > 0 {
+		fmt.Fprintf(w, "called only on older state, which the scripts can't run on: %s\n", strings.Join(r.Predating, ", "))
+	}
 	if len(r.Failing) > 0 {
 		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
 	}

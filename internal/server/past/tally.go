@@ -18,10 +18,18 @@ type tally struct {
 	*Rehearsal
 	machine  *luafsm.Machine // replays the original calls
 	methods  map[string]*Method
-	skipped  map[string]bool // the methods with an untried call, by definition:method
+	skipped  map[string]skipReason // the methods with an untried call, by definition:method
 	latest   sample
 	outdated outdatedCounter
 }
+
+// A skipReason says why a call was not tried. A method has the greatest reason of its calls.
+type skipReason int
+
+const (
+	predates   skipReason = iota + 1 // the state lacked an object of the scripts, or had an older version
+	obstructed                       // by a migration, a rejected deploy, or the lack of another object
+)
 
 // compare implements luafsm.Rehearsed.
 func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
@@ -34,10 +42,11 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 			t.Creates++
 		}
 	case now == nil || postponed(*now) || postponed(was) || tooEarly(t.machine, &t.Deployed, *now, was):
-		t.Untried++
-		if c.Kind == command.Call {
-			t.skipped[t.definition(c.Object)+":"+c.Method] = true
+		reason := obstructed
+		if now == nil && !t.Migrates {
+			reason = predates
 		}
+		t.skip(c, reason)
 	default:
 		method := methodOf(t.methods, c)
 		if c.Kind == command.Call && method.definition == "" {
@@ -50,6 +59,15 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 		if t.Migrates && t.latest.add(method, c, index, *now, was) {
 			t.Unsampled++
 		}
+	}
+}
+
+// skip counts a command that was not tried.
+func (t *tally) skip(c command.Command, reason skipReason) {
+	t.Untried++
+	if c.Kind == command.Call {
+		name := t.definition(c.Object) + ":" + c.Method
+		t.skipped[name] = max(t.skipped[name], reason)
 	}
 }
 

@@ -24,8 +24,9 @@ func withDependents(deployed, given []command.Script) map[string]bool {
 }
 
 // listUntested sorts the methods that the named scripts define, but that the rehearsal has not seen
-// at work, into Uncalled, Skipped, Failing and Unlogged. A call to an instance counts for its prototype.
-func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method, skipped map[string]bool) {
+// at work, into Uncalled, Predating, Skipped, Failing and Unlogged.
+// A call to an instance counts for its prototype.
+func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*Method, skipped map[string]skipReason) {
 	succeeded := map[string]bool{} // has an entry if the method was called
 	for _, m := range compared {
 		_, method, _ := strings.Cut(m.Name, ":")
@@ -42,7 +43,9 @@ func (r *Rehearsal) listUntested(scripts map[string]bool, compared map[string]*M
 			case ok:
 			case called:
 				r.Failing = append(r.Failing, name)
-			case skipped[name]:
+			case skipped[name] == predates:
+				r.Predating = append(r.Predating, name)
+			case skipped[name] == obstructed:
 				r.Skipped = append(r.Skipped, name)
 			case m.Kind == command.Replicated:
 				r.Uncalled = append(r.Uncalled, name)
