@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -18,6 +19,9 @@ const leaveWait = 2 * time.Second
 type leaving struct {
 	done     signal // set once the node may shut down
 	advanced signal // set when the cluster has lost a member
+
+	offered   []raft.ID // the successors chosen so far, in order
+	offeredIn raft.Term // the term in which the last one was chosen
 
 	members int  // the number of members at the last tick
 	asking  bool // a request for the node's removal is in flight
@@ -74,7 +78,9 @@ func (l *loop) leave() {
 	case r == nil || !l.reachesQuorum() && r.IsLeader(): // no successor could be elected
 		s.done.set()
 	case r.IsLeader():
-		if err := r.Transfer(0); err != nil {
+		if to := l.successor(); to == 0 {
+			s.done.set()
+		} else if err := r.Transfer(to); err != nil {
 			l.log.Debug("leadership transfer failed", "err", err)
 			s.done.set()
 		}
@@ -91,6 +97,31 @@ func (l *loop) leave() {
 	case !s.asking:
 		s.done.set()
 	}
+}
+
+// successor returns the voter that a stopping leader transfers leadership to, or 0 if none is left.
+// It prefers the most up-to-date one, and keeps its choice while that is reachable. A voter is
+// chosen only once: if leadership comes back, that voter is probably stopping too, and the two
+// would pass it back and forth until one of them exits.
+func (l *loop) successor() raft.ID {
+	s, status := l.leaving, l.replica.Status()
+	voters := status.Config.Voters()
+	var best raft.FollowerStatus
+	for _, f := range status.Followers {
+		if p := l.peers[f.ID]; !f.Alive || p == nil || !p.control.isOpen() || !slices.Contains(voters, f.ID) {
+			continue
+		}
+		if s.offeredIn == status.Term && f.ID == s.offered[len(s.offered)-1] {
+			return f.ID
+		}
+		if !slices.Contains(s.offered, f.ID) && (best.ID == 0 || f.Match > best.Match) {
+			best = f
+		}
+	}
+	if best.ID != 0 {
+		s.offered, s.offeredIn = append(s.offered, best.ID), status.Term
+	}
+	return best.ID
 }
 
 // removal is the Replier of a node's request for its own removal. Any goroutine may call Reply.
