@@ -28,7 +28,15 @@ func TestTutorial(t *testing.T) {
 // TestREPLPage runs the examples in docs/REPL.md.
 func TestREPLPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 2) {
+	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes were found", steps, nodes)
+	}
+}
+
+// TestSubscriptionsPage runs the examples in docs/SUBSCRIPTIONS.md.
+func TestSubscriptionsPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/SUBSCRIPTIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes were found", steps, nodes)
 	}
 }
