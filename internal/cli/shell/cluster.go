@@ -1,10 +1,12 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -37,7 +39,7 @@ func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mod
 	began := time.Now()
 	c.Do(op, mode, timeout, payload, func(r command.Result, err error) {
 		var failed *command.Error
-		if !errors.As(err, &failed) || !failed.Code.Repeatable() {
+		if !errors.As(err, &failed) || !failed.Code.Repeatable() || failed.Code == command.CodeOverloaded && waitedLong(began, timeout) {
 			done(r, err)
 			return
 		}
@@ -55,4 +57,10 @@ func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mod
 			done(c.Exec(ctx, op, mode, payload))
 		}()
 	})
+}
+
+// waitedLong reports whether a request has used up more of its timeout than one attempt does. If it
+// was queued all that time, a retry would hardly succeed, and would run after later calls.
+func waitedLong(began time.Time, timeout time.Duration) bool {
+	return time.Since(began) >= cmp.Or(timeout, client.DefaultTimeout)*2/5
 }

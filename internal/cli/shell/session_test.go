@@ -260,6 +260,24 @@ func TestRetries(t *testing.T) {
 	}
 }
 
+// A lateRefuser rejects each request as overloaded once half its timeout has passed. It has no Exec.
+type lateRefuser struct{ Cluster }
+
+func (lateRefuser) Do(_ wire.Op, _ wire.Mode, timeout time.Duration, _ []byte, done func(command.Result, error)) {
+	time.Sleep(timeout / 2)
+	done(command.Result{}, &command.Error{Code: command.CodeOverloaded})
+}
+
+// A call that was queued for much of its timeout is not retried, since it would overtake others.
+func TestLateOverloadIsFinal(t *testing.T) {
+	s, _ := newTestSession(t, shelltest.New())
+	ended := make(chan error, 1)
+	s.send(t.Context(), lateRefuser{}, wire.OpPropose, 0, 100*time.Millisecond, nil, func(_ command.Result, err error) { ended <- err })
+	if len(ended) == 0 || client.CodeOf(<-ended) != command.CodeOverloaded {
+		t.Error("the call was retried")
+	}
+}
+
 func TestErrorText(t *testing.T) {
 	for _, k := range []struct {
 		text  string
