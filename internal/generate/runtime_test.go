@@ -634,21 +634,25 @@ asyncio.run(main())`,
 		want: "1 19",
 	},
 	{
-		name: "an overloaded node responds before the earliest deadline of a batch",
+		name: "a node has to respond before the earliest deadline of a batch",
 		ts: `
-const calls = [cluster.call("o", "m", [], 1, 4000), cluster.call("o", "m", [], 1, 20_000)];
-await calls[0].catch((e) => console.log(e.code, e.happened))`,
+const lone = new Cluster(process.env.SYNCSH_CONNECT.split(",")[0]);
+const [early, late] = [3000, 60_000].map((timeout) => lone.call("o", "m", [], 1, timeout));
+console.log(await early, await late)`,
 		py: `
-cluster._sender("write").hold_until(gate := Future())
-calls = [cluster._sender("write").submit(cluster._new_call(["o", "m"], 1, timeout)) for timeout in (4, 20)]
+lone = Cluster(cluster.nodes[0])
+lone._sender("write").hold_until(gate := Future())
+calls = [lone._sender("write").submit(lone._new_call(["o", "m"], 1, timeout)) for timeout in (3, 60)]
 gate.set_result(None)
-print(calls[0].exception().code, str(calls[0].exception().happened).lower())`,
-		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
-			timeout, _ := time.ParseDuration(r.URL.Query().Get("timeout"))
-			time.Sleep(timeout * 7 / 10)
-			c.executeBatch(w, r, func(string) bool { return false })
+print(*(call.result() for call in calls))`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if timeout, _ := time.ParseDuration(r.URL.Query().Get("timeout")); timeout >= 3*time.Second {
+				refuseWith(w, 400, "bad_argument", "the first call would expire in flight")
+				return
+			}
+			io.WriteString(w, strings.Repeat("{\"values\":[\"soon\"]}\n", 2))
 		},
-		want: "overloaded false",
+		want: "soon soon",
 	},
 	{
 		name: "a mirror whose first request is slow to arrive",
