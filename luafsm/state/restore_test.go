@@ -22,17 +22,17 @@ var tableKinds = map[string]func(t *Table, i int){
 		set(t, "currency", lua.LString("EUR"))
 	},
 	"nested": func(t *Table, i int) {
-		address := t.store.NewTable(0, 0)
+		address := t.Store().NewTable(0, 0)
 		set(address, "city", lua.LString("Oslo"))
 		set(address, "", lua.LTrue)
 		set(t, "address", address.UserData())
-		set(t, fmt.Sprint("optional", i%3), t.store.NewList())
+		set(t, fmt.Sprint("optional", i%3), t.Store().NewList())
 		must(t.SetIndex(1, lua.LFalse))
 	},
 	"fields that come and go": func(t *Table, i int) {
 		for j := range 5 {
 			if i>>j&1 == 0 {
-				set(t, fmt.Sprint(":", j), []lua.LValue{lua.LTrue, lua.LString("a"), t.store.NewList()}[i/(j+2)%3])
+				set(t, fmt.Sprint(":", j), []lua.LValue{lua.LTrue, lua.LString("a"), t.Store().NewList()}[i/(j+2)%3])
 			}
 		}
 	},
