@@ -1,0 +1,40 @@
+package state
+
+import (
+	"unsafe"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// An item is an entry of a table.
+type item struct {
+	key key
+	val lua.LValue
+}
+
+// A cell is an item as a tree node stores it.
+type cell struct {
+	// n is key.n. If text is not nil, the key is known to be a string, so the bits that
+	// would say so hold its textLen instead.
+	n    uint64
+	text unsafe.Pointer // see packText
+	val  lua.LValue
+}
+
+// keyPrefixBits is the number of bits of key.n that hold the start of a string.
+const keyPrefixBits = 48
+
+func cellOf(k key, v lua.LValue) cell {
+	text, length := packText(k.s)
+	if text != nil {
+		k.n = uint64(length)<<keyPrefixBits | k.n&(1<<keyPrefixBits-1)
+	}
+	return cell{k.n, text, v}
+}
+
+func (c *cell) key() key {
+	if c.text == nil {
+		return key{n: c.n}
+	}
+	return key{keyStrMin | c.n&(1<<keyPrefixBits-1), unpackText(c.text, textLen(c.n>>keyPrefixBits))}
+}
