@@ -95,7 +95,8 @@ func (m *vm) construct(s *site, at, nargs int) int {
 		return m.constructUncached(s, at, nargs)
 	}
 	m.chargeTable()
-	values := make([]lua.LValue, len(s.record.Keys))
+	var room [state.TemplateKeysMax]lua.LValue
+	values := room[:len(s.record.Keys)]
 	for i, slot := range s.record.Slots {
 		values[slot] = fields[2*i+1].stored()
 	}

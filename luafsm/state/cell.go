@@ -18,18 +18,18 @@ type cell struct {
 	// would say so hold its textLen instead.
 	n    uint64
 	text unsafe.Pointer // see packText
-	val  lua.LValue
+	val  word
 }
 
 // keyPrefixBits is the number of bits of key.n that hold the start of a string.
 const keyPrefixBits = 48
 
-func cellOf(k key, v lua.LValue) cell {
+func cellOf(k key, w word) cell {
 	text, length := packText(k.s)
 	if text != nil {
 		k.n = uint64(length)<<keyPrefixBits | k.n&(1<<keyPrefixBits-1)
 	}
-	return cell{k.n, text, v}
+	return cell{k.n, text, w}
 }
 
 func (c *cell) key() key {
@@ -37,4 +37,10 @@ func (c *cell) key() key {
 		return key{n: c.n}
 	}
 	return key{keyStrMin | c.n&(1<<keyPrefixBits-1), unpackText(c.text, textLen(c.n>>keyPrefixBits))}
+}
+
+// isShortText reports whether the key is a string of the given length, which must be less than
+// longText. It misses the empty string.
+func (c *cell) isShortText(length int) bool {
+	return c.text != nil && c.n>>keyPrefixBits == uint64(length)
 }

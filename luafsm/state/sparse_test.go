@@ -26,7 +26,7 @@ func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 		s.Begin()
 		for step := range 400 {
 			if c := x.mut(); forceWide && !c.wide {
-				s.widen(c)
+				x.widen(c)
 			} else if c.sparse {
 				compactSteps++
 			}

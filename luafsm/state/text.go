@@ -20,8 +20,7 @@ func packText(s string) (unsafe.Pointer, textLen) {
 	case len(s) < int(longText):
 		return unsafe.Pointer(unsafe.StringData(s)), textLen(len(s))
 	}
-	long := s // a copy, so that only long strings move to the heap
-	return unsafe.Pointer(&long), longText
+	return unsafe.Pointer(new(s)), longText
 }
 
 func unpackText(p unsafe.Pointer, n textLen) string {

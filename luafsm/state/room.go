@@ -1,0 +1,130 @@
+package state
+
+import "unsafe"
+
+// A content and its values are a single allocation. Go allocates a struct only by its type,
+// so each of the sizes needs a type of its own.
+
+// roomMax is the number of values in the largest compact content.
+const roomMax = intsMax + shapeKeysMax
+
+// contentSizes lists the sizes in ascending order. With 64-bit words, each but the last fills
+// one of the allocator's size classes.
+var contentSizes = [...]contentSize{
+	{1, func() *content { return new(content) }},
+	sizeWith[[2]word](), sizeWith[[4]word](), sizeWith[[6]word](), sizeWith[[8]word](),
+	sizeWith[[10]word](), sizeWith[[12]word](), sizeWith[[14]word](), sizeWith[[16]word](), sizeWith[[20]word](),
+	sizeWith[[24]word](), sizeWith[[28]word](), sizeWith[[36]word](), sizeWith[[44]word](), sizeWith[[60]word](),
+	sizeWith[[75]word](), sizeWith[[91]word](), sizeWith[[107]word](), sizeWith[[139]word](), sizeWith[[roomMax - 1]word](),
+}
+
+type contentSize struct {
+	room     uint8
+	allocate func() *content
+}
+
+// sizeWith returns the size of a content that is followed by the array More.
+func sizeWith[More any]() contentSize {
+	var more More
+	return contentSize{
+		room: uint8(1 + unsafe.Sizeof(more)/unsafe.Sizeof(word{})),
+		allocate: func() *content {
+			return &new(struct {
+				content
+				more More
+			}).content
+		},
+	}
+}
+
+// sizeFor has the smallest size for each number of values.
+var sizeFor = func() (sizes [roomMax + 1]contentSize) {
+	next := 0
+	for n := range sizes {
+		if n > int(contentSizes[next].room) {
+			next++
+		}
+		sizes[n] = contentSizes[next]
+	}
+	return sizes
+}()
+
+// newContent returns a content without values that has room for at least n, up to roomMax.
+func newContent(epoch uint64, l *layout, n int) *content {
+	size := &sizeFor[min(n, roomMax)]
+	c := size.allocate()
+	c.layout, c.room = l, size.room
+	c.epochHigh, c.epochLow = uint16(epoch>>32), uint32(epoch)
+	return c
+}
+
+// vals returns the values of a compact content. Its capacity is the content's room.
+func (c *content) vals() []word {
+	return (*[1 << 8]word)(unsafe.Pointer(&c.first))[:c.used:c.room]
+}
+
+// fill sets the values of a new content, which must have room for them.
+func (c *content) fill(vals []word) {
+	c.used = uint8(len(vals))
+	copy(c.vals(), vals)
+}
+
+// replace makes next t's content in place of c, which no version may see. Readers pass through
+// t's content on the way to their own, so next inherits that link before they can find it.
+func (t *Table) replace(c, next *content) *content {
+	if prev := c.prev.Load(); prev != nil {
+		next.prev.Store(prev)
+	}
+	t.cur.Store(next)
+	return next
+}
+
+// resize replaces t's writable content c with a copy that has room for n values.
+func (t *Table) resize(c *content, n int) *content {
+	next := newContent(c.epoch(), c.layout, n)
+	next.fill(c.vals())
+	return t.replace(c, next)
+}
+
+// insertValue inserts w at position j of t's writable content c. If that is full, its room
+// doubles or, if exact is set, grows as little as possible.
+func (t *Table) insertValue(c *content, j int, w word, exact bool) {
+	switch n := int(c.used); {
+	case c.used < c.room:
+	case exact:
+		c = t.resize(c, n+1)
+	default:
+		c = t.resize(c, 2*n)
+	}
+	c.used++
+	vals := c.vals()
+	if j < len(vals)-1 {
+		copy(vals[j+1:], vals[j:])
+	}
+	vals[j] = w
+}
+
+// removeValue removes position j of t's writable content c, and shrinks that once well over
+// half of its room is unused.
+func (t *Table) removeValue(c *content, j int) {
+	vals := c.vals()
+	n := len(vals) - 1
+	if j < n {
+		copy(vals[j:], vals[j+1:])
+	}
+	vals[n] = word{}
+	c.used--
+	if int(c.room) > 2*n+n/2+2 {
+		t.resize(c, n)
+	}
+}
+
+// trim frees the spare capacity of a table that enters the state, since most stored tables
+// never grow.
+func (t *Table) trim() {
+	if c := t.cur.Load(); c.epoch() > t.Store().live {
+		if c = t.narrow(c); c.room > sizeFor[c.used].room {
+			t.resize(c, int(c.used))
+		}
+	}
+}
