@@ -90,6 +90,15 @@ func TestHistory(t *testing.T) {
 	}
 }
 
+// TestScalingPage follows the recipe in docs/SCALING.md that moves a tenant to a new cluster. The
+// page waits for the second cluster's node itself, so that node is not counted.
+func TestScalingPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/SCALING.md"); !t.Failed() && (steps < 12 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
 // TestSecurity follows docs/SECURITY.md from creating a key to making a call as
 // a user.
 func TestSecurity(t *testing.T) {

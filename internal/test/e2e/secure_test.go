@@ -349,7 +349,7 @@ func (c *cluster) checkUnauthenticatedCost(t *testing.T) {
 }
 
 // residentKiB returns the resident memory of the process in KiB.
-func (p *process) residentKiB(t *testing.T) int {
+func (p *process) residentKiB(t testing.TB) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
