@@ -82,6 +82,13 @@ func (w *world) trapPatientLeader(l *member) {
 		}
 		w.net.isolate([]*member{patient})
 		w.reportPeerLost(patient)
+		for wait := trapReadEvery; wait < fixedTimeoutMax; wait += trapReadEvery {
+			w.After(wait, func() { // the end of another partition heals all links
+				if w.faults {
+					w.net.cutOff([]*member{patient})
+				}
+			})
+		}
 		w.After(fixedTimeoutMax, w.net.heal)
 		w.bait(patient, w.Now+fixedTimeoutMax)
 	})

@@ -19,7 +19,7 @@ const (
 	routerQueue = 50 * time.Millisecond
 )
 
-// geography holds the profile's wide-area settings. It is zero for a local network.
+// geography holds the profile's wide-area settings. A local network may only set Timeouts.
 type geography struct {
 	RoundTrip time.Duration // the longest round trip between two members
 	Unequal   bool          // members are in three regions, two of them close to each other
@@ -81,9 +81,12 @@ func (m *member) configureTimeout(c *raft.Config) {
 		return
 	}
 	short := 200*time.Millisecond + 2*g.RoundTrip
-	timeout := pick(m.w.rng, 0, short, short, fixedTimeoutMax)
-	if m.id == 1 { // trapPatientLeader needs one such member
+	var timeout time.Duration
+	switch {
+	case m.id%4 == 1: // trapPatientLeader needs such a member, and a majority that is not
 		timeout = fixedTimeoutMax
+	case g.wide(): // the disks and delays of a local world are too slow for the short timeout
+		timeout = pick(m.w.rng, 0, short, short)
 	}
 	fixed := replica.RaftConfig(timeout.Milliseconds(), false)
 	c.ElectionTicks, c.HeartbeatTicks, c.FixedElectionTimeout = fixed.ElectionTicks, fixed.HeartbeatTicks, fixed.FixedElectionTimeout
