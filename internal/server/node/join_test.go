@@ -132,6 +132,8 @@ func TestNonVotersLeaveTogether(t *testing.T) {
 	for _, n := range others {
 		await(t, n)
 	}
+	// Hold the leader up, so that it gets all the requests at once.
+	voter.inbox.do(func(*loop) { time.Sleep(200 * time.Millisecond) })
 	var stops sync.WaitGroup
 	for _, n := range others {
 		stops.Go(func() {
