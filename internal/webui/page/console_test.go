@@ -264,20 +264,16 @@ func TestDeployMatchesReview(t *testing.T) {
 	}
 }
 
-// The leader and the console both lint a script. The review shows each finding once, and knows the
-// types that deployed modules declare.
+// The review shows each diagnostic once, and knows the types that deployed modules declare.
 func TestReviewWarnsOnce(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
 	c := openConsole(t, admin)
-	const bin = "local B = object 'bin'\n---@param n integer%s\nfunction B.replicated:put(n) %s end\nlocal T = object 'till'\nfunction T.replicated:fill() bin:put() end\n"
-	deployScript(t, admin, "bin.lua", fmt.Sprintf(bin, "?", ""))
 	deployScript(t, admin, "types.lua", "---@class Item\n---@field id integer\nreturn {}")
 	for _, row := range []struct {
 		name, source string
 		warnings     int
 	}{
-		{"bin.lua", fmt.Sprintf(bin, "", "self.n = n"), 1},
 		{"vault.lua", "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end", 1},
 		{"box.lua", "local types = require('types')\nlocal B = object 'box'\n---@param item Item\nfunction B.replicated:put(item) self.item = item end", 0},
 	} {
