@@ -111,20 +111,39 @@ func TestWindowFollowsTheLink(t *testing.T) {
 	}
 }
 
-// When room appears, a waiting call with too little time left is rejected rather than sent.
+// When room appears, waiting calls with too little time left are rejected rather than sent. Such a
+// call may wait behind one with more time, as a retry does.
 func TestLateCallIsNotSent(t *testing.T) {
 	c, held := dialHolding(t, 0)
 	startCall(c, windowBytesMin, 0)
 	first := receive(t, held)
-	late, timely := startCall(c, 0, 0), startCall(c, 0, 0)
+	late, timely, retry := startCall(c, 0, 0), startCall(c, 0, 0), startCall(c, 0, 0)
 	c.mu.Lock()
-	c.lanes[0].sess.waiting[0].limit = c.now() + int64(answerMargin)
+	waiting := c.lanes[0].sess.waiting
+	for i := 0; i < len(waiting); i += 2 {
+		waiting[i].limit = c.now() + int64(answerMargin)
+	}
 	c.mu.Unlock()
 	first.respond(t, okResult)
 	wantCode(t, receive(t, late), CodeOverloaded, "nothing happened")
+	wantCode(t, receive(t, retry), CodeOverloaded, "nothing happened")
 	if receive(t, held).respond(t, okResult); receive(t, timely) != nil {
-		t.Error("the next call failed")
+		t.Error("the other call failed")
 	}
+}
+
+// A retry may find room in the window at once, and yet have too little time for a busy link.
+func TestLateRetryIsNotSent(t *testing.T) {
+	c, held := dialHolding(t, 0)
+	startCall(c, windowBytesMin, 0)
+	receive(t, held)
+	c.mu.Lock()
+	w := &c.lanes[0].sess.window
+	w.answered, w.answeredAt, w.latency, w.horizon = 100*windowBytesMin, c.now(), time.Minute, time.Minute
+	c.mu.Unlock()
+	payload, _ := EncodeCall("o", "m")
+	_, err := c.once(t.Context(), request{op: OpPropose, payload: payload, spent: time.Hour}, time.Second)
+	wantCode(t, err, CodeOverloaded, "nothing happened")
 }
 
 // A deferred attempt had no effect. So the call is retried with the same sequence number, and a
