@@ -253,6 +253,8 @@ type Migration = command.Migration
 //		FailedTimers int
 //		Migrating    int // objects whose stepwise migration is running
 //
+//		SessionsEvicted uint64 // within a minute of their last use
+//
 //		VotersTarget int // the setting voters; 0 if it is unset
 //
 //		State *Usage // nil if the node has no state yet, or is too old to report it
@@ -303,6 +305,7 @@ type Migration = command.Migration
 //		AgoMs   int64 // time since the call ended
 //		Code    string
 //		Message string
+//		Acting  string // the user that the call acted for
 //	}
 type NodeStatus = wire.NodeStatus
 
