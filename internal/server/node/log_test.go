@@ -68,3 +68,19 @@ function Bell.replicated:done() print("all rung") end`)
 		}
 	}
 }
+
+// Overload refuses many requests for one reason. That must give one line, and not hide another reason.
+func TestOverloadIsLoggedOncePerReason(t *testing.T) {
+	var logs [3]logLines
+	nodes, _ := startThree(t, func(i int, cfg *Config) {
+		cfg.Logger = slog.New(slog.NewTextHandler(&logs[i], nil))
+	})
+	for range 3 * linesMax {
+		nodes[0].Overloaded("too much work")
+	}
+	nodes[0].Overloaded("the disk is full")
+	awaitCondition(t, "the second reason", func() bool { return strings.Contains(logs[0].String(), `why="the disk is full" times=1`) })
+	if n := strings.Count(logs[0].String(), "too much work"); n != 1 {
+		t.Errorf("%d lines for one reason:\n%s", n, logs[0].String())
+	}
+}
