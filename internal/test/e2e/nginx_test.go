@@ -104,6 +104,26 @@ func TestExampleHasTheDocumentedProxy(t *testing.T) {
 	}
 }
 
+// docs/WEB.md encodes the proxy's login and the visitor's name as the booking example does, which a
+// browser tests with a name that is not ASCII.
+func TestExampleHasTheDocumentedEncodings(t *testing.T) {
+	for _, c := range []struct{ language, file string }{{"sh", "setup"}, {"ts", "login.ts"}} {
+		example, err := os.ReadFile("../../../examples/booking/" + c.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := webPageBlocks(t, c.language)
+		if len(blocks) != 1 {
+			t.Errorf("the manual has %d %s blocks, want 1", len(blocks), c.language)
+			continue
+		}
+		lines := strings.Split(strings.TrimSpace(blocks[0]), "\n")
+		if last := lines[len(lines)-1]; !strings.Contains(string(example), last) {
+			t.Errorf("%s lacks the manual's line: %s", c.file, last)
+		}
+	}
+}
+
 // The nginx configuration in docs/WEB.md must serve the requests that a web page makes from a
 // browser.
 func TestNginxConfiguration(t *testing.T) {
