@@ -107,6 +107,9 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 	if err != nil {
 		return err
 	}
+	if scripts, err = deploy.WithDeployedZones(ctx, r.console.node, scripts); err != nil {
+		return err
+	}
 	changed := slices.DeleteFunc(slices.Clone(scripts), func(s command.Script) bool {
 		if saved[s.Name] != r.saved[s.Name] && lacksObjects(&d, s) {
 			return false
