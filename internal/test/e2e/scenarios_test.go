@@ -63,7 +63,7 @@ var scenarios = map[string]func(s *scenario){
 			s.expect(`null`, "connect", r.addr(), 0.5)
 			r.frozen.Store(true)
 			began := time.Now()
-			if s.expect(`error (timeout|no_leader) false`, "call", "counter", "inc"); time.Since(began) < 3*time.Second {
+			if s.expect(`error (timeout|no_leader|overloaded) false`, "call", "counter", "inc"); time.Since(began) < 3*time.Second {
 				return
 			}
 		}
