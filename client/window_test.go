@@ -165,3 +165,42 @@ func TestDeferredCallIsRetried(t *testing.T) {
 		wantCode(t, receive(t, ended), CodeOverloaded, "not now")
 	}
 }
+
+// When a session expires, its calls are in flight, waiting for room, or yet to be made. All of them
+// must reach the new session in order.
+func TestExpiredSessionKeepsTheOrder(t *testing.T) {
+	const calls, fit = 8, 4
+	c, held := dialHolding(t, 0)
+	var ended []<-chan error
+	for range calls - 1 {
+		ended = append(ended, startCall(c, windowBytesMin/fit, 0))
+	}
+	var sent []heldRequest
+	for range fit {
+		sent = append(sent, receive(t, held))
+	}
+	sent[1].respond(t, errorResult(CodeSession))
+	sent[0].respond(t, errorResult(CodeSession))
+	if _, err := c.Exec(t.Context(), wire.OpStatus, Stale, nil); err != nil { // its response follows those two
+		t.Fatal(err)
+	}
+	ended = append(ended, startCall(c, 0, 0))
+	sent[2].respond(t, errorResult(CodeSession))
+	sent[3].respond(t, errorResult(CodeSession))
+
+	for i := range calls {
+		r := receive(t, held)
+		r.respond(t, okResult)
+		if r.session == sent[0].session || r.serial != uint64(i+1) {
+			t.Fatalf("request %d has number %d in session %d", i+1, r.serial, r.session)
+		}
+		select {
+		case err := <-ended[i]:
+			if err != nil {
+				t.Fatal(err)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatalf("another call was sent in the place of call %d", i+1)
+		}
+	}
+}
