@@ -99,6 +99,11 @@ func residentMiB(pid int, field string) (float64, error) {
 	return kib / 1024, nil
 }
 
+// resetPeakMemory sets the VmHWM of a process to its current size.
+func resetPeakMemory(pid int) error {
+	return os.WriteFile(fmt.Sprint("/proc/", pid, "/clear_refs"), []byte("5"), 0)
+}
+
 func median(values []float64) float64 {
 	s := slices.Sorted(slices.Values(values))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2

@@ -44,6 +44,7 @@ type options struct {
 	rounds        int
 	duration      time.Duration
 	limit         time.Duration
+	rest          time.Duration
 	overload      bool
 	loops         int // of the overload benchmark's slow method
 }
@@ -69,6 +70,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
 	flag.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement in those rounds")
 	flag.DurationVar(&o.limit, "time", 20*time.Minute, "time from the start by which measurements end; noisy rows get what the rounds leave")
+	flag.DurationVar(&o.rest, "rest", 12*time.Second, "time from the last update of the records until memory counts as at rest")
 	flag.BoolVar(&o.overload, "overload", false, "run the overload benchmark, whose rows are loads such as '10' and whose systems are clients")
 	flag.IntVar(&o.loops, "loops", 1_000_000, "iterations of the overload benchmark's slow method")
 	flag.Parse()

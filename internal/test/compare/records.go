@@ -3,34 +3,45 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"os/exec"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/redis/rueidis"
 	"github.com/syncsh/syncsh/client"
 )
 
-// baseCents is the balance of record 0. Record i has baseCents+i.
-const baseCents = 5000
+const (
+	// baseCents is the initial balance of record 0. Record i has baseCents+i.
+	baseCents = 5000
+	// updatesInFlight is the number of concurrent updates of records.
+	updatesInFlight = 1024
+	// updateStride is a prime that scatters consecutive updates over the records.
+	updateStride = 7919
+)
 
-// recordsResult holds a system's figures for the records workload. The slices have one
-// element per restart.
+// recordsResult holds a system's figures for one dataset. The slices have one element per
+// restart.
 type recordsResult struct {
-	peak         float64   // MiB
-	elapsed, cpu []float64 // seconds
-	resident     []float64 // MiB
+	inserting, updating float64   // peak resident MiB
+	atRest              float64   // resident MiB
+	elapsed, cpu        []float64 // seconds
+	resident            []float64 // MiB
 }
 
-// A recordStore is a client of a server that holds records of five fields.
+// A recordStore is a client of a server that holds one dataset.
 type recordStore interface {
 	// add creates the records in [first, end).
 	add(ctx context.Context, first, end int) error
-	// sum adds up a field of the records in [first, end).
+	// increment adds 1 to the balance of a record.
+	increment(ctx context.Context, i int) error
+	// sum adds up the balances of the records in [first, end).
 	sum(ctx context.Context, first, end int) (int64, error)
 	// snapshot returns once a restart would have no log to replay.
 	snapshot(ctx context.Context) error
@@ -42,52 +53,101 @@ type recordStore interface {
 type recordsServer struct {
 	recordStore
 	system  system
+	records int
 	process *exec.Cmd
+	updated time.Time // when the last update was acknowledged
 	result  recordsResult
 }
 
-// measureRecords fills one syncsh node and Redis with records, and restarts them in turns.
+// measureRecords measures every dataset.
 func (t *testbed) measureRecords(r *report) error {
-	conn, addr, err := t.startRedis("redis-records")
-	if err != nil {
-		return err
-	}
-	redis := &recordsServer{recordStore: &redisRecords{conn, addr}, system: redis1, process: t.newest()}
-	node, addr, err := t.startSyncsh("records", 1, "fsync")
-	if err != nil {
-		return err
-	}
-	syncsh := &recordsServer{recordStore: &syncshRecords{t, node, addr}, system: syncsh1, process: t.newest()}
-	if err := node.SetSetting(t.ctx, "state_bytes", 1e12); err != nil {
-		return err
+	results := map[*dataset]map[system]recordsResult{}
+	for _, d := range datasets {
+		var err error
+		if results[d], err = t.measureDataset(d); err != nil {
+			return fmt.Errorf("%s: %w", d.title, err)
+		}
 	}
 	version, err := t.syncshVersion()
 	if err != nil {
 		return err
 	}
-	steps := []func(*recordsServer) error{t.fill}
+	r.versions, r.records = append(r.versions, version, t.redisVersion()), results
+	return nil
+}
+
+// measureDataset fills one syncsh node and Redis with records, updates them, and restarts the
+// servers in turns.
+func (t *testbed) measureDataset(d *dataset) (map[system]recordsResult, error) {
+	conn, addr, err := t.startRedis("redis-" + d.object)
+	if err != nil {
+		return nil, err
+	}
+	redis := &recordsServer{recordStore: &redisRecords{d, conn, addr}, system: redis1, records: d.size(t.accounts), process: t.newest()}
+	node, addr, err := t.startSyncsh(d.object, 1, "fsync")
+	if err != nil {
+		return nil, err
+	}
+	syncsh := &recordsServer{recordStore: &syncshRecords{t, d.object, node, addr}, system: syncsh1, records: redis.records, process: t.newest()}
+	if err := node.SetSetting(t.ctx, "state_bytes", 1e12); err != nil {
+		return nil, err
+	}
+	steps := []func(*recordsServer) error{t.fill, t.update, t.settle}
 	for range t.rounds {
 		steps = append(steps, t.restart)
 	}
 	for _, step := range append(steps, t.checkAndStop) {
 		for _, s := range []*recordsServer{syncsh, redis} {
 			if err := step(s); err != nil {
-				return fmt.Errorf("%s: %w", s.system, err)
+				return nil, fmt.Errorf("%s: %w", s.system, err)
 			}
 		}
 	}
-	r.versions = append(r.versions, version, t.redisVersion())
-	r.records = map[system]recordsResult{syncsh1: syncsh.result, redis1: redis.result}
-	return nil
+	return map[system]recordsResult{syncsh1: syncsh.result, redis1: redis.result}, nil
 }
 
 func (t *testbed) fill(s *recordsServer) (err error) {
-	for i := 0; i < t.accounts; i += batchSize {
-		if err := s.add(t.ctx, i, min(i+batchSize, t.accounts)); err != nil {
+	for i := 0; i < s.records; i += batchSize {
+		if err := s.add(t.ctx, i, min(i+batchSize, s.records)); err != nil {
 			return err
 		}
 	}
-	if s.result.peak, err = residentMiB(s.process.Process.Pid, "VmHWM"); err != nil {
+	s.result.inserting, err = residentMiB(s.process.Process.Pid, "VmHWM")
+	return err
+}
+
+// update makes as many updates as there are accounts, each in a request of its own.
+func (t *testbed) update(s *recordsServer) (err error) {
+	if err := resetPeakMemory(s.process.Process.Pid); err != nil {
+		return err
+	}
+	var workers sync.WaitGroup
+	errs := make([]error, updatesInFlight)
+	for w := range errs {
+		workers.Go(func() {
+			for i := w; i < t.accounts && errs[w] == nil; i += updatesInFlight {
+				errs[w] = s.increment(t.ctx, int(int64(i)*updateStride%int64(s.records)))
+			}
+		})
+	}
+	workers.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	s.updated = time.Now()
+	s.result.updating, err = residentMiB(s.process.Process.Pid, "VmHWM")
+	return err
+}
+
+// settle measures a server that has been left alone since its updates, and then prepares it for
+// the restarts.
+func (t *testbed) settle(s *recordsServer) (err error) {
+	select {
+	case <-t.ctx.Done():
+		return t.ctx.Err()
+	case <-time.After(time.Until(s.updated.Add(t.rest))):
+	}
+	if s.result.atRest, err = residentMiB(s.process.Process.Pid, "VmRSS"); err != nil {
 		return err
 	}
 	return s.snapshot(t.ctx)
@@ -115,37 +175,43 @@ func (t *testbed) restart(s *recordsServer) error {
 	return errors.Join(readErr, cpuErr, memoryErr)
 }
 
-// checkAndStop checks that every record has survived the restarts.
+// checkAndStop checks that every record and update has survived the restarts.
 func (t *testbed) checkAndStop(s *recordsServer) error {
 	defer kill(s.process)
 	defer s.close()
 	var got int64
-	for i := 0; i < t.accounts; i += batchSize {
-		sum, err := s.sum(t.ctx, i, min(i+batchSize, t.accounts))
+	for i := 0; i < s.records; i += batchSize {
+		sum, err := s.sum(t.ctx, i, min(i+batchSize, s.records))
 		if err != nil {
 			return err
 		}
 		got += sum
 	}
-	if n := int64(t.accounts); got != n*baseCents+n*(n-1)/2 {
+	if n := int64(s.records); got != n*baseCents+n*(n-1)/2+int64(t.accounts) {
 		return fmt.Errorf("%d records add up to %d after the restarts", n, got)
 	}
 	return nil
 }
 
 type syncshRecords struct {
-	t    *testbed
-	c    *client.Client
-	addr string
+	t      *testbed
+	object string
+	c      *client.Client
+	addr   string
 }
 
 func (s *syncshRecords) add(ctx context.Context, first, end int) error {
-	_, err := s.c.Call(ctx, "records", "add", first, end)
+	_, err := s.c.Call(ctx, s.object, "add", first, end)
+	return err
+}
+
+func (s *syncshRecords) increment(ctx context.Context, i int) error {
+	_, err := s.c.Call(ctx, s.object, "increment", i)
 	return err
 }
 
 func (s *syncshRecords) sum(ctx context.Context, first, end int) (int64, error) {
-	return integer(s.c.Query(ctx, "records", "sum", first, end))
+	return integer(s.c.Query(ctx, s.object, "sum", first, end))
 }
 
 func (s *syncshRecords) snapshot(ctx context.Context) error {
@@ -173,30 +239,24 @@ func (s *syncshRecords) reconnect(ctx context.Context) error {
 
 func (s *syncshRecords) close() { s.c.Close() }
 
-var (
-	redisAdd = rueidis.NewLuaScript(`
-		for i = ARGV[1], ARGV[2] - 1 do
-			redis.call("HSET", "acct" .. i, "id", i, "owner", "user" .. i, "cents", 5000 + i, "opened", "1798274640.123", "currency", "EUR")
-		end
-		return 0`)
-	redisSum = rueidis.NewLuaScript(`
-		local sum = 0
-		for i = ARGV[1], ARGV[2] - 1 do sum = sum + redis.call("HGET", "acct" .. i, "cents") end
-		return sum`)
-	redisRewriting = regexp.MustCompile(`aof_rewrite_(in_progress|scheduled):1`)
-)
+var redisRewriting = regexp.MustCompile(`aof_rewrite_(in_progress|scheduled):1`)
 
 type redisRecords struct {
+	data *dataset
 	c    rueidis.Client
 	addr string
 }
 
 func (s *redisRecords) add(ctx context.Context, first, end int) error {
-	return redisBank{s.c}.eval(ctx, redisAdd, nil, first, end).Error()
+	return redisBank{s.c}.eval(ctx, s.data.add, nil, first, end).Error()
+}
+
+func (s *redisRecords) increment(ctx context.Context, i int) error {
+	return redisBank{s.c}.eval(ctx, s.data.increment, nil, i, i+1).Error()
 }
 
 func (s *redisRecords) sum(ctx context.Context, first, end int) (int64, error) {
-	return redisBank{s.c}.eval(ctx, redisSum, nil, first, end).AsInt64()
+	return redisBank{s.c}.eval(ctx, s.data.sum, nil, first, end).AsInt64()
 }
 
 // snapshot rewrites the append-only file, which leaves an RDB snapshot and an empty log.

@@ -49,7 +49,7 @@ type report struct {
 	skipped   []string
 	completed int // number of rounds that measured every row
 	extra     int // number of additional rounds of individual trials
-	records   map[system]recordsResult
+	records   map[*dataset]map[system]recordsResult
 	samples   map[cell][]sample      // one sample per round
 	lua       map[string][]luaSample // by method, one per round
 }
@@ -228,17 +228,26 @@ func (r *report) writeRecords(b *strings.Builder) {
 	if r.records == nil {
 		return
 	}
-	ours, theirs := r.records[syncsh1], r.records[redis1]
-	line := func(label string, ours, theirs float64) []string {
-		return []string{label, number(ours), number(theirs), number(ratio(ours, theirs))}
+	title := func(d *dataset) string { return thousands(d.size(r.accounts)) + " " + d.title }
+	ours, theirs := r.records[datasets[0]][syncsh1], r.records[datasets[0]][redis1]
+	compared := func(ours, theirs float64, labels ...string) []string {
+		return append(labels, number(ours), number(theirs), number(ratio(ours, theirs)))
 	}
-	writeTable(b, fmt.Sprintf("%s records of five fields on one node. A ratio above 1 means that syncsh needs more:", number(float64(r.accounts))), 1,
+	writeTable(b, fmt.Sprintf("Restart of one node with %s. A ratio above 1 means that syncsh needs more:", title(datasets[0])), 1,
 		[]string{"records", "syncsh", "Redis", "ratio"}, [][]string{
-			line("restart from a snapshot, s", median(ours.elapsed), median(theirs.elapsed)),
-			line("CPU time of that restart, s", median(ours.cpu), median(theirs.cpu)),
-			line("resident memory after it, MiB", median(ours.resident), median(theirs.resident)),
-			line("peak resident memory while inserting, MiB", ours.peak, theirs.peak),
+			compared(median(ours.elapsed), median(theirs.elapsed), "restart from a snapshot, s"),
+			compared(median(ours.cpu), median(theirs.cpu), "CPU time of that restart, s"),
 		})
+	var lines [][]string
+	for _, d := range datasets {
+		ours, theirs := r.records[d][syncsh1], r.records[d][redis1]
+		lines = append(lines,
+			compared(ours.atRest, theirs.atRest, title(d), "at rest after updates"),
+			compared(ours.updating, theirs.updating, "", "peak during updates"),
+			compared(ours.inserting, theirs.inserting, "", "peak while inserting"),
+			compared(median(ours.resident), median(theirs.resident), "", "after a restart"))
+	}
+	writeTable(b, "Resident memory of one node, in MiB:", 2, []string{"data", "when", "syncsh", "Redis", "ratio"}, lines)
 }
 
 func (r *report) writeLua(b *strings.Builder) {

@@ -14,6 +14,12 @@ function Records.replicated:add(first, stop)
   self.count = stop
 end
 
+---@param i number
+function Records.replicated:increment(i)
+  local row = self.rows["acct" .. i]
+  row.cents = row.cents + 1
+end
+
 ---@param first number
 ---@param stop number
 ---@return number cents
