@@ -51,7 +51,7 @@ func (k *counterNode) start(t testing.TB) string {
 
 func (k *counterNode) handle(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 	switch {
-	case r.Op == wire.OpPropose && bytes.Equal(r.Payload, command.AppendOpen(nil)):
+	case r.Op == wire.OpPropose && bytes.Equal(r.Payload, command.AppendOpenPrivate(nil)):
 		return appendNumber(b, r.ID, 1)
 	case r.Op == wire.OpPropose:
 		n := k.calls.Add(1)
