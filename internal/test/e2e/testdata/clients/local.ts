@@ -150,7 +150,7 @@ relay.close();
   assert.deepEqual([store.getSnapshot().value.b, store.getServerSnapshot()], [503, initial]);
   unsubscribe();
   await world.move();
-  assert.deepEqual(store.getSnapshot(), { value: { a: -403, b: 503 }, error: undefined });
+  assert(store.getSnapshot() === initial); // so that the next subscriber never sees an earlier visitor's value
 
   const missing = cluster.store(0, "missing");
   await new Promise<void>((resolve) => missing.subscribe(resolve));
