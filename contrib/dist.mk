@@ -12,8 +12,8 @@ ALL_TARGETS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64
 TARGETS     := $(ALL_TARGETS)
 
 # The operating systems whose dependencies' licenses are listed.
-SYSTEMS = $(shell $(GO) env GOOS)
-dist: SYSTEMS = linux darwin windows
+LICENSED_FOR = $(shell $(GO) env GOOS)
+dist: LICENSED_FOR = linux darwin windows
 
 # GoReleaser takes minutes to compile, so an installed copy is preferred. .ci/run installs this version.
 GORELEASER_VERSION := 2.11.2
@@ -35,7 +35,7 @@ share: build man
 	@set -e; for c in $(COMPLETIONS); do \
 		file=bin/share/$${c#*:}; mkdir -p $${file%/*}; bin/syncsh completion $${c%%:*} >$$file; \
 	done
-	@mkdir -p bin/share/doc/syncsh && $(GO) run ./contrib/licenses $(SYSTEMS) >bin/share/doc/syncsh/THIRD_PARTY_LICENSES
+	@mkdir -p bin/share/doc/syncsh && $(GO) run ./contrib/licenses $(LICENSED_FOR) >bin/share/doc/syncsh/THIRD_PARTY_LICENSES
 	@chmod -R u=rwX,go=rX bin/share
 
 install: share ## install the binary, man pages and completions: PREFIX=/usr/local, DESTDIR, INSTALL='sudo install'
