@@ -35,7 +35,7 @@ func settle(b *Bootstrap, m *Member, seen []Member) Decision {
 }
 
 func TestBootstrapOfOne(t *testing.T) {
-	m, b := newMember(1, 1), NewBootstrap(BootstrapState{})
+	m, b := newMember(1, 1), NewAskingBootstrap(BootstrapState{})
 	var kinds []DecisionKind
 	var last Decision
 	for range 3 {
@@ -54,7 +54,7 @@ func TestBootstrapOfOne(t *testing.T) {
 func TestBootstrapNamesOtherExpectations(t *testing.T) {
 	ms := []Member{newMember(1, 3), newMember(2, 3), newMember(3, 5)}
 	const want = "waiting for 3 nodes, found 2: n1 n2 (not counted, because --expect differs: n3)"
-	if d := bootstrapStep(NewBootstrap(BootstrapState{}), &ms[0], ms); d.Reason != want {
+	if d := bootstrapStep(NewAskingBootstrap(BootstrapState{}), &ms[0], ms); d.Reason != want {
 		t.Errorf("got %+v", d)
 	}
 }
@@ -63,7 +63,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	ms := []Member{newMember(3, 3), newMember(1, 3), newMember(2, 3), newMember(4, 3)}
 	var bs []*Bootstrap
 	for range ms {
-		bs = append(bs, NewBootstrap(BootstrapState{}))
+		bs = append(bs, NewAskingBootstrap(BootstrapState{}))
 	}
 	if d := bootstrapStep(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, found 2: n1 n3" {
 		t.Fatalf("got %+v", d)
@@ -88,7 +88,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	}
 	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
 	// sees n3. It must still keep its promise, because n1 reports having bootstrapped that cluster.
-	restarted := NewBootstrap(bs[1].state)
+	restarted := NewAskingBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
 		t.Fatalf("restarted: %+v", d)
@@ -119,7 +119,7 @@ func TestBootstrapWaits(t *testing.T) {
 			with(newMember(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
 		}, "members of both"},
 	} {
-		if d := settle(NewBootstrap(BootstrapState{}), &c.self, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
+		if d := settle(NewAskingBootstrap(BootstrapState{}), &c.self, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
 			t.Errorf("%s: got %+v", c.name, d)
 		}
 	}
@@ -179,7 +179,7 @@ func (w *world) boot(n *simNode) {
 		n.disk = BootstrapState{}
 	}
 	n.started = true
-	n.boot = NewBootstrap(n.disk)
+	n.boot = NewAskingBootstrap(n.disk)
 	n.Meta.Generation, n.Meta.Promise, n.Meta.View = n.disk.Generation, n.disk.Promise, n.disk.Promise
 	n.history = append(n.history, n.Meta)
 }
@@ -385,4 +385,30 @@ func TestBootstrapSimulationDetectsMutant(t *testing.T) {
 		}
 	}
 	t.Error("promises that are lost at a restart were not noticed")
+}
+
+// A program that was written for an earlier release publishes only the generation, the view and the
+// promise, and does not know Ask. It still bootstraps a cluster, and joins one.
+func TestBootstrapWithoutAsking(t *testing.T) {
+	decide := func(m *Member, all ...Member) Decision {
+		b := NewBootstrap(BootstrapState{})
+		for range 10 {
+			d := b.Decide(m.Name, m.Meta, all)
+			if d.Kind != Publish {
+				return d
+			}
+			m.Meta.Generation, m.Meta.View, m.Meta.Promise = d.State.Generation, d.View, d.State.Promise
+		}
+		t.Fatal("the node keeps publishing")
+		return Decision{}
+	}
+	first, second := newMember(1, 1), newMember(2, 1)
+	founded := decide(&first)
+	if founded.Kind != Found {
+		t.Fatalf("the first node got %+v", founded)
+	}
+	first.Meta.Cluster = founded.Cluster
+	if d := decide(&second, first); d.Kind != Join || d.Cluster != founded.Cluster {
+		t.Errorf("the second node got %+v", d)
+	}
 }

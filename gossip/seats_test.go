@@ -37,7 +37,7 @@ type newcomer struct {
 func restart(id raft.ID) *newcomer {
 	m := newMember(id, 3)
 	m.Meta.ID += 100
-	return &newcomer{Member: m, boot: NewBootstrap(BootstrapState{})}
+	return &newcomer{Member: m, boot: NewAskingBootstrap(BootstrapState{})}
 }
 
 // meet lets the nodes decide until nothing changes. They see each other and the given members.
@@ -80,7 +80,7 @@ func TestRestartedMembersBootstrap(t *testing.T) {
 
 // The nodes that have the old seats bootstrap, even if another node has a lower ID.
 func TestRestartedMembersComeFirst(t *testing.T) {
-	extra := &newcomer{Member: newMember(9, 3), boot: NewBootstrap(BootstrapState{})}
+	extra := &newcomer{Member: newMember(9, 3), boot: NewAskingBootstrap(BootstrapState{})}
 	nodes := []*newcomer{restart(1), restart(2), restart(3), extra}
 	meet(nodes[:1], oldMember(3, 3))
 	meet(nodes)
@@ -114,7 +114,7 @@ func TestNoBootstrapBehindPartition(t *testing.T) {
 			requireDecision(t, c.nodes, Wait, "cluster "+oldCluster+" has no running member")
 
 			// The others still know of the cluster after the node that met it has restarted.
-			c.nodes[0].boot, c.nodes[0].Meta.Seats, c.nodes[0].Meta.Heard = NewBootstrap(BootstrapState{}), "", ""
+			c.nodes[0].boot, c.nodes[0].Meta.Seats, c.nodes[0].Meta.Heard = NewAskingBootstrap(BootstrapState{}), "", ""
 			meet(c.nodes)
 			requireDecision(t, c.nodes, Wait, "has no running member")
 		})

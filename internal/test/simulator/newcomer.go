@@ -54,7 +54,7 @@ func (r *restarts) start(name, addr string) {
 	id := raft.ID(r.rng.IntN(1000)+1)*1000 + r.started // the order of IDs decides who bootstraps
 	n := &newcomer{
 		r: r, name: name, meta: gossip.Meta{ID: id, Addr: addr, Expect: r.expect, Legacy: r.mixed && r.rng.IntN(8) == 0},
-		boot: gossip.NewBootstrap(gossip.BootstrapState{}), rumors: map[string]rumor{}, knows: map[raft.ID]bool{},
+		boot: gossip.NewAskingBootstrap(gossip.BootstrapState{}), rumors: map[string]rumor{}, knows: map[raft.ID]bool{},
 	}
 	if i := slices.IndexFunc(r.running, func(o *newcomer) bool { return o.meta.Addr == addr }); i >= 0 {
 		r.running[i] = n
