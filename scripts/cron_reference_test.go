@@ -40,7 +40,7 @@ func loadZone(t *testing.T, name string) *time.Location {
 func TestCronDiffersFromReference(t *testing.T) {
 	c, berlin := newCronMachine(t), loadZone(t, "Europe/Berlin")
 	for _, d := range []struct{ why, spec, from, ours, theirs string }{
-		{"a skipped time runs when the gap ends", "30 2 * * *", "2025-03-29T12:00:00Z", "2025-03-30T03:00:00+02:00", "2025-03-31T02:30:00+02:00"},
+		{"a skipped fixed time runs when the gap ends", "30 2 * * *", "2025-03-29T12:00:00Z", "2025-03-30T03:00:00+02:00", "2025-03-31T02:30:00+02:00"},
 		{"a repeated fixed time runs once", "30 2 * * *", "2025-10-26T02:30:00+02:00", "2025-10-27T02:30:00+01:00", "2025-10-26T02:30:00+01:00"},
 		{"a day is a wildcard if it starts with *", "0 0 */2 * MON", "2025-01-01T12:00:00Z", "2025-01-13T00:00:00+01:00", "2025-01-03T00:00:00+01:00"},
 		{"7 is Sunday too", "0 0 * * 7", "2025-01-01T12:00:00Z", "2025-01-05T00:00:00+01:00", "error"},
@@ -86,8 +86,8 @@ func TestCronAgreesWithReference(t *testing.T) {
 		case ours == theirs && isRepeated(ours, zone):
 			seen["both run in the repeated hour"]++
 		case ours == theirs:
-		case endsGap(ours, zone):
-			seen["skipped time"]++
+		case fixedTime && endsGap(ours, zone):
+			seen["skipped fixed time"]++
 		case fixedTime && isRepeated(theirs, zone):
 			seen["repeated fixed time"]++
 		default:
