@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -67,7 +68,7 @@ an update.`,
 		if err != nil {
 			return err
 		}
-		rules, err := newerOnHost(zones.Newest(d.Scripts), args)
+		rules, err := newerOnHost(zones.Newest(d.Scripts), zones.HostDir, args)
 		if err != nil {
 			return err
 		}
@@ -84,17 +85,18 @@ an update.`,
 	return cmd
 }
 
-// newerOnHost returns the rules in the directory that args name, unless the known ones are newer.
-// Of two equal releases the host's wins, because distributions patch their copies.
-func newerOnHost(known zones.Rules, args []string) (zones.Rules, error) {
-	dir := zones.HostDir
+// newerOnHost returns the rules in the directory that args name, or else in defaultDir, unless the
+// known ones are newer. Of two equal releases the host's wins, because distributions patch their copies.
+func newerOnHost(known zones.Rules, defaultDir string, args []string) (zones.Rules, error) {
+	dir := defaultDir
 	if len(args) > 0 {
 		dir = args[0]
-	} else if _, err := os.Stat(dir); err != nil { // as on Windows, and in the container image
-		fmt.Fprintf(tty.Stderr, "syncsh: this host has no %s; using %s\n", dir, known.Release)
-		return known, nil
 	}
 	host, err := zones.Read(os.DirFS(dir))
+	if errors.Is(err, zones.ErrNoRelease) && len(args) == 0 { // as on Alpine, on Windows, and in the container image
+		fmt.Fprintf(tty.Stderr, "syncsh: %s: %v; using %s\n", dir, err, known.Release)
+		return known, nil
+	}
 	if err != nil {
 		return known, usage("%s: %v", dir, err)
 	}

@@ -24,6 +24,10 @@ var since = time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 // hosts install beside the zones, such as posix/ and localtime, which are in lower case.
 var zoneName = regexp.MustCompile(`^[A-Z][\w/+-]*$`)
 
+// ErrNoRelease is returned when a directory is missing, or does not say which release it holds, as
+// on Alpine. Compiled zones have no version, so they can't be compared with a cluster's rules.
+var ErrNoRelease = errors.New("found no tzdata.zi or +VERSION that names a release of the time zone database")
+
 // Read converts an installed time zone database, such as the one in HostDir.
 func Read(dir fs.FS) (Rules, error) {
 	source, _ := fs.ReadFile(dir, "tzdata.zi")
@@ -33,7 +37,7 @@ func Read(dir fs.FS) (Rules, error) {
 		release = releaseName.Find(version)
 	}
 	if release == nil {
-		return Rules{}, errors.New("found no tzdata.zi or +VERSION that names a release of the time zone database")
+		return Rules{}, ErrNoRelease
 	}
 	zones, err := readZones(dir)
 	if err != nil {
