@@ -35,29 +35,6 @@ var platforms = map[string][]string{
 	"windows_amd64": {"win_amd64"},
 }
 
-const metadata = `Metadata-Version: 2.4
-Name: syncsh
-Version: %s
-Summary: A shell for replicated objects: the Python client, and the syncsh command
-Project-URL: Documentation, https://github.com/syncsh/syncsh/blob/main/docs/CLIENTS.md
-Requires-Python: >=3.9
-Classifier: Typing :: Typed
-License-Expression: %s
-License-File: LICENSE
-License-File: THIRD_PARTY_LICENSES
-Description-Content-Type: text/markdown
-
-The Python client of syncsh, and the syncsh command, which is its server.
-
-    from syncsh import Counter, LocalNode
-
-    with LocalNode("counter") as cluster:
-        print(Counter(cluster).inc())
-
-The package has typed classes for the built-in objects. For your own, run
-"syncsh generate py --runtime import -o objects.py".
-`
-
 // A file is a member of the wheel's archive.
 type file struct {
 	name    string
@@ -115,13 +92,16 @@ func writeWheel(packageVersion, target, binary, directory string) error {
 	}
 	var files []file
 	for _, module := range slices.Sorted(maps.Keys(client)) {
-		files = append(files, file{module, 0o644, []byte(client[module])})
+		if strings.HasPrefix(module, "syncsh/") {
+			files = append(files, file{module, 0o644, []byte(client[module])})
+		}
 	}
+	metadata := fmt.Sprintf("%sVersion: %s\nLicense-Expression: %s\n\n%s", client["METADATA"], version, packaging.LicenseExpression, client["README.md"])
 	files = append(files,
 		file{name + ".data/scripts/" + filepath.Base(binary), 0o755, program},
 		file{name + ".dist-info/licenses/LICENSE", 0o644, license},
 		file{name + ".dist-info/licenses/THIRD_PARTY_LICENSES", 0o644, []byte(thirdParty)},
-		file{name + ".dist-info/METADATA", 0o644, fmt.Appendf(nil, metadata, version, packaging.LicenseExpression)},
+		file{name + ".dist-info/METADATA", 0o644, []byte(metadata)},
 		file{name + ".dist-info/WHEEL", 0o644, []byte(description)},
 	)
 	files = append(files, record(name+".dist-info/RECORD", files))

@@ -2,8 +2,8 @@
 // for a cluster's objects. It does no I/O, so a node can serve what `syncsh generate`
 // prints.
 //
-// client.go contains the shared logic. A client either starts with the runtime in python/ or
-// typescript/, which internal/test/e2e tests against real nodes, or imports it from a package
+// client.go contains the shared logic. A client either starts with the runtime in sdk/python or
+// sdk/typescript, which internal/test/e2e tests against real nodes, or imports it from a package
 // (packages.go). The Go wrappers depend only on package client.
 package generate
 

@@ -23,13 +23,13 @@ func TestSupportIsComplete(t *testing.T) {
 			language:  python,
 			defined:   `(?m)^(?:class |def |async def )?(\w+)[(: ]`,
 			docs:      `(?s:""".*?""")|#.*`,
-			supported: namesIn("python/support.py", pySupport),
+			supported: namesIn(pythonRuntime+"support.py", pySupport),
 		},
 		"TypeScript": {
 			language:  typescript,
 			defined:   `(?m)^(?:export )?(?:async )?(?:class|function|interface|type|const) (\w+)`,
 			docs:      `(?s:/\*\*.*?\*/)`,
-			supported: append(namesIn("typescript/support.ts", tsSupport), namesIn("typescript/support.ts", tsSupportTypes)...),
+			supported: append(namesIn(typescriptRuntime+"support.ts", tsSupport), namesIn(typescriptRuntime+"support.ts", tsSupportTypes)...),
 		},
 	} {
 		l := test.language

@@ -5,11 +5,8 @@ package packaging
 
 import (
 	"context"
-	"embed"
 	"fmt"
-	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -40,7 +37,8 @@ func (files Files) Write(dir string) error {
 	return nil
 }
 
-// Python returns the package syncsh, as it is installed in site-packages.
+// Python returns the project of the Python package: METADATA, README.md, and the directory syncsh
+// as it is installed in site-packages.
 func Python(version string) (Files, error) {
 	d, err := describeBuiltIns()
 	if err != nil {
@@ -49,9 +47,6 @@ func Python(version string) (Files, error) {
 	return generate.PythonPackage(d.Objects, signature.Read(&d), version), nil
 }
 
-//go:embed npm
-var npmProject embed.FS
-
 // NPM returns the project of the npm package. Running tsc in it completes the package.
 func NPM(version string) (Files, error) {
 	d, err := describeBuiltIns()
@@ -59,17 +54,6 @@ func NPM(version string) (Files, error) {
 		return nil, err
 	}
 	files := generate.TypeScriptPackage(d.Objects, signature.Read(&d), version)
-	names, err := fs.Glob(npmProject, "npm/*")
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		content, err := npmProject.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		files[path.Base(name)] = string(content)
-	}
 	files["package.json"] = strings.Replace(files["package.json"], `"0.0.0"`, strconv.Quote(version), 1)
 	return files, nil
 }

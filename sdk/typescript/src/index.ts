@@ -1,4 +1,5 @@
-// What the package syncsh exports, besides the classes of the built-in objects.
+// What the package syncsh exports.
+export * from "./builtins.js";
 export { Cluster } from "./cluster.js";
 export { _LocalNode as LocalNode, type _NodeOptions as NodeOptions } from "./localnode.js";
 export { _Mirror as Mirror, type _MirrorOptions as MirrorOptions } from "./mirror.js";
