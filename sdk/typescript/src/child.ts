@@ -34,7 +34,9 @@ export class _Child {
       if (!this.#log || line.includes("warning: ")) process.stderr.write(line + "\n");
     });
     this.ended = new Promise((resolve) => {
-      child.on("close", (code: number, signal?: string) => resolve(this.#log?.join("\n") || reason || signal || `exit code ${code}`));
+      child.on("close", (code: number, signal?: string) =>
+        resolve(this.#log?.join("\n") || reason || signal || `exit code ${code}`),
+      );
     });
   }
 
@@ -46,7 +48,9 @@ export class _Child {
     this.#process.stdin.write(line + "\n");
   }
 
-  /** Passes each line of its output to `read`, also later ones, and resolves to the first result that is not undefined. */
+  /**
+   * Passes each line of its output to `read`, also later ones, and resolves to the first result that is not undefined.
+   */
   ready<T>(timeout: number, read: (line: string) => T | undefined): Promise<T> {
     let timer: ReturnType<typeof after>;
     return new Promise<T>((resolve, reject) => {
@@ -57,11 +61,13 @@ export class _Child {
         const result = read(line);
         if (result !== undefined) resolve(result);
       };
-    }).then((result) => {
-      this.#log = undefined;
-      for (const handle of this.#handles) handle.unref?.();
-      return result;
-    }).finally(() => clearTimeout(timer));
+    })
+      .then((result) => {
+        this.#log = undefined;
+        for (const handle of this.#handles) handle.unref?.();
+        return result;
+      })
+      .finally(() => clearTimeout(timer));
   }
 
   async stop(): Promise<void> {

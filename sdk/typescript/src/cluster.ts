@@ -19,7 +19,8 @@ type _MirrorPath = (string | number | boolean | Uint8Array | _MirrorOptions)[];
 
 /** Returns the line of an untyped call, after checking its arguments for callers without types. */
 function _callLine(object: string, method: string, args: _Value[]): _Value[] {
-  if (typeof args === "string") throw new globalThis.TypeError("the arguments of a call must be an array"); // its characters would be sent
+  // A string would be sent as its characters.
+  if (typeof args === "string") throw new globalThis.TypeError("the arguments of a call must be an array");
   return [object, method, ...args];
 }
 
@@ -55,8 +56,9 @@ export class Cluster {
   #activity: _Activity; // a view's own is also part of the shared one
 
   /**
-   * @param target "host:port,host:port", the line that `syncsh user add` prints, for HTTPS, or the address of `syncsh web`; by
-   *   default SYNCSH_CONNECT. A browser gives the path at which its own server passes requests on, such as "/syncsh".
+   * @param target "host:port,host:port", the line that `syncsh user add` prints, for HTTPS, or the address of `syncsh
+   *   web`; by default SYNCSH_CONNECT. A browser gives the path at which its own server passes requests on, such as
+   *   "/syncsh".
    * @param timeout the deadline of a call in milliseconds, including its retries
    * @param _view only for actingAs()
    */
@@ -70,19 +72,25 @@ export class Cluster {
   }
 
   /**
-   * Returns a view of this client whose calls and queries run for a user: caller() returns that name. The login needs the
-   * permission `as:` for it. A view shares the connections, so it is cheap, and needs no close().
+   * Returns a view of this client whose calls and queries run for a user: caller() returns that name. The login needs
+   * the permission `as:` for it. A view shares the connections, so it is cheap, and needs no close().
    */
   actingAs(name: string): Cluster {
     // A missing name must not leave the view with the login's own identity.
-    if (typeof name !== "string") throw new globalThis.TypeError(`the name to act for must be a string, not ${name === null ? name : typeof name}`);
+    if (typeof name !== "string")
+      throw new globalThis.TypeError(`the name to act for must be a string, not ${name === null ? name : typeof name}`);
     if (!/^[^\p{Cc}\p{Cs}]+$/u.test(name) || new globalThis.TextEncoder().encode(name).length > _NAME) {
-      throw new globalThis.RangeError(`the name to act for must be 1 to ${_NAME} bytes of text without control characters`);
+      throw new globalThis.RangeError(
+        `the name to act for must be 1 to ${_NAME} bytes of text without control characters`,
+      );
     }
     return new Cluster(undefined, this.#timeout, { shared: this.#shared, acting: name });
   }
 
-  /** Calls a replicated method exactly once. Returns its value, or a list of at least `returns` values, which is always truthy. */
+  /**
+   * Calls a replicated method exactly once. Returns its value, or a list of at least `returns` values, which is always
+   * truthy.
+   */
   call(object: string, method: string, args: _Value[], returns = 1, timeout = this.#timeout): Promise<_Value> {
     return this.#run("write", object, _callLine(object, method, args), returns, timeout, this.#thisCaller());
   }
@@ -101,33 +109,48 @@ export class Cluster {
   async drop(object: string, ...options: never[]): Promise<void> {
     // A caller in JavaScript may expect { dryRun: true } to work, and a drop can't be undone.
     const [first]: unknown[] = options;
-    if (typeof first === "object" && first !== null) throw new globalThis.TypeError("drop takes no options; for a dry run, use 'syncsh drop --dry-run'");
+    if (typeof first === "object" && first !== null)
+      throw new globalThis.TypeError("drop takes no options; for a dry run, use 'syncsh drop --dry-run'");
     await this.#run("write", object, { drop: object }, 0, this.#timeout, this.#thisCaller());
   }
 
   /**
    * Resolves to a live local copy of an object's state, or of a path in it, once it is loaded. The last argument may be
-   * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null
-   * for no limit.
+   * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than this many milliseconds. Default:
+   * 10,000; null for no limit.
    */
   async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<_Mirror<T>> {
-    const last = path.at(-1), options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
-    if (Array.isArray(options)) throw new globalThis.TypeError("a path's keys are strings, numbers or booleans: pass each as an argument of its own");
+    const last = path.at(-1),
+      options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
+    if (Array.isArray(options))
+      throw new globalThis.TypeError(
+        "a path's keys are strings, numbers or booleans: pass each as an argument of its own",
+      );
     const keys = options ? path.slice(0, -1) : path;
-    return this.#open({ object, request: this.#get(`mirror/${urlPath(object, keys)}?`), content: new _State(object, keys.length) }, options);
+    return this.#open(
+      { object, request: this.#get(`mirror/${urlPath(object, keys)}?`), content: new _State(object, keys.length) },
+      options,
+    );
   }
 
   /**
-   * Resolves to a mirror of a query's result, once that has arrived. It needs only the permission to run the query. While the
-   * query raises an error, reads throw it. `returns` is as for query().
+   * Resolves to a mirror of a query's result, once that has arrived. It needs only the permission to run the query.
+   * While the query raises an error, reads throw it. `returns` is as for query().
    */
-  async live<T = _Value>(object: string, method: string, args: _Value[] = [], options: _MirrorOptions & { returns?: number } = {}): Promise<_Mirror<T>> {
+  async live<T = _Value>(
+    object: string,
+    method: string,
+    args: _Value[] = [],
+    options: _MirrorOptions & { returns?: number } = {},
+  ): Promise<_Mirror<T>> {
     if (!Array.isArray(args)) throw new globalThis.TypeError("the arguments of a live query must be an array");
     _liveOptions(options);
     const misplaced = options.maxStaleness === undefined ? args.findIndex(_looksLikeOptions) : -1;
     if (misplaced >= 0) {
-      throw new globalThis.TypeError(`argument #${misplaced + 1} of ${object}:${method} looks like options, which follow all of the query's ` +
-        "arguments: pass undefined for those that you omit, or use cluster.live(object, method, args, options)");
+      throw new globalThis.TypeError(
+        `argument #${misplaced + 1} of ${object}:${method} looks like options, which follow all of the query's ` +
+          "arguments: pass undefined for those that you omit, or use cluster.live(object, method, args, options)",
+      );
     }
     const path = `live/${encodeURIComponent(object)}/${encodeURIComponent(method)}?`;
     const request: _Request = { method: "POST", path, body: encode(args), acting: this.#acting };
@@ -135,9 +158,9 @@ export class Cluster {
   }
 
   /**
-   * Returns at once a mirror for a component that is also rendered on a server. It shows `initial` until it has loaded, and
-   * connects only while it has subscribers, which it never has on the server. It takes an object and a path, or a function that
-   * opens a live query, such as `() => box.live.mine()`.
+   * Returns at once a mirror for a component that is also rendered on a server. It shows `initial` until it has loaded,
+   * and connects only while it has subscribers, which it never has on the server. It takes an object and a path, or a
+   * function that opens a live query, such as `() => box.live.mine()`.
    */
   store<T>(initial: T, open: () => Promise<_Mirror<T>>): _Store<T>;
   store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T>;
@@ -145,29 +168,42 @@ export class Cluster {
     if (typeof source === "function" && path.some((extra) => extra !== undefined)) {
       throw new globalThis.TypeError("store takes nothing after a function: pass options to the live query");
     }
-    return new _Store(initial, typeof source === "function" ? source : () => this.mirror<T>(source, ...path), this.#shared.nodes.visitor);
+    return new _Store(
+      initial,
+      typeof source === "function" ? source : () => this.mirror<T>(source, ...path),
+      this.#shared.nodes.visitor,
+    );
   }
 
   /**
-   * Watches a path in an object's state: yields its value, then its changes. Intermediate changes may be skipped, but never
-   * the latest. To stop, leave the loop or call return(), which also works while the loop is waiting.
+   * Watches a path in an object's state: yields its value, then its changes. Intermediate changes may be skipped, but
+   * never the latest. To stop, leave the loop or call return(), which also works while the loop is waiting.
    */
   watch(object: string, ...path: _Value[]): AsyncGenerator<Change, void> {
-    const request = this.#get(`watch/${urlPath(object, path)}?`), stop = this.#newStream();
+    const request = this.#get(`watch/${urlPath(object, path)}?`),
+      stop = this.#newStream();
     return updates(this.#shared.streams.follow(request, "", stop.signal), stop);
   }
 
   /**
-   * Yields each event of a topic ("*" for all) once, starting now, after an event number, or after a log index. Stop it like
-   * a watch. This client's later calls wait until "now" is fixed; await `ready` before calling through another client.
+   * Yields each event of a topic ("*" for all) once, starting now, after an event number, or after a log index. Stop it
+   * like a watch. This client's later calls wait until "now" is fixed; await `ready` before calling through another
+   * client.
    */
-  events(topic: string, start?: number | { fromIndex: number }): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
-    if ((topic ?? null) === null) throw new globalThis.TypeError(`events requires a topic, or "*" for all, not ${topic}`);
-    if (typeof start === "function") throw new globalThis.TypeError("events takes no callback: iterate over its result");
-    const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "", stop = this.#newStream();
+  events(
+    topic: string,
+    start?: number | { fromIndex: number },
+  ): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
+    if ((topic ?? null) === null)
+      throw new globalThis.TypeError(`events requires a topic, or "*" for all, not ${topic}`);
+    if (typeof start === "function")
+      throw new globalThis.TypeError("events takes no callback: iterate over its result");
+    const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "",
+      stop = this.#newStream();
     const request = this.#get(`watch?topic=${encodeURIComponent(topic)}&${from}`);
     const stream = this.#shared.streams.follow(request, from ? "" : `${start ?? ""}`, stop.signal);
-    const first = (start ?? null) === null ? stream.next() : undefined, ready = Promise.resolve(first).then(() => {});
+    const first = (start ?? null) === null ? stream.next() : undefined,
+      ready = Promise.resolve(first).then(() => {});
     if (first) this.#shared.writes.barrier(ready);
     return Object.assign(updates<Emitted>(stream, stop, first), { ready });
   }
@@ -177,13 +213,19 @@ export class Cluster {
     return _readStatus(this.#shared.nodes, this.#timeout);
   }
 
-  /** Ends watches, mirrors and live queries, and waits for calls in flight: a view's own, or all of the client and its views. */
+  /**
+   * Ends watches, mirrors and live queries, and waits for calls in flight: a view's own, or all of the client and its
+   * views.
+   */
   async close(): Promise<void> {
     for (const stop of this.#activity.streams) stop.abort();
     await Promise.all(this.#activity.calls);
   }
 
-  /** @internal A call of a helper: no other call has to follow it. It has the client's timeout, but at most `most` and at least `least`. */
+  /**
+   * @internal A call of a helper: no other call has to follow it. It has the client's timeout, but at most `most` and
+   * at least `least`.
+   */
   _call(kind: _Kind, line: [string, ..._Value[]], returns = 1, most = Infinity, least = 0): Promise<_Value> {
     return this.#run(kind, line[0], line, returns, Math.max(Math.min(most, this.#timeout), least));
   }
@@ -193,7 +235,9 @@ export class Cluster {
     return allPages(this, object, what, cursor);
   }
 
-  /** @internal Follows a topic from now on. The events of an object whose state the login may not read have no values. */
+  /**
+   * @internal Follows a topic from now on. The events of an object whose state the login may not read have no values.
+   */
   _signals(topic: string, stop: AbortController): AsyncGenerator<_Records, void> {
     const request = { ...this.#get(`watch?topic=${encodeURIComponent(topic)}&`), signals: true };
     return this.#shared.streams.follow(request, "", this.#newStream(stop).signal);
@@ -228,17 +272,30 @@ export class Cluster {
   }
 
   #open<T>(source: _Source, { maxStaleness = 10_000 }: _MirrorOptions = {}): Promise<_Mirror<T>> {
-    const { streams, mirrors } = this.#shared, limit = maxStaleness ?? Infinity;
-    if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null"); // two heartbeats
-    const stop = this.#newStream(), mirror = new _Mirror<T>(streams, source, limit, stop);
+    const { streams, mirrors } = this.#shared,
+      limit = maxStaleness ?? Infinity;
+    // The least limit is the time of two heartbeats.
+    if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null");
+    const stop = this.#newStream(),
+      mirror = new _Mirror<T>(streams, source, limit, stop);
     mirrors.add(mirror);
     stop.signal.addEventListener("abort", () => mirrors.delete(mirror));
     return mirror._loaded(this.#timeout);
   }
 
-  async #run(kind: _Kind, object: string, call: unknown, returns: number, timeout: number, caller?: object): Promise<_Value> {
+  async #run(
+    kind: _Kind,
+    object: string,
+    call: unknown,
+    returns: number,
+    timeout: number,
+    caller?: object,
+  ): Promise<_Value> {
     const { nodes, writes, queries, mirrors, activity } = this.#shared;
-    const line = encode(call), began = now(), by = began + timeout, stop = kind === "renewal" ? new AbortController() : undefined;
+    const line = encode(call),
+      began = now(),
+      by = began + timeout,
+      stop = kind === "renewal" ? new AbortController() : undefined;
     const ended = new Promise<_Answer>((resolve) => {
       const end = (answer: _Answer) => {
         c.ended = true;
@@ -246,16 +303,33 @@ export class Cluster {
         stop?.abort();
         resolve(answer);
       };
-      const c: _Call = { object, line, timeout, began, by, acting: this.#acting, caller, inFlight: false, maybe: false, ended: false, end };
+      const c: _Call = {
+        object,
+        line,
+        timeout,
+        began,
+        by,
+        acting: this.#acting,
+        caller,
+        inFlight: false,
+        maybe: false,
+        ended: false,
+        end,
+      };
       const timer = after(timeout, () => {
-        end({ ...(c.last ?? lost({ message: `waited ${timeout} ms` })), happened: c.inFlight || c.maybe ? null : false });
+        end({
+          ...(c.last ?? lost({ message: `waited ${timeout} ms` })),
+          happened: c.inFlight || c.maybe ? null : false,
+        });
       });
-      if (stop) void renew(nodes, c, stop.signal); // it waits for nothing
+      if (stop)
+        void renew(nodes, c, stop.signal); // it waits for nothing
       else (kind === "write" ? writes : queries).add(c);
     });
     activity.calls.add(ended);
     this.#activity.calls.add(ended);
-    const answer = await ended, { index } = answer;
+    const answer = await ended,
+      { index } = answer;
     activity.calls.delete(ended);
     this.#activity.calls.delete(ended);
     if (kind === "write" && mirrors.size > 0 && index && ("values" in answer || answer.happened)) {

@@ -14,7 +14,10 @@ export interface _Content {
   readonly text?: string | undefined;
   /** Returns the last value, which will never change. */
   share(): _Value;
-  /** Takes the next record of the stream. Returns whether the value or the failure has changed, as of the record's index. */
+  /**
+   * Takes the next record of the stream. Returns whether the value or the failure has changed, as of the record's
+   * index.
+   */
   apply(record: _Value): boolean;
 }
 
@@ -88,7 +91,8 @@ export class _Result implements _Content {
   apply(r: _Value): boolean {
     this.delay = r.kind === "delayed" ? r.problem.detail : undefined;
     if (r.kind !== "result" && r.kind !== "failed") return false;
-    const failed = r.kind === "failed", value = failed ? this.#value : returned(r.values, this.#returns);
+    const failed = r.kind === "failed",
+      value = failed ? this.#value : returned(r.values, this.#returns);
     const text = encode(failed ? [r.problem.code, r.problem.detail, r.problem.value] : [value]);
     if (text === this.text) return false; // a node repeats it after a reconnection
     this.text = text;

@@ -19,12 +19,12 @@ function subjectOf({ object, acting }: _Call): string {
 /**
  * Gathers calls into batches, and gives these to lanes.
  *
- * Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes longer than _STALL is left to
- * its lane, and other calls continue on another. Only those wait that must follow one of its calls, or that would be refused like
- * one of them, or that the link has no room for.
+ * Normally one batch is in flight, and what is called meanwhile forms the next. A batch that takes longer than _STALL
+ * is left to its lane, and other calls continue on another. Only those wait that must follow one of its calls, or that
+ * would be refused like one of them, or that the link has no room for.
  *
- * A node runs a batch's calls in order. So an object whose last batch was slow shares its next one only with the same callers. If
- * that passes over other calls, the batch is left to its lane at once.
+ * A node runs a batch's calls in order. So an object whose last batch was slow shares its next one only with the same
+ * callers. If that passes over other calls, the batch is left to its lane at once.
  */
 export class _Dispatcher {
   #newLane: () => _Lane;
@@ -75,8 +75,14 @@ export class _Dispatcher {
 
   /** Takes the next batch. passedOver: it has parked calls only because they belong in another. */
   #batch(): { calls: _Call[]; size: number; passedOver: boolean } {
-    const calls: _Call[] = [], callers = new globalThis.Set<unknown>(), { window } = this.#pace, oneUser = now() < this.#oneUserUntil;
-    let taken = 0, size = 0, others = 0, room = Math.min(this.#sizeMax, Math.max(window - this.#unanswered, _SMALL));
+    const calls: _Call[] = [],
+      callers = new globalThis.Set<unknown>(),
+      { window } = this.#pace,
+      oneUser = now() < this.#oneUserUntil;
+    let taken = 0,
+      size = 0,
+      others = 0,
+      room = Math.min(this.#sizeMax, Math.max(window - this.#unanswered, _SMALL));
     for (const c of this.#waiting) {
       const first = calls[0];
       if ("passable" in c) {
@@ -87,7 +93,10 @@ export class _Dispatcher {
         this.#parked.push(c);
       } else if (this.#busy.has(subjectOf(c)) || this.#busy.has(c.caller) || this.#crowding.has(c.object)) {
         this.#park(c);
-      } else if (first && ((oneUser && c.acting !== first.acting) || (!callers.has(c.caller) && this.#keptApart(c, first)))) {
+      } else if (
+        first &&
+        ((oneUser && c.acting !== first.acting) || (!callers.has(c.caller) && this.#keptApart(c, first)))
+      ) {
         if (others === LINES) break; // enough to keep all lanes busy
         others++;
         this.#park(c);
@@ -121,7 +130,8 @@ export class _Dispatcher {
 
   /** Sends a batch. Resolves when it has ended or stalled, which it does at once if others are waiting. */
   #dispatch(calls: _Call[], size: number, othersWait: boolean): Promise<void> {
-    const lane = this.#idle.pop() ?? this.#newLane(), began = now();
+    const lane = this.#idle.pop() ?? this.#newLane(),
+      began = now();
     return new Promise((resolve) => {
       const stall = () => {
         this.#stalled.add(calls);
@@ -130,17 +140,19 @@ export class _Dispatcher {
       };
       const timer = othersWait ? undefined : after(_STALL, stall);
       if (othersWait) stall();
-      void lane.send(calls, () => this.#stalled.has(calls) && this.#reconsider()).finally(() => {
-        clearTimeout(timer);
-        this.#idle.push(lane);
-        this.#sizeMax = Math.min(this.#sizeMax, lane.sizeMax);
-        this.#learn(calls, size, now() - began);
-        const left = calls.filter((c) => !c.ended);
-        if (left.length > 0) this.#oneUserUntil = now() + _OLD_NODES;
-        this.#parked.unshift(...left);
-        if (this.#stalled.delete(calls) || left.length > 0) this.#reconsider();
-        resolve();
-      });
+      void lane
+        .send(calls, () => this.#stalled.has(calls) && this.#reconsider())
+        .finally(() => {
+          clearTimeout(timer);
+          this.#idle.push(lane);
+          this.#sizeMax = Math.min(this.#sizeMax, lane.sizeMax);
+          this.#learn(calls, size, now() - began);
+          const left = calls.filter((c) => !c.ended);
+          if (left.length > 0) this.#oneUserUntil = now() + _OLD_NODES;
+          this.#parked.unshift(...left);
+          if (this.#stalled.delete(calls) || left.length > 0) this.#reconsider();
+          resolve();
+        });
     });
   }
 

@@ -56,12 +56,17 @@ function fail(c: _Call, problem: _Problem, repeatable: boolean) {
   c.inFlight = false;
   if (retryable(problem) && (repeatable || !c.maybe)) c.last = problem;
   // Only the method's own error says anything about earlier attempts.
-  else c.end(c.maybe && problem.happened === false && !["script", "budget"].includes(problem.code) ? { ...problem, happened: null } : problem);
+  else
+    c.end(
+      c.maybe && problem.happened === false && !["script", "budget"].includes(problem.code)
+        ? { ...problem, happened: null }
+        : problem,
+    );
 }
 
 /**
- * Sends a renewal until `ended` aborts. If its node is silent, it may be frozen or merely slow. So the request stays open while
- * another goes to the next node, and the first response counts.
+ * Sends a renewal until `ended` aborts. If its node is silent, it may be frozen or merely slow. So the request stays
+ * open while another goes to the next node, and the first response counts.
  */
 export function renew(nodes: _Nodes, call: _Call, ended: AbortSignal): Promise<void> {
   const interval = Math.min(nodes.firstTry(call.timeout), call.timeout / 3);
@@ -95,15 +100,18 @@ export class _Lane {
   }
 
   /**
-   * Retries a batch until its calls have ended, and reports each failed attempt. A call keeps its sequence number and its bytes.
-   * If the node is too old for a batch with several users, it resolves while calls are left. These have had no effect.
+   * Retries a batch until its calls have ended, and reports each failed attempt. A call keeps its sequence number and
+   * its bytes. If the node is too old for a batch with several users, it resolves while calls are left. These have had
+   * no effect.
    */
   async send(calls: _Call[], report: () => void): Promise<void> {
     const timeout = Math.min(...calls.map((c) => c.timeout));
     let patience = this.#kind === "renewal" ? Math.min(timeout, _RENEWAL_PATIENCE) : this.#nodes.firstTry(timeout);
-    for (let pause = 10, left; (left = this.#worthSending(calls)).length > 0; ) {
-      const began = now(), failed = await this.#attempt(calls, left, patience);
-      const problems = [...failed.values()], unsent = !left.some((c) => c.maybe);
+    for (let pause = 10, left; (left = this.#worthSending(calls)).length > 0;) {
+      const began = now(),
+        failed = await this.#attempt(calls, left, patience);
+      const problems = [...failed.values()],
+        unsent = !left.some((c) => c.maybe);
       if (problems[0]?.status === 413 && left.length > 1 && unsent) return this.#split(calls.length, left, report);
       if (problems[0]?.detail.startsWith('unknown option "as"')) {
         for (const c of left) c.inFlight = false;
@@ -118,7 +126,8 @@ export class _Lane {
       report();
       if (now() - began > 0.8 * patience) {
         patience *= 2; // the call or the network may be slow, not the node
-      } else if (failed.size === left.length) { // otherwise the cluster is making progress
+      } else if (failed.size === left.length) {
+        // otherwise the cluster is making progress
         await sleep(pause, this.#stop);
         pause = Math.min(2 * pause, 500, patience / 4);
       }
@@ -126,18 +135,31 @@ export class _Lane {
     this.#serial += calls.length;
   }
 
-  /** Ends the calls that have waited until too little time is left, and returns the others. An outage is retried to the end. */
+  /**
+   * Ends the calls that have waited until too little time is left, and returns the others. An outage is retried to the
+   * end.
+   */
   #worthSending(calls: _Call[]): _Call[] {
     const time = now();
     for (const c of calls) {
       const waited = !c.maybe && (c.last?.code ?? "overloaded") === "overloaded" && this.#kind !== "renewal";
       if (c.ended || !waited || c.by - time >= this.#pace.reserve(c.timeout)) continue;
-      c.end(c.last ?? { code: "overloaded", detail: "the call waited for earlier ones until too little time was left", happened: false, status: 503 });
+      c.end(
+        c.last ?? {
+          code: "overloaded",
+          detail: "the call waited for earlier ones until too little time was left",
+          happened: false,
+          status: 503,
+        },
+      );
     }
     return calls.filter((c) => !c.ended);
   }
 
-  /** Ends the calls that began for another visitor than the current one. If theirs is unknown, only queries may continue. */
+  /**
+   * Ends the calls that began for another visitor than the current one. If theirs is unknown, only queries may
+   * continue.
+   */
   #endOtherVisitors(calls: _Call[]) {
     const { visitor } = this.#nodes;
     if (visitor.current === undefined) return;
@@ -159,10 +181,12 @@ export class _Lane {
 
   /** Returns the request for a batch. If its calls act for different users, their lines name these. */
   #request(calls: _Call[]): _Request {
-    const mixed = calls.some((c) => c.acting !== calls[0]!.acting), acting = mixed ? undefined : calls[0]!.acting;
+    const mixed = calls.some((c) => c.acting !== calls[0]!.acting),
+      acting = mixed ? undefined : calls[0]!.acting;
     return {
       method: "POST",
-      path: `calls?${this.#kind === "query" ? "read=linearizable&" : ""}${mixed ? "as=lines&" : ""}`, // "read" refuses writes
+      // "read" refuses writes.
+      path: `calls?${this.#kind === "query" ? "read=linearizable&" : ""}${mixed ? "as=lines&" : ""}`,
       head: this.#kind === "write" ? { "Idempotency-Key": `${this.#session}.${this.#serial}` } : {},
       body: calls.map((c) => (c.ended ? "null" : mixed ? lineWithUser(c) : c.line)).join("\n"),
       acting,
@@ -170,13 +194,20 @@ export class _Lane {
     };
   }
 
-  /** Sends a batch to one node, and ends calls as their lines of the response arrive. Returns the problems of the others. */
+  /**
+   * Sends a batch to one node, and ends calls as their lines of the response arrive. Returns the problems of the
+   * others.
+   */
   async #attempt(calls: _Call[], left: _Call[], patience: number): Promise<Map<_Call, _Problem>> {
-    const nodes = this.#nodes, failed = new Map<_Call, _Problem>(), by = Math.max(...left.map((c) => c.by));
+    const nodes = this.#nodes,
+      failed = new Map<_Call, _Problem>(),
+      by = Math.max(...left.map((c) => c.by));
     let sent = false;
     try {
       if (this.#kind === "write" && this.#session === 0) {
-        this.#session = decode(await nodes.text({ method: "POST", path: "session?" }, { node: nodes.current, patience, by })).session;
+        this.#session = decode(
+          await nodes.text({ method: "POST", path: "session?" }, { node: nodes.current, patience, by }),
+        ).session;
         this.#serial = 1;
       }
       this.#endOtherVisitors(left);
@@ -193,7 +224,8 @@ export class _Lane {
       if ([...failed.values()].some((p) => p.status >= 503 && p.code !== "overloaded")) nodes.leave(attempt.node);
     } catch (e: _Value) {
       const problem = e.status ? e : lost(e);
-      for (const c of calls) if (!c.ended && !failed.has(c)) failed.set(c, sent ? problem : { ...problem, happened: false });
+      for (const c of calls)
+        if (!c.ended && !failed.has(c)) failed.set(c, sent ? problem : { ...problem, happened: false });
     }
     return failed;
   }

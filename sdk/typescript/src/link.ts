@@ -67,13 +67,16 @@ export class _Link {
     this.node = node;
     this.#nodes = nodes;
     this.#id = new Promise((opened) => {
-      void this.#receive({ node, patience, by, stop: this.ended.signal, pinned: true }, opened).then((why) => this.#end(why));
+      void this.#receive({ node, patience, by, stop: this.ended.signal, pinned: true }, opened).then((why) =>
+        this.#end(why),
+      );
     });
   }
 
   /** Puts a stream on the link. To take it off, end the item. */
   open(request: _Request, attempt: _Attempt): _Item {
-    const number = ++this.#lastNumber, item = new _Item();
+    const number = ++this.#lastNumber,
+      item = new _Item();
     this.#items.set(number, item);
     item.ended.signal.addEventListener("abort", () => {
       const onNode = this.#items.delete(number) && item.began > 0;
@@ -90,15 +93,21 @@ export class _Link {
     return (this.#nextSync ??= Promise.allSettled([this.#syncInFlight]).then(async () => {
       const path = `sync/${await this.#id}?index=`;
       this.#nextSync = undefined;
-      return (this.#syncInFlight = this.#send({ method: "POST", path: `${path}${this.#syncIndex}&` }, this.ended.signal));
+      return (this.#syncInFlight = this.#send(
+        { method: "POST", path: `${path}${this.#syncIndex}&` },
+        this.ended.signal,
+      ));
     }));
   }
 
   /** Distributes messages to the items. Resolves to the reason why the stream has ended. */
   async #receive(attempt: _Attempt, opened: (id: string) => void): Promise<_Ending> {
-    let id: string | undefined, why: _Ending = "closed";
+    let id: string | undefined,
+      why: _Ending = "closed";
     try {
-      for await (const messages of messagesOf(this.#nodes.request({ method: "GET", path: "stream?", stream: true }, attempt))) {
+      for await (const messages of messagesOf(
+        this.#nodes.request({ method: "GET", path: "stream?", stream: true }, attempt),
+      )) {
         for (const message of messages) {
           if (id !== undefined) this.#deliver(message);
           else if (message.event === "stream") opened((id = encodeURIComponent(decode(message.data!).stream)));
@@ -116,13 +125,15 @@ export class _Link {
   }
 
   #deliver(message: _Message) {
-    const number = Number(message.event), item = this.#items.get(number);
+    const number = Number(message.event),
+      item = this.#items.get(number);
     if (message.data === '[{"kind":"end"}]') {
       if (item) this.#suspectNode();
       this.#items.delete(number);
       item?.end("closed");
     } else if (!item) {
-      if (number > 0) void this.#close(number); // an earlier request to close it may have failed, or overtaken the one to open it
+      // An earlier request to close it may have failed, or overtaken the one to open it.
+      if (number > 0) void this.#close(number);
     } else if (item.full) {
       item.end("closed");
     } else {
@@ -132,8 +143,14 @@ export class _Link {
 
   async #start(id: string, number: number, item: _Item, request: _Request, attempt: _Attempt) {
     if (item.ending) return;
-    if (this.suspect && this.#nodes.current !== this.node) return item.end("closed"); // the items before it have failed here
-    const onLink: _Request = { ...request, method: "POST", path: `${request.path}stream=${id}&item=${number}&`, stream: false };
+    // The items before it have failed here.
+    if (this.suspect && this.#nodes.current !== this.node) return item.end("closed");
+    const onLink: _Request = {
+      ...request,
+      method: "POST",
+      path: `${request.path}stream=${id}&item=${number}&`,
+      stream: false,
+    };
     try {
       await this.#throughBalancer(() => {
         item.began = uptime();
@@ -153,7 +170,8 @@ export class _Link {
     if (this.ended.signal.aborted || this.#closing.has(number)) return;
     const stop = new AbortController();
     this.#closing.set(number, stop);
-    const close = (id: string) => this.#throughBalancer(() => this.#send({ method: "DELETE", path: `stream/${id}/${number}?` }, stop.signal));
+    const close = (id: string) =>
+      this.#throughBalancer(() => this.#send({ method: "DELETE", path: `stream/${id}/${number}?` }, stop.signal));
     await this.#inTurn(close).catch(() => {});
     this.#closing.delete(number);
   }

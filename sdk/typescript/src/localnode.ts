@@ -3,13 +3,16 @@ import { _Child } from "./child.js";
 import { Cluster } from "./cluster.js";
 
 declare global {
-  interface SymbolConstructor { readonly asyncDispose: unique symbol }
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
 }
 
 const _START = 60_000; // milliseconds for a child that waits for no other
 const _SWITCHES = ["insecure", "leaseReads", "observer"]; // the options that take a boolean
 const _DIRECTORIES = ["data", "backupTo"]; // any text would be created
-const _OF_MEMBERS = ["name", "addr", "advertise", "join", "expect", "data", "keyFile"]; // without these, the node is a throwaway one
+// Without these, the node is a throwaway one.
+const _OF_MEMBERS = ["name", "addr", "advertise", "join", "expect", "data", "keyFile"];
 const _OF_THROWAWAYS = { name: "n1", addr: "127.0.0.1:0", expect: 1, logLevel: "error" }; // defaults
 
 /** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case. */
@@ -60,17 +63,21 @@ export class _LocalNode extends Cluster {
   /**
    * Starts `syncsh` from PATH, and resolves once the given script files or built-in objects are deployed.
    *
-   * If the last argument has a name, an address, peers, a data directory or a key, it runs a full member, and calls fail over to
-   * its peers. Otherwise it is a throwaway node on a free port, whose data is deleted when it ends.
+   * If the last argument has a name, an address, peers, a data directory or a key, it runs a full member, and calls
+   * fail over to its peers. Otherwise it is a throwaway node on a free port, whose data is deleted when it ends.
    *
-   * If another process already runs a member with the same data directory and options, it uses that one, and starts its own when
-   * that ends.
+   * If another process already runs a member with the same data directory and options, it uses that one, and starts its
+   * own when that ends.
    */
   static async start(...args: string[] | [...string[], _NodeOptions]): Promise<_LocalNode> {
-    const last = args.at(-1), options = typeof last === "object" ? last : {};
+    const last = args.at(-1),
+      options = typeof last === "object" ? last : {};
     const scripts = (options === last ? args.slice(0, -1) : args) as string[];
-    const { program = "syncsh", startTimeout, keyFile } = options, flags = nodeFlags(options), children: _Child[] = [];
-    if (typeof (startTimeout ?? 0) !== "number") throw new globalThis.TypeError("the option startTimeout must be a number of milliseconds");
+    const { program = "syncsh", startTimeout, keyFile } = options,
+      flags = nodeFlags(options),
+      children: _Child[] = [];
+    if (typeof (startTimeout ?? 0) !== "number")
+      throw new globalThis.TypeError("the option startTimeout must be a number of milliseconds");
     const run = (command: string[], quiet = false) => children[children.push(new _Child(program, command, quiet)) - 1]!;
     try {
       if (flags.length === 0) {
@@ -79,7 +86,9 @@ export class _LocalNode extends Cluster {
         const address = await dev.ready(startTimeout ?? _START, (line) => /^n1 .* (127\.0\.0\.1:\d+) /.exec(line)?.[1]);
         return new _LocalNode(address, address, children, options);
       }
-      let node: _LocalNode | undefined = undefined, members: string[] = [], pid: number | undefined;
+      let node: _LocalNode | undefined = undefined,
+        members: string[] = [],
+        pid: number | undefined;
       const update = () => {
         if (node && pid) node.#pid = pid; // an older binary doesn't report it
         if (keyFile === undefined) node?._learn(members);
@@ -91,8 +100,15 @@ export class _LocalNode extends Cluster {
       });
       let target = members.join();
       if (keyFile !== undefined) {
-        // This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
-        const proxy = run(["web", "--supervised", "--addr=127.0.0.1:0", `--key-file=${keyFile}`, `--connect=${target}`]);
+        // This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the
+        // node.
+        const proxy = run([
+          "web",
+          "--supervised",
+          "--addr=127.0.0.1:0",
+          `--key-file=${keyFile}`,
+          `--connect=${target}`,
+        ]);
         target = await proxy.ready(_START, (line) => JSON.parse(line).target);
       }
       node = new _LocalNode(target, members[0]!, children, options);
@@ -116,9 +132,13 @@ export class _LocalNode extends Cluster {
   }
 }
 
-/** Turns options into flags of `syncsh node`, which rejects those that it doesn't know. Returns none if none are given. */
+/**
+ * Turns options into flags of `syncsh node`, which rejects those that it doesn't know. Returns none if none are given.
+ */
 function nodeFlags(options: _NodeOptions): string[] {
-  const given = Object.entries(options).filter(([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key));
+  const given = Object.entries(options).filter(
+    ([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key),
+  );
   for (const [key, value] of given) {
     if (!fitsFlag(key, value)) {
       const kind = value === null ? "null" : Array.isArray(value) ? "an array" : `of type ${typeof value}`;

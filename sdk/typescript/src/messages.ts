@@ -1,7 +1,11 @@
 // The format of server-sent events.
 
 /** A server-sent event that has an id or data. */
-export interface _Message { event?: string; id?: string; data?: string }
+export interface _Message {
+  event?: string;
+  id?: string;
+  data?: string;
+}
 
 /** Turns the lines of a response into messages. Each step has all that have arrived whole, and at least one. */
 export function messagesOf(response: AsyncGenerator<string, void>): AsyncGenerator<_Message[], void> {

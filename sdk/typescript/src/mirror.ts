@@ -11,10 +11,16 @@ const _CATCH_UP = 250; // milliseconds that a call gives an older mirror, which 
 const _RECHECK = 1000; // between checks of the age: a suspension ages a mirror without advancing timers
 
 /** A mirror's last value, and the error that reading it would throw. */
-export interface _Snapshot<T> { readonly value: T; readonly error: SyncshError | undefined }
+export interface _Snapshot<T> {
+  readonly value: T;
+  readonly error: SyncshError | undefined;
+}
 
 export interface _MirrorOptions {
-  /** Reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null for no limit. */
+  /**
+   * Reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null for no
+   * limit.
+   */
   maxStaleness?: number | null;
 }
 
@@ -22,20 +28,30 @@ export interface _MirrorOptions {
 export function _liveOptions<T extends _MirrorOptions>(options: T | undefined): T | undefined {
   if (options === undefined) return options;
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
-    throw new globalThis.TypeError("a live query takes its query's arguments, then options such as { maxStaleness: 5000 }");
+    throw new globalThis.TypeError(
+      "a live query takes its query's arguments, then options such as { maxStaleness: 5000 }",
+    );
   }
   const unknown = Object.keys(options).find((name) => name !== "maxStaleness" && name !== "returns");
-  if (unknown !== undefined) throw new globalThis.TypeError(`a live query has no option "${unknown}"; it takes { maxStaleness }`);
+  if (unknown !== undefined)
+    throw new globalThis.TypeError(`a live query has no option "${unknown}"; it takes { maxStaleness }`);
   return options;
 }
 
-/** Reports whether a value has a mirror's options and nothing else, as when they are passed in place of an optional argument. */
+/**
+ * Reports whether a value has a mirror's options and nothing else, as when they are passed in place of an optional
+ * argument.
+ */
 export function _looksLikeOptions(value: unknown): boolean {
   return typeof value === "object" && value !== null && "maxStaleness" in value && Object.keys(value).length === 1;
 }
 
 /** What a mirror follows. */
-export interface _Source { object: string; request: _Request; content: _Content }
+export interface _Source {
+  object: string;
+  request: _Request;
+  content: _Content;
+}
 
 /** A live local copy of an object's state, from Cluster.mirror(), or of a query's result, from Cluster.live(). */
 export class _Mirror<T = _Value> {
@@ -65,17 +81,21 @@ export class _Mirror<T = _Value> {
     this.#limit = limit;
     this.#stop = stop;
     const heartbeat = Math.round(Math.max(Math.min(limit / 4, 1000), 100));
-    stop.signal.addEventListener("abort", () => this.#end(new SyncshError({ code: "closed", detail: "the mirror is closed", happened: false, status: 409 })));
+    stop.signal.addEventListener("abort", () =>
+      this.#end(new SyncshError({ code: "closed", detail: "the mirror is closed", happened: false, status: 409 })),
+    );
     this.#receive(streams, { ...request, path: `${request.path}heartbeat=${heartbeat}ms&` }, heartbeat).catch((e) => {
       const detail = `invalid data in ${content.title}: ${e}`;
-      this.#end(e instanceof SyncshError ? e : new SyncshError({ code: "bad_argument", detail, happened: false, status: 502 }));
+      this.#end(
+        e instanceof SyncshError ? e : new SyncshError({ code: "bad_argument", detail, happened: false, status: 502 }),
+      );
     });
   }
 
   /**
    * The state, or the query's result, at one log index. It never changes once returned; don't modify it.
-   * Throws the code "stale" while older than maxStaleness, "not_found" after a drop or a restore, and a query's error while it
-   * raises one.
+   * Throws the code "stale" while older than maxStaleness, "not_found" after a drop or a restore, and a query's error
+   * while it raises one.
    */
   get value(): T {
     if (!this.#isFresh()) throw this.#problem();
@@ -103,11 +123,13 @@ export class _Mirror<T = _Value> {
 
   /**
    * Returns the last value and the error that reading `value` would throw: the same object until either changes.
-   * With subscribe, it is what React's useSyncExternalStore expects. The value is null if a query has only failed so far.
+   * With subscribe, it is what React's useSyncExternalStore expects. The value is null if a query has only failed so
+   * far.
    */
   getSnapshot = (): _Snapshot<T> => {
     if (this.#fresh && !this.#isFresh()) this.#notify(false); // the timer is late
-    const value = this.#content.share(), last = this.#snapshot;
+    const value = this.#content.share(),
+      last = this.#snapshot;
     const stale = last?.error?.code === "stale" ? last.error : undefined;
     const error = this.#fresh ? this.#content.failure : (this.#error ?? stale ?? this.#problem());
     if (!last || !Object.is(last.value, value) || last.error !== error) this.#snapshot = { value, error };
@@ -115,18 +137,20 @@ export class _Mirror<T = _Value> {
   };
 
   /**
-   * Calls `callback` with each new value, and `onError` when it is or becomes stale or ended, or its query fails. After `onError`,
-   * `callback` reports the recovery. Without `onError`, a failed query and an end other than close() are logged. Returns an
-   * unsubscribe function.
+   * Calls `callback` with each new value, and `onError` when it is or becomes stale or ended, or its query fails. After
+   * `onError`, `callback` reports the recovery. Without `onError`, a failed query and an end other than close() are
+   * logged. Returns an unsubscribe function.
    */
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
     let known = this.#fresh ? this.#content.text : undefined; // the result that this listener has
     return this.subscribe(() => {
-      const { value, error } = this.getSnapshot(), { text, failure } = this.#content;
+      const { value, error } = this.getSnapshot(),
+        { text, failure } = this.#content;
       if (error) {
         if (onError || failure) known = undefined;
         if (onError) onError(error);
-        else if (error.code !== "stale" && error.code !== "closed") _warnOnce(`${this.#content.title} has failed: ${error.message}`);
+        else if (error.code !== "stale" && error.code !== "closed")
+          _warnOnce(`${this.#content.title} has failed: ${error.message}`);
       } else if (text === undefined || text !== known) {
         known = text;
         callback(value);
@@ -145,7 +169,9 @@ export class _Mirror<T = _Value> {
 
   /** @internal Resolves to the error that ends it. */
   _ended(): Promise<SyncshError> {
-    return new Promise((resolve) => (this.#error ? resolve(this.#error) : this.#stop.signal.addEventListener("abort", () => resolve(this.#error!))));
+    return new Promise((resolve) =>
+      this.#error ? resolve(this.#error) : this.#stop.signal.addEventListener("abort", () => resolve(this.#error!)),
+    );
   }
 
   /** @internal Resolves once it is loaded and current. A load may take any time while pages arrive. */
@@ -162,10 +188,11 @@ export class _Mirror<T = _Value> {
   }
 
   /**
-   * @internal Ensures that reads reflect a write to an object from now on: waits for it, after which reads throw until it has come.
+   * @internal Ensures that reads reflect a write to an object from now on: waits for it, after which reads throw until
+   * it has come.
    *
-   * A write to the mirrored object waits until `by`, through a failover if necessary. Any other waits only while the mirror keeps up,
-   * and so does every write once one has waited in vain.
+   * A write to the mirrored object waits until `by`, through a failover if necessary. Any other waits only while the
+   * mirror keeps up, and so does every write once one has waited in vain.
    */
   async _require(object: string, index: number, by: number): Promise<void> {
     this.#wanted = Math.max(this.#wanted, index);
@@ -188,11 +215,15 @@ export class _Mirror<T = _Value> {
 
   #problem(): SyncshError {
     const why = this.#content.loaded ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
-    const { title, delay } = this.#content, detail = `${title} ${why}${delay ? `: ${delay}` : ""}`;
+    const { title, delay } = this.#content,
+      detail = `${title} ${why}${delay ? `: ${delay}` : ""}`;
     return this.#error ?? new SyncshError({ code: "stale", detail, happened: false, status: 503 });
   }
 
-  /** Waits for the next message, at most so long. Each write does this for each mirror, which makes sleep() too expensive. */
+  /**
+   * Waits for the next message, at most so long. Each write does this for each mirror, which makes sleep() too
+   * expensive.
+   */
   #progress(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
@@ -228,7 +259,12 @@ export class _Mirror<T = _Value> {
   }
 
   async #receive(streams: _Streams, request: _Request, heartbeat: number) {
-    let present: _Origin | undefined, confirmed = 0, elapsed = 0, slow = false, repeat = false, repeatAfter = 0;
+    let present: _Origin | undefined,
+      confirmed = 0,
+      elapsed = 0,
+      slow = false,
+      repeat = false,
+      repeatAfter = 0;
     let slept = suspended();
     const late = () => uptime() - confirmed > 2 * heartbeat;
     for await (const { records, origin, visitor } of streams.follow(request, "", this.#stop.signal, () => repeat)) {
@@ -243,7 +279,8 @@ export class _Mirror<T = _Value> {
       let changed = false;
       const { delay } = this.#content;
       for (const r of records) {
-        if (r.stream) { // in a load, or in the first progress if there is none
+        if (r.stream) {
+          // in a load, or in the first progress if there is none
           this.#stream = { token: r.stream, origin, synced: 0, syncing: false };
           void this.#sync();
         }
@@ -258,14 +295,16 @@ export class _Mirror<T = _Value> {
           [confirmed, elapsed] = [Math.min(uptime(), confirmed + (r.elapsed - elapsed) * 1.01), r.elapsed];
           this.#current = Math.max(this.#current, confirmed);
           this.#index = Math.max(this.#index, r.index);
-          // The time that a request took to arrive stays in the age, so repeat a slow one: less and less often, in case the
-          // network is always slow. After a quick response, lateness is only a backlog.
-          if (slow && !repeat && late() && elapsed >= repeatAfter) [repeat, repeatAfter] = [true, 2 * repeatAfter + 1000];
+          // The time that a request took to arrive stays in the age, so repeat a slow one: less and less often, in case
+          // the network is always slow. After a quick response, lateness is only a backlog.
+          if (slow && !repeat && late() && elapsed >= repeatAfter)
+            [repeat, repeatAfter] = [true, 2 * repeatAfter + 1000];
         } else if (r.kind === "error") {
           throw new SyncshError(r.problem);
         }
       }
-      if (delay !== this.#content.delay && this.#snapshot?.error?.code === "stale") { // its text has become outdated
+      if (delay !== this.#content.delay && this.#snapshot?.error?.code === "stale") {
+        // its text has become outdated
         this.#snapshot = undefined;
         changed ||= !this.#isFresh();
       }
@@ -279,9 +318,15 @@ export class _Mirror<T = _Value> {
     if (!stream || stream.syncing) return;
     stream.syncing = true;
     // Behind a load balancer, another attempt may reach the right node.
-    for (let failures = 0; failures < 4 && stream === this.#stream && !this.#error && this.#wanted > Math.max(this.#index, stream.synced); ) {
+    for (
+      let failures = 0;
+      failures < 4 && stream === this.#stream && !this.#error && this.#wanted > Math.max(this.#index, stream.synced);
+    ) {
       const index = this.#wanted;
-      await stream.origin.sync(stream.token, index).then(() => (stream.synced = index), () => failures++);
+      await stream.origin.sync(stream.token, index).then(
+        () => (stream.synced = index),
+        () => failures++,
+      );
     }
     stream.syncing = false;
   }

@@ -6,9 +6,11 @@ import { _warnOnce } from "./warnings.js";
 
 export const _TRY = 3000; // milliseconds for one node to respond
 const SPEED = 500; // bytes of a request that need a millisecond more, at worst
-const SILENCE = 4000, SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
+const SILENCE = 4000,
+  SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
 const _NEAR = 50; // a request that takes longer starts a search for a nearer node
-const _SEEK = 5000, _SEEK_MAX = 300_000; // between two searches; it doubles
+const _SEEK = 5000,
+  _SEEK_MAX = 300_000; // between two searches; it doubles
 export const _MISSES = 8; // attempts to reach a stream's node through a load balancer
 
 export interface _Request {
@@ -55,7 +57,10 @@ export class _Nodes {
     const [, scheme, login, nodes] = /^(?:(syncsh|https?):\/\/)?(?:(.*)@)?(.*)$/.exec(target!.trim())!;
     if (login) this.#login = { Authorization: "Basic " + btoa(login) };
     const protocol = scheme === "https" || (login && scheme !== "http") ? "https" : "http";
-    const listed = nodes!.split(",").map((n) => n.trim()).filter((n) => n);
+    const listed = nodes!
+      .split(",")
+      .map((n) => n.trim())
+      .filter((n) => n);
     this.#nodes = listed.map((n) => (/^(https?:|\/)/.test(n) ? n : `${protocol}://${n}`).replace(/\/+$/, ""));
     this.#local = /\/\/(localhost|127\.[\d.]+|\[::1])([:/]|$)/.test(this.#nodes[0] ?? "");
   }
@@ -92,15 +97,24 @@ export class _Nodes {
   }
 
   /**
-   * Picks a random node, if it is ready and about as near as the present one. Otherwise all clients with the same addresses would
-   * subscribe at the first.
+   * Picks a random node, if it is ready and about as near as the present one. Otherwise all clients with the same
+   * addresses would subscribe at the first.
    */
   async spread(patience: number): Promise<string> {
-    const present = this.current, other = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!;
+    const present = this.current,
+      other = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!;
     if (other === present) return present;
-    const end = new AbortController(), { signal } = end, timer = after(patience / 4, () => end.abort());
-    const ready = (node: string) => fetch(`${node}/readyz`, { signal }).then((r) => r.ok, () => false);
-    void ready(present).then(() => sleep(_NEAR / 2, signal)).then(() => end.abort());
+    const end = new AbortController(),
+      { signal } = end,
+      timer = after(patience / 4, () => end.abort());
+    const ready = (node: string) =>
+      fetch(`${node}/readyz`, { signal }).then(
+        (r) => r.ok,
+        () => false,
+      );
+    void ready(present)
+      .then(() => sleep(_NEAR / 2, signal))
+      .then(() => end.abort());
     const near = await ready(other);
     clearTimeout(timer);
     end.abort();
@@ -109,27 +123,35 @@ export class _Nodes {
 
   /** Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one. */
   #seekNearer() {
-    const began = now(), present = this.#nodes[0]!;
+    const began = now(),
+      present = this.#nodes[0]!;
     if (this.#nodes.length === 1 || began < this.#seekAt) return;
     this.#seekAt = began + this.#seekWait;
     this.#seekWait = Math.min(2 * this.#seekWait, _SEEK_MAX);
-    const end = new AbortController(), timer = after(_TRY, () => end.abort());
+    const end = new AbortController(),
+      timer = after(_TRY, () => end.abort());
     const probe = async (node: string) => {
       const { ok } = await fetch(`${node}/readyz`, { signal: end.signal });
       if (node !== present) {
         if (!ok) return;
         await sleep(now() - began + _NEAR / 2, end.signal);
-        if (!end.signal.aborted && this.#nodes[0] === present) this.#nodes.unshift(...this.#nodes.splice(this.#nodes.indexOf(node)));
+        if (!end.signal.aborted && this.#nodes[0] === present)
+          this.#nodes.unshift(...this.#nodes.splice(this.#nodes.indexOf(node)));
       }
       end.abort();
     };
     void Promise.allSettled(this.#nodes.map(probe)).then(() => clearTimeout(timer));
   }
 
-  /** Yields a response as it arrives, in whole lines. Throws a _Problem, and further requests then go to the next node. */
+  /**
+   * Yields a response as it arrives, in whole lines. Throws a _Problem, and further requests then go to the next node.
+   */
   async *request(request: _Request, attempt: _Attempt): AsyncGenerator<string, void> {
     const { method, body = null, acting, stream } = request;
-    const { node, patience, stop } = attempt, end = new AbortController(), decoder = new TextDecoder(), began = now();
+    const { node, patience, stop } = attempt,
+      end = new AbortController(),
+      decoder = new TextDecoder(),
+      began = now();
     let { by } = attempt;
     stop?.addEventListener("abort", () => end.abort(), { signal: end.signal });
     const within = <T>(ms: number, what: Promise<T>) => {
@@ -138,8 +160,10 @@ export class _Nodes {
     };
     // The node times out first, because it knows better what became of a call.
     const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * ((attempt.due ?? by) - now()), 3_600_000), 1));
-    let named = false, renewLease = () => {};
-    let problem: _Problem | undefined, silence = patience + Math.min(patience / 4, 1000);
+    let named = false,
+      renewLease = () => {};
+    let problem: _Problem | undefined,
+      silence = patience + Math.min(patience / 4, 1000);
     try {
       // An older node would ignore the header and run the request as the login, but it rejects the parameter.
       const url = `${node}/v1/${request.path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
@@ -159,11 +183,12 @@ export class _Nodes {
         this.#seekNearer();
       }
       let rest = "";
-      for (const reader = r.ok && r.body?.getReader(); reader; ) {
+      for (const reader = r.ok && r.body?.getReader(); reader;) {
         const { value, done } = await within(silence, reader.read());
         if (done) break;
         renewLease();
-        const text = decoder.decode(value, { stream: true }), whole = text.lastIndexOf("\n") + 1;
+        const text = decoder.decode(value, { stream: true }),
+          whole = text.lastIndexOf("\n") + 1;
         if (whole > 0) yield rest + text.slice(0, whole);
         rest = (whole > 0 ? "" : rest) + text.slice(whole);
       }
@@ -195,19 +220,22 @@ export class _Nodes {
 
   /** Returns the problem that a node's refusal amounts to. */
   #explained({ expects }: _Request, problem: _Problem): _Problem {
-    if (problem.detail.startsWith('unknown option "acting"')) return { ...problem, detail: "acting for a user requires a newer version of syncsh: upgrade the nodes" };
+    if (problem.detail.startsWith('unknown option "acting"'))
+      return { ...problem, detail: "acting for a user requires a newer version of syncsh: upgrade the nodes" };
     // The request was meant for the last visitor that we knew of. A retry decides whether it began for the new one.
-    if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current) return { ...problem, status: 503 };
+    if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current)
+      return { ...problem, status: 503 };
     return problem;
   }
 
   /**
-   * Returns a function that renews a visitor's stream if that is due, and ends it after a logout. The stream's heartbeats call it,
-   * since a background tab's timers may wait for a minute.
+   * Returns a function that renews a visitor's stream if that is due, and ends it after a logout. The stream's
+   * heartbeats call it, since a background tab's timers may wait for a minute.
    */
   #leaseRenewal(header: string | null, acting: string | undefined, node: string, end: AbortController): () => void {
     if (header === null) return () => {};
-    const [seconds, id] = header.split(" "), period = (Number(seconds) * 1000) / 3;
+    const [seconds, id] = header.split(" "),
+      period = (Number(seconds) * 1000) / 3;
     const request: _Request = { method: "POST", path: `sync/${encodeURIComponent(id!)}?index=0&`, acting };
     let due = now() + period;
     const renew = async (): Promise<number> => {
@@ -231,10 +259,15 @@ export class _Nodes {
   }
 
   #headers({ head, acting, expects, signals }: _Request): Record<string, string> {
-    const headers: Record<string, string> = { ...this.#login, Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`, ...head };
+    const headers: Record<string, string> = {
+      ...this.#login,
+      Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`,
+      ...head,
+    };
     const user = acting ?? expects;
     if (acting !== undefined) headers["Syncsh-As"] = encodeURIComponent(acting);
-    if (user !== undefined) headers["If-Acting-For"] = encodeURIComponent(user) || '""'; // a proxy replaces only Syncsh-As
+    // A proxy replaces only Syncsh-As.
+    if (user !== undefined) headers["If-Acting-For"] = encodeURIComponent(user) || '""';
     return headers;
   }
 }

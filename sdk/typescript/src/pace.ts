@@ -1,10 +1,12 @@
-// How much to send, and how late. A call that is in flight at its deadline has an unknown outcome, whereas one that is still waiting
-// fails with no effect.
+// How much to send, and how late. A call that is in flight at its deadline has an unknown outcome, whereas one that is
+// still waiting fails with no effect.
 import { now } from "./time.js";
 
-const _WINDOW_MIN = 64 << 10, _WINDOW_MAX = 32 << 20;
+const _WINDOW_MIN = 64 << 10,
+  _WINDOW_MAX = 32 << 20;
 const _WINDOW_TIME = 1000; // milliseconds' worth of bytes that may be unanswered, besides the network's latency
-const _RESERVE_MAX = 2000, _RESERVE_OVERLOADED = 1000; // see reserve()
+const _RESERVE_MAX = 2000,
+  _RESERVE_OVERLOADED = 1000; // see reserve()
 const _OVERLOAD_LASTS = 5000; // milliseconds after the last refusal
 
 /** What a dispatcher has learned from its batches. */
@@ -21,7 +23,8 @@ export class _Pace {
     this.#latency = Math.min(this.#latency, took);
     const fitting = (size * (this.#latency + Math.min(_WINDOW_TIME, timeout / 4))) / Math.max(took, 1);
     if (fitting >= size) this.window = Math.min(Math.max(this.window, Math.min(fitting, 4 * size)), _WINDOW_MAX);
-    else if (size > _WINDOW_MIN / 2) this.window = Math.max(Math.min(this.window, fitting), _WINDOW_MIN); // a small batch says nothing of the link
+    // A small batch says nothing of the link.
+    else if (size > _WINDOW_MIN / 2) this.window = Math.max(Math.min(this.window, fitting), _WINDOW_MIN);
   }
 
   /** Whether the network does not explain so many milliseconds. Before the first batch, it explains none. */
@@ -39,7 +42,10 @@ export class _Pace {
     this.#overloadedAt = now();
   }
 
-  /** Milliseconds that a call must have left to be worth sending. An overloaded leader would only refuse one that is nearly due. */
+  /**
+   * Milliseconds that a call must have left to be worth sending. An overloaded leader would only refuse one that is
+   * nearly due.
+   */
   reserve(timeout: number): number {
     const least = now() - this.#overloadedAt < _OVERLOAD_LASTS ? _RESERVE_OVERLOADED : 0;
     return Math.min(Math.max(1.5 * this.#took, least), _RESERVE_MAX, timeout / 2);

@@ -13,7 +13,7 @@ export function allPages(cluster: Cluster, object: string, what: _Entries, curso
   if (what === "positions" && cursor === 0) cursor = 1; // it has no value, so the first page would look like the last
   return (async () => {
     const all: _Value[] = [];
-    for (let limit = _PAGE; ; ) {
+    for (let limit = _PAGE; ;) {
       let page: _Value[];
       try {
         page = Array.from(await cluster.query(object, method, [limit, cursor]));

@@ -68,17 +68,28 @@ function mayHaveHappened(e: unknown): boolean {
 }
 
 interface _Lease {
-  /** Aborts `lost` if the lease has ended by the clock, which a blocked event loop would hide. Returns the milliseconds left. */
+  /**
+   * Aborts `lost` if the lease has ended by the clock, which a blocked event loop would hide. Returns the milliseconds
+   * left.
+   */
   check(): number;
   stop(): void;
 }
 
 /**
- * Calls renew four times per ttl, counted from when the last successful request was sent: the cluster counts from later.
- * Aborts `lost` when it returns false, or has not succeeded in time. method names its call in warnings.
+ * Calls renew four times per ttl, counted from when the last successful request was sent: the cluster counts from
+ * later. Aborts `lost` when it returns false, or has not succeeded in time. method names its call in warnings.
  */
-function keep(sent: number, ttl: number, lost: AbortController, name: string, method: string, renew: (timeout: number) => Promise<boolean>): _Lease {
-  const ended = new AbortController(), ms = ttl * 1000;
+function keep(
+  sent: number,
+  ttl: number,
+  lost: AbortController,
+  name: string,
+  method: string,
+  renew: (timeout: number) => Promise<boolean>,
+): _Lease {
+  const ended = new AbortController(),
+    ms = ttl * 1000;
   const stop = () => {
     ended.abort();
     clearTimeout(timer);
@@ -94,10 +105,11 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, me
   };
   let timer = after(left(), lose);
   void (async () => {
-    for (let due = sent + ms / 4; ; ) {
+    for (let due = sent + ms / 4; ;) {
       await sleep(due - now(), ended.signal);
       if (check() <= 0 || ended.signal.aborted) return;
-      const began = now(), kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
+      const began = now(),
+        kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
       if (check() <= 0 || ended.signal.aborted) return;
       if (kept === false) return lose();
       due = kept ? began + ms / 4 : now() + ms / 20;
@@ -110,11 +122,25 @@ function keep(sent: number, ttl: number, lost: AbortController, name: string, me
 }
 
 /** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
-export async function holdLock<T>(cluster: Cluster, object: string, name: string, work: (lock: HeldLock) => T, options: HoldOptions = {}): Promise<Awaited<T>> {
-  if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options"); // before it waits in line
-  if (isGenerator(work)) throw new globalThis.TypeError("hold can't take a generator function, whose body would run without the lock");
-  const { owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`, ttl = 10, wait = Infinity, signal } = options;
-  if (globalThis.Number.isNaN(wait * 1000)) throw new globalThis.RangeError("hold: wait must be a number of seconds"); // it would retry without a pause
+export async function holdLock<T>(
+  cluster: Cluster,
+  object: string,
+  name: string,
+  work: (lock: HeldLock) => T,
+  options: HoldOptions = {},
+): Promise<Awaited<T>> {
+  // Check this before waiting in line.
+  if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options");
+  if (isGenerator(work))
+    throw new globalThis.TypeError("hold can't take a generator function, whose body would run without the lock");
+  const {
+    owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`,
+    ttl = 10,
+    wait = Infinity,
+    signal,
+  } = options;
+  // With NaN, it would retry without a pause.
+  if (globalThis.Number.isNaN(wait * 1000)) throw new globalThis.RangeError("hold: wait must be a number of seconds");
   const patience = Math.max(ttl, 5); // for how long a place in line is kept
   const promising = (value: unknown) => value === null || value === owner;
   const line: _Wait = {
@@ -127,10 +153,14 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
     connected: false,
     signal,
   };
-  let sent = 0, holder: string | null = null, token: number | null = null;
+  let sent = 0,
+    holder: string | null = null,
+    token: number | null = null;
   let claimed = false; // the cluster may have granted the lock or a place in line
-  const release = () => cluster._call("write", [object, "release", name, owner, token], 1, ttl * 1000)
-    .catch((e) => _warnOfRefusal(`${object}:release`, e, "the lock stays taken until it expires"));
+  const release = () =>
+    cluster
+      ._call("write", [object, "release", name, owner, token], 1, ttl * 1000)
+      .catch((e) => _warnOfRefusal(`${object}:release`, e, "the lock stays taken until it expires"));
 
   /** Returns a token that was confirmed recently, or null. Repeating the call renews the lock. */
   async function acquire(): Promise<number | null> {
@@ -155,16 +185,36 @@ export async function holdLock<T>(cluster: Cluster, object: string, name: string
   }
   if (token === null) {
     signal?.throwIfAborted();
-    throw new SyncshError({ code: "locked", detail: `${name} is held by ${holder}`, happened: false, status: 409, value: holder });
+    throw new SyncshError({
+      code: "locked",
+      detail: `${name} is held by ${holder}`,
+      happened: false,
+      status: 409,
+      value: holder,
+    });
   }
 
-  const lost = new AbortController(), abort = () => lost.abort(signal?.reason);
-  const lease = keep(sent, ttl, lost, name, `${object}:prolong`, async (timeout) => (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token);
+  const lost = new AbortController(),
+    abort = () => lost.abort(signal?.reason);
+  const lease = keep(
+    sent,
+    ttl,
+    lost,
+    name,
+    `${object}:prolong`,
+    async (timeout) =>
+      (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token,
+  );
   signal?.addEventListener("abort", abort);
   let result: Awaited<T>;
   try {
     signal?.throwIfAborted();
-    result = await work({ token, get signal() { return (lease.check(), lost.signal); } });
+    result = await work({
+      token,
+      get signal() {
+        return (lease.check(), lost.signal);
+      },
+    });
   } catch (e) {
     throw e instanceof Error && e.name === "AbortError" && lost.signal.aborted ? lost.signal.reason : e;
   } finally {
@@ -196,7 +246,15 @@ class _Reserver<T> {
 
   constructor(cluster: Cluster, object: string, seconds: number, signal: AbortSignal | undefined) {
     this.#cluster = cluster;
-    this.#wait = { path: [object, "ready_count"], promising: (count) => !!count, topic: "ready", interval: 5000, by: Infinity, connected: false, signal };
+    this.#wait = {
+      path: [object, "ready_count"],
+      promising: (count) => !!count,
+      topic: "ready",
+      interval: 5000,
+      by: Infinity,
+      connected: false,
+      signal,
+    };
     this.#object = object;
     this.#seconds = seconds;
   }
@@ -209,13 +267,18 @@ class _Reserver<T> {
       const job = await until(this.#cluster, this.#wait, () => this.#attempt());
       return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
     } finally {
-      if (this.#claimed && !this.#older) await this.#reserve(this.#seconds * 1000).then((job) => job && this.#giveBack(job), () => {});
+      if (this.#claimed && !this.#older)
+        await this.#reserve(this.#seconds * 1000).then(
+          (job) => job && this.#giveBack(job),
+          () => {},
+        );
     }
   }
 
   /** Returns a job whose reservation was confirmed recently, or null. */
   async #attempt(): Promise<_Job<T> | null> {
-    if (this.#idle && (await this.#cluster.query(this.#object, "empty", []))) return null; // an idle consumer writes nothing
+    // An idle consumer writes nothing.
+    if (this.#idle && (await this.#cluster.query(this.#object, "empty", []))) return null;
     while (!this.#wait.signal?.aborted) {
       let job;
       this.#idle = false;
@@ -223,7 +286,8 @@ class _Reserver<T> {
         job = await this.#reserve(Infinity);
       } catch (e) {
         this.#claimed ||= mayHaveHappened(e);
-        if (e instanceof SyncshError && e.code === "happened") continue; // the response was lost, and was too large for the cluster to keep
+        // The response was lost, and was too large for the cluster to keep.
+        if (e instanceof SyncshError && e.code === "happened") continue;
         if (this.#older || !olderQueue(e)) throw e;
         this.#older = true;
         continue;
@@ -240,52 +304,89 @@ class _Reserver<T> {
   }
 
   async #reserve(timeout: number): Promise<_Job<T> | null> {
-    const sent = now(), call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
+    const sent = now(),
+      call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
     const job = await this.#cluster._call("write", [this.#object, ...call, this.#seconds], 1, timeout);
     return job && { ...job, sent };
   }
 
   /** Returns a job that no code has seen, without using up one of its tries. If that fails, its reservation expires. */
   async #giveBack(job: _Job<T>): Promise<null> {
-    const call = (method: string, arg: number) => this.#cluster._call("write", [this.#object, method, arg], 1, this.#seconds * 1000);
+    const call = (method: string, arg: number) =>
+      this.#cluster._call("write", [this.#object, method, arg], 1, this.#seconds * 1000);
     await call("release", job.receipt)
-      .catch((e) => olderQueue(e) && call("fail", job.receipt).then(() => call("revive", job.id))) // if that was its last try
+      // It has to be revived if that was its last try.
+      .catch((e) => olderQueue(e) && call("fail", job.receipt).then(() => call("revive", job.id)))
       .catch(() => {});
     return null;
   }
 }
 
 /** Passes the jobs of a queue to `work`, one at a time. The generated class has it as a method, consume. */
-export async function consumeQueue<T>(cluster: Cluster, object: string, work: (job: ReservedJob<T>) => unknown, options: ConsumeOptions = {}): Promise<void> {
-  if (typeof work !== "function") throw new globalThis.TypeError("consume takes a function, then options"); // every job would fail
-  if (isGenerator(work)) throw new globalThis.TypeError("consume can't take a generator function: it would acknowledge each job without running the body");
+export async function consumeQueue<T>(
+  cluster: Cluster,
+  object: string,
+  work: (job: ReservedJob<T>) => unknown,
+  options: ConsumeOptions = {},
+): Promise<void> {
+  // Otherwise every job would fail.
+  if (typeof work !== "function") throw new globalThis.TypeError("consume takes a function, then options");
+  if (isGenerator(work))
+    throw new globalThis.TypeError(
+      "consume can't take a generator function: it would acknowledge each job without running the body",
+    );
   const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
-  for (let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved; (reserved = await reserver.take()); ) {
-    const { sent, ...fields } = reserved, { id, receipt } = fields, lost = new AbortController();
-    const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) => cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout));
+  for (
+    let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved;
+    (reserved = await reserver.take());
+  ) {
+    const { sent, ...fields } = reserved,
+      { id, receipt } = fields,
+      lost = new AbortController();
+    const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) =>
+      cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout),
+    );
     let settled: Promise<void> | undefined;
     let settledBy: string | undefined;
     let failing = false; // job.fail() was called, even if its delay was invalid
-    /** Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered again. */
+    /**
+     * Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered
+     * again.
+     */
     const settle = (method: string, ...args: number[]) => {
       lease.stop();
       settledBy ??= method;
-      const failed = (e: unknown) => _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
+      const failed = (e: unknown) =>
+        _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
       const responded = (valid: unknown) => {
         if (valid !== false) return;
         lost.abort(lockLost(`the reservation of job ${id} has ended`));
-        _warnOnce(`${object}:${method} came after the job's reservation had ended, so it has no effect; the job may be delivered again`);
+        _warnOnce(
+          `${object}:${method} came after the job's reservation had ended, so it has no effect; ` +
+            "the job may be delivered again",
+        );
       };
-      return (settled ??= cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check()).then(responded, failed));
+      return (settled ??= cluster
+        ._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check())
+        .then(responded, failed));
     };
     const fail = async (given?: number) => {
       const after = given === undefined ? delay : given;
       failing = true;
       if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
-      if (settledBy === "ack") _warnOnce("job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler");
+      if (settledBy === "ack")
+        _warnOnce(
+          "job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler",
+        );
       await settle("fail", after);
     };
-    const job: ReservedJob<T> = { ...fields, fail, get signal() { return (lease.check(), lost.signal); } };
+    const job: ReservedJob<T> = {
+      ...fields,
+      fail,
+      get signal() {
+        return (lease.check(), lost.signal);
+      },
+    };
     try {
       await work(job);
     } catch (error) {
@@ -299,9 +400,15 @@ export async function consumeQueue<T>(cluster: Cluster, object: string, work: (j
   }
 }
 
-/** Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages, so those are not reported. */
+/**
+ * Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages,
+ * so those are not reported.
+ */
 function _warnOfRefusal(call: string, error: unknown, consequence: string) {
-  if (error instanceof SyncshError && ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)) {
+  if (
+    error instanceof SyncshError &&
+    ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)
+  ) {
     _warnOnce(`${call} failed, so ${consequence}: ${error.message}`);
   }
 }

@@ -4,15 +4,18 @@ import { sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 import { type _Visitor, _otherVisitor } from "./visitor.js";
 
-// Milliseconds between attempts to open a mirror: during an outage, at most while the login is refused, and while somebody else is
-// logged in, which makes each attempt a whole load.
-const _REOPEN = 1000, _REOPEN_REFUSED = 5000, _REOPEN_OTHER = 30_000;
+// Milliseconds between attempts to open a mirror: during an outage, at most while the login is refused, and while
+// somebody else is logged in, which makes each attempt a whole load.
+const _REOPEN = 1000,
+  _REOPEN_REFUSED = 5000,
+  _REOPEN_OTHER = 30_000;
 
 /**
- * A mirror that is open only while it has subscribers, from Cluster.store(). Its three functions are for useSyncExternalStore.
+ * A mirror that is open only while it has subscribers, from Cluster.store(). Its three functions are for
+ * useSyncExternalStore.
  *
- * Until its last subscriber leaves, it stays with the first visitor for whom it has loaded. While they are not logged in, it has the
- * initial value and an error.
+ * Until its last subscriber leaves, it stays with the first visitor for whom it has loaded. While they are not logged
+ * in, it has the initial value and an error.
  */
 export class _Store<T> {
   #open: () => Promise<_Mirror<T>>;
@@ -51,9 +54,12 @@ export class _Store<T> {
 
   async #follow(stop: AbortSignal) {
     let owner: string | undefined;
-    for (let refusals = 0; !stop.aborted; ) {
-      const mirror = await this.#open().catch((error) => (error instanceof SyncshError ? error : Promise.reject(error)));
-      let error: SyncshError, pause = _REOPEN;
+    for (let refusals = 0; !stop.aborted;) {
+      const mirror = await this.#open().catch((error) =>
+        error instanceof SyncshError ? error : Promise.reject(error),
+      );
+      let error: SyncshError,
+        pause = _REOPEN;
       if (mirror instanceof SyncshError) {
         error = mirror;
       } else if (stop.aborted || (owner ??= mirror._visitor) !== mirror._visitor) {

@@ -15,14 +15,19 @@ export interface _Origin {
 }
 
 /** The records of whole messages, possibly none, and the visitor that a proxy has opened the stream for. */
-export interface _Records { records: _Value[]; origin: _Origin; visitor: string | undefined }
+export interface _Records {
+  records: _Value[];
+  origin: _Origin;
+  visitor: string | undefined;
+}
 
 /** Opens streams, on a shared connection where the node allows that. */
 export class _Streams {
   #nodes: _Nodes;
   #timeout: number;
   #picking: Promise<string> | undefined;
-  #links = new Map<string, _Link>(); // by node; there are several only after a node has failed some items and kept others
+  // By node; there are several only after a node has failed some items and kept others.
+  #links = new Map<string, _Link>();
 
   constructor(nodes: _Nodes, timeout: number) {
     this.#nodes = nodes;
@@ -30,12 +35,20 @@ export class _Streams {
   }
 
   /**
-   * Follows a stream from the id `last` until `stop` aborts. Once begun, it outlasts outages, but not a change of the visitor.
-   * After each yield, `reconnect` says whether to replace the request.
+   * Follows a stream from the id `last` until `stop` aborts. Once begun, it outlasts outages, but not a change of the
+   * visitor. After each yield, `reconnect` says whether to replace the request.
    */
-  async *follow(request: _Request, last: string, stop: AbortSignal, reconnect = () => false): AsyncGenerator<_Records, void> {
-    let patience = this.#nodes.firstTry(this.#timeout), by = now() + this.#timeout;
-    const { visitor } = this.#nodes, began = now(), follows = request.acting === undefined;
+  async *follow(
+    request: _Request,
+    last: string,
+    stop: AbortSignal,
+    reconnect = () => false,
+  ): AsyncGenerator<_Records, void> {
+    let patience = this.#nodes.firstTry(this.#timeout),
+      by = now() + this.#timeout;
+    const { visitor } = this.#nodes,
+      began = now(),
+      follows = request.acting === undefined;
     let owner: string | undefined; // the visitor who has received records
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {
       const spreads = this.#nodes.spreads && /^(mirror|live)\//.test(request.path) && this.#linked() === undefined;
@@ -78,11 +91,17 @@ export class _Streams {
   }
 
   /** Yields the messages of one attempt. Throws a _Problem. */
-  async *#read(request: _Request, attempt: _Attempt & { stop: AbortSignal }): AsyncGenerator<[_Message[], _Origin], void> {
-    const { stop } = attempt, link = this.#linkFor(attempt), item = link.open(request, attempt), close = () => item.end("closed");
+  async *#read(
+    request: _Request,
+    attempt: _Attempt & { stop: AbortSignal },
+  ): AsyncGenerator<[_Message[], _Origin], void> {
+    const { stop } = attempt,
+      link = this.#linkFor(attempt),
+      item = link.open(request, attempt),
+      close = () => item.end("closed");
     stop.addEventListener("abort", close);
     try {
-      for (let origin, messages; (messages = await item.take()).length > 0 && !stop.aborted; ) {
+      for (let origin, messages; (messages = await item.take()).length > 0 && !stop.aborted;) {
         origin ??= { began: item.began, sync: (_: string, index: number) => link.sync(index) };
         yield [messages, origin];
       }
@@ -94,7 +113,10 @@ export class _Streams {
     if (item.ending !== "unshared") throw item.ending;
 
     const sync = (token: string, index: number) =>
-      this.#nodes.text({ method: "POST", path: `sync/${token}?index=${index}&` }, { ...attempt, patience: _TRY, by: now() + _TRY, pinned: true });
+      this.#nodes.text(
+        { method: "POST", path: `sync/${token}?index=${index}&` },
+        { ...attempt, patience: _TRY, by: now() + _TRY, pinned: true },
+      );
     const origin = { began: uptime(), sync };
     for await (const messages of messagesOf(this.#nodes.request(request, attempt))) yield [messages, origin];
   }

@@ -1,4 +1,5 @@
-// What generated classes import from the package. Users keep such files across releases, so no name may be removed or changed.
+// What generated classes import from the package. Users keep such files across releases, so no name may be removed or
+// changed.
 export type { Cluster } from "./cluster.js";
 export type { _Mirror, _MirrorOptions } from "./mirror.js";
 export type { ConsumeOptions, HeldLock, HoldOptions, ReservedJob } from "./recipes.js";

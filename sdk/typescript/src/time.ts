@@ -5,15 +5,17 @@ export function now(): number {
 }
 
 const _JUMP = 100; // the least gain of the wall clock on the monotonic one that counts as a suspension
-let _wallLead = Date.now() - now(), _suspended = 0;
+let _wallLead = Date.now() - now(),
+  _suspended = 0;
 
 /**
- * Milliseconds for which this host has been suspended. The monotonic clock stops meanwhile, and only the wall clock shows it.
- * Setting that clock forward looks the same.
+ * Milliseconds for which this host has been suspended. The monotonic clock stops meanwhile, and only the wall clock
+ * shows it. Setting that clock forward looks the same.
  */
 export function suspended(): number {
   let lead = Date.now() - now();
-  if (Math.abs(lead - _wallLead) > _JUMP) lead = Date.now() - now(); // the thread may have paused between the two readings
+  // The thread may have paused between the two readings.
+  if (Math.abs(lead - _wallLead) > _JUMP) lead = Date.now() - now();
   if (lead - _wallLead > _JUMP) _suspended += lead - _wallLead;
   _wallLead = lead;
   return _suspended;

@@ -6,7 +6,8 @@ export class _Tree {
   #root: _Value[];
   #depth: number;
   #private = new globalThis.WeakSet<object>(); // tables that no reader has
-  #numbered = new globalThis.WeakSet<object>(); // tables that were Maps with the keys 1 to n, and so never become arrays
+  // Tables that were Maps with the keys 1 to n, and so never become arrays.
+  #numbered = new globalThis.WeakSet<object>();
 
   /** depth: how many keys of a record's path lead to the value. */
   constructor(value: _Value, depth: number) {
@@ -23,7 +24,8 @@ export class _Tree {
   load(page: { path: _Value[]; keys?: _Value[]; values: _Value[] }) {
     const path = [1, ...page.path.slice(this.#depth)];
     let table = this.#reach(path);
-    if (page.keys?.some((key) => typeof key !== "string") && !(table instanceof Map)) table = this.#replace(path, mapOf(table));
+    if (page.keys?.some((key) => typeof key !== "string") && !(table instanceof Map))
+      table = this.#replace(path, mapOf(table));
     page.values.forEach((value, i) => (page.keys ? put(table, page.keys[i], value) : table.push(value)));
   }
 
@@ -32,7 +34,8 @@ export class _Tree {
     // The Maps that may take another form after the call. Within one, a list may have holes.
     const reshaped = new Map<object, { path: _Value[]; wasList: boolean }>();
     for (const { path: whole, value = null, more } of changes) {
-      const path = [1, ...whole.slice(this.#depth)], key = path.pop();
+      const path = [1, ...whole.slice(this.#depth)],
+        key = path.pop();
       let table = this.#reach(path);
       if (path.length === 0) {
         this.#root = [value];
@@ -40,21 +43,29 @@ export class _Tree {
         if (!fits(table, key, value)) {
           const wasList = Array.isArray(table);
           reshaped.set((table = this.#replace(path, mapOf(table))), { path, wasList });
-        } else if (table instanceof Map && (get(table, key) === undefined) !== (value === null) && !reshaped.has(table)) {
+        } else if (
+          table instanceof Map &&
+          (get(table, key) === undefined) !== (value === null) &&
+          !reshaped.has(table)
+        ) {
           if (!this.#numbered.has(table) && isSequence(table)) this.#numbered.add(table);
           reshaped.set(table, { path, wasList: false });
         }
         put(table, key, value);
       }
       if (more) continue;
-      for (const [map, { path, wasList }] of reshaped) if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, wasList);
+      for (const [map, { path, wasList }] of reshaped)
+        if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, wasList);
       reshaped.clear();
     }
   }
 
   #reshape(path: _Value[], map: Map<_Value, _Value>, wasList: boolean) {
     if (!this.#numbered.has(map) && (map.size > 0 ? isSequence(map) : wasList)) {
-      this.#replace(path, Array.from({ length: map.size }, (_, i) => map.get(i + 1)));
+      this.#replace(
+        path,
+        Array.from({ length: map.size }, (_, i) => map.get(i + 1)),
+      );
       return;
     }
     for (const key of map.keys()) if (typeof key !== "string") return;
@@ -80,7 +91,8 @@ export class _Tree {
   }
 
   #replace(path: _Value[], table: object): _Value {
-    const parent = this.#reach(path.slice(0, -1)), key = path.at(-1);
+    const parent = this.#reach(path.slice(0, -1)),
+      key = path.at(-1);
     if (this.#numbered.has(get(parent, key))) this.#numbered.add(table);
     put(parent, key, table);
     this.#private.add(table);
@@ -121,14 +133,21 @@ function put(table: _Value, key: _Value, value: _Value) {
 /** A Map compares byte strings by identity. */
 function sameKey(map: Map<_Value, _Value>, key: _Value): _Value {
   if (!(key instanceof Uint8Array)) return key;
-  for (const k of map.keys()) if (k instanceof Uint8Array && k.length === key.length && k.every((b, i) => b === key[i])) return k;
+  for (const k of map.keys())
+    if (k instanceof Uint8Array && k.length === key.length && k.every((b, i) => b === key[i])) return k;
   return key;
 }
 
 function mapOf(table: _Value): Map<_Value, _Value> {
-  return new Map<_Value, _Value>(Array.isArray(table) ? table.map((value, i) => [i + 1, value]) : Object.entries(table));
+  return new Map<_Value, _Value>(
+    Array.isArray(table) ? table.map((value, i) => [i + 1, value]) : Object.entries(table),
+  );
 }
 
 function isSequence(map: Map<_Value, _Value>): boolean {
-  return map.has(map.size) && !map.has(map.size + 1) && [...map.keys()].every((key) => Number.isInteger(key) && key > 0 && key <= map.size);
+  return (
+    map.has(map.size) &&
+    !map.has(map.size + 1) &&
+    [...map.keys()].every((key) => Number.isInteger(key) && key > 0 && key <= map.size)
+  );
 }

@@ -31,7 +31,15 @@ export class SyncshError extends Error {
   }
 }
 
-export interface _Problem { code: string; detail: string; happened: boolean | null; status: number; value?: _Value; index?: number; traceback?: string }
+export interface _Problem {
+  code: string;
+  detail: string;
+  happened: boolean | null;
+  status: number;
+  value?: _Value;
+  index?: number;
+  traceback?: string;
+}
 
 /** The error in a response, which may come from a proxy instead of a node. */
 export function problemOf(status: number, text: string): _Problem {
@@ -45,7 +53,12 @@ export function problemOf(status: number, text: string): _Problem {
   if (status >= 500 || status === 408) return { code: "timeout", detail, happened: null, status: 504 };
   if (status === 429) return { code: "overloaded", detail, happened: false, status: 503 };
   if (status === 413) detail += ": raise its limit for request bodies (nginx: client_max_body_size)";
-  return { code: { 401: "login", 403: "denied", 404: "not_found" }[status] ?? "bad_argument", detail, happened: false, status };
+  return {
+    code: { 401: "login", 403: "denied", 404: "not_found" }[status] ?? "bad_argument",
+    detail,
+    happened: false,
+    status,
+  };
 }
 
 export function lost(why: _Value): _Problem {
@@ -94,16 +107,21 @@ export function encode(v: _Value): string {
   }
   if (Array.isArray(v)) return `[${Array.from(v, encode).join()}]`;
   const type = Object.prototype.toString.call(v).slice(8, -1);
-  if (type === "Uint8Array") return `{"$bytes":"${btoa(Array.from(v, (b: number) => String.fromCharCode(b)).join(""))}"}`;
+  if (type === "Uint8Array")
+    return `{"$bytes":"${btoa(Array.from(v, (b: number) => String.fromCharCode(b)).join(""))}"}`;
   if (type === "Map") {
-    if (stringKeys([...v])) reject("a Map with only string keys would come back as an object: use Object.fromEntries(map)");
-    for (const key of v.keys()) if (isText(key)) reject("a key that is valid UTF-8 would come back as a string: decode it");
+    if (stringKeys([...v]))
+      reject("a Map with only string keys would come back as an object: use Object.fromEntries(map)");
+    for (const key of v.keys())
+      if (isText(key)) reject("a key that is valid UTF-8 would come back as a string: decode it");
     return `{"$map":${encode([...v])}}`;
   }
   const prototype = Object.getPrototypeOf(v);
   if (type !== "Object" || (prototype && Object.getPrototypeOf(prototype))) {
     const advice = { Set: "[...set]", Date: "date.getTime()", BigInt: "String(n)", Object: "{ ...object }" }[type];
-    reject(`a ${v.constructor?.name ?? type} has no equivalent in Lua: send ${advice ?? "an array, object, string or number"}`);
+    reject(
+      `a ${v.constructor?.name ?? type} has no equivalent in Lua: send ${advice ?? "an array, object, string or number"}`,
+    );
   }
   const entries = Object.entries(v).filter(([, x]) => x !== undefined);
   if (entries.length === 1 && Object.hasOwn(FORMS, entries[0]![0])) return `{"$map":${encode(entries)}}`;

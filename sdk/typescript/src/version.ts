@@ -6,6 +6,8 @@ export const version: string = "0.0.0"; // set when the package is built
 export function requireVersion(major: number, minor: number) {
   const [ownMajor = 0, ownMinor = 0] = version.split(".").map(Number);
   if (ownMajor < major || (ownMajor === major && ownMinor < minor)) {
-    throw new Error(`the generated client requires the package syncsh ${major}.${minor} or later, but ${version} is installed`);
+    throw new Error(
+      `the generated client requires the package syncsh ${major}.${minor} or later, but ${version} is installed`,
+    );
   }
 }

@@ -1,4 +1,5 @@
-// Whom a page's requests act for. Its browser attaches whichever credentials are current, so a retry could run as the next visitor.
+// Whom a page's requests act for. Its browser attaches whichever credentials are current, so a retry could run as the
+// next visitor.
 import { now } from "./time.js";
 import type { _Problem } from "./values.js";
 
@@ -7,10 +8,18 @@ const _VISITORS_KEPT = 16;
 
 /** The error of a call or stream whose visitor has left. */
 export function _otherVisitor(): _Problem {
-  return { code: "denied", detail: "this began for another user than the one who is logged in now", happened: false, status: 403 };
+  return {
+    code: "denied",
+    detail: "this began for another user than the one who is logged in now",
+    happened: false,
+    status: 403,
+  };
 }
 
-/** The names that a proxy has given this client's requests, as the responses report them. Without such a proxy there are none. */
+/**
+ * The names that a proxy has given this client's requests, as the responses report them. Without such a proxy there are
+ * none.
+ */
 export class _Visitor {
   #history: { name: string; from: number }[] = []; // from: what began at this time or later is for that name
   #confirmedAt = -Infinity; // when the latest request with a known name was sent
@@ -39,9 +48,11 @@ export class _Visitor {
     this.#confirmedAt = sent;
     const previous = this.current;
     if (name === previous) return;
-    // The request also speaks for the call that caused it, which began a little earlier. After a change, that requires both no
-    // delay and no failure in between. For the first name either is enough, because nothing suggests a change.
-    const prompt = sent - _PROMPT, from = previous === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
+    // The request also speaks for the call that caused it, which began a little earlier. After a change, that requires
+    // both no delay and no failure in between. For the first name either is enough, because nothing suggests a change.
+    const prompt = sent - _PROMPT,
+      from =
+        previous === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
     this.#history = [...this.#history.slice(1 - _VISITORS_KEPT), { name, from }];
     if (previous === undefined) return;
     for (const controller of [...this.#dependents]) controller.abort(new Error("the user has changed"));

@@ -23,9 +23,12 @@ export interface _Wait {
   signal: AbortSignal | undefined;
 }
 
-/** Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted. */
+/**
+ * Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted.
+ */
 export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T | null>): Promise<T | null> {
-  let wake = new AbortController(), listening: AbortController | undefined;
+  let wake = new AbortController(),
+    listening: AbortController | undefined;
   const nudge = () => wake.abort();
   const startListening = () => {
     const stop = (listening = new AbortController());
@@ -44,12 +47,16 @@ export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T
           wait.connected = true;
           if (result !== null || now() >= wait.by) return result;
         } catch (e) {
-          const transient = e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
+          const transient =
+            e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
           if (!transient || !wait.connected || now() >= wait.by) throw e;
           continue;
         }
         if (!listening) startListening();
-        await sleep(Math.min(wait.interval, wait.fallback === "polling" ? _POLL : Infinity, wait.by - now()), wake.signal);
+        await sleep(
+          Math.min(wait.interval, wait.fallback === "polling" ? _POLL : Infinity, wait.by - now()),
+          wake.signal,
+        );
       }
       return null;
     } finally {

@@ -3,18 +3,38 @@ import type { _Records } from "./streams.js";
 import { type _Value, encode } from "./values.js";
 
 /** An update of a watch. A "picture" is the whole value. `more` is set if the same call made further changes. */
-export interface Change { kind: "picture" | "change" | "removed"; index: number; object: string; path: _Value[]; value?: _Value; more?: boolean }
+export interface Change {
+  kind: "picture" | "change" | "removed";
+  index: number;
+  object: string;
+  path: _Value[];
+  value?: _Value;
+  more?: boolean;
+}
 
 /** An event that a method published with emit(). */
-export interface Emitted { kind: "event"; number: number; index: number; object: string; topic: string; values: _Value[] }
+export interface Emitted {
+  kind: "event";
+  number: number;
+  index: number;
+  object: string;
+  topic: string;
+  values: _Value[];
+}
 
 export function urlPath(object: string, path: _Value[]): string {
   const keys = path.map((key) => encode(key).replaceAll("/", "\\u002f")); // proxies decode %2F
   return [object, ...keys].map(encodeURIComponent).join("/");
 }
 
-/** Yields the records of a stream, starting with those of `first` if it was read ahead. Its return() also ends a wait. */
-export function updates<T>(stream: AsyncGenerator<_Records, void>, stop: AbortController, first?: Promise<_Value>): AsyncGenerator<T, void> {
+/**
+ * Yields the records of a stream, starting with those of `first` if it was read ahead. Its return() also ends a wait.
+ */
+export function updates<T>(
+  stream: AsyncGenerator<_Records, void>,
+  stop: AbortController,
+  first?: Promise<_Value>,
+): AsyncGenerator<T, void> {
   const steps = (async function* () {
     try {
       yield* (await first)?.value?.records ?? [];

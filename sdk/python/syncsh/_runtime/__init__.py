@@ -1,4 +1,6 @@
-"""The runtime of the Python client. The package has these modules, and a self-contained client joins them into one file.
+"""The runtime of the Python client.
+
+The package has these modules, and a self-contained client joins them into one file.
 
 There they share one namespace, with each other and with the classes of the user's objects.
 A top-level name starts with an underscore, and a capitalized built-in may be used only if

@@ -22,7 +22,10 @@ _OVERHEAD = 2048  # bytes of a call and its future
 
 
 class _Submitted(concurrent.futures.Future[Any]):
-    """The future of a submitted call. It can't be cancelled. Like an asyncio task, it logs an error that nobody has read."""
+    """The future of a submitted call.
+
+    It can't be cancelled. Like an asyncio task, it logs an error that nobody has read.
+    """
 
     _unread: BaseException | None = None
 
@@ -78,9 +81,13 @@ class _Backlog:
     def add(self, call: _Call) -> None:
         """Waits for room. The call's timeout starts once it has some."""
         size, by = len(call.line) + _OVERHEAD, call.by + 1  # by then, the earlier calls have expired
-        while self.size and self.size + size > _BACKLOG and not self.worker.is_current():  # a callback would wait for itself
+        while (
+            self.size and self.size + size > _BACKLOG and not self.worker.is_current()
+        ):  # a callback would wait for itself
             if _now() > by:
-                raise SyncshError("overloaded", "too many submitted calls are unfinished: is a future's callback blocked?", False, 503)
+                raise SyncshError(
+                    "overloaded", "too many submitted calls are unfinished: is a future's callback blocked?", False, 503
+                )
             time.sleep(_POLL)
             call.by = _now() + call.timeout
         with self._lock:

@@ -65,7 +65,10 @@ class _Call:
         return self.answer is None and not self.abandoned and now < self.by
 
     def fail(self, problem: dict[str, Any], repeatable: bool) -> None:
-        """Records a failed attempt, and ends the call unless it is to be retried. repeatable: it can't execute twice."""
+        """Records a failed attempt, and ends the call unless it is to be retried.
+
+        repeatable: it can't execute twice.
+        """
         self.last = e = SyncshError(**problem)
         self.maybe = self.maybe or e.happened is None and e.code != "session"
         if not (_retryable(problem) and (repeatable or not self.maybe)):

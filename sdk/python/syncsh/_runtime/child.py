@@ -24,7 +24,9 @@ def _find_program() -> str:
     directories = []
     for wheel in importlib.metadata.distributions(name="syncsh"):
         directories.append(str(wheel.locate_file("bin")))  # of pip install --target, which records a wrong path
-        directories += [os.path.realpath(str(wheel.locate_file(file.parent))) for file in wheel.files or [] if file.stem == "syncsh"]
+        directories += [
+            os.path.realpath(str(wheel.locate_file(file.parent))) for file in wheel.files or [] if file.stem == "syncsh"
+        ]
     if sys.prefix != sys.base_prefix:
         directories.append(sysconfig.get_path("scripts"))
     return shutil.which("syncsh", path=os.pathsep.join(directories)) or "syncsh"
@@ -33,7 +35,13 @@ def _find_program() -> str:
 class _Child:
     """A process that ends when its input does. Only the process that started it can stop it."""
 
-    def __init__(self, command: list[Any], read: typing.Callable[[str], bool], on_exit: typing.Callable[[str], object], quiet: bool):
+    def __init__(
+        self,
+        command: list[Any],
+        read: typing.Callable[[str], bool],
+        on_exit: typing.Callable[[str], object],
+        quiet: bool,
+    ):
         """read: gets each line of its output, and returns whether that shows it to be ready
         on_exit: gets the reason if it ends after that, without stop()
         quiet: withhold its log until it is ready, except for warnings
@@ -79,7 +87,10 @@ class _Child:
         self.process.stderr.close()
 
     def _lines(self, pipe: Any) -> typing.Iterator[str]:
-        """Yields a pipe's lines. It holds no lock meanwhile, as a buffered reader would, which a forked child would inherit."""
+        """Yields a pipe's lines.
+
+        It holds no lock meanwhile, as a buffered reader would, which a forked child would inherit.
+        """
         rest = b""
         while self._owner == os.getpid() and (data := pipe.read(1 << 16)):  # under gevent, a thread survives a fork
             *lines, rest = (rest + data).split(b"\n")
@@ -103,7 +114,9 @@ class _Child:
         if self._owner == os.getpid():
             _join(self._threads[0])
             code = self.process.wait()
-            self._reason = "\n".join(self._log or []) or self._reason or (f"signal {-code}" if code < 0 else f"exit code {code}")
+            self._reason = (
+                "\n".join(self._log or []) or self._reason or (f"signal {-code}" if code < 0 else f"exit code {code}")
+            )
             self._settled.set()
             self._ended.set()
             if self._ready and not self._stopping:

@@ -48,7 +48,9 @@ class Cluster(_Nodes):
         except TypeError:
             timeout = 10.0
         super().__init__(target, timeout)
-        self._senders: dict[tuple[tuple[int, int], _Kind], _Sender] = {}  # by scheduler: a forked child needs its own sessions
+        self._senders: dict[
+            tuple[tuple[int, int], _Kind], _Sender
+        ] = {}  # by scheduler: a forked child needs its own sessions
         self._mirrors: list[_Mirror] = []
         self._watches: dict[int, weakref.ref[_Watch]] = {}
         self._unreadable: set[str] = set()  # objects that a waiting helper was not allowed to watch
@@ -79,7 +81,9 @@ class Cluster(_Nodes):
         self._run({"drop": object}, "write", 0, self.timeout)
 
     def submit(self, object: str, method: str, *args: Any, returns: int = 1) -> concurrent.futures.Future[Any]:
-        """call() without waiting. A thread's calls keep their order unless one is retried. The program's exit waits for them.
+        """call() without waiting.
+
+        A thread's calls keep their order unless one is retried. The program's exit waits for them.
 
         It blocks while 32 MiB of submitted calls are unfinished.
         The futures' callbacks share one thread. They may make calls, but must not wait for another future.
@@ -114,17 +118,25 @@ class Cluster(_Nodes):
         _check_path(object, path)
         request = _Request(f"mirror/{_url_path(object, path)}?").acting_for(self._acting)
         subject = _Subject(object, f"mirror of {object}", request, functools.partial(_StateContent, depth=len(path)))
-        return self._open_mirror((_UnlimitedMirror if max_staleness is None else _Mirror)(self._client(), subject, max_staleness))
+        return self._open_mirror(
+            (_UnlimitedMirror if max_staleness is None else _Mirror)(self._client(), subject, max_staleness)
+        )
 
-    def live(self, object: str, method: str, *args: Any, returns: int = 1, max_staleness: float | None = 10.0) -> _LiveQuery[Any]:
+    def live(
+        self, object: str, method: str, *args: Any, returns: int = 1, max_staleness: float | None = 10.0
+    ) -> _LiveQuery[Any]:
         """Returns a mirror of a query's result, once it has the first. It needs only the permission to run the query.
 
         In an event loop it returns at once: use `async with` or `await`. While the query raises an error, so do reads.
         """
         if not isinstance(object, str) or not isinstance(method, str):
             raise TypeError("expected the names of an object and of a query")
-        request = _Request(f"live/{quote(object, '')}/{quote(method, '')}?", "", _encode(list(args)).encode()).acting_for(self._acting)
-        subject = _Subject(object, f"live query {object}:{method}", request, functools.partial(_QueryContent, returns=returns))
+        request = _Request(
+            f"live/{quote(object, '')}/{quote(method, '')}?", "", _encode(list(args)).encode()
+        ).acting_for(self._acting)
+        subject = _Subject(
+            object, f"live query {object}:{method}", request, functools.partial(_QueryContent, returns=returns)
+        )
         return self._open_mirror(_LiveQuery(self._client(), subject, max_staleness))
 
     def watch(self, object: str, *path: Any) -> _Watch:
@@ -167,7 +179,10 @@ class Cluster(_Nodes):
         return await asyncio.wrap_future(_in_thread(self.status))
 
     def close(self) -> None:
-        """Ends watches, mirrors and live queries, waits for calls in flight, and frees threads and connections. A later call reconnects."""
+        """Ends watches, mirrors and live queries, waits for calls in flight, and frees threads and connections.
+
+        A later call reconnects.
+        """
         for stream in [*self._mirrors, *[watch() for watch in list(self._watches.values())]]:
             if stream is not None:
                 stream.close()
@@ -208,7 +223,10 @@ class Cluster(_Nodes):
         return watch
 
     def _waiting_watches(self, path: list[Any], topic: str) -> tuple[_Watch, _Watch]:
-        """Returns the watches of a helper, which outlast outages: of a path, and of a topic's signals. Each connects when it is read."""
+        """Returns the watches of a helper, which outlast outages: of a path, and of a topic's signals.
+
+        Each connects when it is read.
+        """
         changes = self._open_watch(_Request(f"watch/{_url_path(path[0], path[1:])}?"), begun=True)
         return changes, self._open_watch(_Request(f"watch?topic={topic}&", "Prefer: signals\r\n"), begun=True)
 
@@ -240,7 +258,9 @@ class Cluster(_Nodes):
         if kind != "write" or not self._mirrors:
             return await self._sender(kind).arun(call)
         # The task may read its write next, and can't wait there. So a mirror of that object gets time for a failover.
-        related = [copy for copy in self._copies() if copy.name == call.object and copy.in_event_loop and not copy.stuck()]
+        related = [
+            copy for copy in self._copies() if copy.name == call.object and copy.in_event_loop and not copy.stuck()
+        ]
         result = await self._sender(kind).arun(call)
         while any(copy.may_reach(call.index) for copy in related) and _now() < call.by:
             await asyncio.sleep(4 * _POLL)
@@ -248,7 +268,10 @@ class Cluster(_Nodes):
 
 
 class _ActingView(Cluster):
-    """A client's view for one user, from Cluster.acting_as(). It has no connections, and finds its other attributes in the client."""
+    """A client's view for one user, from Cluster.acting_as().
+
+    It has no connections, and finds its other attributes in the client.
+    """
 
     def __init__(self, client: Cluster, acting: str):
         self._owner, self._acting = client, acting
@@ -274,9 +297,15 @@ class _ActingView(Cluster):
 
 
 def _set_attribute(self: object, name: str, value: object) -> None:
-    """The generated classes' __setattr__. Subclasses may have attributes of their own, and tests may replace methods."""
+    """The generated classes' __setattr__.
+
+    Subclasses may have attributes of their own, and tests may replace methods.
+    """
     if not name.startswith("_") and "__setattr__" in vars(type(self)) and not hasattr(type(self), name):
-        warnings.warn(f"{type(self).__name__}.{name} is set only in this process: call a method to change the object", stacklevel=2)
+        warnings.warn(
+            f"{type(self).__name__}.{name} is set only in this process: call a method to change the object",
+            stacklevel=2,
+        )
     object.__setattr__(self, name, value)
 
 

@@ -31,7 +31,10 @@ class _Control:
         self._due = self._again = self._closed = False
 
     def add(self, copy: _Copy) -> None:
-        """Makes sync requests cover a copy. Called whenever the node has started its watch, which missed any earlier request."""
+        """Makes sync requests cover a copy.
+
+        Called whenever the node has started its watch, which missed any earlier request.
+        """
         self._copies.add(copy)
         copy.request_progress = self._request_progress
         if copy.wanted > copy.index:
@@ -41,7 +44,14 @@ class _Control:
     def remove(self, copy: _Copy) -> None:
         self._copies.discard(copy)
 
-    def send(self, method: str, request: _Request, patience: float, by: float, sending: typing.Callable[[], object] = lambda: None) -> None:
+    def send(
+        self,
+        method: str,
+        request: _Request,
+        patience: float,
+        by: float,
+        sending: typing.Callable[[], object] = lambda: None,
+    ) -> None:
         """Sends a request whose response is empty. sending() is called just before each attempt."""
         for attempts_left in reversed(range(_MISDIRECTED)):
             link, began = self._take(), _now()
@@ -56,7 +66,9 @@ class _Control:
                 return self._keep(link)
             except SyncshError as e:
                 link.close()
-                misdirected = (e.status, e.code) == (421, "closed") or e.status == 404 and request.url.startswith("sync/")
+                misdirected = (
+                    (e.status, e.code) == (421, "closed") or e.status == 404 and request.url.startswith("sync/")
+                )
                 closed_while_idle = reused and e.status == 504 and _now() - began < patience / 2
                 if not attempts_left or not (misdirected or closed_while_idle):
                     raise
@@ -79,7 +91,9 @@ class _Control:
         return link
 
     def _keep(self, link: _Link) -> None:
-        if self._scheduler != _scheduler():  # gevent has patched the process since, and its sockets can't move between real threads
+        if (
+            self._scheduler != _scheduler()
+        ):  # gevent has patched the process since, and its sockets can't move between real threads
             return link.close()
         self._busy.discard(link)
         self._spare.append(link)
@@ -101,7 +115,9 @@ class _Control:
         self._due = False
         if self._again:
             self._again, self._synced = False, 0
-        index = max((copy.wanted for copy in self._copies.copy() if copy.wanted > copy.index and copy.error is None), default=0)
+        index = max(
+            (copy.wanted for copy in self._copies.copy() if copy.wanted > copy.index and copy.error is None), default=0
+        )
         if index > self._synced:
             self._synced = index
             with contextlib.suppress(SyncshError):  # the next heartbeat shows the write

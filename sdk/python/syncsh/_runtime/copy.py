@@ -25,7 +25,14 @@ class _Copy:
     A stream feeds it through loading(), apply(), replace(), advance() and end().
     """
 
-    def __init__(self, name: str, title: str, limit: float, listeners: list[_Listener], show: typing.Callable[[tuple[Any, float]], None]):
+    def __init__(
+        self,
+        name: str,
+        title: str,
+        limit: float,
+        listeners: list[_Listener],
+        show: typing.Callable[[tuple[Any, float]], None],
+    ):
         """name: its object. show() publishes the value, with the time until which it may be read without the lock."""
         self.name, self.title, self.pid = name, title, os.getpid()
         self.index = 0
@@ -65,7 +72,12 @@ class _Copy:
                     by = min(deadline, self.current + self._limit)
                 if not timeout or now >= by:
                     delay = self.delay
-                    raise SyncshError("stale", f"the {self.title} {self._why_stale(now)}" + (f": {delay}" if delay else ""), False, 503)
+                    raise SyncshError(
+                        "stale",
+                        f"the {self.title} {self._why_stale(now)}" + (f": {delay}" if delay else ""),
+                        False,
+                        503,
+                    )
                 self._changed.wait(min(by - now, 3600))
             raise SyncshError(**vars(self.error))
 
@@ -93,7 +105,9 @@ class _Copy:
                 self._publish()
         self.notify()
 
-    def replace(self, index: int, current: float, tree: _Tree, version: _Version, failure: SyncshError | None = None) -> None:
+    def replace(
+        self, index: int, current: float, tree: _Tree, version: _Version, failure: SyncshError | None = None
+    ) -> None:
         with self._lock:
             self.index, self.current = max(self.index, index), max(self.current, current)
             if self.error is None:
@@ -131,7 +145,11 @@ class _Copy:
         self._changed.notify_all()
 
     def readable(self, age_max: float = math.inf) -> bool:
-        return self._tree is not None and self.index >= self._required and _now() < self.current + min(self._limit, age_max)
+        return (
+            self._tree is not None
+            and self.index >= self._required
+            and _now() < self.current + min(self._limit, age_max)
+        )
 
     def stuck(self) -> bool:
         """Whether it has failed to catch up with a write, and still lacks it."""
@@ -152,7 +170,10 @@ class _Copy:
             self.request_progress()
 
     def require(self, index: int, began: float, by: float) -> None:
-        """Ensures that reads reflect a write from now on. To spare the readers, it first waits briefly, until `by` at most."""
+        """Ensures that reads reflect a write from now on.
+
+        To spare the readers, it first waits briefly, until `by` at most.
+        """
         with self._lock:
             by = min(by, max(began + _CATCH_UP, self.current + _KEEPING_UP if self.in_event_loop else 0))
             while not self.stuck() and self.may_reach(index) and (rest := by - _now()) > 0:

@@ -101,7 +101,9 @@ class _Dispatcher:
         if now >= self._due:
             calls = [*self._order, *[c for flight in self._stalled for c in flight.calls]]
             self._order.keep_pending(now)
-            self._due = max(min((c.by for c in calls if c.pending(now)), default=math.inf), now + 0.01)  # sweeps cost O(n)
+            self._due = max(
+                min((c.by for c in calls if c.pending(now)), default=math.inf), now + 0.01
+            )  # sweeps cost O(n)
             self._progressed = True
             _wake([c for c in calls if c.by <= now and not c.abandoned and c.answer is None])
         if self._progressed:
@@ -109,7 +111,10 @@ class _Dispatcher:
             for flight in [f for f in reversed(self._stalled) if f.finished]:
                 self._stalled.remove(flight)
                 self._collect(flight)
-            self._order.reconsider([c for flight in self._stalled for c in flight.calls if c.pending(now)], len(self._stalled) >= _LANES // 2)
+            self._order.reconsider(
+                [c for flight in self._stalled for c in flight.calls if c.pending(now)],
+                len(self._stalled) >= _LANES // 2,
+            )
 
     def _dispatch(self) -> bool:
         """Sends the next batch, and waits a moment for it. Returns whether there was one."""
@@ -182,5 +187,7 @@ class _Dispatcher:
         """Fails the calls that have raced with the end of run()."""
         with contextlib.suppress(builtins.IndexError):
             while call := self._inbox.popleft():
-                call.fail({"code": "closed", "detail": "the client was closed", "happened": False, "status": 409}, False)
+                call.fail(
+                    {"code": "closed", "detail": "the client was closed", "happened": False, "status": 409}, False
+                )
                 _wake([call])

@@ -36,7 +36,10 @@ def _messages(response: typing.Iterable[str]) -> Iterator[list[_Message]]:
 
 
 class _Follower:
-    """Repeats a stream's request from where it stopped. Once it has begun, here or in a parent process, it outlasts outages."""
+    """Repeats a stream's request from where it stopped.
+
+    Once it has begun, here or in a parent process, it outlasts outages.
+    """
 
     def __init__(self, nodes: _Nodes, link: _Link, request: _Request, last: Any, begun: bool):
         self.link = link
@@ -82,7 +85,9 @@ class _Follower:
                 if e.status == 404 and (route := _NO_ROUTE.match(e.detail)):
                     if (outdated := outdated + 1) >= len(self._nodes.nodes) and self.by < math.inf:
                         what = "mirrors" if route[1] == "mirror" else "live queries"
-                        raise SyncshError(e.code, f"{what} require a newer version of syncsh: upgrade the nodes", False, 404) from None
+                        raise SyncshError(
+                            e.code, f"{what} require a newer version of syncsh: upgrade the nodes", False, 404
+                        ) from None
                 elif not link.stopped and (e.status < 503 or _now() + self.patience / 10 > self.by):
                     raise
             finally:

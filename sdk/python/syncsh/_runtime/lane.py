@@ -36,7 +36,9 @@ class _Lane:
         self._session, self._serial = 0, 1  # the sequence number of the batch's first call
 
     def send(self, calls: list[_Call], report: _Report | None = None) -> None:
-        """Retries a batch until its calls have ended or expired, or too_old is set. It remains usable if it is interrupted.
+        """Retries a batch until its calls have ended or expired, or too_old is set.
+
+        It remains usable if it is interrupted.
 
         report() gets the calls as they end. It is also called when an attempt has been sent or has failed.
         Without it, there must be only one call, which its caller is sending.
@@ -64,7 +66,9 @@ class _Lane:
         if request.url != self._request.url:
             return None
         call.in_flight = True
-        response = self.link.repeat(call.nodes, call.nodes._first_try(call.timeout), call.by, call.line, request.head + self._key())
+        response = self.link.repeat(
+            call.nodes, call.nodes._first_try(call.timeout), call.by, call.line, request.head + self._key()
+        )
         call.in_flight = response is not None
         if type(response) is tuple and (success := _SUCCESS.fullmatch(response[0])):
             try:
@@ -79,7 +83,9 @@ class _Lane:
         return f"Idempotency-Key: {self._session}.{self._serial}\r\n" if self._session else ""
 
     def _retry(self, calls: list[_Call], report: _Report | None, response: _Response | None) -> list[_Call]:
-        """Returns the calls that must be sent in smaller batches. response: that of the first attempt, if it has been sent.
+        """Returns the calls that must be sent in smaller batches.
+
+        response: that of the first attempt, if it has been sent.
 
         A call keeps its sequence number and its bytes in all attempts.
         """
@@ -113,26 +119,38 @@ class _Lane:
             now = _now()
             if now - began > 0.8 * patience:
                 patience *= 2  # the call or the network may be slow, not the node
-            elif len(problems) == len(left) and (rests := [c.by - now for c in left if c.pending(now)]):  # otherwise there is progress
+            elif len(problems) == len(left) and (
+                rests := [c.by - now for c in left if c.pending(now)]
+            ):  # otherwise there is progress
                 time.sleep(min(pause, max(rests)))
                 pause = min(2 * pause, 0.5, patience / 4)
             began = _now()
         return []
 
     def _worth_sending(self, calls: list[_Call], now: float, report: _Report | None) -> list[_Call]:
-        """Ends the calls that have waited until too little time is left, and returns the others. An outage is retried to the end."""
+        """Ends the calls that have waited until too little time is left, and returns the others.
+
+        An outage is retried to the end.
+        """
         left, reserve = [c for c in calls if c.pending(now)], 0 if self._kind == "renewal" else self._pace.reserve()
         late = [c for c in left if c.by - now < reserve and c.by - now < c.timeout / 2 and not (c.maybe or c.in_flight)]
         if not (late := [c for c in late if c.last is None or c.last.code == "overloaded"]):
             return left
         for call in late:
-            call.answer = call.last or SyncshError("overloaded", "the call waited for earlier ones until too little time was left", False, 503)
+            call.answer = call.last or SyncshError(
+                "overloaded", "the call waited for earlier ones until too little time was left", False, 503
+            )
         if report:
             report(late)
         return [c for c in left if c.answer is None]
 
-    def _attempt(self, calls: list[_Call], left: list[_Call], patience: float, report: _Report | None, response: _Response | None) -> _Problems:
-        """Sends a batch to one node, unless there is a response. Returns the calls that did not end there, each with its problem."""
+    def _attempt(
+        self, calls: list[_Call], left: list[_Call], patience: float, report: _Report | None, response: _Response | None
+    ) -> _Problems:
+        """Sends a batch to one node, unless there is a response.
+
+        Returns the calls that did not end there, each with its problem.
+        """
         link, sent = self.link, response is not None
         refused: _Problems = {}
         try:
@@ -166,9 +184,15 @@ class _Lane:
     def _send(self, calls: list[_Call]) -> None:
         """Sends the request for a batch. If its calls act for different users, their lines name these."""
         if len({c.acting for c in calls}) > 1:
-            request, lines = _Request(self._plain.url + "as=lines&"), [c.line_with_user() if c.in_flight else b"null" for c in calls]
+            request, lines = (
+                _Request(self._plain.url + "as=lines&"),
+                [c.line_with_user() if c.in_flight else b"null" for c in calls],
+            )
         else:
-            request, lines = self._plain.acting_for(calls[0].acting), [c.line if c.in_flight else b"null" for c in calls]
+            request, lines = (
+                self._plain.acting_for(calls[0].acting),
+                [c.line if c.in_flight else b"null" for c in calls],
+            )
         self._request = request
         self.link.send(request.url, b"\n".join(lines), request.head + self._key())
 

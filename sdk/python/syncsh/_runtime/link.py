@@ -38,7 +38,9 @@ _NUMERIC = re.compile(r"[\d.:]+$|\[")  # an address that needs no lookup
 _LOOPBACK = re.compile(r"(localhost|127\.[\d.]+|\[::1])([:/]|$)")
 _HEADERS = re.compile(rb"\n(content-length|transfer-encoding|connection|preference-applied):[ \t]*([^\r]*)")
 # The head of the usual response: a success that keeps the connection open, and whose length is known.
-_PLAIN = re.compile(rb"HTTP/1\.1 200 OK\r\n(?:(?!(?i:connection|transfer-encoding))[^\r]+\r\n)*?Content-Length: (\d+)\r\n\r\n")
+_PLAIN = re.compile(
+    rb"HTTP/1\.1 200 OK\r\n(?:(?!(?i:connection|transfer-encoding))[^\r]+\r\n)*?Content-Length: (\d+)\r\n\r\n"
+)
 _NAME_MAX = 256  # bytes of the name of a user to act for
 _CONTROL_CHARACTER = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 
@@ -70,7 +72,9 @@ class _Nodes:
 
     def __init__(self, target: str | None, timeout: float):
         if target == "":  # often an unset variable; a program may rely on the default, so this is no error
-            _warn_once("the target is empty, so SYNCSH_CONNECT or the default address is used; pass None if that is intended")
+            _warn_once(
+                "the target is empty, so SYNCSH_CONNECT or the default address is used; pass None if that is intended"
+            )
         target = (target or os.environ.get("SYNCSH_CONNECT") or "127.0.0.1:7400").strip("\ufeff \t\r\n")
         scheme = target.partition("://")[0] if "://" in target else ""
         login, _, nodes = target.removeprefix(scheme + "://").rpartition("@")
@@ -88,7 +92,9 @@ class _Nodes:
     def connect(self, host: str, timeout: float) -> http.client.HTTPConnection:
         if self._tls is None:
             return http.client.HTTPConnection(host, timeout=timeout)
-        if not isinstance(self._tls, ssl.SSLContext):  # gevent has patched ssl since, and the old sockets would block all greenlets
+        if not isinstance(
+            self._tls, ssl.SSLContext
+        ):  # gevent has patched ssl since, and the old sockets would block all greenlets
             self._tls = ssl.create_default_context()
         return http.client.HTTPSConnection(host, timeout=timeout, context=self._tls)
 
@@ -170,7 +176,10 @@ class _Link:
         return self._stopped or self._pid != os.getpid()
 
     def open(self, nodes: _Nodes, patience: float, by: float, due: float = math.inf) -> None:
-        """Connects for an attempt in which the node has `patience` seconds, and which ends at `by`. The node must also respond by `due`."""
+        """Connects for an attempt in which the node has `patience` seconds, and which ends at `by`.
+
+        The node must also respond by `due`.
+        """
         at = nodes._at if self._pinned is None else self._pinned
         self._patience, self._by, self._due = patience, by, due
         if self._sock is not None and at == self._at and _now() - self._used < _IDLE and not self.stopped:
@@ -216,10 +225,14 @@ class _Link:
         After an error, here or in the response, further requests go to the next node.
         """
         self.began = _now()
-        timeout = 0.9 * (min(self._by, self._due) - self.began)  # the node times out first, because it knows better what became of a call
+        timeout = 0.9 * (
+            min(self._by, self._due) - self.began
+        )  # the node times out first, because it knows better what became of a call
         target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
         start = f"{method} {self._root}{target}{self._head}"
-        data = (f"{start}{head}\r\n" if body is None else f"{start}{head}Content-Length: {len(body)}\r\n\r\n").encode() + (body or b"")
+        data = (
+            f"{start}{head}\r\n" if body is None else f"{start}{head}Content-Length: {len(body)}\r\n\r\n"
+        ).encode() + (body or b"")
         self._usual = start if len(data) <= _SMALL and timeout >= self._patience else ""
         if len(data) > _SMALL:
             self._silence += len(data) / _SPEED
@@ -240,7 +253,9 @@ class _Link:
             raise self.lost(e, None) from None
 
     def repeat(self, nodes: _Nodes, patience: float, by: float, body: bytes, head: str) -> typing.Iterable[str] | None:
-        """A shortcut for open(), send() and response() to the path of the last request. Returns None if it does not apply.
+        """A shortcut for open(), send() and response() to the path of the last request.
+
+        Returns None if it does not apply.
 
         Errors are raised only when the response is read.
         """
@@ -259,7 +274,12 @@ class _Link:
     def _parse(self, data: bytes) -> typing.Iterable[str]:
         """Returns the response that starts with these bytes. It is a tuple if they are all of a quick success."""
         now, plain = _now(), _PLAIN.match(data)
-        if plain and int(plain[1]) == len(body := data[plain.end() :]) and now - self.began <= _NEAR and not self._buffer:
+        if (
+            plain
+            and int(plain[1]) == len(body := data[plain.end() :])
+            and now - self.began <= _NEAR
+            and not self._buffer
+        ):
             self._used = now
             return (body.decode(),)
         self._buffer += data
@@ -298,7 +318,10 @@ class _Link:
             if (status := int(text[9:12])) >= 200:
                 if status < 300:
                     _warn_of_headers(head)
-                headers = {b"connection": b"close" if text.startswith(b"http/1.0") else b"", **dict(_HEADERS.findall(text))}
+                headers = {
+                    b"connection": b"close" if text.startswith(b"http/1.0") else b"",
+                    **dict(_HEADERS.findall(text)),
+                }
                 return status, {**headers, b"content-length": b"0"} if status == 204 else headers
 
     def _read_body(self, headers: dict[bytes, bytes]) -> Iterator[bytes]:
@@ -378,7 +401,9 @@ class _Link:
         self._stopped = True
         sock = self._sock
         if sock is not None and self._pid == os.getpid():  # a child shares its parent's socket
-            plain: Any = super(type(sock), sock) if hasattr(sock, "cipher") else sock  # TLS is not thread-safe, nor is gevent's wrapper
+            plain: Any = (
+                super(type(sock), sock) if hasattr(sock, "cipher") else sock
+            )  # TLS is not thread-safe, nor is gevent's wrapper
             with contextlib.suppress(OSError):  # it is closed
                 getattr(sock, "_sock", plain).shutdown(socket.SHUT_RDWR)
 

@@ -60,7 +60,10 @@ class _Listener:
         self.cancelled = False
 
     def inherit(self) -> None:
-        """Adapts to a forked child. It moves to a thread, unless it is part of an event loop that the parent is running."""
+        """Adapts to a forked child.
+
+        It moves to a thread, unless it is part of an event loop that the parent is running.
+        """
         loop = self._loop
         if loop is not None and self._pid != os.getpid():
             self.cancelled, self._loop = self.cancelled or loop.is_running(), None
@@ -74,7 +77,11 @@ class _Listener:
     def notify(self, source: _Source) -> None:
         """Schedules a call if there is something new. Any thread may call it."""
         place, claim = self._open_loop() or source.notifier, object()
-        if source.version not in (self._seen, None) and not self.cancelled and self._pending.setdefault(place, claim) is claim:
+        if (
+            source.version not in (self._seen, None)
+            and not self.cancelled
+            and self._pending.setdefault(place, claim) is claim
+        ):
             with contextlib.suppress(RuntimeError):  # the loop has just closed; the next heartbeat notifies again
                 place.call_soon_threadsafe(self._call, source, place)
 

@@ -27,7 +27,9 @@ class _LiveQuery(_Mirror, typing.Generic[_T]):
         """
         return super().on_change(callback, on_error)
 
-    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object]:
+    def _error_callback(
+        self, on_error: typing.Callable[[SyncshError], object] | None
+    ) -> typing.Callable[[SyncshError], object]:
         report = super()._error_callback(on_error)
         return lambda error: None if error.code == "closed" else report(error)
 

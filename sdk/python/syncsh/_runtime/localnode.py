@@ -16,12 +16,22 @@ from .threads import _call_back, _running_loop
 _START = 60.0  # seconds for a child that waits for no other
 _SWITCHES = "insecure", "lease_reads", "observer"  # the options that take a bool
 _DIRECTORIES = "data", "backup_to"  # any text would be created
-_OF_MEMBERS = "name", "addr", "advertise", "join", "expect", "data", "key_file"  # without these, the node is a throwaway one
+_OF_MEMBERS = (
+    "name",
+    "addr",
+    "advertise",
+    "join",
+    "expect",
+    "data",
+    "key_file",
+)  # without these, the node is a throwaway one
 _OF_THROWAWAYS = {"name": "n1", "addr": "127.0.0.1:0", "expect": 1, "log_level": "error"}  # defaults
 
 
 class _LocalNode(Cluster):
-    """A client of a node that runs as a child process. It returns once the given script files or built-in objects are deployed.
+    """A client of a node that runs as a child process.
+
+    It returns once the given script files or built-in objects are deployed.
 
     With a name, an address, peers, a data directory or a key, it runs a full member, and calls fail over to
     its peers. Otherwise it is a throwaway node on a free port, whose data is deleted when it ends. The node
@@ -72,11 +82,16 @@ class _LocalNode(Cluster):
         self._direct = False  # requests go to the members
         try:
             if flags:
-                self._start_child([program, "node", "--supervised", *flags, "--", *scripts], self._read_members, start_timeout)
+                self._start_child(
+                    [program, "node", "--supervised", *flags, "--", *scripts], self._read_members, start_timeout
+                )
             else:
-                self._start_child([program, "dev", "--nodes", "1", "--", *scripts], self._read_address, start_timeout or _START)
+                self._start_child(
+                    [program, "dev", "--nodes", "1", "--", *scripts], self._read_address, start_timeout or _START
+                )
             if key_file is not None:
-                # This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives the node.
+                # This client can't authenticate with a key. A proxy does, in a process of its own so that it outlives
+                # the node.
                 flags = _node_flags(addr="127.0.0.1:0", key_file=key_file, connect=",".join(self._members))
                 self._start_child([program, "web", "--supervised", *flags], self._read_proxy, _START)
             super().__init__(self._proxy or ",".join(self._members), timeout)
@@ -143,7 +158,11 @@ def _with_defaults(options: dict[str, Any]) -> dict[str, Any]:
 
 def _node_flags(**options: Any) -> list[str]:
     """Turns options into flags of the command, which rejects those that it doesn't know."""
-    given = {name: os.fspath(value) if isinstance(value, os.PathLike) else value for name, value in options.items() if value is not None}
+    given = {
+        name: os.fspath(value) if isinstance(value, os.PathLike) else value
+        for name, value in options.items()
+        if value is not None
+    }
     for name, value in given.items():
         if not _fits_flag(name, value):
             raise TypeError(f"the option {name} can't be of type {type(value).__name__}; to leave it out, pass None")

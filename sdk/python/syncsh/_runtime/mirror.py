@@ -25,7 +25,10 @@ _RELOAD = 1.0  # the age from which a read reloads a mirror that has no threads,
 
 
 class _Mirror:
-    """A live local copy of an object's state, from Cluster.mirror(). Threads may share it; a forked child loads its own."""
+    """A live local copy of an object's state, from Cluster.mirror().
+
+    Threads may share it; a forked child loads its own.
+    """
 
     def __init__(self, nodes: _Nodes, subject: _Subject, max_staleness: float | None):
         if max_staleness is not None and not max_staleness >= 0.2:  # two heartbeats
@@ -73,7 +76,8 @@ class _Mirror:
     def on_change(
         self, callback: typing.Callable[[Any], object], on_error: typing.Callable[[SyncshError], object] | None = None
     ) -> typing.Callable[[], None]:
-        """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) once the mirror has ended.
+        """Calls callback(value) after changes, skipping to the latest if it is slow, and on_error(error) once the
+        mirror has ended.
 
         They run on a thread of the mirror; after `async with`, in the event loop while that is open. Either may
         be an `async def`, which runs in the caller's event loop if there is one. Without on_error, an end
@@ -86,7 +90,9 @@ class _Mirror:
             loop = _running_loop() or loop
         return self._listen(callback, self._error_callback(on_error), loop, distinct=True)
 
-    def _error_callback(self, on_error: typing.Callable[[SyncshError], object] | None) -> typing.Callable[[SyncshError], object]:
+    def _error_callback(
+        self, on_error: typing.Callable[[SyncshError], object] | None
+    ) -> typing.Callable[[SyncshError], object]:
         return self._log if on_error is None else on_error
 
     def _log(self, error: SyncshError) -> None:
@@ -156,11 +162,16 @@ class _Mirror:
                 copy.version = copy.error = inherited[-1].error
                 self._inherit_listeners()
             begun = any(parent.index for parent in inherited)
-            stream = self._streams.setdefault(pid, _Stream(self._nodes, copy, self._subject, max(min(self._limit / 4, 1), 0.1), begun))
+            stream = self._streams.setdefault(
+                pid, _Stream(self._nodes, copy, self._subject, max(min(self._limit / 4, 1), 0.1), begun)
+            )
         return stream
 
     def _copy(self) -> _Copy:
-        """Returns this process's copy, which is being kept up to date. Without threads, it is loaded again when it is old."""
+        """Returns this process's copy, which is being kept up to date.
+
+        Without threads, it is loaded again when it is old.
+        """
         stream = self._stream()
         self._start_notifier()
         if not stream.start() and not stream.copy.readable(_RELOAD):
@@ -168,7 +179,9 @@ class _Mirror:
         return stream.copy
 
     def _start_notifier(self) -> None:
-        """The stream's thread would start it too, but as a greenlet that never runs if gevent has patched the process since."""
+        """The stream's thread would start it too, but as a greenlet that never runs if gevent has patched the process
+        since.
+        """
         copy = self._stream().copy
         if copy.error is None and self._has_thread_listeners():
             copy.notifier.start()
@@ -231,7 +244,9 @@ class _Values:
 
         copy, cancel = self._mirror._copy(), self._mirror._listen(wake, wake, loop, distinct=False)
         try:
-            if copy.version is self._mirror._raised is not None and (copy.version is not self._seen or copy.error is not None):
+            if copy.version is self._mirror._raised is not None and (
+                copy.version is not self._seen or copy.error is not None
+            ):
                 await asyncio.sleep(_REPEAT)
             while not self._closed:
                 changed.clear()

@@ -20,7 +20,8 @@ class _Order:
     While batches are stalled, later calls overtake them. Only those are parked that must follow a stalled
     or parked call, that would be refused like a stalled one, or that the link has no room for.
 
-    A node runs a batch's calls in order. So an object whose last batch was slow shares its next one only with the same callers.
+    A node runs a batch's calls in order. So an object whose last batch was slow shares its next one only with the same
+    callers.
     """
 
     def __init__(self) -> None:
@@ -40,7 +41,10 @@ class _Order:
         return len(self._parked) + len(self.ready)
 
     def take(self, most: int, size_max: int, window: float) -> tuple[list[_Call], int, bool]:
-        """Removes the next batch. Returns it, its bytes, and whether it has passed over calls that need not wait for it."""
+        """Removes the next batch.
+
+        Returns it, its bytes, and whether it has passed over calls that need not wait for it.
+        """
         calls: list[_Call] = []
         callers: set[object] = set()
         ready, busy, slow, one_user = self.ready, self._busy, self._slow, _now() < self._one_user_until
@@ -56,7 +60,12 @@ class _Order:
             elif one_user and calls and call.acting != calls[0].acting:
                 others += call.caller is None or call.caller not in callers
                 break
-            elif slow and calls and self._kept_apart(call, calls[0]) and (call.caller is None or call.caller not in callers):
+            elif (
+                slow
+                and calls
+                and self._kept_apart(call, calls[0])
+                and (call.caller is None or call.caller not in callers)
+            ):
                 others += 1
                 self._park(call)
             elif size + (more := call.size()) > room and calls:

@@ -15,17 +15,23 @@ _OVERLOAD_LASTS = 5.0  # seconds after the last refusal
 class _Pace:
     """What a sender has learned from its batches.
 
-    A call that is in flight at its deadline has an unknown outcome, whereas one that is still waiting fails with no effect.
+    A call that is in flight at its deadline has an unknown outcome, whereas one that is still waiting fails with no
+    effect.
     """
 
     def __init__(self) -> None:
-        self.window: float = _WINDOW_MIN  # bytes that may be unanswered; more would wait in buffers, where no node sees their deadline
+        self.window: float = (
+            _WINDOW_MIN  # bytes that may be unanswered; more would wait in buffers, where no node sees their deadline
+        )
         self._latency = math.inf  # seconds that the quickest batch took
         self._took = 0.0  # seconds that the last batch took
         self._overloaded_at = -math.inf
 
     def measure(self, size: int, took: float, timeout: float) -> None:
-        """Records a batch that needed no retry. Others may have shared the link, so the window errs on the small side."""
+        """Records a batch that needed no retry.
+
+        Others may have shared the link, so the window errs on the small side.
+        """
         self._took = took
         self._latency = min(self._latency, took)
         fitting = size * (self._latency + min(_WINDOW_TIME, timeout / 4)) / max(took, 0.001)
@@ -47,6 +53,9 @@ class _Pace:
         self._overloaded_at = _now()
 
     def reserve(self) -> float:
-        """Returns the seconds that a call must have left to be worth sending. An overloaded leader would only refuse one that is nearly due."""
+        """Returns the seconds that a call must have left to be worth sending.
+
+        An overloaded leader would only refuse one that is nearly due.
+        """
         least = _RESERVE_OVERLOADED if _now() - self._overloaded_at < _OVERLOAD_LASTS else 0.0
         return min(max(1.5 * self._took, least), _RESERVE_MAX)

@@ -40,7 +40,8 @@ def _scheduler() -> tuple[int, int]:
     return os.getpid(), threading.get_native_id() if _uses_greenlets() else 0
 
 
-# Objects whose _after_fork() runs in a forked child. It must not block, or start a thread except through _start_in_child.
+# Objects whose _after_fork() runs in a forked child. It must not block, or start a thread except through
+# _start_in_child.
 _FORK_AWARE: weakref.WeakSet[Any] = weakref.WeakSet()
 
 _forks = 0  # of this process and its ancestors
@@ -61,7 +62,10 @@ _UWSGI: Any = sys.modules["uwsgi"] if hasattr(sys.modules.get("uwsgi"), "masterp
 
 
 def _in_uwsgi_master() -> bool:
-    """The master forks without taking the GIL. If a thread has it at that moment, the new worker waits for it forever."""
+    """The master forks without taking the GIL.
+
+    If a thread has it at that moment, the new worker waits for it forever.
+    """
     return _UWSGI is not None and _UWSGI.masterpid() == os.getpid()
 
 
@@ -75,7 +79,9 @@ def _announce_fork(next_hook: typing.Callable[[], object] | None = None) -> None
 def _start_in_child(start: typing.Callable[[], object]) -> None:
     """Calls a function that starts threads, from a fork hook."""
     if _uses_greenlets():
-        _thread.start_new_thread(start, ())  # waiting for a thread here would run all inherited greenlets, even before an exec
+        _thread.start_new_thread(
+            start, ()
+        )  # waiting for a thread here would run all inherited greenlets, even before an exec
     else:
         _finish_importing_gevent()
         start()  # at once, so that gevent can't patch the process halfway through
@@ -109,7 +115,10 @@ def _delay_exit(work: object, by: float) -> None:
 
 
 def _guard_exit() -> None:
-    """A child of multiprocessing runs its exit hooks when its target returns. After that, it waits only for non-daemon threads."""
+    """A child of multiprocessing runs its exit hooks when its target returns.
+
+    After that, it waits only for non-daemon threads.
+    """
     _await_unfinished()
     _GUARDED.discard(os.getpid())
     _await_unfinished()  # what was added just before
@@ -119,7 +128,9 @@ def _guard_exit() -> None:
 def _hook_worker_exit(pid: int) -> None:
     """The workers of multiprocessing and Celery end with os._exit, which skips atexit."""
     if util := sys.modules.get("multiprocessing.util"):
-        util.Finalize(None, _await_unfinished, exitpriority=100)  # before its queues, which a callback may use, are closed
+        util.Finalize(
+            None, _await_unfinished, exitpriority=100
+        )  # before its queues, which a callback may use, are closed
     if signals := sys.modules.get("celery.signals"):
         signals.worker_process_shutdown.connect(_await_unfinished)
     if pool := sys.modules.get("multiprocessing.pool"):
@@ -140,7 +151,10 @@ class _ResultLock:
 
     def __enter__(self) -> None:
         pid = os.getpid()
-        for work, (owner, by) in _UNFINISHED.copy().items():  # not what other threads add meanwhile, which may never end
+        for work, (
+            owner,
+            by,
+        ) in _UNFINISHED.copy().items():  # not what other threads add meanwhile, which may never end
             while owner == pid and work in _UNFINISHED and _now() < by:
                 time.sleep(_POLL / 10)
         self._lock.__enter__()

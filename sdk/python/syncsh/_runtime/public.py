@@ -7,7 +7,17 @@ from .mirror import _Mirror as Mirror
 from .recipes import HeldLock, ReservedJob
 from .values import SyncshError
 
-__all__ = ["Cluster", "HeldLock", "LiveQuery", "LocalNode", "Mirror", "ReservedJob", "SyncshError", "__version__", "version_info"]
+__all__ = [
+    "Cluster",
+    "HeldLock",
+    "LiveQuery",
+    "LocalNode",
+    "Mirror",
+    "ReservedJob",
+    "SyncshError",
+    "__version__",
+    "version_info",
+]
 
 __version__ = "0.0.0"  # set when the package is built
 version_info = tuple(int(number) for number in __version__.split(".")[:2])

@@ -53,7 +53,10 @@ class _Lease:
         return _now() - self._sent <= self._ttl / 2
 
     def _renew(self, renewal: list[Any], kept: object) -> bool:
-        """Makes the call `renewal`, which returns `kept` unless the lease is lost. Returns whether it got a response."""
+        """Makes the call `renewal`, which returns `kept` unless the lease is lost.
+
+        Returns whether it got a response.
+        """
         sent = _now()
         try:
             valid = self._cluster._run([self._object, *renewal], "renewal", 1, self._left()) == kept
@@ -131,7 +134,12 @@ class HeldLock(_Lease):
 
     def _set_owner(self, given: str | None) -> None:
         self.owner = owner = given or f"{socket.gethostname()}:{os.getpid()}:{os.urandom(4).hex()}"
-        self._waiter = _Waiter(self._cluster, [self._object, "held", self.name, "owner"], lambda holder: holder in (None, owner), "acquired")
+        self._waiter = _Waiter(
+            self._cluster,
+            [self._object, "held", self.name, "owner"],
+            lambda holder: holder in (None, owner),
+            "acquired",
+        )
 
     def _begin(self) -> None:
         """Ensures that no other block acquires the lock under the same owner, which would let both in."""
@@ -165,7 +173,14 @@ class HeldLock(_Lease):
         """Returns a token that was confirmed recently, or None. Repeating the call renews the lock."""
         line = [self._object, "try_acquire", self.name, self.owner, self._ttl]
         if self._wait != 0:
-            line = [self._object, "acquire", self.name, self.owner, self._ttl, max(self._ttl, 5)]  # how long the place is kept
+            line = [
+                self._object,
+                "acquire",
+                self.name,
+                self.owner,
+                self._ttl,
+                max(self._ttl, 5),
+            ]  # how long the place is kept
         slow = 0
         while not self._waiter.cancelled:
             self._sent, claimed, self._claimed = _now(), self._claimed, True
@@ -248,7 +263,9 @@ class ReservedJob(_Lease):
         Call it inside the `with` block: leaving the block acknowledges or fails the job for good.
         """
         if self._settled_by == "ack":
-            _warn_once("job.fail() has no effect after the `with` block, which acknowledges the job: call it inside the block")
+            _warn_once(
+                "job.fail() has no effect after the `with` block, which acknowledges the job: call it inside the block"
+            )
         self._settle("fail", self.receipt, self._delay if delay is None else delay)
 
     async def afail(self, delay: float | None = None) -> None:
@@ -298,12 +315,17 @@ class ReservedJob(_Lease):
                 timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
                 self._lost = not self._cluster._run([self._object, *call], "write", 1, timeout)
                 if self._lost:
-                    _warn_once(f"{self._object}:{call[0]} came after the job's reservation had ended, so it has no effect; the job may be delivered again")
+                    _warn_once(
+                        f"{self._object}:{call[0]} came after the job's reservation had ended, so it has no effect; "
+                        "the job may be delivered again"
+                    )
             except SyncshError as e:
                 self._lost = True  # the reservation expires by itself
                 if e.code == "script":  # an invalid delay
                     raise
-                _warn_of_refusal(f"{self._object}:{call[0]}", e, "the job is delivered again when its reservation expires")
+                _warn_of_refusal(
+                    f"{self._object}:{call[0]}", e, "the job is delivered again when its reservation expires"
+                )
 
     def _give_back(self) -> None:
         """Returns a job that no code has seen, without using up one of its tries."""
@@ -325,7 +347,9 @@ _OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed
 class _Consumer:
     """Yields the jobs of a queue to `for` or `async for`, waiting for each."""
 
-    def __init__(self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None):
+    def __init__(
+        self, cluster: Cluster, object: str, seconds: float = 30, delay: float = 1, timeout: float | None = None
+    ):
         self._new_taker = functools.partial(_Taker, cluster, object, seconds, delay, timeout)
 
     def __iter__(self) -> typing.Iterator[ReservedJob]:
@@ -382,7 +406,13 @@ class _Taker:
     """Waits for jobs and reserves them, one at a time."""
 
     def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, timeout: float | None):
-        self._cluster, self._object, self._seconds, self._delay, self._timeout = cluster, object, seconds, delay, timeout
+        self._cluster, self._object, self._seconds, self._delay, self._timeout = (
+            cluster,
+            object,
+            seconds,
+            delay,
+            timeout,
+        )
         self.waiter = _Waiter(cluster, [object, "ready_count"], bool, "ready")
         self._older = False  # the queue has no reserve_once
         self._key = ""  # makes reserve_once return the same job again

@@ -32,7 +32,9 @@ class _Sender:
 
     def __init__(self, kind: _Kind):
         self._kind: _Kind = kind
-        self._callers: dict[_Call, int | None] = {}  # the calls that someone waits for; with the thread, unless it is a task
+        self._callers: dict[
+            _Call, int | None
+        ] = {}  # the calls that someone waits for; with the thread, unless it is a task
         self._gates: set[concurrent.futures.Future[Any]] = set()
         self._spare: list[_Lane] = []
         self._backlog = _Backlog()
@@ -57,7 +59,9 @@ class _Sender:
             else:
                 call.waiter = _Bell()
                 if self._kind == "write" and self._backlog.size and (call.acting or self._submitted_acting):
-                    call.caller = threading.get_ident()  # its thread's submitted calls may act for another user, and have stalled
+                    call.caller = (
+                        threading.get_ident()
+                    )  # its thread's submitted calls may act for another user, and have stalled
                 self._enqueue(call)
                 if not call.waiter.wait(call.by):  # it may have ended, and be waiting for a mirror
                     call.abandoned = True

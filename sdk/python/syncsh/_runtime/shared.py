@@ -21,10 +21,16 @@ _OPENING = 16  # requests for new items in flight; each has a connection
 
 
 class _Item:
-    """One attempt of a stream on the shared connection. The connection's reader delivers its messages, while its own thread waits."""
+    """One attempt of a stream on the shared connection.
+
+    The connection's reader delivers its messages, while its own thread waits.
+    """
 
     def __init__(self, follower: _Follower, bell: _Bell, receive: typing.Callable[[_Records, float, _Control], bool]):
-        """receive() gets records, the time of their request, and their connection's control. It returns whether to replace the request."""
+        """receive() gets records, the time of their request, and their connection's control.
+
+        It returns whether to replace the request.
+        """
         self.follower, self.bell, self._receive = follower, bell, receive
         self.number = ""
         self.running = False  # a message has arrived
@@ -69,7 +75,9 @@ class _Shared:
         self.link = _Link(self._at)
         self.items: dict[str, _Item] = {}  # by number
         self.control: _Control | None = None  # once the node has sent the stream's id
-        self.error: SyncshError | None = None  # why it has ended; a status below 503 means that this address can't share
+        self.error: SyncshError | None = (
+            None  # why it has ended; a status below 503 means that this address can't share
+        )
         self._unclosed: set[str] = set()  # the items that the node could not be told to close
 
     def read(self) -> None:
@@ -134,7 +142,9 @@ class _Member(typing.Protocol):
 
 
 class _Hub:
-    """The threads and the connection that a client's streams share in one process, from the first stream until the last has left."""
+    """The threads and the connection that a client's streams share in one process, from the first stream until the last
+    has left.
+    """
 
     def __init__(self, nodes: _Nodes):
         self.nodes, self._scheduler = nodes, _scheduler()
@@ -155,7 +165,9 @@ class _Hub:
             return not self._ended
 
     def start(self) -> bool:
-        """Starts the threads, from the user's: after gevent's patch, a real thread would start greenlets that never run."""
+        """Starts the threads, from the user's: after gevent's patch, a real thread would start greenlets that never
+        run.
+        """
         return self._reader.start() and self._syncer.start() and self.closer.start()
 
     def leave(self, member: _Member) -> None:
@@ -169,7 +181,10 @@ class _Hub:
 
     def halt(self) -> None:
         """Ends all threads, and waits briefly for that."""
-        workers, by = [self._reader, self._syncer, self.closer, *[member.disconnect() for member in self._members.copy()]], _now() + _TRY
+        workers, by = (
+            [self._reader, self._syncer, self.closer, *[member.disconnect() for member in self._members.copy()]],
+            _now() + _TRY,
+        )
         for worker in workers:
             worker.join(by)
 
@@ -182,7 +197,10 @@ class _Hub:
         return _Control(self.nodes, at, name, self._syncer, self._scheduler)
 
     def carry(self, item: _Item) -> bool:
-        """Puts an item on the connection, and waits until it is over. Returns False if it needs a connection of its own."""
+        """Puts an item on the connection, and waits until it is over.
+
+        Returns False if it needs a connection of its own.
+        """
         shared = self._attach(item)
         refused = False
         try:
@@ -269,8 +287,13 @@ def _current_hub(nodes: _Nodes) -> _Hub:
 
 @atexit.register
 def _halt_real_threads() -> None:
-    """Real threads use gevent's sockets once it has patched the process. If one wakes while the interpreter shuts down, that crashes."""
-    if _uses_greenlets() and (hubs := [hub for (_, scheduler), hub in _HUBS.copy().items() if scheduler == (os.getpid(), 0)]):
+    """Real threads use gevent's sockets once it has patched the process.
+
+    If one wakes while the interpreter shuts down, that crashes.
+    """
+    if _uses_greenlets() and (
+        hubs := [hub for (_, scheduler), hub in _HUBS.copy().items() if scheduler == (os.getpid(), 0)]
+    ):
         for hub in hubs:
             hub.halt()
         time.sleep(4 * _POLL)  # a thread frees its greenlets after it can be joined

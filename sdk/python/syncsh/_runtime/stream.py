@@ -113,7 +113,10 @@ class _Stream:
         return hub.carry(_Item(follower, self._bell, receive))
 
     def _receive(self, records: _Records, began: float, started: typing.Callable[[str], object]) -> None:
-        """Feeds the copy. began: when the request was sent. started() gets the id of each watch that the node starts."""
+        """Feeds the copy.
+
+        began: when the request was sent. started() gets the id of each watch that the node starts.
+        """
         self._dates.received(began)
         for kind, group in itertools.groupby(records, lambda r: r["kind"].replace("removed", "change")):
             run = list(group)

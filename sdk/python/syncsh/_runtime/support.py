@@ -1,4 +1,7 @@
-"""What generated classes import from the package. Users keep such files across releases, so no name may be removed or changed."""
+"""What generated classes import from the package.
+
+Users keep such files across releases, so no name may be removed or changed.
+"""
 
 from .cluster import Cluster, _Future, _set_attribute
 from .containers import (

@@ -28,7 +28,8 @@ def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thre
         try:
             function(*args)
         finally:
-            # A greenlet survives a fork, but the threading module forgets it, and raises KeyError when it ends. This registers it again.
+            # A greenlet survives a fork, but the threading module forgets it, and raises KeyError when it ends. This
+            # registers it again.
             threading.current_thread()
 
     thread = threading.Thread(target=run, name="syncsh", daemon=True)
@@ -88,7 +89,10 @@ def _shielded(callback: typing.Callable[..., Any], *args: Any) -> Any:
 
 
 def _call_back(loop: asyncio.AbstractEventLoop | None, callback: typing.Callable[..., Any], *args: Any) -> None:
-    """Calls the user's function. An `async def` runs as a task of the loop if that is running, and otherwise in one of its own."""
+    """Calls the user's function.
+
+    An `async def` runs as a task of the loop if that is running, and otherwise in one of its own.
+    """
     result = _shielded(callback, *args)
     if not inspect.iscoroutine(result):
         return
@@ -106,7 +110,10 @@ async def _awaited(result: typing.Awaitable[object]) -> None:
 
 
 class _Bell:
-    """Wakes the one thread that waits for it. Unlike an Event or a queue, ringing never blocks or switches greenlets."""
+    """Wakes the one thread that waits for it.
+
+    Unlike an Event or a queue, ringing never blocks or switches greenlets.
+    """
 
     __slots__ = ("_lock",)
 

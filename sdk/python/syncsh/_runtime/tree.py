@@ -20,7 +20,8 @@ class _Tree:
         """depth: how many keys of a record's path lead to the value."""
         self._root, self._depth = {0: value}, depth
         self._private: set[int] = set()  # ids of tables that no reader has
-        # The maps that had the keys 1 to n, and so never become lists: their paths as nested dicts, each ending in the key None.
+        # The maps that had the keys 1 to n, and so never become lists: their paths as nested dicts, each ending in the
+        # key None.
         self._numbered: dict[Any, Any] = {}
 
     def share(self) -> Any:
@@ -31,7 +32,10 @@ class _Tree:
     def load(self, page: dict[str, Any]) -> None:
         table = self._reach([0, *page["path"][self._depth :]])
         values = page["values"]
-        if set(map(type, values)) in ({int}, {str}):  # equal values share one object, which saves memory and cache misses
+        if set(map(type, values)) in (
+            {int},
+            {str},
+        ):  # equal values share one object, which saves memory and cache misses
             values = map(dict(zip(values, values)).__getitem__, values)
         if "keys" in page:
             size = len(table) + len(page["keys"])

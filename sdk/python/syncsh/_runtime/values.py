@@ -77,7 +77,9 @@ def _problem(status: int, text: bytes) -> SyncshError:
         return SyncshError("overloaded", detail, False, 503)
     if status == 413:
         detail += ": raise its limit for request bodies (nginx: client_max_body_size)"
-    return SyncshError({401: "login", 403: "denied", 404: "not_found"}.get(status, "bad_argument"), detail, False, status)
+    return SyncshError(
+        {401: "login", 403: "denied", 404: "not_found"}.get(status, "bad_argument"), detail, False, status
+    )
 
 
 def _encode(value: Any) -> str:
@@ -138,7 +140,9 @@ def _map(pairs: list[Any]) -> dict[Any, Any]:
 
 
 def _warn_of_merged_keys() -> None:
-    _warn_once("a table has both true and 1, or false and 0, which are one key in a dict, so an entry is lost: use string keys")
+    _warn_once(
+        "a table has both true and 1, or false and 0, which are one key in a dict, so an entry is lost: use string keys"
+    )
 
 
 def _integer(text: str) -> int:

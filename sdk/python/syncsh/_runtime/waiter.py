@@ -24,7 +24,8 @@ _REMEMBERED = 1024  # objects of which a client remembers that it may not read t
 class _Waiter:
     """Repeats an attempt whenever a watch suggests that it may succeed.
 
-    It watches a path in the object's state. If the user may only call methods, it follows the signals of a topic instead.
+    It watches a path in the object's state. If the user may only call methods, it follows the signals of a topic
+    instead.
     """
 
     def __init__(self, cluster: Cluster, path: list[Any], promising: typing.Callable[[Any], bool], topic: str):
@@ -35,7 +36,10 @@ class _Waiter:
         self.by = math.inf
 
     def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
-        """Returns the first result that is not None, or None after the timeout. Outlasts outages once it has connected."""
+        """Returns the first result that is not None, or None after the timeout.
+
+        Outlasts outages once it has connected.
+        """
         self.by = math.inf if timeout is None else _now() + timeout
         with contextlib.ExitStack() as stack:
             watching = False

@@ -42,7 +42,10 @@ class _Position(typing.NamedTuple):
 
 
 class _Reading:
-    """The reading of one message. Only event loops use its future: a signal handler's exception can leave a future locked."""
+    """The reading of one message.
+
+    Only event loops use its future: a signal handler's exception can leave a future locked.
+    """
 
     def __init__(self) -> None:
         self.future, self.over = _started_future(), False
@@ -60,7 +63,10 @@ class _Reading:
 
 
 class _Feed:
-    """A watch's connection in one process. It reads on a thread of its own, so that an interrupted wait loses nothing."""
+    """A watch's connection in one process.
+
+    It reads on a thread of its own, so that an interrupted wait loses nothing.
+    """
 
     def __init__(self, nodes: _Nodes, request: _Request, position: _Position):
         self.position, self.pid = position, os.getpid()
