@@ -95,6 +95,7 @@ func (r *Raft) sendHeartbeat(p *progress) {
 	case commit <= p.commitSent || !r.newsDue && !p.eager && p.commitSent >= p.awaited:
 		return
 	}
+	m.LogTerm, _ = r.log.term(p.match) // 0 if that entry has been compacted
 	p.commitSent = max(p.commitSent, commit)
 	r.send(m)
 }
@@ -325,6 +326,7 @@ func (r *Raft) handleAppendReply(m *Message) {
 	}
 	if moved {
 		p.stalledTicks = 0
+		p.stall.active = false
 		r.maybeCommit()
 		r.transferIfReady(p)
 	}
@@ -360,7 +362,7 @@ func (r *Raft) handleHeartbeat(m *Message) {
 	if !r.acceptLeader(m) || r.refuseWhileUntrusted(m) {
 		return
 	}
-	if max(m.LogIndex, m.Commit) > r.log.last() {
+	if r.lacks(m) {
 		r.lostLog(m)
 		return
 	}

@@ -89,6 +89,6 @@
 // The example runs a cluster of three. types.go defines the data types and raft.go the
 // inputs. election.go, append.go, read.go, lease.go, snapshot.go, refetch.go, membership.go
 // and trust.go each implement one protocol. log.go is the in-memory log, progress.go tracks
-// followers, message.go lists the fields of each message kind, and timing.go adapts
-// timeouts to network latency.
+// followers, stall.go decides when a leader steps down, message.go lists the fields of each
+// message kind, and timing.go adapts timeouts to network latency.
 package raft

@@ -79,7 +79,7 @@ func (r *Raft) mayCampaign() bool {
 // tickElection advances the election timer of a non-leader.
 func (r *Raft) tickElection() {
 	r.elapsed++
-	if r.elapsed < r.timeout || r.promising() {
+	if r.elapsed < r.timeout+r.deferTicks() || r.promising() {
 		return
 	}
 	if r.mayCampaign() {
@@ -95,15 +95,13 @@ func (r *Raft) tickElection() {
 // LostPeer reports that the connection to a member has broken. If that member was the
 // leader, this member starts a pre-vote after a short random delay, to check whether the
 // others have lost the leader too (scenario 83). If this member is the leader, it probes
-// the peer again, since messages in flight may have been lost.
+// the peer again, since messages in flight may have been lost. A leader steps down if it keeps
+// losing its connections to a majority before they deliver its entries.
 func (r *Raft) LostPeer(id ID) {
 	if r.state == Leader {
-		if p := r.progressOf(id); p != nil && p.state == replicating {
-			p.becomeProbe(p.match + 1)
-		} else if p != nil && p.state == snapshotting {
-			r.rewindTransfer(p)
+		if p := r.progressOf(id); p != nil && id != r.id {
+			r.lostFollower(p)
 		}
-		r.dirty = true
 		return
 	}
 	if id == 0 || id != r.leader {
@@ -112,6 +110,17 @@ func (r *Raft) LostPeer(id ID) {
 	r.becomeFollower(r.term, 0)
 	r.resetTimer()
 	r.timeout = 1 + r.rand.below(max(r.cfg.ElectionTicks/4, 2))
+}
+
+func (r *Raft) lostFollower(p *progress) {
+	r.noteLoss(p)
+	switch p.state {
+	case replicating:
+		p.becomeProbe(p.match + 1)
+	case snapshotting:
+		r.rewindTransfer(p)
+	}
+	r.dirty = true
 }
 
 // campaign starts a pre-vote, which checks whether this member could win an election
@@ -269,17 +278,7 @@ func (r *Raft) becomeLeader() {
 // tickLeader checks for a quorum, times out a leadership transfer, schedules heartbeats and
 // probes unresponsive followers.
 func (r *Raft) tickLeader() {
-	heard := func(p *progress) uint64 {
-		if r.alive(p) {
-			return 1
-		}
-		return 0
-	}
-	if r.quorumValue(1, heard) == 0 {
-		// Step down so that clients do not wait for a leader that cannot commit (scenario
-		// 6).
-		r.note("leader %v of term %d lost contact with the majority; stepping down", r.id, r.term)
-		r.becomeFollower(r.term, 0)
+	if !r.checkQuorum() {
 		return
 	}
 	r.refetchAlone()

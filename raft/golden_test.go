@@ -86,6 +86,7 @@ type transcriptMember struct {
 	id               ID
 	r                *Raft
 	disk             diskImage
+	diskCopy         diskImage
 	saves            []Save
 	slowDisk         bool // if set, saves become durable only on the transcript command "stored"
 	written          LSN
@@ -151,6 +152,8 @@ func parseNumber(s string) uint64 {
 //	lost N PEER              Tell N that its connection to member PEER has broken.
 //	restart N [lose=K]       Restart N from its disk, without the last K entries of its log.
 //	restart N untrusted      Restart N, and tell it that it may have lost entries.
+//	copy N                   Keep a copy of N's disk.
+//	revert N                 Restart N from that copy.
 //	snapshot N               Take a snapshot on N and compact its log.
 //	install N [fail]         Install the snapshot that N has received, or fail to install it.
 func (p *transcriptCluster) runCommand(line string) {
@@ -217,6 +220,12 @@ func (p *transcriptCluster) runCommand(line string) {
 			a.disk.entries = a.disk.entries[:len(a.disk.entries)-1]
 		}
 		p.boot(a, slices.Contains(rest, "untrusted"))
+	case "copy":
+		a.diskCopy = a.disk
+		a.diskCopy.entries = slices.Clone(a.disk.entries)
+	case "revert":
+		a.disk = a.diskCopy
+		p.boot(a, false)
 	case "snapshot":
 		c, t, _ := a.r.ConfigAt(a.r.applied)
 		a.disk.snapshot = SnapshotMeta{Index: a.r.applied, Term: t, Config: c, Bytes: 40}

@@ -35,6 +35,8 @@ type ConfigChange struct {
 	Promote []ID
 	// Demote lists voters that become learners.
 	Demote []ID
+	// Move lists members whose Addr has changed. Their other fields, apart from ID, are ignored.
+	Move []Member
 }
 
 // configAt is a configuration and its log index. A configuration takes effect when it is
@@ -331,7 +333,7 @@ func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 
 func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	next := Configuration{Members: slices.Clone(c.Members), Removed: slices.Clone(c.Removed)}
-	if len(change.Add)+len(change.Remove)+len(change.Expire)+len(change.Promote)+len(change.Demote) == 0 {
+	if len(change.Add)+len(change.Remove)+len(change.Expire)+len(change.Promote)+len(change.Demote)+len(change.Move) == 0 {
 		return next, fmt.Errorf("%w: nothing to change", ErrBadConfig)
 	}
 	for _, id := range change.Remove {
@@ -380,6 +382,13 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 			return next, fmt.Errorf("%w: %v is not a voter", ErrBadConfig, id)
 		}
 		next.Members[i].Role = Learner
+	}
+	for _, m := range change.Move {
+		i, ok := next.find(m.ID)
+		if !ok {
+			return next, fmt.Errorf("%w: %v is not a member", ErrBadConfig, m.ID)
+		}
+		next.Members[i].Addr = m.Addr
 	}
 	return next, next.validate()
 }

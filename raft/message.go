@@ -14,8 +14,8 @@ import (
 //	Append          LogIndex, LogTerm: position before Entries; Entries; Commit; Stream
 //	AppendReply     Stream; LogIndex: last durable position. With Reject, LogIndex is that of the
 //	                rejected append, and Hint and HintTerm are where the logs may match
-//	Heartbeat       LogIndex: the follower's match index; Commit: at most LogIndex; Stream;
-//	                Round: 0 if no reply is needed; Sent
+//	Heartbeat       LogIndex: the follower's match index; LogTerm: its term, or 0; Commit: at most
+//	                LogIndex; Stream; Round: 0 if no reply is needed; Sent
 //	HeartbeatReply  Stream; Round, echoed; Sent; LogIndex: the follower's last index; Hint: if not 0,
 //	                requests a snapshot at or after this index (see Refetch).
 //	                Reject: entries acknowledged in this stream were lost; start a new stream

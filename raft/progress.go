@@ -51,6 +51,7 @@ type progress struct {
 	roundSent  uint64
 	roundAcked uint64
 	heardAt    uint64 // tick of the last response
+	stall      stall
 
 	leasedUntil uint64 // when the lease granted by this member expires, in ms (lease.go)
 

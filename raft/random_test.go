@@ -122,6 +122,7 @@ type world struct {
 	members       []*simMember
 	net           []Message
 	cut           map[[2]ID]bool
+	drops         func(Message) bool // if set, selects messages that are lost although their link is not cut
 	leaders       map[Term]ID
 	entries       map[entryKey]Entry
 	prevTerm      map[entryKey]Term
@@ -343,7 +344,7 @@ func (w *world) deliverOne() {
 }
 
 func (w *world) deliver(m Message) {
-	if w.cut[[2]ID{m.From, m.To}] {
+	if w.cut[[2]ID{m.From, m.To}] || w.drops != nil && w.drops(m) {
 		return
 	}
 	a := w.members[m.To-1]

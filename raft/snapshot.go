@@ -21,9 +21,10 @@ func (m *SnapshotMeta) SameFile(other *SnapshotMeta) bool {
 // Compact records that the caller has a durable snapshot of its applied state, and discards
 // the log up to it. Some entries are kept for lagging followers; see
 // Config.CompactKeepEntries and Config.CompactHoldBytes. Output.Compacted reports how much
-// was discarded. A snapshot that is not newer than the current one is ignored.
+// was discarded. A snapshot that is older than the current one is ignored, and one at the same
+// index replaces it.
 func (r *Raft) Compact(meta SnapshotMeta) {
-	if meta.Index <= r.snapshot.Index || r.refetch != 0 {
+	if meta.Index < r.snapshot.Index || meta.SameFile(&r.snapshot) || meta.Index == 0 || r.refetch != 0 {
 		return
 	}
 	if t, ok := r.log.term(meta.Index); meta.Index > r.delivered || !ok || t != meta.Term {
@@ -149,6 +150,7 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 		t.acked, t.sent, t.asked, t.silentTicks, t.checked = 0, t.meta.Bytes, true, 0, 0
 	case want > t.acked: // the follower may have data from an earlier transfer of the same file
 		t.acked, t.sent, t.silentTicks, t.checked = want, max(t.sent, want), 0, 0
+		p.stall.active = false
 		r.dirty = true
 	case want < t.checked, want < t.acked && t.rewound: // a chunk was lost, or the follower started over
 		t.acked = want

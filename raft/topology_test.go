@@ -40,10 +40,8 @@ func TestTopologies(t *testing.T) {
 	}
 }
 
-// simulateTopology simulates a cluster with the given number of voters, and elects initialLeader.
-// It then permanently cuts every link for which linkWorks returns false. One of allowedLeaders must
-// end up as the leader, and stay the leader.
-func simulateTopology(t *testing.T, seed uint64, voters int, initialLeader ID, linkWorks func(from, to ID) bool, allowedLeaders []ID) {
+// newFaultlessWorld returns a cluster with the given number of voters that has elected initialLeader.
+func newFaultlessWorld(t *testing.T, seed uint64, voters int, initialLeader ID) *world {
 	t.Helper()
 	w := newWorld(seed)
 	w.faults = false
@@ -69,6 +67,15 @@ func simulateTopology(t *testing.T, seed uint64, voters int, initialLeader ID, l
 	if l := w.leader(); l == nil || l.id != initialLeader {
 		t.Fatalf("seed %d: %d does not lead at the start", seed, initialLeader)
 	}
+	return w
+}
+
+// simulateTopology simulates a cluster with the given number of voters, and elects initialLeader.
+// It then permanently cuts every link for which linkWorks returns false. One of allowedLeaders must
+// end up as the leader, and stay the leader.
+func simulateTopology(t *testing.T, seed uint64, voters int, initialLeader ID, linkWorks func(from, to ID) bool, allowedLeaders []ID) {
+	t.Helper()
+	w := newFaultlessWorld(t, seed, voters, initialLeader)
 	for _, a := range w.members {
 		for _, b := range w.members {
 			w.cut[[2]ID{a.id, b.id}] = !linkWorks(a.id, b.id)

@@ -217,7 +217,7 @@ func (h *history) onMajority(c raft.Configuration, at position) bool {
 	for _, half := range [][]raft.ID{voters, c.Outgoing} {
 		n := 0
 		for _, id := range half {
-			if m := h.w.machines[id]; m != nil && (m.durable.has(at) || h.w.atRisk == m && h.w.profile.Async) {
+			if m := h.w.machines[id]; m != nil && (m.durable.has(at) || h.w.atRisk == m && (h.w.profile.Async || m.rollback != nil || m.lossy)) {
 				n++
 			}
 		}

@@ -37,6 +37,8 @@ type member struct {
 	disk     *disk
 	durable  onDisk
 	lastVote ballot
+	copy     *diskCopy // nil until rollBack has taken one
+	rollback *rollback // nil unless the member runs on a copy and doesn't know it
 
 	skew  time.Duration // clock offset
 	drift float64       // relative error of the clock's rate
@@ -380,12 +382,13 @@ func (m *member) mayLosePower() bool {
 // trustedAgain runs after every event, and clears m.lossy and w.atRisk once m has
 // recovered.
 func (m *member) trustedAgain(untrusted bool) {
+	m.noticeRollback()
 	if m.lossy && !untrusted {
 		m.w.log("%v is trusted again", m)
 		m.w.stats.TrustedAgain++
 		m.lossy = false
 	}
-	if w := m.w; w.atRisk == m && !m.lossy && !m.flipped && !m.broken && !m.disk.arm && len(m.Saves) == 0 {
+	if w := m.w; w.atRisk == m && m.rollback == nil && !m.lossy && !m.flipped && !m.broken && !m.disk.arm && len(m.Saves) == 0 {
 		w.atRisk = nil
 	}
 }
@@ -400,7 +403,7 @@ func (m *member) powerFailure(when string) {
 		m.forget("it loses power " + when)
 		return
 	}
-	m.lossy = m.w.profile.Async
+	m.lossy = m.lossy || m.w.profile.Async
 	if !m.disk.dead {
 		m.interrupt()
 	}

@@ -37,6 +37,7 @@ func (w *world) nemesis() {
 	w.every(p.TransferEvery, w.transfer)
 	w.every(p.FullEvery, w.fillDisk)
 	w.every(p.DamageEvery, w.damage)
+	w.every(p.RollbackEvery, w.rollBack)
 	w.every(p.RemoveEvery, w.remove)
 	w.every(p.DeployEvery, func() { w.clients[0].ask(w.newDeploy(), w.anyMember()) })
 	w.every(p.RivalEvery, w.rivals)

@@ -91,6 +91,9 @@ func (n *network) arrive(from raft.ID, to *member, frame []byte) {
 		w.fail(messagesAccepted, "%v can't read a frame of %v: %v", to, from, err)
 	}
 	msg.From = from
+	if !to.hears(msg) {
+		return
+	}
 	if r := msg.Raft; r != nil && r.Kind != raft.MsgHeartbeat && r.Kind != raft.MsgHeartbeatReply {
 		w.log("%v <- %v", to, r)
 	}

@@ -98,6 +98,8 @@ type stats struct {
 	Full             int `injected:"disks that filled up"`
 	Flips            int `injected:"bits flipped at rest"`
 	LostDisks        int `injected:"disks lost"`
+	RolledBack       int `injected:"disks put back to an earlier copy"`
+	RolledBackTerms  int `fault:"disks put back to before the leader's term"`
 	Replaced         int `fault:"machines replaced"`
 	Forgot           int `injected:"members that forgot everything"`
 	Pauses           int `injected:"processes paused"`
