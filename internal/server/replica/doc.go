@@ -38,8 +38,9 @@
 // # The leader's policies
 //
 // Members report their condition to the leader (report.go), which places leadership by
-// priority (placement.go) and repairs the membership (autopilot.go). The reports also keep
-// one wrong clock from moving the log clock (clock.go).
+// priority (placement.go), gives it up if its applier stands still (stall.go), and repairs the
+// membership (autopilot.go). The reports also keep one wrong clock from moving the log clock
+// (clock.go).
 //
 // # Divergence
 //

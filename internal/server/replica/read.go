@@ -225,6 +225,12 @@ func (r *Replica) emitReads(queries []Query) {
 		}
 		return
 	}
+	if why := r.Stuck(); why != "" {
+		for _, q := range queries {
+			r.fail(q.Ticket, command.CodeNoLeader, why)
+		}
+		return
+	}
 	if n := len(r.out.Work); n > 0 && r.out.Work[n-1].Kind == WorkRead {
 		r.out.Work[n-1].Queries = append(r.out.Work[n-1].Queries, queries...)
 		return

@@ -118,6 +118,8 @@ func (r *Replica) tickPolicies() {
 	r.compareClocks()
 	r.deriveQuota()
 	r.steer()
+	r.move(r.cfg.Self)
+	r.relieveLeader()
 	r.placeLeader()
 }
 

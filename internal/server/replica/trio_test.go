@@ -47,6 +47,7 @@ type member struct {
 	pendingSnapshots []func()
 	corruptAt        raft.Index // if not 0, the member corrupts the next batch of commands from this index on
 	blockInstalls    bool       // while true, the member installs no snapshot that it has received
+	applierStalled   bool       // while true, the member executes no work
 	down             bool
 	clockSkewMs      int64 // how far the member's wall clock is ahead of the true time
 	startedAt        int64 // the value of testCluster.now when the member started
@@ -277,7 +278,7 @@ func (m *member) run() (moved bool) {
 		m.notes = append(m.notes, out.Notes...)
 		m.works = append(m.works, out.Work...)
 	}
-	for len(m.works) > 0 && !(m.blockInstalls && m.works[0].Kind == WorkInstall) {
+	for len(m.works) > 0 && !m.applierStalled && !(m.blockInstalls && m.works[0].Kind == WorkInstall) {
 		moved = true
 		w := m.works[0]
 		m.works = m.works[1:]

@@ -12,7 +12,9 @@ import (
 // leader proposes a version only when all members have recently reported support for it.
 //
 // A new leader delays deploys and changes of settings until it knows whether the version
-// can be raised, so that a new cluster never applies them under version 1.
+// can be raised, so that a new cluster never applies them under version 1. Nor does a new
+// cluster wait for a member that is down: that may be a founder which never returns, and the
+// autopilot that would replace it needs version 2.
 
 const (
 	// runsTicks is how often members report their version: 1 s.
@@ -167,10 +169,19 @@ func (r *Replica) allRun() int {
 			continue
 		}
 		w, ok := r.upgrades.heard[m.ID]
-		if !ok || w.age > runsFreshTicks {
+		if (!ok || w.age > runsFreshTicks) && !r.excused(m.ID) {
 			return 0
 		}
-		least = min(least, w.version)
+		if ok {
+			least = min(least, w.version)
+		}
 	}
 	return least
+}
+
+// excused reports whether the version may rise without a member's report, because that member is
+// down and the cluster is new: it is still at the first version, and has no objects.
+func (r *Replica) excused(id raft.ID) bool {
+	isNew := r.applied.Version == 1 && r.applied.Usage.Bytes == 0
+	return isNew && r.upgrades.led >= runsFreshTicks && !r.answers(id)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -81,7 +82,7 @@ func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.r.cfg.Runs = 3
 	o.becomeLeader()
-	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
+	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1, Usage: luafsm.Usage{Bytes: 128}}})
 	o.upgradesProposed()
 
 	o.wantUpgrades("nobody has said anything", 2*runsTicks)
@@ -107,6 +108,23 @@ func TestUpgradeWaitsForAllMembers(t *testing.T) {
 	o.upgradesProposed()
 	o.deliverMachineVersion(2, 3)
 	o.wantUpgrades("a word is old", runsTicks)
+}
+
+// A founder that is down does not keep a cluster without objects at the first machine version,
+// unless it has reported that it supports no other.
+func TestNewClusterUpgradesWithoutALostFounder(t *testing.T) {
+	for reported, want := range map[int][]int{0: {3}, 1: nil} {
+		o := newTestReplica(t, 3)
+		o.r.cfg.Runs = 3
+		o.becomeLeader()
+		o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
+		if reported != 0 {
+			o.deliverMachineVersion(3, reported)
+		}
+		o.wantUpgrades("the founder may still report", runsFreshTicks/2)
+		o.deliverMachineVersion(2, 3)
+		o.wantUpgrades("the founder is down", runsFreshTicks-1, want...)
+	}
 }
 
 // A follower must report the newest state machine version that its binary supports (Config.Runs) to
@@ -162,7 +180,7 @@ func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 		o := newTestReplica(t, 3)
 		o.r.cfg.Runs = 2
 		o.becomeLeader()
-		o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
+		o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1, Usage: luafsm.Usage{Bytes: 128}}})
 		o.r.Submit(o, deploy)
 		o.deliverMachineVersion(2, 2)
 		if o.tickAsLeader(); o.dryRunRequested() {
