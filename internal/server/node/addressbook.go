@@ -114,10 +114,10 @@ func (b *book) member(id raft.ID) gossip.Member {
 // new node, which gossip would draw into this cluster.
 func (n *Node) connectedPeers() (addrs []string) {
 	n.incoming.mu.Lock()
-	lanes := slices.Collect(maps.Keys(n.incoming.conns))
+	channels := slices.Collect(maps.Keys(n.incoming.conns))
 	n.incoming.mu.Unlock()
-	for _, lane := range lanes {
-		if addr := n.book.addr(lane.member); addr != "" {
+	for _, channel := range channels {
+		if addr := n.book.addr(channel.member); addr != "" {
 			addrs = append(addrs, addr)
 		}
 	}

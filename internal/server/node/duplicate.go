@@ -123,16 +123,16 @@ func (l *loop) unwanted(why wire.Refusal) {
 	}
 }
 
-// laneID names one of a member's two connections.
-type laneID struct {
+// channelID names one of a member's two connections.
+type channelID struct {
 	member raft.ID
 	bulk   bool
 }
 
-// incoming tracks the inbound connections of members, one per lane.
+// incoming tracks the inbound connections of members, one per channel.
 type incoming struct {
 	mu         sync.Mutex
-	conns      map[laneID]net.Conn
+	conns      map[channelID]net.Conn
 	runs       map[raft.ID]uint64 // the run id last accepted from each member
 	duplicates map[raft.ID]uint64 // the run id last rejected as a copy of each member
 }
@@ -156,13 +156,13 @@ func (in *incoming) knows(id raft.ID, run uint64) bool {
 	return in.runs[id] == run
 }
 
-// enter registers conn and closes the lane's previous connection. The caller calls leave
+// enter registers conn and closes the channel's previous connection. The caller calls leave
 // when conn has closed.
-func (in *incoming) enter(id laneID, run uint64, conn net.Conn) (leave func()) {
+func (in *incoming) enter(id channelID, run uint64, conn net.Conn) (leave func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.conns == nil {
-		in.conns, in.runs = map[laneID]net.Conn{}, map[raft.ID]uint64{}
+		in.conns, in.runs = map[channelID]net.Conn{}, map[raft.ID]uint64{}
 	}
 	if old := in.conns[id]; old != nil {
 		old.Close()
@@ -181,9 +181,9 @@ func (in *incoming) enter(id laneID, run uint64, conn net.Conn) (leave func()) {
 func (n *Node) tellRemoved() {
 	n.incoming.mu.Lock()
 	defer n.incoming.mu.Unlock()
-	for lane, conn := range n.incoming.conns {
-		if id := lane.member; n.book.wasRemoved(id) {
-			delete(n.incoming.conns, lane)
+	for channel, conn := range n.incoming.conns {
+		if id := channel.member; n.book.wasRemoved(id) {
+			delete(n.incoming.conns, channel)
 			n.group.Go(func() {
 				refuse(conn, wire.Refusal{Reason: wire.RefusedRemoved, Text: fmt.Sprintf(removedText, n.nameOf(id), id)})
 				select {

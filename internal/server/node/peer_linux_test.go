@@ -18,7 +18,7 @@ func TestSilentLinksAreReplaced(t *testing.T) {
 	defer cl.Close()
 	deploy(t, cl)
 	for _, n := range nodes {
-		awaitLanes(t, n, 4)
+		awaitChannels(t, n, 4)
 		n.incoming.mu.Lock()
 		for _, conn := range n.incoming.conns {
 			dropAll(t, conn.(*caller).Conn.(*peeked).Conn.(syscall.Conn))
@@ -31,9 +31,9 @@ func TestSilentLinksAreReplaced(t *testing.T) {
 	}
 }
 
-// awaitLanes waits until a node has the given number of incoming connections ("lanes") from its
+// awaitChannels waits until a node has the given number of incoming connections ("channels") from its
 // peers. Each peer opens two.
-func awaitLanes(t *testing.T, n *Node, want int) {
+func awaitChannels(t *testing.T, n *Node, want int) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; time.Sleep(TickInterval) {
 		n.incoming.mu.Lock()

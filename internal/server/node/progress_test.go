@@ -84,7 +84,7 @@ func TestChunksLeaveInOrder(t *testing.T) {
 	must(err)
 	n := &Node{store: replica.NewStore(dir, replica.Fsync, luafsm.Options{})}
 	p := &peer{node: n, id: 2}
-	p.control = lane{peer: p, out: newOutbox(), version: wire.Version}
+	p.control = peerChannel{peer: p, out: newOutbox(), version: wire.Version}
 	fs.laterReads = make(chan struct{}, parts-1)
 	for offset := range uint64(parts) {
 		n.sendChunk(p, raft.Message{Kind: raft.MsgSnapshot, To: 2, Snapshot: &raft.SnapshotChunk{Meta: meta, Offset: offset, Length: 1}})

@@ -12,23 +12,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// laneFrame is a message that a fake peer has received. A node has up to two connections, or lanes,
-// to each peer. The bulk flag is true if the message arrived on the lane that carries large
+// channelFrame is a message that a fake peer has received. A node has up to two connections, or channels,
+// to each peer. The bulk flag is true if the message arrived on the channel that carries large
 // transfers.
-type laneFrame struct {
+type channelFrame struct {
 	wire.PeerMessage
 	bulk bool
 }
 
 // fakePeer starts a listener that acts as a peer with the given protocol version. It returns the
 // listener's address, and a channel that delivers every message that the peer receives.
-func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) {
+func fakePeer(t *testing.T, version int) (addr string, frames <-chan channelFrame) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	received := make(chan laneFrame)
+	received := make(chan channelFrame)
 	serve := func(conn net.Conn) {
 		defer conn.Close()
 		if role, _ := wire.ReadPreamble(conn); role != wire.RolePeer {
@@ -42,7 +42,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 		for frame, err := r.Next(); err == nil; frame, err = r.Next() {
 			m, _ := wire.DecodePeer(frame)
 			select {
-			case received <- laneFrame{m, hello.Bulk}:
+			case received <- channelFrame{m, hello.Bulk}:
 			case <-t.Context().Done():
 			}
 		}
@@ -55,7 +55,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan laneFrame) 
 	return l.Addr().String(), received
 }
 
-// A node normally opens two connections, called lanes, to each peer. A peer that speaks protocol
+// A node normally opens two connections, called channels, to each peer. A peer that speaks protocol
 // version 4 understands neither a second connection nor pings, and would disconnect. With such a
 // peer, the node must use a single connection and send no pings.
 func TestLanesFollowTheProtocolVersion(t *testing.T) {

@@ -22,12 +22,12 @@ const (
 	silenceMax = 5 * aliveEvery
 )
 
-// A lane is one of the two connections to a peer, with its queue of outgoing messages.
-type lane struct {
+// A peerChannel is one of the two connections to a peer, with its queue of outgoing messages.
+type peerChannel struct {
 	peer *peer
 	bulk bool
 	out  outbox
-	// version is the negotiated protocol version. It is 0 while the lane is down, and
+	// version is the negotiated protocol version. It is 0 while the channel is down, and
 	// messages are then dropped. It is guarded by out.mu.
 	version int
 }
@@ -43,59 +43,59 @@ type peerConn struct {
 // errRenewed ends a connection that is being replaced.
 var errRenewed = errors.New("the connection is being replaced")
 
-// send queues a message. It reports false if the lane is down or full, or if the peer's
+// send queues a message. It reports false if the channel is down or full, or if the peer's
 // protocol version is too old for the message.
-func (l *lane) send(m wire.PeerMessage) bool {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	ok := l.version >= m.Since() && l.peer.node.laneHasRoom(len(l.out.buf))
+func (c *peerChannel) send(m wire.PeerMessage) bool {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	ok := c.version >= m.Since() && c.peer.node.channelHasRoom(len(c.out.buf))
 	if ok {
 		var mark int
-		l.out.buf, mark = wire.BeginFrame(l.out.buf)
-		l.out.buf = wire.EndFrame(wire.AppendPeer(l.out.buf, m.For(l.version)), mark)
+		c.out.buf, mark = wire.BeginFrame(c.out.buf)
+		c.out.buf = wire.EndFrame(wire.AppendPeer(c.out.buf, m.For(c.version)), mark)
 	}
 	return ok
 }
 
 // renew replaces the connection with one that is authenticated with the current keys.
 // Messages sent in the meantime wait for the new connection.
-func (l *lane) renew() {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	if l.version != 0 && l.out.last == 0 {
-		b, mark := wire.BeginFrame(l.out.buf)
-		l.out.buf = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Again: true}), mark)
-		l.out.last = len(l.out.buf)
-		l.out.wake.set()
+func (c *peerChannel) renew() {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	if c.version != 0 && c.out.last == 0 {
+		b, mark := wire.BeginFrame(c.out.buf)
+		c.out.buf = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Again: true}), mark)
+		c.out.last = len(c.out.buf)
+		c.out.wake.set()
 	}
 }
 
-// open makes the lane accept messages for the given protocol version.
-func (l *lane) open(version int) {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	l.version = version
+// open makes the channel accept messages for the given protocol version.
+func (c *peerChannel) open(version int) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.version = version
 }
 
-func (l *lane) isOpen() bool {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	return l.version != 0
+func (c *peerChannel) isOpen() bool {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	return c.version != 0
 }
 
 // close discards the queued messages, and drops new ones until the next open.
-func (l *lane) close() {
-	l.out.mu.Lock()
-	defer l.out.mu.Unlock()
-	l.version, l.out.buf, l.out.writing, l.out.last = 0, nil, 0, 0
+func (c *peerChannel) close() {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.version, c.out.buf, c.out.writing, c.out.last = 0, nil, 0, 0
 }
 
 // run sends messages until the connection breaks or ctx is done. It dials a new connection
 // if conn is nil, and after each call to renew.
-func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error) {
+func (c *peerChannel) run(ctx context.Context, conn *peerConn, version int) (err error) {
 	for ; ; conn = nil {
 		if conn == nil {
-			if conn, err = l.dial(ctx); err != nil {
+			if conn, err = c.dial(ctx); err != nil {
 				return err
 			}
 			if conn.version != version {
@@ -103,17 +103,17 @@ func (l *lane) run(ctx context.Context, conn *peerConn, version int) (err error)
 				return fmt.Errorf("the peer's protocol version changed from %d to %d", version, conn.version)
 			}
 		}
-		if !slices.Equal(conn.keys, l.peer.node.keys()) { // the keys have changed since the handshake
-			l.renew()
+		if !slices.Equal(conn.keys, c.peer.node.keys()) { // the keys have changed since the handshake
+			c.renew()
 		}
-		if err = l.write(ctx, conn); !errors.Is(err, errRenewed) {
+		if err = c.write(ctx, conn); !errors.Is(err, errRenewed) {
 			return err
 		}
 	}
 }
 
-func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
-	p, n := l.peer, l.peer.node
+func (c *peerChannel) dial(ctx context.Context) (_ *peerConn, err error) {
+	p, n := c.peer, c.peer.node
 	addr := n.book.addr(p.id)
 	if addr == "" {
 		return nil, fmt.Errorf("the peer's address is unknown")
@@ -137,7 +137,7 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 	conn.SetDeadline(time.Now().Add(helloTimeout)) // the write below reports any error
 	hello, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RolePeer))
 	hello = wire.EndFrame(wire.AppendPeerHello(hello, wire.PeerHello{
-		Versions: wire.Spoken(), Cluster: n.peersCluster(), From: n.id, To: p.id, Name: n.cfg.Name, Addr: n.advertise, Run: n.run, Bulk: l.bulk,
+		Versions: wire.Spoken(), Cluster: n.peersCluster(), From: n.id, To: p.id, Name: n.cfg.Name, Addr: n.advertise, Run: n.run, Bulk: c.bulk,
 	}), mark)
 	if _, err := conn.Write(hello); err != nil {
 		return nil, err
@@ -160,27 +160,27 @@ func (l *lane) dial(ctx context.Context) (_ *peerConn, err error) {
 }
 
 // write sends queued messages on conn until it breaks or is renewed, and then closes it.
-func (l *lane) write(ctx context.Context, conn *peerConn) error {
+func (c *peerChannel) write(ctx context.Context, conn *peerConn) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	gone := make(chan struct{})
-	l.peer.node.group.Go(func() {
+	c.peer.node.group.Go(func() {
 		defer close(gone)
 		defer conn.Close() // unblocks a pending write
-		l.listen(conn)
+		c.listen(conn)
 	})
-	l.out.wake.set() // send the messages queued during the dial
+	c.out.wake.set() // send the messages queued during the dial
 	// Pass the inner connection, because directWrite does not recognize a peerConn.
-	err := l.out.write(conn.Conn, gone)
-	if l.bulk && errors.Is(err, errRenewed) {
+	err := c.out.write(conn.Conn, gone)
+	if c.bulk && errors.Is(err, errRenewed) {
 		<-gone // wait for the peer to close; a new connection would cut off data still in transit
 	}
 	return err
 }
 
 // listen reads the peer's keepalives, ping echoes and refusals.
-func (l *lane) listen(conn *peerConn) {
-	p, n := l.peer, l.peer.node
+func (c *peerChannel) listen(conn *peerConn) {
+	p, n := c.peer, c.peer.node
 	for {
 		frame, err := conn.frames.Next()
 		if err != nil {
