@@ -144,24 +144,21 @@ func TestChangedPermissions(t *testing.T) {
 	anna.expect(200, `/"values":\[100\]`, "GET /v1/call/counter/get", "")
 }
 
-// A proxy's visitors share its login, and a method may show them caller()'s first value. Their
-// idempotency keys reach neither the server's own session nor each other's.
-func TestKeysStayWithTheirVisitor(t *testing.T) {
+// A method may show its caller the first value of caller(). A key with that number must not reach the
+// session in which the HTTP server sends the calls that have no key.
+func TestKeysMissTheServersOwnSession(t *testing.T) {
 	admin := boardSite(t)
 	admin.deploySource("who.lua", "local Who = object 'who'\nfunction Who.replicated:session() return tonumber((caller()), 16) end")
 	site := admin.newUserSite("site", "call:who.session", "as:*")
-	const call, anna, eve = "POST /v1/call/who/session", "Syncsh-As: anna", "Syncsh-As: eve"
-	firstNumber := func(what string, headers ...string) string {
-		_, text := site.ask(what, "", headers...)
-		return regexp.MustCompile(`\d+`).FindString(text)
+	const call = "POST /v1/call/who/session"
+	_, text := site.ask(call, "", visiting("eve"))
+	session := regexp.MustCompile(`\d+`).FindString(text)
+	for _, eve := range []sender{byProxy, byBrowser, byServer, forNobody} {
+		headers := append(eve("eve"), "Idempotency-Key: "+session+".1000000")
+		site.expect(409, `/belongs to another client or user`, call, "", headers...)
+		site.expect(200, `/belongs to another client or user`, "POST /v1/calls", `["who","session"]`, headers...)
 	}
-	servers, annas := firstNumber(call, eve), firstNumber("POST /v1/session", anna)
-	for _, session := range []string{servers, annas} {
-		site.expect(409, `/belongs to another client or user`, call, "", eve, "Idempotency-Key: "+session+".1000000")
-		site.expect(200, `/belongs to another client or user`, "POST /v1/calls", `["who","session"]`, eve, "Idempotency-Key: "+session+".1000000")
-	}
-	site.expect(200, `/"values":\[`+servers, call, "", anna)
-	site.expect(200, `/"values":\[`+annas, call, "", anna, "Idempotency-Key: "+annas+".1")
+	site.expect(200, `/"values":\[`+session, call, "", visiting("anna"))
 }
 
 func TestLinesNameTheirUsers(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 type item struct {
 	shared *sharedStream
 	number uint64
-	acting string // the name that its request acted for
-	size   int64  // charged to Server.subscriptions while the item is in shared.items
+	owner  owner
+	size   int64 // charged to Server.subscriptions while the item is in shared.items
 	ctx    context.Context
 	cancel context.CancelFunc
 	// outcome receives nil before the first message, or the error that prevented it. Only
@@ -49,7 +49,7 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 		return err
 	}
 	outcome := make(chan error, 1)
-	it, err := sh.add(n, st.a.user.Acting, st.size(r), outcome)
+	it, err := sh.add(n, st.o.owner(st.a), st.size(r), outcome)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *Server) serveItem(w http.ResponseWriter, r *http.Request, st *stream) e
 }
 
 // add registers item n, which uses size bytes.
-func (sh *sharedStream) add(n uint64, acting string, size int64, outcome chan<- error) (*item, error) {
+func (sh *sharedStream) add(n uint64, by owner, size int64, outcome chan<- error) (*item, error) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	switch {
@@ -83,7 +83,7 @@ func (sh *sharedStream) add(n uint64, acting string, size int64, outcome chan<- 
 	case !sh.a.server.subscriptions.Take(size):
 		return nil, errStreamMemory
 	}
-	it := &item{shared: sh, number: n, acting: acting, size: size, outcome: outcome}
+	it := &item{shared: sh, number: n, owner: by, size: size, outcome: outcome}
 	it.ctx, it.cancel = context.WithCancel(sh.ctx)
 	sh.items[n] = it
 	return it, nil

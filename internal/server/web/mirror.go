@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/server/watch"
 )
 
@@ -24,7 +23,7 @@ type mirror struct {
 
 // syncer is a stream's entry in Server.streams.
 type syncer struct {
-	owner access.User
+	owner owner
 	syncable
 }
 
@@ -71,7 +70,7 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, o 
 	found, _ := s.streams.Load(r.PathValue("stream"))
 	stream, ok := found.(syncer)
 	_, isLease := stream.syncable.(*lease) // a visitor who has logged out may act for nobody
-	if !ok || !o.mayUse(a.user, stream.owner) || isLease && a.user.Acting != stream.owner.Acting {
+	if !ok || !o.mayUse(a, stream.owner) || isLease && o.acting != stream.owner.acting {
 		return notFound("no such stream on this node")
 	}
 	stream.Sync(index)
@@ -87,7 +86,7 @@ func (st *stream) syncWith(sync syncable) (stop func()) {
 	}
 	name, streams := st.a.server.newStreamID(), &st.a.server.streams
 	st.mirror.stream = name
-	streams.Store(name, syncer{st.a.user, sync})
+	streams.Store(name, syncer{st.o.owner(st.a), sync})
 	it, shared := st.out.(*item)
 	if shared {
 		it.syncWith(sync)

@@ -30,6 +30,7 @@ const (
 // here: if the client reads slowly, updates wait in the node, within its memory budget.
 type sharedStream struct {
 	a     *account
+	owner owner
 	ctx   context.Context     // the parent of the items' contexts
 	group func() *watch.Group // returns the consumer of the live queries, which starts on first use
 
@@ -56,7 +57,7 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	}
 	ctx, cancel := s.streamContext(w, r, a, o)
 	sh := &sharedStream{
-		a: a, ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
+		a: a, owner: o.owner(a), ctx: ctx, out: newEventWriter(w, r, o), turn: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
 		items: map[uint64]*item{}, withdrawn: map[uint64]bool{}, tick: time.NewTicker(time.Second),
 	}
 	defer sh.tick.Stop()
@@ -69,7 +70,7 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	id := s.newStreamID()
 	sh.turn <- struct{}{}
 	s.shared.Store(id, sh)
-	s.streams.Store(id, syncer{a.user, sh})
+	s.streams.Store(id, syncer{sh.owner, sh})
 	defer s.streams.Delete(id)
 	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
 	<-sh.turn
@@ -213,7 +214,7 @@ func (s *Server) findItem(a *account, o *options, id, number string) (*sharedStr
 	}
 	found, _ := s.shared.Load(id)
 	sh, ok := found.(*sharedStream)
-	if !ok || !o.mayUse(a.user, sh.a.user) {
+	if !ok || !o.mayUse(a, sh.owner) {
 		return nil, 0, errNoStream
 	}
 	return sh, n, nil
@@ -225,32 +226,27 @@ func (s *Server) deleteItem(w http.ResponseWriter, r *http.Request, a *account, 
 	if err != nil {
 		return err
 	}
-	if !sh.withdraw(n, a.user.Acting) {
+	if !sh.withdraw(n, a, o) {
 		return errNoStream
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// withdraw closes item n, which may be yet to arrive. It reports whether a request that acts for
-// the given name may do that.
-func (sh *sharedStream) withdraw(n uint64, acting string) bool {
+// withdraw closes item n, which may be yet to arrive. It reports whether the request may do that.
+func (sh *sharedStream) withdraw(n uint64, a *account, o *options) bool {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	it, owner := sh.items[n], sh.a.user.Acting
-	if it != nil {
-		owner = it.acting
-	}
-	switch {
-	case acting != "" && acting != owner:
-		return false
-	case it != nil:
-		it.cancel()
-	default:
+	switch it := sh.items[n]; {
+	case it == nil:
 		if len(sh.withdrawn) >= withdrawnMax {
 			clear(sh.withdrawn)
 		}
 		sh.withdrawn[n] = true
+	case o.mayUse(a, it.owner):
+		it.cancel()
+	default:
+		return false
 	}
 	return true
 }

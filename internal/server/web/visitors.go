@@ -4,15 +4,17 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
-
-	"github.com/syncsh/syncsh/internal/access"
 )
 
 // A proxy authenticates a site's visitors, and sends all their requests with one login. The
 // visitors control everything in those requests but the header Syncsh-As. This file keeps them
 // apart, so that no guarantee depends on the proxy's rules for paths and names.
+//
+// An application's server is different: it is trusted to name its users, and may serve them all with
+// one session and one stream. A proxy identifies itself by its form of the header. One that was
+// configured for release 0.4 uses the ordinary form, so a browser that acts for a user counts as a
+// visitor too. An intruder there can pose as a server, but can't change who opened a session or stream.
 
 const (
 	// leaseHeader tells a client the seconds after which its stream ends, and the id for the sync
@@ -32,37 +34,55 @@ var visitorRoutes = routeList{
 
 var errNotForVisitors = denied("a proxy's visitors may only use objects: call, query and follow them")
 
+// fromBrowser reports whether a request has a header that browsers add, and pages can't remove. Servers
+// don't send it, even with fetch.
+func fromBrowser(header http.Header) bool { return header.Get("Sec-Fetch-Site") != "" }
+
 // mayFollowSignals reports whether a request may watch a topic without the permission to read its
-// events. Even without values, these would tell one visitor when another is active. So acting for
-// a user, it may follow only the topics on which the clients' helpers wait for a lock or a job.
+// events. Even without values, these would tell one visitor when another is active. So a visitor
+// may follow only the topics on which the clients' helpers wait for a lock or a job.
 func (o *options) mayFollowSignals(topic string) bool {
-	return o.signals && (o.acting == "" || topic == "acquired" || topic == "ready")
+	return o.signals && (!o.visitor || topic == "acquired" || topic == "ready")
 }
 
-// mayUse reports whether a request by user may change what owner has opened: a stream, or an item
-// of one. An application's own server opens a stream for nobody, and adds items for all its users.
-// A proxy's visitor gets no such benefit.
-func (o *options) mayUse(user, owner access.User) bool {
-	return user.Name == owner.Name && (user.Acting == owner.Acting || !o.proxied && (user.Acting == "" || owner.Acting == ""))
+// An owner is the sender of the request that opened a stream, or added an item to one.
+type owner struct {
+	login   string
+	acting  string
+	visitor bool
 }
 
-// needsLease reports whether a stream goes to a visitor, whose login can end without the node
-// knowing. Where the proxy does not say so, two signs remain: applications don't open a shared
-// stream for a user, and only browsers send Sec-Fetch-Site.
-func (o *options) needsLease(r *http.Request) bool {
-	return o.proxied || o.acting != "" && (strings.HasSuffix(r.Pattern, " /v1/stream") || r.Header.Get("Sec-Fetch-Site") != "")
+// owner returns the owner of what a request opens.
+func (o *options) owner(a *account) owner {
+	return owner{login: a.user.Name, acting: o.acting, visitor: o.visitor}
 }
 
-// streamContext returns the context of a streamed response, which must not have begun. For a
-// visitor it ends with a lease. Renewing that takes a request, which the proxy authenticates anew,
-// and leaves the stream undisturbed. A client that knows no leases reconnects instead.
+// mayUse reports whether a request may change a stream or an item that belongs to of.
+func (o *options) mayUse(a *account, of owner) bool {
+	switch {
+	case a.user.Name != of.login:
+		return false
+	case o.acting == of.acting:
+		return true
+	case o.proxied:
+		return false
+	case o.acting == "" || of.acting == "": // the clients open a stream for nobody, and add items for their users
+		return true
+	}
+	return !o.visitor && !of.visitor
+}
+
+// streamContext returns the context of a streamed response, which must not have begun. A visitor's
+// login can end without the node knowing, so their stream ends with a lease. Renewing that takes a
+// request, which the proxy authenticates anew, and leaves the stream undisturbed. A client that knows
+// no leases reconnects instead.
 func (s *Server) streamContext(w http.ResponseWriter, r *http.Request, a *account, o *options) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(r.Context())
-	if !o.needsLease(r) {
+	if !o.visitor {
 		return ctx, cancel
 	}
 	id, l := s.newStreamID(), &lease{time.AfterFunc(o.lease, cancel), o.lease}
-	s.streams.Store(id, syncer{a.user, l})
+	s.streams.Store(id, syncer{o.owner(a), l})
 	w.Header().Set(leaseHeader, fmt.Sprintf("%.0f %s", o.lease.Seconds(), id))
 	return ctx, func() {
 		s.streams.Delete(id)

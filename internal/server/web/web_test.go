@@ -299,9 +299,9 @@ func TestDeploysAreNoticed(t *testing.T) {
 	s.expect(200, `/\[1\]`, "GET /v1/call/x/g", ``)
 }
 
-func (s *site) session() string {
+func (s *site) session(headers ...string) string {
 	s.t.Helper()
-	status, text := s.ask("POST /v1/session", "")
+	status, text := s.ask("POST /v1/session", "", headers...)
 	var answer struct{ Session uint64 }
 	if err := json.Unmarshal([]byte(text), &answer); err != nil || status != 201 || answer.Session == 0 {
 		s.t.Fatalf("session: %d %s", status, text)

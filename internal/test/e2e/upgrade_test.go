@@ -68,14 +68,20 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// eachRelease runs the given function as a subtest for each past release, passing it the path of
-// that release's binary. `make upgrade` builds those binaries into the directory $RELEASES, and
-// names each after its commit.
-func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
+// releasesDir returns the directory into which `make upgrade` has built the binaries of past releases.
+// Each is named after its commit.
+func releasesDir(t *testing.T) string {
 	dir := os.Getenv("RELEASES")
 	if dir == "" {
 		t.Skip("needs the released binaries: make upgrade")
 	}
+	return dir
+}
+
+// eachRelease runs the given function as a subtest for each past release, passing it the path of
+// that release's binary.
+func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
+	dir := releasesDir(t)
 	fixtures, _ := filepath.Glob("../release/testdata/*/trace")
 	if len(fixtures) == 0 {
 		t.Fatal("no releases")

@@ -1,0 +1,39 @@
+package web
+
+import (
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// postSession handles POST /v1/session.
+//
+// The state machine reserves a session for the name that opened it. That protects a visitor. Anybody
+// else's session is opened without a name, so that it serves all users of the login.
+func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account, o *options) error {
+	by := time.Now().Add(o.timeout)
+	open := &job{op: wire.OpPropose, payload: command.AppendOpen(nil), keyed: true, by: by}
+	if a.user.Acting != "" && !o.visitor {
+		// The login must still be allowed to act for the name. This query has an empty result.
+		check := &job{op: wire.OpQuery, payload: command.AppendDescribeSince(nil, math.MaxInt64), by: by}
+		if _, err := a.wait(r.Context(), check); err != nil {
+			return err
+		}
+		open.via = a.login
+	}
+	res, err := a.wait(r.Context(), open)
+	if err != nil {
+		return err
+	}
+	list := codec.NewReader(res.Values)
+	list.Array(1)
+	id := list.Uint()
+	if err := list.End(); err != nil {
+		return err
+	}
+	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
+}
