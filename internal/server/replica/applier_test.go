@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
@@ -119,5 +121,38 @@ function X.replicated:m() return os.time() end`}}), uint64(m.Index()), 1, 0)
 			t.Errorf("at index %d the dry run gave %v: %s, want %v (%v)", m.Index(), r.Code, r.Message, want, err)
 		}
 		apply(deploy)
+	}
+}
+
+// orderedEffects records the order of an Applier's notifications.
+type orderedEffects struct {
+	Effects
+	calls []string
+}
+
+func (e *orderedEffects) Users(access.Users)      { e.calls = append(e.calls, "users") }
+func (e *orderedEffects) Changed([]luafsm.Change) { e.calls = append(e.calls, "changes") }
+
+// One entry changes a user, and then a watched value. The node must learn of the user first, so
+// that it ends the user's watches before they get the value.
+func TestUsersAreReportedBeforeChanges(t *testing.T) {
+	m, effects := luafsm.New(luafsm.Options{}), new(orderedEffects)
+	a := newApplier(m, effects)
+	apply := func(cmds ...[]byte) {
+		data := command.AppendBatchHead(nil, command.BatchHead{Clock: 1, Seed: 1, Count: len(cmds)})
+		for _, c := range cmds {
+			data = codec.AppendBytes(data, c)
+		}
+		span := len(cmds)
+		a.Do(&Work{Kind: WorkApply, Entry: raft.Entry{Index: m.Index() + raft.Index(span), Term: 1, Span: uint32(span), Kind: raft.EntryBatch, Data: data}}, &Done{})
+	}
+	key := make([]byte, 32)
+	apply(command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"read"}),
+		command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "x.lua", Source: `local X = object "x" function X.replicated:set() self.v = 1 end`}}))
+	m.WatchPlace("x", nil)
+	effects.calls = nil
+	apply(command.AppendSetUser(nil, 0, 0, "anna", nil, nil, nil), command.AppendCall(nil, 0, 0, "x", "set", nil))
+	if want := []string{"users", "changes"}; !slices.Equal(effects.calls, want) {
+		t.Errorf("got %v, want %v", effects.calls, want)
 	}
 }

@@ -2,10 +2,12 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
@@ -79,7 +81,9 @@ func (w *Watch) Answer(querier *luafsm.Querier, v *luafsm.Version) {
 	withheld := w.withheld
 	w.hub.mu.Unlock()
 	var result []byte
-	switch {
+	switch denied := w.authorize(); {
+	case denied != nil:
+		result = denied.Result()
 	case w.spec.Topic != "":
 		result = w.replay(v)
 	case w.spec.Seen > 0 && !v.HasSince(w.spec.Object, raft.Index(w.spec.Seen)):
@@ -106,6 +110,20 @@ func (w *Watch) Answer(querier *luafsm.Querier, v *luafsm.Version) {
 		w.version = w.hub.host.Pin(v)
 	}
 	w.respond(result)
+}
+
+// authorize checks the user's permissions again, by a list of users that is at least as recent
+// as the version to be served. The node may have been lagging when it accepted the watch.
+func (w *Watch) authorize() *command.Error {
+	if w.user.Name == "" {
+		return nil
+	}
+	user := access.User{Name: w.user.Name, Acting: w.user.Acting}
+	if current, known := w.hub.host.Users().Of(w.login); known {
+		user.Rights = current.Rights
+	}
+	denied, _ := errors.AsType[*command.Error](user.Authorize(Need(w.spec)))
+	return denied
 }
 
 // hold accounts for the next part of the initial value, given that part's encoded size and
