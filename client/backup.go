@@ -33,8 +33,9 @@ type BackupInfo struct {
 // Backup asks the connected node to take a snapshot, and copies the snapshot file to f. The
 // node keeps serving meanwhile. docs/FORMATS.md describes the file's format. The snapshot
 // includes every call acknowledged before Backup was called. If Config.Mode is Stale, it
-// includes only the calls that the node has applied. If the node fails, the backup restarts
-// on another node. The caller should verify the checksum once f is on disk.
+// includes only the calls that the node has applied. If the node fails, or responds to nothing
+// for Config.Timeout, the backup restarts on another node. The caller should verify the checksum
+// once f is on disk.
 //
 // If progress is not nil, it is called with the number of bytes received and the total
 // size. Both are 0 while the node is taking the snapshot.
@@ -42,12 +43,10 @@ func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, t
 	if progress == nil {
 		progress = func(uint64, uint64) {}
 	}
-	if c.cfg.Mode != Stale { // do a quick read first, so that Backup fails within Config.Timeout if there is no leader
-		if _, err := c.Exec(ctx, wire.OpQuery, Linearizable, command.AppendSettings(nil)); err != nil {
+	for try := 1; ; try++ {
+		if err := c.awaitBackupSource(ctx); err != nil {
 			return BackupInfo{}, err
 		}
-	}
-	for try := 1; ; try++ {
 		info, err := c.backupOnce(ctx, f, progress)
 		if err == nil || try == backupTries || ctx.Err() != nil {
 			return info, withCause(ctx, err, false)
@@ -60,6 +59,17 @@ func (c *Client) Backup(ctx context.Context, f BackupFile, progress func(done, t
 			return info, err
 		}
 	}
+}
+
+// awaitBackupSource makes a quick request, so that Backup fails within Config.Timeout if there is
+// no node or, unless the backup may be stale, no leader.
+func (c *Client) awaitBackupSource(ctx context.Context) (err error) {
+	if c.cfg.Mode == Stale {
+		_, err = c.NodeStatus(ctx)
+	} else {
+		_, err = c.Exec(ctx, wire.OpQuery, Linearizable, command.AppendSettings(nil))
+	}
+	return err
 }
 
 func (c *Client) backupOnce(ctx context.Context, f BackupFile, progress func(done, total uint64)) (info BackupInfo, err error) {

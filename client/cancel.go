@@ -31,3 +31,22 @@ func (k *conn) cancelIfLeft(slot int) {
 	default:
 	}
 }
+
+// errWithdrawn ends a withdrawn call. Its caller has already returned with an error of its own.
+var errWithdrawn = errorf(CodeTimeout, "the call was cancelled; outcome unknown")
+
+// withdraw keeps the call of a caller that has stopped waiting from running after later calls.
+// An attempt in flight stays open until its response or timeout, because it still loads the
+// connection. r may have ended and been reused, which its mailbox shows.
+func (c *Client) withdraw(r *request, caller *mailbox) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r == nil || r.mailbox != caller || r.lane == nil {
+		return
+	}
+	r.withdrawn = true
+	if s := r.sess; s != nil {
+		s.giveUp(r.serial)
+		c.admit(s)
+	}
+}

@@ -7,7 +7,7 @@
 //	defer c.Close()
 //	values, err := c.Call(ctx, "counter", "inc", 5)
 //	if client.CodeOf(err) == client.CodeTimeout {
-//		// The outcome is unknown: the call ran once or not at all.
+//		// The outcome is unknown: the call runs at most once, and may still do so.
 //	}
 //
 // # Connections
@@ -33,11 +33,15 @@
 // guarantees. [Client.Lane] gives calls a session of their own.
 //
 // CodeTimeout means that the outcome is unknown: no response arrived before the timeout, or
-// the session expired in the meantime (see the session_ttl setting). Once a later call of
-// the same client gets a result, the call can no longer take effect, unless one of them used a
-// named lane. An expired session is replaced, and calls that cannot have run yet move to the
-// new one. CodeHappened means that the call ran, but its response was lost and the result was
-// too large to keep for a retry.
+// the context was cancelled, or the session expired (see the session_ttl setting). Such a call
+// may still run later, so a query does not prove that it failed. But once a call that the same
+// client made after the error gets a result, the earlier call can no longer take effect, unless
+// one of them used a named lane. To ensure this, new calls wait until all calls before the one
+// that failed have ended.
+//
+// An expired session is replaced, and calls that cannot have run yet move to the new one.
+// CodeHappened means that the call ran, but its response was lost and the result was too large
+// to keep for a retry.
 //
 // A call that was not sent, or that a node rejected with overloaded, no_leader or closed,
 // had no effect and is retried until the timeout. Queries are always safe to retry. A query

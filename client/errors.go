@@ -52,6 +52,9 @@ func withCause(ctx context.Context, err error, expired bool) error {
 	}
 	caused := *e // copy, because several requests may share one error
 	caused.Cause = cmp.Or(ctx.Err(), context.DeadlineExceeded)
+	if errors.Is(e, ErrOtherCluster) {
+		caused.Cause = errors.Join(caused.Cause, ErrOtherCluster)
+	}
 	return &caused
 }
 

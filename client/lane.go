@@ -10,9 +10,11 @@ const lanesMax = 64
 //
 //	reports := c.Lane("reports")
 //
-// A client's calls normally form one queue, which keeps them in order. The calls of one lane
-// keep their order too, but have none relative to other lanes, and the leader gives each lane an
-// equal share of its time. The empty name is that of the client's own lane.
+// A client's calls normally form one queue. Each lane is a queue of its own, and the leader gives
+// each an equal share of its time. The empty name is that of the client's own lane.
+//
+// A queue's calls run in the order in which they were made, except that one that is retried, as
+// in a failover, may run after later ones. If one call must run before another, wait for its result.
 //
 // A view is cheap. It shares the client's connections, and needs no Close. A name occupies a
 // session only while it has calls in flight. Beyond 64 such names, some share a session.
@@ -29,7 +31,7 @@ type lane struct {
 	name  string   // the name that was last bound to it
 }
 
-// A binding ties a name to a lane for as long as it has open calls, so that they stay in order.
+// A binding ties a name to a lane for as long as it has open calls, so that they share a session.
 type binding struct {
 	lane  *lane
 	calls int
@@ -62,6 +64,19 @@ func (c *Client) unbind(r *request) {
 		delete(c.bindings, r.laneName)
 	} else {
 		c.bindings[r.laneName] = b
+	}
+}
+
+// pinLane keeps the view's calls in one session until unpin is called, even while none is open.
+func (c *Client) pinLane() (unpin func()) {
+	placeholder := &request{laneName: c.laneName}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.bind(placeholder)
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.unbind(placeholder)
 	}
 }
 

@@ -62,8 +62,8 @@ func (l *lease) keep(ctx context.Context, how renewal, work func(held, valid con
 	var running sync.WaitGroup
 	running.Go(func() {
 		if lost = l.renew(valid, &running, how); lost {
+			end() // first, so that whoever sees the loss also finds the lease invalid
 			lose(ErrLost)
-			end()
 		}
 	})
 	defer running.Wait()
@@ -142,7 +142,7 @@ func (l *lease) linger(ctx context.Context) (context.Context, context.CancelFunc
 
 // outage reports whether err is transient.
 func (c *Client) outage(err error) bool {
-	return CodeOf(err).Retry() != command.Never && c.ctx.Err() == nil
+	return CodeOf(err).Retry() != command.Never && !errors.Is(err, ErrOtherCluster) && c.ctx.Err() == nil
 }
 
 // mayHaveHappened reports whether a call that returned err may have had an effect.
