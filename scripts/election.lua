@@ -168,7 +168,8 @@ end
 --- renews four times per `ttl` (default 10). Calls on_elected(handle) and on_lost(handle)
 --- at each change. Returns a handle with `leading`, `token`, the last error as `problem`,
 --- and `handle:resign()`, which ends the campaign. Of campaigns that share a candidate name,
---- only one leads. Invalid arguments, a missing permission and a dropped object raise.
+--- only one leads. Invalid arguments, a missing permission, a dropped object and a replaced
+--- cluster raise.
 ---@param name string
 ---@param candidate string
 ---@param ttl? number
@@ -224,7 +225,7 @@ function Election:campaign(name, candidate, ttl, on_elected, on_lost)
     local ok, problem = pcall(stand)
     handle.problem = problem
     local code = type(problem) == "table" and problem.code
-    if (code == "denied" or code == "not_found") and not over then
+    if (code == "denied" or code == "not_found" or guards.is_other_cluster(problem)) and not over then
       over = true
       if changes then
         changes:stop()

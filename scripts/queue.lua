@@ -200,9 +200,10 @@ end
 --- Calls work(value, job) for each job, in the background. If it returns, the job is
 --- acknowledged; if it raises, the job is retried after `delay` seconds (default 1).
 --- Meanwhile the reservation of `seconds` (default 30) is extended four times per
---- period; if that fails, `job.lost` is true. Returns a worker with the counts `done` and
---- `failed`, the last error as `problem`, and `worker:stop()`, which lets the current job
---- finish.
+--- period; if that fails, `job.lost` is true, and the job is retried even if work returns.
+--- Returns a worker with the counts `done` and `failed`, the last error as `problem`, and
+--- `worker:stop()`, which lets the current job finish. The worker outlasts outages, but
+--- raises an error if the cluster is replaced, as by a restore.
 ---@param work fun(value: any, job: queue.Taken)
 ---@param seconds? number
 ---@param delay? number

@@ -316,7 +316,7 @@ end
 --- if that one ends first, this one registers again with its latest data.
 --- `update` returns false if the handle is stopped or replaced; if it is rejected, the
 --- handle keeps its previous data, which is your table and not a copy. While renewals
---- fail, `problem` is the last error, and a refusal gets a warning.
+--- fail, `problem` is the last error, and a refusal gets a warning. A replaced cluster raises.
 ---@param service string
 ---@param id string
 ---@param data any
@@ -359,9 +359,14 @@ function Registry:announce(service, id, data, ttl, on_lost)
       on_lost(handle)
     end
   end
-  local beat = every(ttl / 4, function()
+  local beat ---@type syncsh.Timer
+  beat = every(ttl / 4, function()
     local responded, kept = attempt(function() return not handle.replaced and registry:refresh(service, id, ttl, claim) end)
-    if responded and not kept and not returning then
+    if guards.is_other_cluster(kept) and not over then
+      over = true
+      beat:stop()
+      error(kept, 0)
+    elseif responded and not kept and not returning then
       returning = true
       after(0, come_back)                    -- its calls are not renewals
     end

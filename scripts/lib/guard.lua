@@ -26,6 +26,14 @@ function guards.is_refusal(problem)
   return type(problem) ~= "table" or refusals[problem.code] == true
 end
 
+-- Returns whether a call failed because another cluster has replaced the client's, as after a
+-- restore. No later call of this client can succeed, so background work must end.
+---@param problem any
+---@return boolean
+function guards.is_other_cluster(problem)
+  return type(problem) == "table" and rawget(problem, "other_cluster") == true
+end
+
 -- Returns a function that takes a background worker's errors, and warns of the first refusal
 -- with each code.
 ---@return fun(problem: any)

@@ -79,9 +79,10 @@ local function try(queue, taker)
   return job
 end
 
--- Waits for a job until the deadline, or until the watch is stopped.
+-- Waits for a job until the deadline, or until the watch is stopped or blind. The value of a
+-- blind watch no longer changes, so the caller must start another.
 local function take(queue, changes, deadline, taker)
-  while not changes.stopped do
+  while not (changes.stopped or changes.blind) do
     local job = (changes.value ~= 0 or taker.key) and try(queue, taker)
     if job then
       return job
@@ -101,9 +102,16 @@ end
 ---@return table? job
 function workers.take(queue, watch, timeout, seconds)
   local deadline, taker = now() + (timeout or math.huge), {seconds = seconds or 30}
-  return try(queue, taker) or with_changes(queue, watch, function(changes)
-    return take(queue, changes, deadline, taker)
-  end)
+  local job = try(queue, taker)
+  while not job do
+    job = with_changes(queue, watch, function(changes)
+      return take(queue, changes, deadline, taker)
+    end)
+    if now() >= deadline then
+      break
+    end
+  end
+  return job
 end
 
 ---@param queue table
@@ -167,6 +175,9 @@ function workers.run(queue, watch, work, seconds, delay)
       crashed = true
       guards.warn("a job failed after this error: " .. tostring(problem))
     end
+    if ok and job.lost then                  -- work may have stopped early
+      ok, problem = false, "the reservation expired"
+    end
     local settled, trouble = pcall(function() return ok and job:ack() or not ok and job:fail(delay or 1) end)
     guard.stop()
     if not settled then
@@ -184,7 +195,7 @@ function workers.run(queue, watch, work, seconds, delay)
   end
   local function work_on(changes)
     watching = changes
-    while not worker.stopped do
+    while not (worker.stopped or changes.blind) do
       local job = take(queue, changes, now() + 1, taker)
       if job and worker.stopped then
         queue:release(job.receipt)
@@ -198,6 +209,10 @@ function workers.run(queue, watch, work, seconds, delay)
       local answered, problem = pcall(with_changes, queue, watch, work_on)
       if not answered then                   -- no leader, say: what was not acknowledged comes back
         worker.problem = problem
+        if guards.is_other_cluster(problem) then
+          worker.stopped = true
+          error(problem, 0)
+        end
         report(problem)
         sleep(0.5)
       end

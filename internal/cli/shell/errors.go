@@ -9,6 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -81,7 +82,8 @@ func raisedText(e *command.Error) string {
 }
 
 // errorObject converts a failed call's error to a Lua table with the fields code, message,
-// value, index and traceback. If the script raised a table, its fields are accessible too.
+// value, index, traceback and other_cluster. If the script raised a table, its fields are
+// accessible too.
 func (s *Session) errorObject(e *command.Error) lua.LValue {
 	t := &lua.LTable{Metatable: s.errorMeta}
 	t.RawSetString("code", lua.LString(e.Code.String()))
@@ -91,6 +93,9 @@ func (s *Session) errorObject(e *command.Error) lua.LValue {
 	}
 	if e.Traceback != "" {
 		t.RawSetString("traceback", lua.LString(e.Traceback))
+	}
+	if errors.Is(e, client.ErrOtherCluster) {
+		t.RawSetString("other_cluster", lua.LTrue)
 	}
 	if e.Value != nil {
 		if v, err := decodeOne(e.Value); err == nil {

@@ -3,17 +3,14 @@ package shell
 import (
 	"context"
 	"iter"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -183,26 +180,7 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 // objects, and returns a client of that node.
 func newLibraryClient(t *testing.T) *client.Client {
 	t.Helper()
-	ctx := context.Background()
-	n, err := node.Start(node.Config{Name: "n1", Single: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
-	<-n.Ready()
-	dial := func(ctx context.Context, _ string) (net.Conn, error) { return n.Dial(ctx) }
-	c, err := client.Dial(ctx, client.Config{Addrs: []string{"n1"}, Dial: dial})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() }) // Close never returns an error
-	given, err := deploy.ReadScripts([]string{"queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := deploy.Run(ctx, c, given); err != nil {
-		t.Fatal(err)
-	}
+	_, c := startLibraryNode(t, "queue", "pqueue", "lock", "rwlock", "semaphore", "barrier", "election")
 	return c
 }
 
