@@ -152,7 +152,7 @@ func baseGetMetatable(L *lua.LState) int {
 			if p := m.GetString(x.view, "__metatable"); p != lua.LNil {
 				return luastd.Push(L, p)
 			}
-			return luastd.Push(L, m.UserData())
+			return luastd.Push(L, m)
 		}
 	}
 	return luastd.Push(L, lua.LNil)
@@ -206,7 +206,7 @@ func basePairs(L *lua.LState) int {
 	} else {
 		L.Push(newTraversal(t, x.view))
 	}
-	L.Push(t.UserData())
+	L.Push(t)
 	L.Push(lua.LNil)
 	return 3
 }
@@ -282,7 +282,7 @@ var ipairsNext = goFunction(func(L *lua.LState) int {
 
 func baseIpairs(L *lua.LState) int {
 	t := checkTable(L, 1)
-	return luastd.Push(L, ipairsNext, t.UserData(), lua.LNumber(0))
+	return luastd.Push(L, ipairsNext, t, lua.LNumber(0))
 }
 
 func basePrint(L *lua.LState) int {

@@ -91,7 +91,7 @@ func (v *Version) HasValue(object string, path []lua.LValue) bool {
 
 func objectIn(v *Version, name string) lua.LValue {
 	if o := v.roots.named(name); o != nil {
-		return o.table.UserData()
+		return o.table
 	}
 	return lua.LNil
 }

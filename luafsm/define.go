@@ -107,11 +107,13 @@ func newNamespace(d *definition, kind command.MethodKind) *lua.LUserData {
 }
 
 func namespaceOf(L *lua.LState) *namespace {
-	n, ok := L.Get(1).(*lua.LUserData).Value.(*namespace)
-	if !ok {
-		throwf(L, "not an object")
+	if ud, ok := L.Get(1).(*lua.LUserData); ok {
+		if n, ok := ud.Value.(*namespace); ok {
+			return n
+		}
 	}
-	return n
+	throwf(L, "not an object")
+	return nil
 }
 
 // namespaceIndex implements X.replicated, X.query and X.replicated.name, which yields a

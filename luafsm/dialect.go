@@ -91,7 +91,7 @@ func makeTable(L *lua.LState) int {
 	fields := strings.Count(layout, string(luacode.Pair))
 	t := x.newTable(len(layout)-fields, fields)
 	x.fillTable(t, 0, layout, 2)
-	return luastd.Push(L, t.UserData())
+	return luastd.Push(L, t)
 }
 
 // growTable implements luacode.Dialect.More: it adds further fields to the table of a long

@@ -21,7 +21,7 @@ const discardedMax = 20
 // tryMethod is program.method for a dry run. It reports whether the result was a true value, and
 // records in p.discarded one that looks like a failure.
 func (p *program) tryMethod(o *object, mt *method, args ...lua.LValue) (truthy bool, err error) {
-	x, self := p.x, o.table.UserData()
+	x, self := p.x, o.table
 	x.mode, x.object = modeReplicated, o.name
 	err = x.run(func() {
 		call(x.L, mt.fn, 2, append([]lua.LValue{self}, args...)...)

@@ -129,7 +129,7 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits strin
 		m.evictFailed()
 	}
 	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))),
-		section.Set(lua.LNumber(id), t.UserData()))
+		section.Set(lua.LNumber(id), t))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 	if waits != "" {
 		sure(t.SetString("waits", lua.LString(waits)), m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LTrue))
@@ -171,7 +171,7 @@ func (m *Machine) rearm(id int64) {
 	}
 	key, timers := timeKey(due, id), m.store.Section(sectionTimers)
 	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil), t.SetString("waits", lua.LNil),
-		timers.SetString(key, t.UserData()), timers.Set(lua.LNumber(id), lua.LString(key)))
+		timers.SetString(key, t), timers.Set(lua.LNumber(id), lua.LString(key)))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 }
 

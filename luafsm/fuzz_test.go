@@ -161,7 +161,7 @@ func encodeSections(t testing.TB, m *Machine) []byte {
 	b := codec.AppendMapLen(nil, len(names))
 	for _, n := range names {
 		var err error
-		if b, err = state.AppendValue(codec.AppendString(b, n), v, v.Section(n).UserData(), state.Limits{}); err != nil {
+		if b, err = state.AppendValue(codec.AppendString(b, n), v, v.Section(n), state.Limits{}); err != nil {
 			t.Fatal(err)
 		}
 	}

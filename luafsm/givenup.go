@@ -23,7 +23,7 @@ func (m *Machine) keepGivenUp(object string, reason lua.LValue) {
 	text, _ := reason.(lua.LString)
 	t := m.store.NewTable(0, 2)
 	sure(t.SetString("object", lua.LString(object)), t.SetString("reason", lua.LString(clipError(string(text)))))
-	sure(machine.SetString(keyGivenUp, t.UserData()))
+	sure(machine.SetString(keyGivenUp, t))
 }
 
 // forgetGivenUp removes the record before a migration begins, unless another is running, whose

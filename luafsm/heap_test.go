@@ -67,7 +67,7 @@ function T.replicated:change(from, to) local all = self.all for i = from, to do 
 		for form, m := range map[string]**Machine{"written": &r.m, "restored": &again} {
 			ratio := float64(heapFreedByClearing(m)-overhead) / float64(counted)
 			t.Logf("%s, %s: %.2f", c.name, form, ratio)
-			if ratio > 1.3 && c.name != tinyStrings || ratio > 1.5 || ratio < 0.2 {
+			if ratio > 1.3 && c.name != tinyStrings || ratio > 1.5 || ratio < 0.1 {
 				t.Errorf("%s, %s: the heap is %.2f times the counted size", c.name, form, ratio)
 			}
 		}

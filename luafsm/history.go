@@ -55,7 +55,7 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 			sure(t.SetString("since", lua.LNumber(m.code.rules(s.Name).version)))
 		}
 		sure(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
-			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t.UserData()))
+			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t))
 	}
 	list, kept := deployments(deploys, nil, true), 0
 	slices.SortStableFunc(list, func(a, b command.Deployment) int { return cmp.Compare(b.Index, a.Index) })

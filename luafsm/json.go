@@ -193,7 +193,7 @@ func (d *jsonReader) Begin(arr bool) error {
 		return err
 	}
 	t := d.x.store.NewTable(0, 0)
-	if err := d.add(t.UserData()); err != nil {
+	if err := d.add(t); err != nil {
 		return err
 	}
 	d.open = append(d.open, jsonTable{t: t, arr: arr})
@@ -204,7 +204,7 @@ func (d *jsonReader) End(arr bool) error {
 	empty := arr && d.open[len(d.open)-1].n == 0
 	d.open = d.open[:len(d.open)-1]
 	if empty && !d.x.limits.has(quirkNoTableForms) {
-		if err := d.put(d.x.store.NewList()); err != nil {
+		if err := d.put(d.x.store.EmptyList()); err != nil {
 			return err
 		}
 	}

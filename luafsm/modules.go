@@ -70,7 +70,7 @@ func (p *program) require(argument lua.LValue) lua.LValue {
 		throwf(L, "require: the argument must be the name of a module")
 	}
 	if t := p.modules.builtin[string(name)]; t != nil {
-		return t.UserData()
+		return t
 	}
 	if p.x.inChunk() {
 		throwf(L, "require: exec can't use deployed modules; call a method that uses '%s'", name)
@@ -136,7 +136,7 @@ func (h host) Record(fields []luastd.Field) lua.LValue {
 		h.must(t.SetString(f.Name, lua.LNumber(f.Value)))
 	}
 	h.must(h.settle())
-	return t.UserData()
+	return t
 }
 
 // Random implements luastd.ModuleHost with the generator of random().

@@ -18,7 +18,7 @@ func globalsOf(p *program) map[string]lua.LValue {
 		if v := known("", name); v != nil {
 			out[name] = v
 		} else {
-			out[name] = p.libraries[name].UserData()
+			out[name] = p.libraries[name]
 		}
 	}
 	p.x.L.G.Global.ForEach(func(k, v lua.LValue) { out["a global that nobody checks: "+k.String()] = v })

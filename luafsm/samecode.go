@@ -59,7 +59,7 @@ func sameHelpers(a, b *method) bool {
 				return false
 			}
 			if meta, otherMeta := t.Metatable(), other.Metatable(); meta != nil && otherMeta != nil {
-				todo = append(todo, pair{meta.UserData(), otherMeta.UserData()})
+				todo = append(todo, pair{meta, otherMeta})
 			} else if meta != otherMeta {
 				return false
 			}

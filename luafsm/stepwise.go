@@ -78,9 +78,9 @@ func (m *Machine) putMigration(object string, g *migration) {
 		sure(t.SetString("waits", lua.LString(g.waits)))
 	}
 	if g.err == "" {
-		sure(running.SetString(object, t.UserData()))
+		sure(running.SetString(object, t))
 	} else {
-		sure(t.SetString("error", lua.LString(g.err)), halted.SetString(object, t.UserData()))
+		sure(t.SetString("error", lua.LString(g.err)), halted.SetString(object, t))
 	}
 }
 
@@ -132,7 +132,7 @@ func (p *program) step(o *object, g *migration) error {
 			cursor, err = x.store.DecodeValue(&dec, state.Limits{Depth: x.limits.nesting})
 			x.must(err)
 		}
-		call(x.L, d.migrate.fn, 2, o.table.UserData(), lua.LNumber(g.from), cursor)
+		call(x.L, d.migrate.fn, 2, o.table, lua.LNumber(g.from), cursor)
 		if cursor = x.L.Get(-2); lua.LVAsBool(cursor) {
 			next, err = x.appendValue(nil, nil, cursor, cursorBytesMax)
 		} else if reason := x.L.Get(-1); reason != lua.LNil {

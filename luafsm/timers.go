@@ -140,7 +140,7 @@ func after(L *lua.LState) int {
 	key := timeKey(due, id)
 	t := x.newTable(0, 4)
 	x.must(cmp.Or(t.SetString("object", lua.LString(o.name)), t.SetString("born", lua.LNumber(o.born)), t.SetString("method", name), t.SetString("args", lua.LString(args)),
-		timers.SetString(key, t.UserData()), timers.Set(lua.LNumber(id), lua.LString(key)), machine.SetString("timer", lua.LNumber(id))))
+		timers.SetString(key, t), timers.Set(lua.LNumber(id), lua.LString(key)), machine.SetString("timer", lua.LNumber(id))))
 	noteOwner(x.store, x.limits, o.name, id, lua.LTrue)
 	x.must(x.settle())
 	return luastd.Push(L, lua.LNumber(id))

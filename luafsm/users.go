@@ -79,7 +79,7 @@ func (m *Machine) setUser(b []byte, name string, public, node []byte, rights []s
 		for i, s := range append([]string{string(public), string(node)}, rights...) {
 			sure(t.SetIndex(i+1, lua.LString(s)))
 		}
-		value = t.UserData()
+		value = t
 	}
 	sure(m.store.Section(sectionUsers).SetString(name, value))
 	m.commit()

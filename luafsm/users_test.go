@@ -101,7 +101,7 @@ func TestUsers(t *testing.T) {
 func showSection(t *testing.T, m *Machine, section *state.Table) string {
 	v := m.store.Publish()
 	defer v.Release()
-	b, err := state.AppendValue(nil, v, section.UserData(), state.Limits{})
+	b, err := state.AppendValue(nil, v, section, state.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestRestoreRejectsMalformedUsers(t *testing.T) {
 		for i, p := range parts {
 			sure(u.SetIndex(i+1, p))
 		}
-		sure(r.m.store.Section(sectionUsers).SetString("anna", u.UserData()))
+		sure(r.m.store.Section(sectionUsers).SetString("anna", u))
 		r.m.commit()
 		v := r.m.Publish()
 		var b bytes.Buffer

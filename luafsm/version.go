@@ -366,7 +366,7 @@ func (q *Querier) begin(v *Version, object string) *exec {
 func (q *Querier) runMethod() {
 	x, r := q.prog.x, &q.run
 	x.L.Push(r.method.fn)
-	x.L.Push(r.object.table.UserData())
+	x.L.Push(r.object.table)
 	n, err := x.pushArgs(&r.fields, r.method.contract)
 	if err != nil {
 		r.failed = &failure{argumentCode(err), argumentMessage(r.object, r.method, err)}
@@ -395,7 +395,7 @@ func (v *Version) lookUpPath(d *codec.Decoder) (lua.LValue, error) {
 	if o.migrating {
 		return nil, o.unavailable()
 	}
-	var value lua.LValue = o.table.UserData()
+	var value lua.LValue = o.table
 	n, err := d.ArrayLen()
 	if err != nil {
 		return nil, err

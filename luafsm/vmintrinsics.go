@@ -100,7 +100,7 @@ func (m *vm) construct(s *site, at, nargs int) int {
 	for i, slot := range s.record.Slots {
 		values[slot] = fields[2*i+1].stored()
 	}
-	m.stack[at].ref = m.store.NewRecord(s.record, values).UserData()
+	m.stack[at].ref = m.store.NewRecord(s.record, values)
 	m.chargeFields(nargs + 1)
 	return 1
 }
@@ -140,7 +140,7 @@ func (m *vm) constructUncached(s *site, at, nargs int) int {
 		}
 		s.record, s.tried = t.Template(keys), true
 	}
-	m.stack[at].ref = t.UserData()
+	m.stack[at].ref = t
 	m.chargeFields(nargs + 1)
 	return 1
 }

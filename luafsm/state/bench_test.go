@@ -16,7 +16,7 @@ func newFilledStore(n int) (*Store, *Table, []lua.LValue) {
 	s := NewStore()
 	s.Begin()
 	x := s.NewTable(0, 0)
-	must(s.Root().SetString("x", x.UserData()))
+	must(s.Root().SetString("x", x))
 	must(s.Commit())
 	keys := make([]lua.LValue, n)
 	s.Begin()
@@ -34,7 +34,7 @@ func BenchmarkCounter(b *testing.B) {
 	s.Begin()
 	o := s.NewTable(0, 0)
 	must(o.SetString("value", lua.LNumber(1e6)))
-	must(s.Root().SetString("counter", o.UserData()))
+	must(s.Root().SetString("counter", o))
 	must(s.Commit())
 	k := lua.LValue(lua.LString("value"))
 	b.ReportAllocs()
@@ -105,7 +105,7 @@ func BenchmarkRecord(b *testing.B) {
 		must(r.SetString("id", lua.LNumber(i+1e6)))
 		must(r.SetString("name", keys[0]))
 		must(r.SetString("done", lua.LFalse))
-		must(x.Set(keys[i%len(keys)], r.UserData()))
+		must(x.Set(keys[i%len(keys)], r))
 		must(s.Commit())
 	}
 }
@@ -152,7 +152,7 @@ func BenchmarkValue(b *testing.B) {
 	b.Run("encode", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			buf, _ = AppendValue(buf[:0], nil, g.a.UserData(), Limits{})
+			buf, _ = AppendValue(buf[:0], nil, g.a, Limits{})
 		}
 	})
 	b.Run("decode", func(b *testing.B) {

@@ -38,13 +38,13 @@ func TestNumbersAreCanonical(t *testing.T) {
 				sub := tb.Store().NewTable(0, 0)
 				must(sub.SetIndex(1, v))
 				must(sub.SetString("x", v))
-				must(tb.SetString("sub", sub.UserData()))
+				must(tb.SetString("sub", sub))
 			},
 		} {
 			s := NewStore()
 			s.Begin()
 			tb := s.NewTable(0, 0)
-			must(s.Root().SetString("t", tb.UserData()))
+			must(s.Root().SetString("t", tb))
 			must(s.Commit()) // the table is now part of the state
 			s.Begin()
 			write(tb)

@@ -58,12 +58,12 @@ func TestObserve(t *testing.T) {
 			p := tableAt(g.a, "p")
 			set(g.a, "p", lua.LNil)
 			set(tableAt(p, "q"), "n", n(2))
-			set(g.a, "p", p.UserData())
+			set(g.a, "p", p)
 		}, "a.p.q.n=02"},
 		{"moved", func(g *treeFixture) {
 			q := tableAt(g.a, "p", "q")
 			set(tableAt(g.a, "p"), "q", lua.LNil)
-			set(g.b, "q", q.UserData())
+			set(g.b, "q", q)
 			set(q, "n", n(2))
 		}, "a.p.q=c0;b.q=81a16e02"},
 		{"a new table, filled later", func(g *treeFixture) {
@@ -77,7 +77,7 @@ func TestObserve(t *testing.T) {
 		{"gone, put back, and inserted", func(g *treeFixture) {
 			l := tableAt(g.a, "list")
 			set(g.a, "list", lua.LNil)
-			set(g.a, "list", l.UserData())
+			set(g.a, "list", l)
 			must(l.Insert(1, n(9)))
 		}, "a.list=930981a16e0181a16e02"},
 		{"removed, and written where it moved", func(g *treeFixture) {
@@ -188,7 +188,7 @@ func randomWrites(r *rand.Rand, s *Store) (shifted bool) {
 	for range 1 + r.IntN(6) {
 		all := tables()
 		if len(all) == 0 || r.IntN(12) == 0 {
-			v := lua.LValue(s.NewTable(0, 0).UserData())
+			v := lua.LValue(s.NewTable(0, 0))
 			if r.IntN(3) == 0 {
 				v = lua.LNil
 			}
@@ -196,7 +196,7 @@ func randomWrites(r *rand.Rand, s *Store) (shifted bool) {
 			continue
 		}
 		t := all[r.IntN(len(all))]
-		value := []lua.LValue{lua.LNil, lua.LNumber(r.IntN(3)), lua.LTrue, lua.LString("s"), s.NewTable(0, 0).UserData(), all[r.IntN(len(all))].UserData()}[r.IntN(6)]
+		value := []lua.LValue{lua.LNil, lua.LNumber(r.IntN(3)), lua.LTrue, lua.LString("s"), s.NewTable(0, 0), all[r.IntN(len(all))]}[r.IntN(6)]
 		switch n := t.Len(nil); r.IntN(6) {
 		case 0:
 			must(t.Insert(1+r.IntN(n+1), value))

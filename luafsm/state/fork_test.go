@@ -57,12 +57,12 @@ func TestFork(t *testing.T) {
 func TestForkCommit(t *testing.T) {
 	n := func(f float64) lua.LValue { return lua.LNumber(f) }
 	for name, call := range map[string]func(s *Store, a *Table){
-		"two places": func(s *Store, a *Table) { set(a, "again", tableAt(a, "p").UserData()) },
-		"inside":     func(s *Store, a *Table) { set(tableAt(a, "p", "q"), "up", a.UserData()) },
+		"two places": func(s *Store, a *Table) { set(a, "again", tableAt(a, "p")) },
+		"inside":     func(s *Store, a *Table) { set(tableAt(a, "p", "q"), "up", a) },
 		"function":   func(s *Store, a *Table) { set(tableAt(a, "p"), "f", &lua.LFunction{}) },
-		"moved":      func(s *Store, a *Table) { p := tableAt(a, "p"); set(a, "p", lua.LNil); set(a, "r", p.UserData()) },
+		"moved":      func(s *Store, a *Table) { p := tableAt(a, "p"); set(a, "p", lua.LNil); set(a, "r", p) },
 		"replaced":   func(s *Store, a *Table) { set(a, "p", n(1)) },
-		"untouched":  func(s *Store, a *Table) { set(a, "p", tableAt(a, "p").UserData()) },
+		"untouched":  func(s *Store, a *Table) { set(a, "p", tableAt(a, "p")) },
 		"inserted": func(s *Store, a *Table) {
 			must(tableAt(a, "list").Insert(1, n(7)))
 			set(tableAt(a, "list", 3), "x", n(2))
@@ -94,7 +94,7 @@ func TestForkCommit(t *testing.T) {
 			if err := s.Commit(); err != nil {
 				return err.Error()
 			}
-			b, err := AppendValue(nil, view, s.Root().UserData(), Limits{Depth: DepthMax + 1})
+			b, err := AppendValue(nil, view, s.Root(), Limits{Depth: DepthMax + 1})
 			must(err)
 			return fmt.Sprintf("%v\n%x\nwork %d slots %d moves %d bytes %d", seen.notifications, b, s.Work, s.Slots, s.Moves, s.Bytes)
 		}

@@ -111,7 +111,7 @@ func TestTraversal(t *testing.T) {
 func TestRefKeys(t *testing.T) {
 	s := NewStore()
 	tb := s.NewTable(0, 0)
-	a, b, c := s.NewTable(0, 0).UserData(), fn, s.NewTable(0, 0).UserData()
+	a, b, c := s.NewTable(0, 0), fn, s.NewTable(0, 0)
 	for i, k := range []lua.LValue{b, a, lua.LString("s"), c} {
 		must(tb.Set(k, lua.LNumber(i)))
 	}
@@ -133,7 +133,7 @@ func TestRefKeys(t *testing.T) {
 	if tb.Get(nil, a) != lua.LNil || tb.Get(nil, c) != lua.LTrue {
 		t.Error("values")
 	}
-	if _, _, _, err := tb.Next(nil, s.NewTable(0, 0).UserData()); err != ErrNext {
+	if _, _, _, err := tb.Next(nil, s.NewTable(0, 0)); err != ErrNext {
 		t.Error(err)
 	}
 }
@@ -190,10 +190,10 @@ func TestKeys(t *testing.T) {
 	if tb.Count(nil) != 4 || tb.Len(nil) != 1 || tb.GetString(nil, "1") != lua.LNumber(1) {
 		t.Error("count ", tb.Count(nil), " length ", tb.Len(nil))
 	}
-	if again := tb.UserData(); again != tb.UserData() {
+	if again := tb; again != tb {
 		t.Error("another userdata")
 	}
-	if got, ok := TableOf(tb.UserData()); !ok || got != tb {
+	if got, ok := TableOf(tb); !ok || got != tb {
 		t.Error("TableOf")
 	}
 }
@@ -271,7 +271,7 @@ func TestMoves(t *testing.T) {
 	}
 	all()
 	s.Begin()
-	must(s.Root().SetString("t", tb.UserData()))
+	must(s.Root().SetString("t", tb))
 	must(s.Commit())
 	s.Begin()
 	before := s.Digest()

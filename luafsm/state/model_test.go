@@ -171,7 +171,7 @@ func fillFrom(s *Store, t *Table, m *modelTable, r *rand.Rand) {
 		if sub, ok := v.(*modelTable); ok {
 			st := s.NewTable(0, 0)
 			fillFrom(s, st, sub, r)
-			must(t.Set(toLua(k), st.UserData()))
+			must(t.Set(toLua(k), st))
 		} else {
 			must(t.Set(toLua(k), toLua(v)))
 		}
@@ -259,7 +259,7 @@ func (w *modeledStore) randomWrite() {
 			msub.vals[k] = v
 		}
 		k := w.key()
-		must(t.Set(toLua(k), sub.UserData()))
+		must(t.Set(toLua(k), sub))
 		m.vals[k] = msub
 	case 1: // move a table, or swap two entries
 		if t == w.s.Root() {
@@ -323,7 +323,7 @@ func assignModel(m *modelTable, k, v any) {
 func (w *modeledStore) createObjects() {
 	w.s.Begin()
 	for _, name := range []string{"a", "b"} {
-		must(w.s.Root().SetString(name, w.s.NewTable(0, 0).UserData()))
+		must(w.s.Root().SetString(name, w.s.NewTable(0, 0)))
 		w.m.vals[name] = newModel()
 	}
 	must(w.s.Commit())
@@ -414,8 +414,8 @@ func (w *modeledStore) checkContent(t *testing.T, description string) {
 			t.Fatalf("%s: dump depends on the history", description)
 		}
 		ov.Release()
-		a, err1 := AppendValue(nil, nil, w.s.Root().UserData(), Limits{Depth: DepthMax + 1})
-		b, err2 := AppendValue(nil, nil, o.Root().UserData(), Limits{Depth: DepthMax + 1})
+		a, err1 := AppendValue(nil, nil, w.s.Root(), Limits{Depth: DepthMax + 1})
+		b, err2 := AppendValue(nil, nil, o.Root(), Limits{Depth: DepthMax + 1})
 		if err1 != nil || err2 != nil || !bytes.Equal(a, b) {
 			t.Fatalf("%s: encoding depends on the history: %v %v", description, err1, err2)
 		}

@@ -25,14 +25,14 @@ var tableKinds = map[string]func(t *Table, i int){
 		address := t.Store().NewTable(0, 0)
 		set(address, "city", lua.LString("Oslo"))
 		set(address, "", lua.LTrue)
-		set(t, "address", address.UserData())
-		set(t, fmt.Sprint("optional", i%3), t.Store().NewList())
+		set(t, "address", address)
+		set(t, fmt.Sprint("optional", i%3), t.Store().EmptyList())
 		must(t.SetIndex(1, lua.LFalse))
 	},
 	"fields that come and go": func(t *Table, i int) {
 		for j := range 5 {
 			if i>>j&1 == 0 {
-				set(t, fmt.Sprint(":", j), []lua.LValue{lua.LTrue, lua.LString("a"), t.Store().NewList()}[i/(j+2)%3])
+				set(t, fmt.Sprint(":", j), []lua.LValue{lua.LTrue, lua.LString("a"), t.Store().EmptyList()}[i/(j+2)%3])
 			}
 		}
 	},
@@ -78,7 +78,7 @@ func newStoreWithRows(n int, fill func(*Table, int)) *Store {
 	for i := range n {
 		row := s.NewTable(0, 0)
 		fill(row, i)
-		set(s.Root(), fmt.Sprint("row", i), row.UserData())
+		set(s.Root(), fmt.Sprint("row", i), row)
 	}
 	must(s.Commit())
 	return s

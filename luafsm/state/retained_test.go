@@ -23,13 +23,13 @@ func TestRetained(t *testing.T) {
 		"records": func(s *Store, x *Table, row, round int) {
 			record := s.NewTable(0, 1)
 			must(record.SetString("text", text(round)))
-			must(x.SetIndex(row, record.UserData()))
+			must(x.SetIndex(row, record))
 		},
 	} {
 		s := NewStore()
 		x := s.NewTable(0, 0)
 		s.Begin()
-		must(s.Root().SetString("x", x.UserData()))
+		must(s.Root().SetString("x", x))
 		must(s.Commit())
 		var held []*Version
 		for round := range 6 {
@@ -73,7 +73,7 @@ func TestRetainedAfterShifts(t *testing.T) {
 	s := NewStore()
 	x := s.NewTable(0, 0)
 	s.Begin()
-	must(s.Root().SetString("x", x.UserData()))
+	must(s.Root().SetString("x", x))
 	push := func(i int) { must(x.Insert(1, lua.LString(strings.Repeat("x", size)+strconv.Itoa(i)))) }
 	for i := range rows {
 		push(i)

@@ -16,7 +16,7 @@ func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 		r, s := rand.New(rand.NewPCG(seed, 0)), NewStore()
 		x := s.NewTable(0, 0)
 		s.Begin()
-		must(s.Root().SetString("x", x.UserData()))
+		must(s.Root().SetString("x", x))
 		must(s.Commit())
 		keys := []lua.LValue{lua.LTrue, lua.LNumber(0), lua.LNumber(2.5), lua.LNumber(100), lua.LString("a")}
 		for i := range 4 + int(seed%8) {
@@ -58,7 +58,7 @@ func TestSmallTablesBehaveLikeWideOnes(t *testing.T) {
 			default:
 				result = fmt.Sprint(x.Moves(k, v, r.IntN(4)), x.Set(k, v))
 			}
-			encoded, err := AppendValue(nil, nil, x.UserData(), Limits{})
+			encoded, err := AppendValue(nil, nil, x, Limits{})
 			results = append(results, fmt.Sprint(result, x.Get(nil, k), x.Len(nil), x.Count(nil), s.Moves, s.Slots, s.Work, s.Digest(), encoded, err))
 		}
 		return results, compactSteps

@@ -11,7 +11,7 @@ import (
 
 // A word is the only reference to its value's data, which must survive a collection.
 func TestWordsKeepTheirValues(t *testing.T) {
-	table, function := NewStore().NewTable(0, 0).UserData(), &lua.LFunction{}
+	table, function := NewStore().NewTable(0, 0), &lua.LFunction{}
 	values := func() []lua.LValue {
 		list := []lua.LValue{nil, lua.LNil, lua.LFalse, lua.LTrue, lua.LNumber(0), lua.LNumber(5e-324), lua.LString(""), lua.LString("a"), table, function}
 		for i := range 1000 {
@@ -32,7 +32,7 @@ func TestWordsKeepTheirValues(t *testing.T) {
 }
 
 func TestWordsOfDataAllocateNothing(t *testing.T) {
-	for _, v := range []lua.LValue{nil, lua.LTrue, lua.LNumber(1e9), lua.LString("text"), NewStore().NewList()} {
+	for _, v := range []lua.LValue{nil, lua.LTrue, lua.LNumber(1e9), lua.LString("text"), NewStore().EmptyList()} {
 		var w word
 		if allocs := testing.AllocsPerRun(10, func() { w.swap(v) }); allocs > 0 {
 			t.Errorf("%v allocations for %v", allocs, v)
@@ -49,12 +49,12 @@ func TestTablesUnderKeysOfAnyLength(t *testing.T) {
 			s, x, _ := newFilledStore(0)
 			sub, first, second := s.NewTable(0, 0), strings.Repeat("a", from), strings.Repeat("b", to)
 			s.Begin()
-			must(x.SetString(first, sub.UserData()))
+			must(x.SetString(first, sub))
 			must(s.Commit())
 			s.Begin()
 			s.Begin()
 			must(x.SetString(first, nil))
-			must(x.SetString(second, sub.UserData()))
+			must(x.SetString(second, sub))
 			must(s.Commit())
 			moved := sub.place()
 			s.Rollback()
