@@ -21,7 +21,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 			return err // leave retries to Reserve, because each attempt may write a whole segment of zeros
 		}
 		name, size = final+tmpSuffix, head.size
-		if err := spaceError(d.makeZeroed(name, size)); err != nil {
+		if err := spaceError(d.makeZeroed(name, size, size)); err != nil {
 			if errors.Is(err, ErrNoSpace) {
 				d.setFull(err)
 			}
@@ -120,7 +120,7 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 }
 
 func (d *Dir) prepare(size int64) {
-	err := d.makeZeroed(spareName+tmpSuffix, size)
+	err := d.makeZeroed(spareName+tmpSuffix, size, stepBytes)
 	if err == nil {
 		if err = d.fs.Rename(d.file(spareName+tmpSuffix), d.file(spareName)); err != nil {
 			_ = d.fs.Remove(d.file(spareName + tmpSuffix))
@@ -139,8 +139,8 @@ func (d *Dir) prepare(size int64) {
 }
 
 // makeZeroed creates a file filled with zeros. It writes the zeros rather than just
-// allocating space, so that later syncs have no metadata to update.
-func (d *Dir) makeZeroed(name string, size int64) error {
+// allocating space, so that later syncs have no metadata to update. It syncs after every step bytes.
+func (d *Dir) makeZeroed(name string, size, step int64) error {
 	return d.withSpace(size, func() error {
 		// Check the free space first, so that a failing attempt does not fill up the disk.
 		free, err := d.fs.Free(d.path)
@@ -150,7 +150,7 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 		if free >= 0 && free < size {
 			return fmt.Errorf("%s needs %d bytes, but only %d are free: %w", name, size, free, syscall.ENOSPC)
 		}
-		if err := d.createFile(name, func(f File) error { return zero(f, 0, size) }); err != nil {
+		if err := d.createFile(name, func(f File) error { return zeroInSteps(f, size, step) }); err != nil {
 			// Best effort: Load removes leftover temporary files.
 			_ = d.fs.Remove(d.file(name))
 			return fmt.Errorf("%s: %w", name, err)
@@ -159,10 +159,26 @@ func (d *Dir) makeZeroed(name string, size int64) error {
 	})
 }
 
+// zeroInSteps writes size zeros to f, and syncs it between the steps.
+func zeroInSteps(f File, size, step int64) error {
+	var at int64
+	for ; size-at > step; at += step {
+		if err := zero(f, at, at+step); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	return zero(f, at, size)
+}
+
+// zeros is never written to.
+var zeros [zeroBytes]byte
+
 func zero(f File, from, to int64) error {
-	b := make([]byte, min(zeroBytes, to-from))
-	for at := from; at < to; at += int64(len(b)) {
-		if _, err := f.WriteAt(b[:min(int64(len(b)), to-at)], at); err != nil {
+	for at := from; at < to; at += zeroBytes {
+		if _, err := f.WriteAt(zeros[:min(zeroBytes, to-at)], at); err != nil {
 			return err
 		}
 	}
