@@ -242,8 +242,8 @@ class HeldLock(_Lease):
 class ReservedJob(_Lease):
     """A job from consume(). Process it inside `with job:` or `async with job:`.
 
-    The block keeps the job reserved. Leaving it acknowledges the job; an exception returns the
-    job to the queue and propagates. If `lost` is true afterwards, the job is delivered again.
+    The block keeps the job reserved. Leaving it acknowledges the job, unless it is `lost`; an exception
+    returns the job to the queue and propagates. If `lost` is true afterwards, the job is delivered again.
     Entering raises SyncshError "lock_lost" if the job was put aside until its reservation ended.
     """
 
@@ -284,7 +284,7 @@ class ReservedJob(_Lease):
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         if self._inherited():
             return
-        if kind is None:
+        if kind is None and not self.lost:  # after a loss, the block may have stopped early
             self._settle("ack", self.receipt)
         else:
             self.fail()
@@ -309,12 +309,13 @@ class ReservedJob(_Lease):
     def _settle(self, *call: Any) -> None:
         """Ends the reservation, unless it has been ended. Retries for as long as it is valid."""
         if not self._ended.is_set():
-            self._end()
+            lost = self._end()
             self._settled_by = call[0]
             try:
                 timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
-                self._lost = not self._cluster._run([self._object, *call], "write", 1, timeout)
-                if self._lost:
+                in_time = self._cluster._run([self._object, *call], "write", 1, timeout)
+                self._lost = lost or not in_time
+                if not in_time:
                     _warn_once(
                         f"{self._object}:{call[0]} came after the job's reservation had ended, so it has no effect; "
                         "the job may be delivered again"
