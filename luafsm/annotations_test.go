@@ -180,7 +180,7 @@ var nearMisses = [][2]string{
 	{"---@protected" + putMethod, "2:4: @protected has no effect: write ---@private"},
 	{"---@package" + putMethod, "2:4: @package has no effect"},
 	{"---@Private\n" + putMethod, "2:4: @Private: unknown annotation; did you mean @private?"},
-	{"---@private\nfunction S:put() end", "2:4: @private has no effect on a local method"},
+	{"---@private\nfunction S:put() end", ""},
 	{"---@private", ""},
 	{logged + "---@private\nlocal function wipe(self) end\nS.replicated.put = logged(wipe)", "3:1: @private applies to nothing"},
 	{logged + "local R = S.replicated\n---@private\nR.put = logged(function(self) end)", "4:1: @private applies to nothing"},
@@ -320,6 +320,26 @@ func TestVersion3Annotations(t *testing.T) { checkRecordedAnnotations(t, 3, near
 
 func TestVersion4Annotations(t *testing.T) {
 	checkRecordedAnnotations(t, 4, slices.Concat(nearMisses, laterMisses))
+}
+
+func TestVersion5Annotations(t *testing.T) {
+	checkRecordedAnnotations(t, 5, slices.Concat(nearMisses, laterMisses))
+}
+
+// @private on a local method is for editors. It hides neither that method nor one that it calls.
+func TestPrivateLocalMethod(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("s.lua", strictObject+logged+`
+local R = S.replicated
+R.put = logged(function(self) end)
+---@private
+function S:helper() return self:put() end`)
+	r.expect("put", show(r.call("s", "put")), "")
+
+	got := show(r.deploy("s.lua", strictObject+logged+"---@private\nlocal function wipe(self) end\nS.wipe = wipe\nS.replicated.put = logged(wipe)"))
+	if !strings.Contains(got, "@private applies to nothing") {
+		t.Errorf("a function that a public method also wraps: got %s", got)
+	}
 }
 
 // checkRecordedAnnotations builds scripts from annotationForms and misses, and runs them under an

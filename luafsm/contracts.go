@@ -145,7 +145,12 @@ func (p *program) readAnnotations(r *reading, methods []*method) error {
 	}
 	wrappers := p.newWrappers(annotations)
 	indirect := map[string]bool{} // the names of the public methods that are defined indirectly
+	rules := limits{version: r.rules}
 	for i, m := range methods {
+		if m.kind == kindLocal && !rules.has(quirkPrivateLocalRejected) {
+			annotations.SkipLocal(r.methods[i].Method)
+			continue
+		}
 		read, err := annotations.Contract(r.methods[i].Method, m.assignment)
 		if err == nil {
 			err = wrappers.charge()

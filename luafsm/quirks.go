@@ -151,6 +151,13 @@ const (
 	quirkOwnSessionsEvicted quirk = 5
 )
 
+// Quirks of version 5.
+const (
+	// A strict object rejects @private on a local method. A script keeps this quirk until it
+	// changes: see code.rules.
+	quirkPrivateLocalRejected quirk = 6
+)
+
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

@@ -82,6 +82,9 @@ func (c *checker) function(s *script, f Method) {
 			}
 		}
 	}
+	if f.Kind == command.Local { // its @private is for editors
+		return
+	}
 	hidden := c.hidden(s, f)
 	if !isEnforced(f) || hidden {
 		return

@@ -111,7 +111,7 @@ func (c *checker) private(s *script, r *run, a *annotation, f Method) bool {
 	case f.Kind == 0:
 	case !hides(a.tag):
 		c.reportTag(s, a)
-	case f.Kind == command.Local:
+	case f.Kind == command.Local: // only in machine versions 4 and 5
 		c.report(s, a.position, "@%s has no effect on a local method, which runs on the client; make %s a local function", a.tag, f.Name)
 	case !f.Strict:
 		c.report(s, a.position, "@%s has no effect: clients can call %s unless its object has {strict = true}", a.tag, f.Name)

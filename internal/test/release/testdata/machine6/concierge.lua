@@ -1,0 +1,4 @@
+local Concierge = object("concierge", {strict = true})
+
+---@private
+function Concierge:greeting() return "welcome" end
