@@ -1,15 +1,15 @@
 // The client's public interface.
+import { type _Answer, type _Kind, _Call } from "./call.js";
 import { _Result, _State } from "./content.js";
 import { _Dispatcher } from "./dispatcher.js";
-import { type _Answer, type _Call, type _Kind, renew } from "./lane.js";
 import { type _MirrorOptions, type _Source, _Mirror, _liveOptions, _looksLikeOptions } from "./mirror.js";
 import { type _Request, _Nodes } from "./nodes.js";
 import { type _Entries, allPages } from "./pages.js";
+import { _sendRenewal } from "./renewal.js";
 import { type _Status, _readStatus } from "./status.js";
 import { _Store } from "./store.js";
 import { type _Records, _Streams } from "./streams.js";
-import { after, now } from "./time.js";
-import { type _Value, SyncshError, encode, lost, returned } from "./values.js";
+import { type _Value, SyncshError, encode, returned } from "./values.js";
 import { type Change, type Emitted, updates, urlPath } from "./watch.js";
 
 const _NAME = 256; // bytes in the name of a user to act for
@@ -45,6 +45,17 @@ class _Shared {
     this.streams = new _Streams(this.nodes, timeout);
     this.writes = new _Dispatcher(this.nodes, "write");
     this.queries = new _Dispatcher(this.nodes, "query");
+  }
+
+  send(kind: _Kind, call: _Call) {
+    switch (kind) {
+      case "write":
+        return this.writes.add(call);
+      case "query":
+        return this.queries.add(call);
+      case "renewal":
+        return void _sendRenewal(this.nodes, call);
+    }
   }
 }
 
@@ -286,56 +297,28 @@ export class Cluster {
   async #run(
     kind: _Kind,
     object: string,
-    call: unknown,
+    line: unknown,
     returns: number,
     timeout: number,
     caller?: object,
   ): Promise<_Value> {
-    const { nodes, writes, queries, mirrors, activity } = this.#shared;
-    const line = encode(call),
-      began = now(),
-      by = began + timeout,
-      stop = kind === "renewal" ? new AbortController() : undefined;
-    const ended = new Promise<_Answer>((resolve) => {
-      const end = (answer: _Answer) => {
-        c.ended = true;
-        clearTimeout(timer);
-        stop?.abort();
-        resolve(answer);
-      };
-      const c: _Call = {
-        object,
-        line,
-        timeout,
-        began,
-        by,
-        acting: this.#acting,
-        caller,
-        inFlight: false,
-        maybe: false,
-        ended: false,
-        end,
-      };
-      const timer = after(timeout, () => {
-        end({
-          ...(c.last ?? lost({ message: `waited ${timeout} ms` })),
-          happened: c.inFlight || c.maybe ? null : false,
-        });
-      });
-      if (stop)
-        void renew(nodes, c, stop.signal); // it waits for nothing
-      else (kind === "write" ? writes : queries).add(c);
-    });
-    activity.calls.add(ended);
-    this.#activity.calls.add(ended);
-    const answer = await ended,
-      { index } = answer;
-    activity.calls.delete(ended);
-    this.#activity.calls.delete(ended);
-    if (kind === "write" && mirrors.size > 0 && index && ("values" in answer || answer.happened)) {
-      await Promise.all([...mirrors].map((mirror) => mirror._require(object, index, by)));
+    const { mirrors, activity } = this.#shared;
+    const call = new _Call({ object, line: encode(line), timeout, acting: this.#acting, caller });
+    this.#shared.send(kind, call);
+
+    activity.calls.add(call.answer);
+    this.#activity.calls.add(call.answer);
+    const answer = await call.answer;
+    activity.calls.delete(call.answer);
+    this.#activity.calls.delete(call.answer);
+
+    const { index } = answer;
+    const succeeded = "values" in answer;
+    const wrote = kind === "write" && (succeeded || answer.happened);
+    if (wrote && index && mirrors.size > 0) {
+      await Promise.all([...mirrors].map((mirror) => mirror._require(object, index, call.deadline)));
     }
-    if (!("values" in answer)) throw new SyncshError(answer);
+    if (!succeeded) throw new SyncshError(answer);
     return returned(answer.values, returns);
   }
 }

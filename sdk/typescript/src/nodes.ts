@@ -1,6 +1,7 @@
 // The choice of a node, and HTTP requests to it.
+import { _Legacy, explainLegacy } from "./legacy.js";
 import { after, now, sleep } from "./time.js";
-import { type _Problem, type _Value, lost, problemOf } from "./values.js";
+import { type _Problem, type _Value, _UNAVAILABLE, lost, problemOf } from "./values.js";
 import { _Visitor } from "./visitor.js";
 import { _warnOnce } from "./warnings.js";
 
@@ -46,6 +47,7 @@ export interface _Attempt {
 /** The addresses of a cluster. Requests go to the first. */
 export class _Nodes {
   readonly visitor = new _Visitor();
+  readonly legacy = new _Legacy();
   #nodes: string[];
   #login: Record<string, string> = {};
   #local: boolean; // the first address given is on this host
@@ -220,12 +222,11 @@ export class _Nodes {
 
   /** Returns the problem that a node's refusal amounts to. */
   #explained({ expects }: _Request, problem: _Problem): _Problem {
-    if (problem.detail.startsWith('unknown option "acting"'))
-      return { ...problem, detail: "acting for a user requires a newer version of syncsh: upgrade the nodes" };
     // The request was meant for the last visitor that we knew of. A retry decides whether it began for the new one.
-    if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current)
-      return { ...problem, status: 503 };
-    return problem;
+    if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current) {
+      return { ...problem, status: _UNAVAILABLE };
+    }
+    return explainLegacy(problem);
   }
 
   /**

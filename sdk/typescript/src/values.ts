@@ -5,6 +5,14 @@
 export type _Value = any;
 /* eslint-enable */
 
+// The HTTP statuses that the client acts on. Those from _UNAVAILABLE up mean that a retry may help.
+const _REQUEST_TIMEOUT = 408;
+export const _TOO_LARGE = 413;
+const _TOO_MANY_REQUESTS = 429;
+const _SERVER_ERROR = 500;
+export const _UNAVAILABLE = 503;
+const _GATEWAY_TIMEOUT = 504;
+
 /** The error from a failed call. */
 export class SyncshError extends Error {
   override name = "SyncshError";
@@ -50,9 +58,11 @@ export function problemOf(status: number, text: string): _Problem {
     // not JSON
   }
   let detail = `a proxy responded with status ${status}`;
-  if (status >= 500 || status === 408) return { code: "timeout", detail, happened: null, status: 504 };
-  if (status === 429) return { code: "overloaded", detail, happened: false, status: 503 };
-  if (status === 413) detail += ": raise its limit for request bodies (nginx: client_max_body_size)";
+  if (status >= _SERVER_ERROR || status === _REQUEST_TIMEOUT) {
+    return { code: "timeout", detail, happened: null, status: _GATEWAY_TIMEOUT };
+  }
+  if (status === _TOO_MANY_REQUESTS) return { code: "overloaded", detail, happened: false, status: _UNAVAILABLE };
+  if (status === _TOO_LARGE) detail += ": raise its limit for request bodies (nginx: client_max_body_size)";
   return {
     code: { 401: "login", 403: "denied", 404: "not_found" }[status] ?? "bad_argument",
     detail,
@@ -63,7 +73,12 @@ export function problemOf(status: number, text: string): _Problem {
 
 export function lost(why: _Value): _Problem {
   const happened = why.cause?.code === "ECONNREFUSED" ? false : null; // then nothing was sent
-  return { code: "timeout", detail: `no answer: ${why.cause?.message || why.message}`, happened, status: 504 };
+  return {
+    code: "timeout",
+    detail: `no answer: ${why.cause?.message || why.message}`,
+    happened,
+    status: _GATEWAY_TIMEOUT,
+  };
 }
 
 /** Returns a method's only value if `returns` is 1, and otherwise a list of at least so many. */
