@@ -88,8 +88,9 @@ export class Cluster {
    */
   actingAs(name: string): Cluster {
     // A missing name must not leave the view with the login's own identity.
-    if (typeof name !== "string")
+    if (typeof name !== "string") {
       throw new globalThis.TypeError(`the name to act for must be a string, not ${name === null ? name : typeof name}`);
+    }
     if (!/^[^\p{Cc}\p{Cs}]+$/u.test(name) || new globalThis.TextEncoder().encode(name).length > _NAME) {
       throw new globalThis.RangeError(
         `the name to act for must be 1 to ${_NAME} bytes of text without control characters`,
@@ -120,8 +121,9 @@ export class Cluster {
   async drop(object: string, ...options: never[]): Promise<void> {
     // A caller in JavaScript may expect { dryRun: true } to work, and a drop can't be undone.
     const [first]: unknown[] = options;
-    if (typeof first === "object" && first !== null)
+    if (typeof first === "object" && first !== null) {
       throw new globalThis.TypeError("drop takes no options; for a dry run, use 'syncsh drop --dry-run'");
+    }
     await this.#run("write", object, { drop: object }, 0, this.#timeout, this.#thisCaller());
   }
 
@@ -131,12 +133,13 @@ export class Cluster {
    * 10,000; null for no limit.
    */
   async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<_Mirror<T>> {
-    const last = path.at(-1),
-      options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
-    if (Array.isArray(options))
+    const last = path.at(-1);
+    const options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
+    if (Array.isArray(options)) {
       throw new globalThis.TypeError(
         "a path's keys are strings, numbers or booleans: pass each as an argument of its own",
       );
+    }
     const keys = options ? path.slice(0, -1) : path;
     return this.#open(
       { object, request: this.#get(`mirror/${urlPath(object, keys)}?`), content: new _State(object, keys.length) },
@@ -191,8 +194,8 @@ export class Cluster {
    * never the latest. To stop, leave the loop or call return(), which also works while the loop is waiting.
    */
   watch(object: string, ...path: _Value[]): AsyncGenerator<Change, void> {
-    const request = this.#get(`watch/${urlPath(object, path)}?`),
-      stop = this.#newStream();
+    const request = this.#get(`watch/${urlPath(object, path)}?`);
+    const stop = this.#newStream();
     return updates(this.#shared.streams.follow(request, "", stop.signal), stop);
   }
 
@@ -205,16 +208,18 @@ export class Cluster {
     topic: string,
     start?: number | { fromIndex: number },
   ): AsyncGenerator<Emitted, void> & { ready: Promise<void> } {
-    if ((topic ?? null) === null)
+    if ((topic ?? null) === null) {
       throw new globalThis.TypeError(`events requires a topic, or "*" for all, not ${topic}`);
-    if (typeof start === "function")
+    }
+    if (typeof start === "function") {
       throw new globalThis.TypeError("events takes no callback: iterate over its result");
-    const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "",
-      stop = this.#newStream();
+    }
+    const from = start && typeof start === "object" ? `from=${start.fromIndex}&` : "";
+    const stop = this.#newStream();
     const request = this.#get(`watch?topic=${encodeURIComponent(topic)}&${from}`);
     const stream = this.#shared.streams.follow(request, from ? "" : `${start ?? ""}`, stop.signal);
-    const first = (start ?? null) === null ? stream.next() : undefined,
-      ready = Promise.resolve(first).then(() => {});
+    const first = (start ?? null) === null ? stream.next() : undefined;
+    const ready = Promise.resolve(first).then(() => {});
     if (first) this.#shared.writes.barrier(ready);
     return Object.assign(updates<Emitted>(stream, stop, first), { ready });
   }
@@ -283,12 +288,12 @@ export class Cluster {
   }
 
   #open<T>(source: _Source, { maxStaleness = 10_000 }: _MirrorOptions = {}): Promise<_Mirror<T>> {
-    const { streams, mirrors } = this.#shared,
-      limit = maxStaleness ?? Infinity;
+    const { streams, mirrors } = this.#shared;
+    const limit = maxStaleness ?? Infinity;
     // The least limit is the time of two heartbeats.
     if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null");
-    const stop = this.#newStream(),
-      mirror = new _Mirror<T>(streams, source, limit, stop);
+    const stop = this.#newStream();
+    const mirror = new _Mirror<T>(streams, source, limit, stop);
     mirrors.add(mirror);
     stop.signal.addEventListener("abort", () => mirrors.delete(mirror));
     return mirror._loaded(this.#timeout);

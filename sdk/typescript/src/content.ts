@@ -91,8 +91,8 @@ export class _Result implements _Content {
   apply(r: _Value): boolean {
     this.delay = r.kind === "delayed" ? r.problem.detail : undefined;
     if (r.kind !== "result" && r.kind !== "failed") return false;
-    const failed = r.kind === "failed",
-      value = failed ? this.#value : returned(r.values, this.#returns);
+    const failed = r.kind === "failed";
+    const value = failed ? this.#value : returned(r.values, this.#returns);
     const text = encode(failed ? [r.problem.code, r.problem.detail, r.problem.value] : [value]);
     if (text === this.text) return false; // a node repeats it after a reconnection
     this.text = text;

@@ -75,8 +75,8 @@ export class _Link {
 
   /** Puts a stream on the link. To take it off, end the item. */
   open(request: _Request, attempt: _Attempt): _Item {
-    const number = ++this.#lastNumber,
-      item = new _Item();
+    const number = ++this.#lastNumber;
+    const item = new _Item();
     this.#items.set(number, item);
     item.ended.signal.addEventListener("abort", () => {
       const onNode = this.#items.delete(number) && item.began > 0;
@@ -102,8 +102,8 @@ export class _Link {
 
   /** Distributes messages to the items. Resolves to the reason why the stream has ended. */
   async #receive(attempt: _Attempt, opened: (id: string) => void): Promise<_Ending> {
-    let id: string | undefined,
-      why: _Ending = "closed";
+    let id: string | undefined;
+    let why: _Ending = "closed";
     try {
       for await (const messages of messagesOf(
         this.#nodes.request({ method: "GET", path: "stream?", stream: true }, attempt),
@@ -125,8 +125,8 @@ export class _Link {
   }
 
   #deliver(message: _Message) {
-    const number = Number(message.event),
-      item = this.#items.get(number);
+    const number = Number(message.event);
+    const item = this.#items.get(number);
     if (message.data === '[{"kind":"end"}]') {
       if (item) this.#suspectNode();
       this.#items.delete(number);

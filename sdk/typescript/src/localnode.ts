@@ -70,14 +70,15 @@ export class _LocalNode extends Cluster {
    * own when that ends.
    */
   static async start(...args: string[] | [...string[], _NodeOptions]): Promise<_LocalNode> {
-    const last = args.at(-1),
-      options = typeof last === "object" ? last : {};
+    const last = args.at(-1);
+    const options = typeof last === "object" ? last : {};
     const scripts = (options === last ? args.slice(0, -1) : args) as string[];
-    const { program = "syncsh", startTimeout, keyFile } = options,
-      flags = nodeFlags(options),
-      children: _Child[] = [];
-    if (typeof (startTimeout ?? 0) !== "number")
+    const { program = "syncsh", startTimeout, keyFile } = options;
+    const flags = nodeFlags(options);
+    const children: _Child[] = [];
+    if (typeof (startTimeout ?? 0) !== "number") {
       throw new globalThis.TypeError("the option startTimeout must be a number of milliseconds");
+    }
     const run = (command: string[], quiet = false) => children[children.push(new _Child(program, command, quiet)) - 1]!;
     try {
       if (flags.length === 0) {
@@ -86,9 +87,9 @@ export class _LocalNode extends Cluster {
         const address = await dev.ready(startTimeout ?? _START, (line) => /^n1 .* (127\.0\.0\.1:\d+) /.exec(line)?.[1]);
         return new _LocalNode(address, address, children, options);
       }
-      let node: _LocalNode | undefined = undefined,
-        members: string[] = [],
-        pid: number | undefined;
+      let node: _LocalNode | undefined = undefined;
+      let members: string[] = [];
+      let pid: number | undefined;
       const update = () => {
         if (node && pid) node.#pid = pid; // an older binary doesn't report it
         if (keyFile === undefined) node?._learn(members);

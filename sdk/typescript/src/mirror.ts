@@ -33,8 +33,9 @@ export function _liveOptions<T extends _MirrorOptions>(options: T | undefined): 
     );
   }
   const unknown = Object.keys(options).find((name) => name !== "maxStaleness" && name !== "returns");
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw new globalThis.TypeError(`a live query has no option "${unknown}"; it takes { maxStaleness }`);
+  }
   return options;
 }
 
@@ -128,8 +129,8 @@ export class _Mirror<T = _Value> {
    */
   getSnapshot = (): _Snapshot<T> => {
     if (this.#fresh && !this.#isFresh()) this.#notify(false); // the timer is late
-    const value = this.#content.share(),
-      last = this.#snapshot;
+    const value = this.#content.share();
+    const last = this.#snapshot;
     const stale = last?.error?.code === "stale" ? last.error : undefined;
     const error = this.#fresh ? this.#content.failure : (this.#error ?? stale ?? this.#problem());
     if (!last || !Object.is(last.value, value) || last.error !== error) this.#snapshot = { value, error };
@@ -144,13 +145,14 @@ export class _Mirror<T = _Value> {
   onChange(callback: (value: T) => void, onError?: (error: SyncshError) => void): () => void {
     let known = this.#fresh ? this.#content.text : undefined; // the result that this listener has
     return this.subscribe(() => {
-      const { value, error } = this.getSnapshot(),
-        { text, failure } = this.#content;
+      const { value, error } = this.getSnapshot();
+      const { text, failure } = this.#content;
       if (error) {
         if (onError || failure) known = undefined;
         if (onError) onError(error);
-        else if (error.code !== "stale" && error.code !== "closed")
+        else if (error.code !== "stale" && error.code !== "closed") {
           _warnOnce(`${this.#content.title} has failed: ${error.message}`);
+        }
       } else if (text === undefined || text !== known) {
         known = text;
         callback(value);
@@ -215,8 +217,8 @@ export class _Mirror<T = _Value> {
 
   #problem(): SyncshError {
     const why = this.#content.loaded ? `was last current ${(this.age / 1000).toFixed(1)} s ago` : "is not loaded";
-    const { title, delay } = this.#content,
-      detail = `${title} ${why}${delay ? `: ${delay}` : ""}`;
+    const { title, delay } = this.#content;
+    const detail = `${title} ${why}${delay ? `: ${delay}` : ""}`;
     return this.#error ?? new SyncshError({ code: "stale", detail, happened: false, status: 503 });
   }
 
@@ -259,12 +261,12 @@ export class _Mirror<T = _Value> {
   }
 
   async #receive(streams: _Streams, request: _Request, heartbeat: number) {
-    let present: _Origin | undefined,
-      confirmed = 0,
-      elapsed = 0,
-      slow = false,
-      repeat = false,
-      repeatAfter = 0;
+    let present: _Origin | undefined;
+    let confirmed = 0;
+    let elapsed = 0;
+    let slow = false;
+    let repeat = false;
+    let repeatAfter = 0;
     let slept = suspended();
     const late = () => uptime() - confirmed > 2 * heartbeat;
     for await (const { records, origin, visitor } of streams.follow(request, "", this.#stop.signal, () => repeat)) {
@@ -297,8 +299,9 @@ export class _Mirror<T = _Value> {
           this.#index = Math.max(this.#index, r.index);
           // The time that a request took to arrive stays in the age, so repeat a slow one: less and less often, in case
           // the network is always slow. After a quick response, lateness is only a backlog.
-          if (slow && !repeat && late() && elapsed >= repeatAfter)
+          if (slow && !repeat && late() && elapsed >= repeatAfter) {
             [repeat, repeatAfter] = [true, 2 * repeatAfter + 1000];
+          }
         } else if (r.kind === "error") {
           throw new SyncshError(r.problem);
         }

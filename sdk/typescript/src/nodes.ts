@@ -7,11 +7,11 @@ import { _warnOnce } from "./warnings.js";
 
 export const _TRY = 3000; // milliseconds for one node to respond
 const SPEED = 500; // bytes of a request that need a millisecond more, at worst
-const SILENCE = 4000,
-  SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
+const SILENCE = 4000;
+const SILENCE_OLD = 40_000; // of a stream: heartbeats come every second, from older nodes every 15
 const _NEAR = 50; // a request that takes longer starts a search for a nearer node
-const _SEEK = 5000,
-  _SEEK_MAX = 300_000; // between two searches; it doubles
+const _SEEK = 5000;
+const _SEEK_MAX = 300_000; // between two searches; it doubles
 export const _MISSES = 8; // attempts to reach a stream's node through a load balancer
 
 export interface _Request {
@@ -103,12 +103,12 @@ export class _Nodes {
    * addresses would subscribe at the first.
    */
   async spread(patience: number): Promise<string> {
-    const present = this.current,
-      other = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!;
+    const present = this.current;
+    const other = this.#nodes[Math.floor(Math.random() * this.#nodes.length)]!;
     if (other === present) return present;
-    const end = new AbortController(),
-      { signal } = end,
-      timer = after(patience / 4, () => end.abort());
+    const end = new AbortController();
+    const { signal } = end;
+    const timer = after(patience / 4, () => end.abort());
     const ready = (node: string) =>
       fetch(`${node}/readyz`, { signal }).then(
         (r) => r.ok,
@@ -125,20 +125,21 @@ export class _Nodes {
 
   /** Probes all nodes in the background, and moves to a ready one that is twice as fast as the present one. */
   #seekNearer() {
-    const began = now(),
-      present = this.#nodes[0]!;
+    const began = now();
+    const present = this.#nodes[0]!;
     if (this.#nodes.length === 1 || began < this.#seekAt) return;
     this.#seekAt = began + this.#seekWait;
     this.#seekWait = Math.min(2 * this.#seekWait, _SEEK_MAX);
-    const end = new AbortController(),
-      timer = after(_TRY, () => end.abort());
+    const end = new AbortController();
+    const timer = after(_TRY, () => end.abort());
     const probe = async (node: string) => {
       const { ok } = await fetch(`${node}/readyz`, { signal: end.signal });
       if (node !== present) {
         if (!ok) return;
         await sleep(now() - began + _NEAR / 2, end.signal);
-        if (!end.signal.aborted && this.#nodes[0] === present)
+        if (!end.signal.aborted && this.#nodes[0] === present) {
           this.#nodes.unshift(...this.#nodes.splice(this.#nodes.indexOf(node)));
+        }
       }
       end.abort();
     };
@@ -150,10 +151,10 @@ export class _Nodes {
    */
   async *request(request: _Request, attempt: _Attempt): AsyncGenerator<string, void> {
     const { method, body = null, acting, stream } = request;
-    const { node, patience, stop } = attempt,
-      end = new AbortController(),
-      decoder = new TextDecoder(),
-      began = now();
+    const { node, patience, stop } = attempt;
+    const end = new AbortController();
+    const decoder = new TextDecoder();
+    const began = now();
     let { by } = attempt;
     stop?.addEventListener("abort", () => end.abort(), { signal: end.signal });
     const within = <T>(ms: number, what: Promise<T>) => {
@@ -162,10 +163,10 @@ export class _Nodes {
     };
     // The node times out first, because it knows better what became of a call.
     const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * ((attempt.due ?? by) - now()), 3_600_000), 1));
-    let named = false,
-      renewLease = () => {};
-    let problem: _Problem | undefined,
-      silence = patience + Math.min(patience / 4, 1000);
+    let named = false;
+    let renewLease = () => {};
+    let problem: _Problem | undefined;
+    let silence = patience + Math.min(patience / 4, 1000);
     try {
       // An older node would ignore the header and run the request as the login, but it rejects the parameter.
       const url = `${node}/v1/${request.path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
@@ -189,8 +190,8 @@ export class _Nodes {
         const { value, done } = await within(silence, reader.read());
         if (done) break;
         renewLease();
-        const text = decoder.decode(value, { stream: true }),
-          whole = text.lastIndexOf("\n") + 1;
+        const text = decoder.decode(value, { stream: true });
+        const whole = text.lastIndexOf("\n") + 1;
         if (whole > 0) yield rest + text.slice(0, whole);
         rest = (whole > 0 ? "" : rest) + text.slice(whole);
       }
@@ -235,8 +236,8 @@ export class _Nodes {
    */
   #leaseRenewal(header: string | null, acting: string | undefined, node: string, end: AbortController): () => void {
     if (header === null) return () => {};
-    const [seconds, id] = header.split(" "),
-      period = (Number(seconds) * 1000) / 3;
+    const [seconds, id] = header.split(" ");
+    const period = (Number(seconds) * 1000) / 3;
     const request: _Request = { method: "POST", path: `sync/${encodeURIComponent(id!)}?index=0&`, acting };
     let due = now() + period;
     const renew = async (): Promise<number> => {

@@ -88,8 +88,8 @@ function keep(
   method: string,
   renew: (timeout: number) => Promise<boolean>,
 ): _Lease {
-  const ended = new AbortController(),
-    ms = ttl * 1000;
+  const ended = new AbortController();
+  const ms = ttl * 1000;
   const stop = () => {
     ended.abort();
     clearTimeout(timer);
@@ -108,8 +108,8 @@ function keep(
     for (let due = sent + ms / 4; ;) {
       await sleep(due - now(), ended.signal);
       if (check() <= 0 || ended.signal.aborted) return;
-      const began = now(),
-        kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
+      const began = now();
+      const kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
       if (check() <= 0 || ended.signal.aborted) return;
       if (kept === false) return lose();
       due = kept ? began + ms / 4 : now() + ms / 20;
@@ -131,8 +131,9 @@ export async function holdLock<T>(
 ): Promise<Awaited<T>> {
   // Check this before waiting in line.
   if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options");
-  if (isGenerator(work))
+  if (isGenerator(work)) {
     throw new globalThis.TypeError("hold can't take a generator function, whose body would run without the lock");
+  }
   const {
     owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`,
     ttl = 10,
@@ -153,9 +154,9 @@ export async function holdLock<T>(
     connected: false,
     signal,
   };
-  let sent = 0,
-    holder: string | null = null,
-    token: number | null = null;
+  let sent = 0;
+  let holder: string | null = null;
+  let token: number | null = null;
   let claimed = false; // the cluster may have granted the lock or a place in line
   const release = () =>
     cluster
@@ -194,8 +195,8 @@ export async function holdLock<T>(
     });
   }
 
-  const lost = new AbortController(),
-    abort = () => lost.abort(signal?.reason);
+  const lost = new AbortController();
+  const abort = () => lost.abort(signal?.reason);
   const lease = keep(
     sent,
     ttl,
@@ -267,11 +268,12 @@ class _Reserver<T> {
       const job = await until(this.#cluster, this.#wait, () => this.#attempt());
       return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
     } finally {
-      if (this.#claimed && !this.#older)
+      if (this.#claimed && !this.#older) {
         await this.#reserve(this.#seconds * 1000).then(
           (job) => job && this.#giveBack(job),
           () => {},
         );
+      }
     }
   }
 
@@ -304,8 +306,8 @@ class _Reserver<T> {
   }
 
   async #reserve(timeout: number): Promise<_Job<T> | null> {
-    const sent = now(),
-      call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
+    const sent = now();
+    const call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
     const job = await this.#cluster._call("write", [this.#object, ...call, this.#seconds], 1, timeout);
     return job && { ...job, sent };
   }
@@ -331,18 +333,19 @@ export async function consumeQueue<T>(
 ): Promise<void> {
   // Otherwise every job would fail.
   if (typeof work !== "function") throw new globalThis.TypeError("consume takes a function, then options");
-  if (isGenerator(work))
+  if (isGenerator(work)) {
     throw new globalThis.TypeError(
       "consume can't take a generator function: it would acknowledge each job without running the body",
     );
+  }
   const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
   for (
     let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved;
     (reserved = await reserver.take());
   ) {
-    const { sent, ...fields } = reserved,
-      { id, receipt } = fields,
-      lost = new AbortController();
+    const { sent, ...fields } = reserved;
+    const { id, receipt } = fields;
+    const lost = new AbortController();
     const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) =>
       cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout),
     );
@@ -374,10 +377,11 @@ export async function consumeQueue<T>(
       const after = given === undefined ? delay : given;
       failing = true;
       if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
-      if (settledBy === "ack")
+      if (settledBy === "ack") {
         _warnOnce(
           "job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler",
         );
+      }
       await settle("fail", after);
     };
     const job: ReservedJob<T> = {

@@ -19,8 +19,8 @@ export interface _Status {
 
 /** Tries one node after another until the timeout. */
 export async function _readStatus(nodes: _Nodes, timeout: number): Promise<_Status> {
-  const by = now() + timeout,
-    patience = nodes.firstTry(timeout);
+  const by = now() + timeout;
+  const patience = nodes.firstTry(timeout);
   for (let pause = _STATUS_PAUSE; ; pause = Math.min(2 * pause, 10 * _STATUS_PAUSE)) {
     const node = nodes.current;
     try {

@@ -6,9 +6,9 @@ import { type _Visitor, _otherVisitor } from "./visitor.js";
 
 // Milliseconds between attempts to open a mirror: during an outage, at most while the login is refused, and while
 // somebody else is logged in, which makes each attempt a whole load.
-const _REOPEN = 1000,
-  _REOPEN_REFUSED = 5000,
-  _REOPEN_OTHER = 30_000;
+const _REOPEN = 1000;
+const _REOPEN_REFUSED = 5000;
+const _REOPEN_OTHER = 30_000;
 
 /**
  * A mirror that is open only while it has subscribers, from Cluster.store(). Its three functions are for
@@ -58,8 +58,8 @@ export class _Store<T> {
       const mirror = await this.#open().catch((error) =>
         error instanceof SyncshError ? error : Promise.reject(error),
       );
-      let error: SyncshError,
-        pause = _REOPEN;
+      let error: SyncshError;
+      let pause = _REOPEN;
       if (mirror instanceof SyncshError) {
         error = mirror;
       } else if (stop.aborted || (owner ??= mirror._visitor) !== mirror._visitor) {

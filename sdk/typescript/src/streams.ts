@@ -44,11 +44,11 @@ export class _Streams {
     stop: AbortSignal,
     reconnect = () => false,
   ): AsyncGenerator<_Records, void> {
-    let patience = this.#nodes.firstTry(this.#timeout),
-      by = now() + this.#timeout;
-    const { visitor } = this.#nodes,
-      began = now(),
-      follows = request.acting === undefined;
+    let patience = this.#nodes.firstTry(this.#timeout);
+    let by = now() + this.#timeout;
+    const { visitor } = this.#nodes;
+    const began = now();
+    const follows = request.acting === undefined;
     let owner: string | undefined; // the visitor who has received records
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {
       const spreads = this.#nodes.spreads && /^(mirror|live)\//.test(request.path) && this.#linked() === undefined;
@@ -95,10 +95,10 @@ export class _Streams {
     request: _Request,
     attempt: _Attempt & { stop: AbortSignal },
   ): AsyncGenerator<[_Message[], _Origin], void> {
-    const { stop } = attempt,
-      link = this.#linkFor(attempt),
-      item = link.open(request, attempt),
-      close = () => item.end("closed");
+    const { stop } = attempt;
+    const link = this.#linkFor(attempt);
+    const item = link.open(request, attempt);
+    const close = () => item.end("closed");
     stop.addEventListener("abort", close);
     try {
       for (let origin, messages; (messages = await item.take()).length > 0 && !stop.aborted;) {

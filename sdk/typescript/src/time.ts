@@ -5,8 +5,8 @@ export function now(): number {
 }
 
 const _JUMP = 100; // the least gain of the wall clock on the monotonic one that counts as a suspension
-let _wallLead = Date.now() - now(),
-  _suspended = 0;
+let _wallLead = Date.now() - now();
+let _suspended = 0;
 
 /**
  * Milliseconds for which this host has been suspended. The monotonic clock stops meanwhile, and only the wall clock

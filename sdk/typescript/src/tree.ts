@@ -24,8 +24,9 @@ export class _Tree {
   load(page: { path: _Value[]; keys?: _Value[]; values: _Value[] }) {
     const path = [1, ...page.path.slice(this.#depth)];
     let table = this.#reach(path);
-    if (page.keys?.some((key) => typeof key !== "string") && !(table instanceof Map))
+    if (page.keys?.some((key) => typeof key !== "string") && !(table instanceof Map)) {
       table = this.#replace(path, mapOf(table));
+    }
     page.values.forEach((value, i) => (page.keys ? put(table, page.keys[i], value) : table.push(value)));
   }
 
@@ -34,8 +35,8 @@ export class _Tree {
     // The Maps that may take another form after the call. Within one, a list may have holes.
     const reshaped = new Map<object, { path: _Value[]; wasList: boolean }>();
     for (const { path: whole, value = null, more } of changes) {
-      const path = [1, ...whole.slice(this.#depth)],
-        key = path.pop();
+      const path = [1, ...whole.slice(this.#depth)];
+      const key = path.pop();
       let table = this.#reach(path);
       if (path.length === 0) {
         this.#root = [value];
@@ -54,8 +55,9 @@ export class _Tree {
         put(table, key, value);
       }
       if (more) continue;
-      for (const [map, { path, wasList }] of reshaped)
+      for (const [map, { path, wasList }] of reshaped) {
         if (this.#reach(path) === map) this.#reshape(path, map as Map<_Value, _Value>, wasList);
+      }
       reshaped.clear();
     }
   }
@@ -91,8 +93,8 @@ export class _Tree {
   }
 
   #replace(path: _Value[], table: object): _Value {
-    const parent = this.#reach(path.slice(0, -1)),
-      key = path.at(-1);
+    const parent = this.#reach(path.slice(0, -1));
+    const key = path.at(-1);
     if (this.#numbered.has(get(parent, key))) this.#numbered.add(table);
     put(parent, key, table);
     this.#private.add(table);
@@ -133,8 +135,9 @@ function put(table: _Value, key: _Value, value: _Value) {
 /** A Map compares byte strings by identity. */
 function sameKey(map: Map<_Value, _Value>, key: _Value): _Value {
   if (!(key instanceof Uint8Array)) return key;
-  for (const k of map.keys())
+  for (const k of map.keys()) {
     if (k instanceof Uint8Array && k.length === key.length && k.every((b, i) => b === key[i])) return k;
+  }
   return key;
 }
 

@@ -122,13 +122,16 @@ export function encode(v: _Value): string {
   }
   if (Array.isArray(v)) return `[${Array.from(v, encode).join()}]`;
   const type = Object.prototype.toString.call(v).slice(8, -1);
-  if (type === "Uint8Array")
+  if (type === "Uint8Array") {
     return `{"$bytes":"${btoa(Array.from(v, (b: number) => String.fromCharCode(b)).join(""))}"}`;
+  }
   if (type === "Map") {
-    if (stringKeys([...v]))
+    if (stringKeys([...v])) {
       reject("a Map with only string keys would come back as an object: use Object.fromEntries(map)");
-    for (const key of v.keys())
+    }
+    for (const key of v.keys()) {
       if (isText(key)) reject("a key that is valid UTF-8 would come back as a string: decode it");
+    }
     return `{"$map":${encode([...v])}}`;
   }
   const prototype = Object.getPrototypeOf(v);

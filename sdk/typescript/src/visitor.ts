@@ -50,9 +50,9 @@ export class _Visitor {
     if (name === previous) return;
     // The request also speaks for the call that caused it, which began a little earlier. After a change, that requires
     // both no delay and no failure in between. For the first name either is enough, because nothing suggests a change.
-    const prompt = sent - _PROMPT,
-      from =
-        previous === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
+    const prompt = sent - _PROMPT;
+    const from =
+      previous === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
     this.#history = [...this.#history.slice(1 - _VISITORS_KEPT), { name, from }];
     if (previous === undefined) return;
     for (const controller of [...this.#dependents]) controller.abort(new Error("the user has changed"));

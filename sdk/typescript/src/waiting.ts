@@ -27,8 +27,8 @@ export interface _Wait {
  * Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted.
  */
 export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T | null>): Promise<T | null> {
-  let wake = new AbortController(),
-    listening: AbortController | undefined;
+  let wake = new AbortController();
+  let listening: AbortController | undefined;
   const nudge = () => wake.abort();
   const startListening = () => {
     const stop = (listening = new AbortController());
