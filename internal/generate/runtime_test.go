@@ -755,6 +755,19 @@ except SyncshError as e:
 		},
 		want: "script: a text script False",
 	},
+	{
+		name: "an error from another copy of the client",
+		ts: `
+const { SyncshError } = await import("./syncsh.js?another");
+class Special extends SyncshError {}
+const e = await cluster.call("o", "m", []).catch((e) => e);
+console.log(e.constructor === SyncshError, e instanceof SyncshError, e instanceof Special, new Special(e) instanceof Special);
+console.log(...[new Error(), { ...e }, null].map((other) => other instanceof SyncshError))`,
+		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, refusal("script", 422, "false"))
+		},
+		want: "false true false true\nfalse false false",
+	},
 }
 
 const (

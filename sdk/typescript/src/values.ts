@@ -37,6 +37,13 @@ export class SyncshError extends Error {
     super(`${problem.code}: ${problem.detail}${doubtful ? "; outcome unknown" : ""}`);
     Object.assign(this, problem);
   }
+
+  /** Also accepts the errors of another copy of the client, as when a program both imports and requires it. */
+  static override [globalThis.Symbol.hasInstance](value: unknown): boolean {
+    if (super[globalThis.Symbol.hasInstance](value)) return true;
+    const isSubclass = this !== SyncshError;
+    return !isSubclass && value instanceof Error && value.name === "SyncshError";
+  }
 }
 
 export interface _Problem {
