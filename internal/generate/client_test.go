@@ -105,6 +105,31 @@ func TestClients(t *testing.T) {
 	}
 }
 
+// Methods return the runtime's public types. If an object has the name of one, the object keeps it,
+// and the type gets an underscore.
+func TestResultsHavePublicTypes(t *testing.T) {
+	d := describe(t, command.Script{Name: "taken.lua", Source: `object "watch" object "mirror" object "consumer"`})
+	for name, test := range map[string]struct {
+		text []byte
+		want []string
+	}{
+		"Python":     {Python(d.Objects, signature.Read(&d)), []string{"class Watch:", "-> Watch_:", "-> Mirror_:", "-> Consumer_:", "-> LiveQuery[", "_Watch = Watch_"}},
+		"TypeScript": {TypeScript(d.Objects, signature.Read(&d)), []string{"export class Mirror {", "export class Mirror_<", "options?: MirrorOptions): Promise<Mirror_<", "): Store<T>"}},
+		"Python with the package": {
+			PythonImporting(d.Objects, signature.Read(&d), Package{}), []string{"Consumer as Consumer_", "-> Consumer_:", "-> LiveQuery["},
+		},
+		"TypeScript with the package": {
+			TypeScriptImporting(d.Objects, signature.Read(&d), Package{}), []string{"Mirror as Mirror_, MirrorOptions", "Promise<Mirror_<"},
+		},
+	} {
+		for _, want := range test.want {
+			if !strings.Contains(string(test.text), want) {
+				t.Errorf("%s: the client lacks %q", name, want)
+			}
+		}
+	}
+}
+
 // shadowingScript is a script whose methods have the names of Python's built-in types, so they hide
 // those types inside the generated class.
 const shadowingScript = `
@@ -123,7 +148,7 @@ function Shop.query:search(kind, limit) end
 // shadowingProgram is a Python program that uses the client generated from shadowingScript. Each
 // line marked "type: ignore" must have the named type error. If it doesn't, mypy --strict fails
 // because the comment is unused.
-const shadowingProgram = `from syncsh import Cluster, Dict, Mirror, Order, Shop
+const shadowingProgram = `from syncsh import Cluster, Consumer, Dict, Mirror, Order, Queue, Shop, Watch, _Watch
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
@@ -138,6 +163,9 @@ with Shop(Cluster().acting_as("ann")).live.search("list", 1, max_staleness=None)
     orders.on_change(lambda found: found[0]["customer"].upper())
     wrong = orders.value  # type: ignore[assignment]
     mirror: Mirror = orders
+watch: Watch = Cluster().watch("shop")
+events: _Watch = Cluster().events("*")
+jobs: Consumer = Queue(Cluster()).consume()
 prices.live.keys()  # type: ignore[call-arg]
 prices.tea = 3  # type: ignore[attr-defined]
 `

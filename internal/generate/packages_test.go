@@ -33,7 +33,7 @@ func TestSupportIsComplete(t *testing.T) {
 		},
 	} {
 		l := test.language
-		classes, _ := l.importing(d.Objects, signature.Read(&d), Package{})
+		classes := l.classes(d.Objects, signature.Read(&d), Package{}).text()
 		code := regexp.MustCompile(test.docs+`|"[^"\n]*"|\.\w+`).ReplaceAllString(classes, "")
 		var global []string
 		for _, m := range regexp.MustCompile(test.defined).FindAllStringSubmatch(l.join(l.modules+" "+l.waiting+" recipes"), -1) {
@@ -42,7 +42,8 @@ func TestSupportIsComplete(t *testing.T) {
 				global = append(global, m[1])
 			}
 		}
-		used := usedIn(code, global)
+		present := identifiersIn(code)
+		used := slices.DeleteFunc(global, func(name string) bool { return !present[name] })
 		if len(used) < 5 {
 			t.Errorf("%s: the classes use only %v", name, used)
 		}

@@ -59,8 +59,8 @@ func pyLiveClass(c *client, class string, o command.Object, methods []method) {
 		if n := m.returns(); n != 1 {
 			args += fmt.Sprintf(", returns=%d", n)
 		}
-		fmt.Fprintf(c, "\n    def %s(%s, %s: %s | None = 10.0) -> _LiveQuery[%s]:\n", m.called, signature, option,
-			pyQualified("float", hidden), pyQualified(c.pyResults(m), hidden))
+		fmt.Fprintf(c, "\n    def %s(%s, %s: %s | None = 10.0) -> %s[%s]:\n", m.called, signature, option,
+			pyQualified("float", hidden), c.localName("LiveQuery"), pyQualified(c.pyResults(m), hidden))
 		fmt.Fprintf(c, "        return self.__cluster.live(self.__name, %s, max_staleness=%s)\n", args, option)
 	}
 }

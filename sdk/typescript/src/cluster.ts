@@ -2,12 +2,12 @@
 import { type _Answer, type _Kind, _Call } from "./call.js";
 import { _Result, _State } from "./content.js";
 import { _Dispatcher } from "./dispatcher.js";
-import { type _MirrorOptions, type _Source, _Mirror, _liveOptions, _looksLikeOptions } from "./mirror.js";
+import { type MirrorOptions, type _Source, Mirror, _liveOptions, _looksLikeOptions } from "./mirror.js";
 import { type _Request, _Nodes } from "./nodes.js";
 import { type _Entries, allPages } from "./pages.js";
 import { _sendRenewal } from "./renewal.js";
-import { type _Status, _readStatus } from "./status.js";
-import { _Store } from "./store.js";
+import { type Status, _readStatus } from "./status.js";
+import { Store } from "./store.js";
 import { type _Records, _Streams } from "./streams.js";
 import { type _Value, SyncshError, encode, returned } from "./values.js";
 import { type Change, type Emitted, updates, urlPath } from "./watch.js";
@@ -15,7 +15,7 @@ import { type Change, type Emitted, updates, urlPath } from "./watch.js";
 const _NAME = 256; // bytes in the name of a user to act for
 
 /** The keys of a path, and optionally a mirror's options. */
-type _MirrorPath = (string | number | boolean | Uint8Array | _MirrorOptions)[];
+type _MirrorPath = (string | number | boolean | Uint8Array | MirrorOptions)[];
 
 /** Returns the line of an untyped call, after checking its arguments for callers without types. */
 function _callLine(object: string, method: string, args: _Value[]): _Value[] {
@@ -36,7 +36,7 @@ class _Shared {
   streams: _Streams;
   writes: _Dispatcher;
   queries: _Dispatcher;
-  mirrors = new globalThis.Set<_Mirror>();
+  mirrors = new globalThis.Set<Mirror>();
   activity = new _Activity();
   caller: object | undefined; // stands for the code that is running now: its calls keep their order
 
@@ -132,7 +132,7 @@ export class Cluster {
    * `{ maxStaleness }`: reads throw the code "stale" while the copy is older than this many milliseconds. Default:
    * 10,000; null for no limit.
    */
-  async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<_Mirror<T>> {
+  async mirror<T = _Value>(object: string, ...path: _MirrorPath): Promise<Mirror<T>> {
     const last = path.at(-1);
     const options = typeof last === "object" && !(last instanceof Uint8Array) ? last : undefined;
     if (Array.isArray(options)) {
@@ -155,8 +155,8 @@ export class Cluster {
     object: string,
     method: string,
     args: _Value[] = [],
-    options: _MirrorOptions & { returns?: number } = {},
-  ): Promise<_Mirror<T>> {
+    options: MirrorOptions & { returns?: number } = {},
+  ): Promise<Mirror<T>> {
     if (!Array.isArray(args)) throw new globalThis.TypeError("the arguments of a live query must be an array");
     _liveOptions(options);
     const misplaced = options.maxStaleness === undefined ? args.findIndex(_looksLikeOptions) : -1;
@@ -176,13 +176,13 @@ export class Cluster {
    * and connects only while it has subscribers, which it never has on the server. It takes an object and a path, or a
    * function that opens a live query, such as `() => box.live.mine()`.
    */
-  store<T>(initial: T, open: () => Promise<_Mirror<T>>): _Store<T>;
-  store<T>(initial: T, object: string, ...path: _MirrorPath): _Store<T>;
-  store<T>(initial: T, source: string | (() => Promise<_Mirror<T>>), ...path: _MirrorPath): _Store<T> {
+  store<T>(initial: T, open: () => Promise<Mirror<T>>): Store<T>;
+  store<T>(initial: T, object: string, ...path: _MirrorPath): Store<T>;
+  store<T>(initial: T, source: string | (() => Promise<Mirror<T>>), ...path: _MirrorPath): Store<T> {
     if (typeof source === "function" && path.some((extra) => extra !== undefined)) {
       throw new globalThis.TypeError("store takes nothing after a function: pass options to the live query");
     }
-    return new _Store(
+    return new Store(
       initial,
       typeof source === "function" ? source : () => this.mirror<T>(source, ...path),
       this.#shared.nodes.visitor,
@@ -225,7 +225,7 @@ export class Cluster {
   }
 
   /** Returns the health of the cluster, its leader and its nodes. It needs no quorum. */
-  status(): Promise<_Status> {
+  status(): Promise<Status> {
     return _readStatus(this.#shared.nodes, this.#timeout);
   }
 
@@ -287,13 +287,13 @@ export class Cluster {
     return stop;
   }
 
-  #open<T>(source: _Source, { maxStaleness = 10_000 }: _MirrorOptions = {}): Promise<_Mirror<T>> {
+  #open<T>(source: _Source, { maxStaleness = 10_000 }: MirrorOptions = {}): Promise<Mirror<T>> {
     const { streams, mirrors } = this.#shared;
     const limit = maxStaleness ?? Infinity;
     // The least limit is the time of two heartbeats.
     if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null");
     const stop = this.#newStream();
-    const mirror = new _Mirror<T>(streams, source, limit, stop);
+    const mirror = new Mirror<T>(streams, source, limit, stop);
     mirrors.add(mirror);
     stop.signal.addEventListener("abort", () => mirrors.delete(mirror));
     return mirror._loaded(this.#timeout);

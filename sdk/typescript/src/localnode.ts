@@ -16,7 +16,7 @@ const _OF_MEMBERS = ["name", "addr", "advertise", "join", "expect", "data", "key
 const _OF_THROWAWAYS = { name: "n1", addr: "127.0.0.1:0", expect: 1, logLevel: "error" }; // defaults
 
 /** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case. */
-export interface _NodeOptions {
+export interface NodeOptions {
   /** The deadline of a call in milliseconds. */
   timeout?: number;
   /** The path of the syncsh command. */
@@ -36,14 +36,14 @@ export interface _NodeOptions {
 }
 
 /** A client of a node that runs as a child process, under Node.js. The node ends with close(), or with this process. */
-export class _LocalNode extends Cluster {
+export class LocalNode extends Cluster {
   /** The node's host:port, for other clients. */
   readonly address: string;
   #pid: number;
   #children: _Child[];
   #closing = false;
 
-  private constructor(target: string, address: string, children: _Child[], { timeout, onExit }: _NodeOptions) {
+  private constructor(target: string, address: string, children: _Child[], { timeout, onExit }: NodeOptions) {
     super(target, timeout);
     const report = typeof onExit === "function" ? onExit : console.error;
     this.address = address;
@@ -69,7 +69,7 @@ export class _LocalNode extends Cluster {
    * If another process already runs a member with the same data directory and options, it uses that one, and starts its
    * own when that ends.
    */
-  static async start(...args: string[] | [...string[], _NodeOptions]): Promise<_LocalNode> {
+  static async start(...args: string[] | [...string[], NodeOptions]): Promise<LocalNode> {
     const last = args.at(-1);
     const options = typeof last === "object" ? last : {};
     const scripts = (options === last ? args.slice(0, -1) : args) as string[];
@@ -85,9 +85,9 @@ export class _LocalNode extends Cluster {
         const dev = run(["dev", "--nodes", "1", "--", ...scripts], true);
         dev.send(".status");
         const address = await dev.ready(startTimeout ?? _START, (line) => /^n1 .* (127\.0\.0\.1:\d+) /.exec(line)?.[1]);
-        return new _LocalNode(address, address, children, options);
+        return new LocalNode(address, address, children, options);
       }
-      let node: _LocalNode | undefined = undefined;
+      let node: LocalNode | undefined = undefined;
       let members: string[] = [];
       let pid: number | undefined;
       const update = () => {
@@ -112,7 +112,7 @@ export class _LocalNode extends Cluster {
         ]);
         target = await proxy.ready(_START, (line) => JSON.parse(line).target);
       }
-      node = new _LocalNode(target, members[0]!, children, options);
+      node = new LocalNode(target, members[0]!, children, options);
       update();
       return node;
     } catch (e) {
@@ -136,7 +136,7 @@ export class _LocalNode extends Cluster {
 /**
  * Turns options into flags of `syncsh node`, which rejects those that it doesn't know. Returns none if none are given.
  */
-function nodeFlags(options: _NodeOptions): string[] {
+function nodeFlags(options: NodeOptions): string[] {
   const given = Object.entries(options).filter(
     ([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key),
   );

@@ -16,7 +16,7 @@ export interface _Snapshot<T> {
   readonly error: SyncshError | undefined;
 }
 
-export interface _MirrorOptions {
+export interface MirrorOptions {
   /**
    * Reads throw the code "stale" while the copy is older than this many milliseconds. Default: 10,000; null for no
    * limit.
@@ -25,7 +25,7 @@ export interface _MirrorOptions {
 }
 
 /** Returns the options of a live query, after checking them for callers without types. */
-export function _liveOptions<T extends _MirrorOptions>(options: T | undefined): T | undefined {
+export function _liveOptions<T extends MirrorOptions>(options: T | undefined): T | undefined {
   if (options === undefined) return options;
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     throw new globalThis.TypeError(
@@ -55,7 +55,7 @@ export interface _Source {
 }
 
 /** A live local copy of an object's state, from Cluster.mirror(), or of a query's result, from Cluster.live(). */
-export class _Mirror<T = _Value> {
+export class Mirror<T = _Value> {
   /** @internal Whom a proxy has opened it for. */
   _visitor: string | undefined;
   #name: string;

@@ -1,7 +1,7 @@
 // What "syncsh/react" exports. A self-contained client does not include this module, so it needs no React.
 import { useMemo, useSyncExternalStore } from "react";
 import type { Cluster } from "./cluster.js";
-import type { _Mirror } from "./mirror.js";
+import type { Mirror } from "./mirror.js";
 import { type _Value, type SyncshError, encode } from "./values.js";
 
 /** What a hook returns. */
@@ -60,7 +60,7 @@ function untyped(source: _Value, given: _Value[]): [Cluster, string, ..._Value[]
  * Keeps one store for as long as its subject is equal, so a component may create views, instances and arguments as it
  * renders.
  */
-function useFollowed<T>(cluster: Cluster, subject: _Value[], open: () => Promise<_Mirror<T | undefined>>): Followed<T> {
+function useFollowed<T>(cluster: Cluster, subject: _Value[], open: () => Promise<Mirror<T | undefined>>): Followed<T> {
   const store = useMemo(() => cluster.store<T | undefined>(undefined, open), [...cluster._identity(), encode(subject)]);
   return useSyncExternalStore(store.subscribe, store.getSnapshot, store.getServerSnapshot);
 }

@@ -6,7 +6,7 @@ import { type _Problem, type _Value, SyncshError, lost } from "./values.js";
 const _STATUS_PAUSE = 50; // milliseconds between attempts; it doubles up to ten times as long
 
 /** What `syncsh status --json` prints. */
-export interface _Status {
+export interface Status {
   health: "healthy" | "degraded" | "unhealthy";
   /** The leader's name; empty if no leader responds. */
   leader: string;
@@ -18,7 +18,7 @@ export interface _Status {
 }
 
 /** Tries one node after another until the timeout. */
-export async function _readStatus(nodes: _Nodes, timeout: number): Promise<_Status> {
+export async function _readStatus(nodes: _Nodes, timeout: number): Promise<Status> {
   const by = now() + timeout;
   const patience = nodes.firstTry(timeout);
   for (let pause = _STATUS_PAUSE; ; pause = Math.min(2 * pause, 10 * _STATUS_PAUSE)) {

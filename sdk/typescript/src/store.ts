@@ -1,5 +1,5 @@
 // Mirrors and live queries for components that are rendered on a server.
-import type { _Mirror, _Snapshot } from "./mirror.js";
+import type { Mirror, _Snapshot } from "./mirror.js";
 import { sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 import { type _Visitor, _otherVisitor } from "./visitor.js";
@@ -17,17 +17,17 @@ const _REOPEN_OTHER = 30_000;
  * Until its last subscriber leaves, it stays with the first visitor for whom it has loaded. While they are not logged
  * in, it has the initial value and an error.
  */
-export class _Store<T> {
-  #open: () => Promise<_Mirror<T>>;
+export class Store<T> {
+  #open: () => Promise<Mirror<T>>;
   #visitor: _Visitor;
   #initial: _Snapshot<T>;
   #last: _Snapshot<T>; // shown while there is no mirror
-  #mirror: _Mirror<T> | undefined;
+  #mirror: Mirror<T> | undefined;
   #listeners = new globalThis.Set<() => void>();
   #stop = new AbortController();
 
   /** @internal */
-  constructor(initial: T, open: () => Promise<_Mirror<T>>, visitor: _Visitor) {
+  constructor(initial: T, open: () => Promise<Mirror<T>>, visitor: _Visitor) {
     this.#open = open;
     this.#visitor = visitor;
     this.#initial = this.#last = { value: initial, error: undefined };
@@ -84,7 +84,7 @@ export class _Store<T> {
   }
 
   /** Shows a mirror. Resolves to the error that ends it. */
-  #show(mirror: _Mirror<T>): Promise<SyncshError> {
+  #show(mirror: Mirror<T>): Promise<SyncshError> {
     mirror._assume(this.#initial.value);
     this.#mirror = mirror;
     mirror.subscribe(() => this.#notify());

@@ -1,9 +1,16 @@
 // What generated classes import from the package. Users keep such files across releases, so no name may be removed or
 // changed.
+import type { Mirror, MirrorOptions } from "./mirror.js";
+import type { _Value } from "./values.js";
+
 export type { Cluster } from "./cluster.js";
-export type { _Mirror, _MirrorOptions } from "./mirror.js";
+export type { Mirror, MirrorOptions } from "./mirror.js";
 export type { ConsumeOptions, HeldLock, HoldOptions, ReservedJob } from "./recipes.js";
 
 export { _liveOptions } from "./mirror.js";
 export { consumeQueue, holdLock } from "./recipes.js";
 export { requireVersion } from "./version.js";
+
+// The names of these types in files that 0.5 generated.
+export type _Mirror<T = _Value> = Mirror<T>;
+export type _MirrorOptions = MirrorOptions;

@@ -3,8 +3,8 @@
 The package has these modules, and a self-contained client joins them into one file.
 
 There they share one namespace, with each other and with the classes of the user's objects.
-A top-level name starts with an underscore, and a capitalized built-in may be used only if
-python.go reserves it.
+So a top-level name starts with an underscore unless internal/generate/python.go lists it as
+reserved or public, and a capitalized built-in may be used only if that file reserves it.
 
 Read process.py and threads.py first: their rules for forks and interruptions hold everywhere.
 A call goes from cluster.py to sender.py, then through dispatcher.py unless its caller is alone,

@@ -18,18 +18,18 @@ from .call import _Call, _Kind
 from .content import _QueryContent, _StateContent
 from .copy import _Copy
 from .link import _acting_name, _Nodes, _Request
-from .live import _LiveQuery
-from .mirror import _Mirror, _UnlimitedMirror
+from .live import LiveQuery
+from .mirror import Mirror, _UnlimitedMirror
 from .process import _POLL, _now, _scheduler
 from .sender import _Sender
 from .status import _read_status
 from .stream import _Subject
 from .threads import _in_thread, _running_loop
 from .values import SyncshError, _encode
-from .watch import _check_path, _url_path, _Watch
+from .watch import Watch, _check_path, _url_path
 
 _Future = concurrent.futures.Future  # for the generated classes, whose methods may hide a module
-_M = typing.TypeVar("_M", bound=_Mirror)
+_M = typing.TypeVar("_M", bound=Mirror)
 
 
 class Cluster(_Nodes):
@@ -51,8 +51,8 @@ class Cluster(_Nodes):
         self._senders: dict[
             tuple[tuple[int, int], _Kind], _Sender
         ] = {}  # by scheduler: a forked child needs its own sessions
-        self._mirrors: list[_Mirror] = []
-        self._watches: dict[int, weakref.ref[_Watch]] = {}
+        self._mirrors: list[Mirror] = []
+        self._watches: dict[int, weakref.ref[Watch]] = {}
         self._unreadable: set[str] = set()  # objects that a waiting helper was not allowed to watch
         weakref.finalize(self, _disconnect, self._senders).atexit = False  # type: ignore[misc, unused-ignore]
 
@@ -109,7 +109,7 @@ class Cluster(_Nodes):
         """drop() for asyncio."""
         await self._arun({"drop": object}, "write", 0)
 
-    def mirror(self, object: str, *path: Any, max_staleness: float | None = 10.0) -> _Mirror:
+    def mirror(self, object: str, *path: Any, max_staleness: float | None = 10.0) -> Mirror:
         """Returns a live local copy of an object's state, or of a path in it, once it is loaded.
 
         In an event loop it returns at once: use `async with` or `await`. Reads raise SyncshError
@@ -119,12 +119,12 @@ class Cluster(_Nodes):
         request = _Request(f"mirror/{_url_path(object, path)}?").acting_for(self._acting)
         subject = _Subject(object, f"mirror of {object}", request, functools.partial(_StateContent, depth=len(path)))
         return self._open_mirror(
-            (_UnlimitedMirror if max_staleness is None else _Mirror)(self._client(), subject, max_staleness)
+            (_UnlimitedMirror if max_staleness is None else Mirror)(self._client(), subject, max_staleness)
         )
 
     def live(
         self, object: str, method: str, *args: Any, returns: int = 1, max_staleness: float | None = 10.0
-    ) -> _LiveQuery[Any]:
+    ) -> LiveQuery[Any]:
         """Returns a mirror of a query's result, once it has the first. It needs only the permission to run the query.
 
         In an event loop it returns at once: use `async with` or `await`. While the query raises an error, so do reads.
@@ -137,9 +137,9 @@ class Cluster(_Nodes):
         subject = _Subject(
             object, f"live query {object}:{method}", request, functools.partial(_QueryContent, returns=returns)
         )
-        return self._open_mirror(_LiveQuery(self._client(), subject, max_staleness))
+        return self._open_mirror(LiveQuery(self._client(), subject, max_staleness))
 
-    def watch(self, object: str, *path: Any) -> _Watch:
+    def watch(self, object: str, *path: Any) -> Watch:
         """Watches a path in an object's state: yields its value, then its changes.
 
         Intermediate changes may be skipped, but never the latest. Each update is a dict with kind
@@ -150,7 +150,7 @@ class Cluster(_Nodes):
         _check_path(object, path)
         return self._open_watch(_Request(f"watch/{_url_path(object, path)}?"))
 
-    def events(self, topic: str, after: int | None = None, *, from_index: int | None = None) -> _Watch:
+    def events(self, topic: str, after: int | None = None, *, from_index: int | None = None) -> Watch:
         """Yields each event of a topic ("*" for all) once, starting now, after an event number, or after a log index.
 
         Each is a dict with number, index, object, topic and values. close() ends it, as with watch.
@@ -202,7 +202,7 @@ class Cluster(_Nodes):
     def _new_call(self, line: Any, returns: int, timeout: float) -> _Call:
         return _Call(self._client(), self._acting, line, returns, timeout)
 
-    def _opened(self, stream: _Mirror | _Watch) -> None:
+    def _opened(self, stream: Mirror | Watch) -> None:
         """Lets a view keep track of what it has opened."""
 
     def _open_mirror(self, mirror: _M) -> _M:
@@ -215,14 +215,14 @@ class Cluster(_Nodes):
             mirror.__enter__()
         return mirror
 
-    def _open_watch(self, request: _Request, last: Any = None, begun: bool = False) -> _Watch:
-        watch, watches = _Watch(self._client(), request.acting_for(self._acting), last, begun), self._watches
+    def _open_watch(self, request: _Request, last: Any = None, begun: bool = False) -> Watch:
+        watch, watches = Watch(self._client(), request.acting_for(self._acting), last, begun), self._watches
         key = id(watch)
         watches[key] = weakref.ref(watch, lambda _: watches.pop(key, None))
         self._opened(watch)
         return watch
 
-    def _waiting_watches(self, path: list[Any], topic: str) -> tuple[_Watch, _Watch]:
+    def _waiting_watches(self, path: list[Any], topic: str) -> tuple[Watch, Watch]:
         """Returns the watches of a helper, which outlast outages: of a path, and of a topic's signals.
 
         Each connects when it is read.
@@ -276,7 +276,7 @@ class _ActingView(Cluster):
     def __init__(self, client: Cluster, acting: str):
         self._owner, self._acting = client, acting
         self._senders, self._mirrors = client._senders, client._mirrors
-        self._streams: set[weakref.ref[_Mirror | _Watch]] = set()
+        self._streams: set[weakref.ref[Mirror | Watch]] = set()
 
     def __getattr__(self, name: str) -> Any:
         if name == "_owner" or name.startswith("__"):  # copy and pickle look for these before it has attributes
@@ -292,7 +292,7 @@ class _ActingView(Cluster):
     def _client(self) -> Cluster:
         return self._owner
 
-    def _opened(self, stream: _Mirror | _Watch) -> None:
+    def _opened(self, stream: Mirror | Watch) -> None:
         self._streams.add(weakref.ref(stream, self._streams.discard))
 
 

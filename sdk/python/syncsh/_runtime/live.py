@@ -5,13 +5,13 @@ from __future__ import annotations
 import typing
 from typing import Any
 
-from .mirror import _Mirror
+from .mirror import Mirror
 from .values import SyncshError
 
 _T = typing.TypeVar("_T")
 
 
-class _LiveQuery(_Mirror, typing.Generic[_T]):
+class LiveQuery(Mirror, typing.Generic[_T]):
     """A mirror of a query's result, from Cluster.live() or an object's `live`.
 
     While the query raises an error, reads raise it too. The live query stays open, and recovers when the query does.
@@ -38,9 +38,9 @@ class _LiveQuery(_Mirror, typing.Generic[_T]):
         @property
         def value(self) -> _T: ...
         def snapshot(self) -> tuple[_T, int]: ...
-        def __enter__(self) -> _LiveQuery[_T]: ...
-        async def __aenter__(self) -> _LiveQuery[_T]: ...
-        def __await__(self) -> typing.Generator[Any, None, _LiveQuery[_T]]: ...
+        def __enter__(self) -> LiveQuery[_T]: ...
+        async def __aenter__(self) -> LiveQuery[_T]: ...
+        def __await__(self) -> typing.Generator[Any, None, LiveQuery[_T]]: ...
         def __aiter__(self) -> typing.AsyncIterator[_T]: ...  # type: ignore[override]  # pyright: ignore[reportIncompatibleMethodOverride]
 
 
@@ -52,3 +52,6 @@ class _Accessor(typing.Generic[_T]):
 
     def __get__(self, instance: object, _: object = None) -> _T:
         return typing.cast(_T, self) if instance is None else self._get(instance)
+
+
+_LiveQuery = LiveQuery  # its name before 0.6

@@ -28,7 +28,7 @@ _OF_MEMBERS = (
 _OF_THROWAWAYS = {"name": "n1", "addr": "127.0.0.1:0", "expect": 1, "log_level": "error"}  # defaults
 
 
-class _LocalNode(Cluster):
+class LocalNode(Cluster):
     """A client of a node that runs as a child process.
 
     It returns once the given script files or built-in objects are deployed.
@@ -176,3 +176,6 @@ def _fits_flag(name: str, value: object) -> bool:
     if isinstance(value, (int, float)):
         return name not in _DIRECTORIES
     return isinstance(value, str)
+
+
+_LocalNode = LocalNode  # its name before 0.6

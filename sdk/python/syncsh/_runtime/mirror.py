@@ -24,7 +24,7 @@ _REPEAT = 0.1  # seconds before a new `async for` raises an error again, so that
 _RELOAD = 1.0  # the age from which a read reloads a mirror that has no threads, as in uWSGI's master
 
 
-class _Mirror:
+class Mirror:
     """A live local copy of an object's state, from Cluster.mirror().
 
     Threads may share it; a forked child loads its own.
@@ -102,7 +102,7 @@ class _Mirror:
     def close(self) -> None:
         self._stream().close()
 
-    def __enter__(self) -> _Mirror:  # noqa: PYI034 (Self needs Python 3.11)
+    def __enter__(self) -> Mirror:  # noqa: PYI034 (Self needs Python 3.11)
         try:
             self._copy().read(self._nodes.timeout, fresh=True)
         except BaseException:
@@ -113,7 +113,7 @@ class _Mirror:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    async def __aenter__(self) -> _Mirror:  # noqa: PYI034 (Self needs Python 3.11)
+    async def __aenter__(self) -> Mirror:  # noqa: PYI034 (Self needs Python 3.11)
         self._loop, self._copy().in_event_loop = asyncio.get_running_loop(), True
         try:
             return await asyncio.wrap_future(_in_thread(self.__enter__))
@@ -124,7 +124,7 @@ class _Mirror:
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def __await__(self) -> typing.Generator[Any, None, _Mirror]:
+    def __await__(self) -> typing.Generator[Any, None, Mirror]:
         return self.__aenter__().__await__()
 
     def __aiter__(self) -> _Values:
@@ -207,11 +207,11 @@ class _Mirror:
 class _ValueUnlessShown:
     """Unlike a property, it gives way to an attribute of the instance."""
 
-    def __get__(self, mirror: _Mirror | None, _: object = None) -> Any:
+    def __get__(self, mirror: Mirror | None, _: object = None) -> Any:
         return self if mirror is None else mirror.snapshot()[0]
 
 
-class _UnlimitedMirror(_Mirror):
+class _UnlimitedMirror(Mirror):
     """A mirror without max_staleness. It needs no clock, so its value is a plain attribute while readable."""
 
     value: Any = _ValueUnlessShown()  # pyright: ignore[reportIncompatibleMethodOverride]
@@ -227,7 +227,7 @@ class _UnlimitedMirror(_Mirror):
 class _Values:
     """A mirror's values, for `async for`. Unlike a generator, it continues after a wait has been cancelled."""
 
-    def __init__(self, mirror: _Mirror):
+    def __init__(self, mirror: Mirror):
         self._mirror = mirror
         self._seen: object = None
         self._closed = False
@@ -270,3 +270,6 @@ class _Values:
 
     async def aclose(self) -> None:
         self._closed = True
+
+
+_Mirror = Mirror  # its name before 0.6

@@ -1,20 +1,23 @@
 """What the package syncsh exports, besides the classes of the built-in objects."""
 
 from .cluster import Cluster
-from .live import _LiveQuery as LiveQuery
-from .localnode import _LocalNode as LocalNode
-from .mirror import _Mirror as Mirror
-from .recipes import HeldLock, ReservedJob
+from .live import LiveQuery
+from .localnode import LocalNode
+from .mirror import Mirror
+from .recipes import Consumer, HeldLock, ReservedJob
 from .values import SyncshError
+from .watch import Watch
 
 __all__ = [
     "Cluster",
+    "Consumer",
     "HeldLock",
     "LiveQuery",
     "LocalNode",
     "Mirror",
     "ReservedJob",
     "SyncshError",
+    "Watch",
     "__version__",
     "version_info",
 ]

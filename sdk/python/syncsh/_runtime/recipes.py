@@ -345,7 +345,7 @@ class ReservedJob(_Lease):
 _OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed script or the user's permissions lack
 
 
-class _Consumer:
+class Consumer:
     """Yields the jobs of a queue to `for` or `async for`, waiting for each."""
 
     def __init__(
@@ -467,3 +467,6 @@ def _warn_of_refusal(call: str, error: SyncshError, consequence: str) -> None:
     """Reports a helper's call that the cluster rejected. Leases are designed for outages, so those are not reported."""
     if error.code in ("denied", "not_found", "script", "bad_argument", "budget"):
         _warn_once(f"{call} failed, so {consequence}: {error}")
+
+
+_Consumer = Consumer  # its name before 0.6

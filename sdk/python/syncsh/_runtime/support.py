@@ -13,13 +13,15 @@ from .containers import (
     _list_item,
     _Pages,
 )
-from .live import _Accessor, _LiveQuery
-from .recipes import HeldLock, _Consumer
+from .live import LiveQuery, _Accessor, _LiveQuery
+from .recipes import Consumer, HeldLock, _Consumer
 from .threads import _in_thread
 
 __all__ = [
     "Cluster",
+    "Consumer",
     "HeldLock",
+    "LiveQuery",
     "_Accessor",
     "_Consumer",
     "_Future",

@@ -14,7 +14,7 @@ from .cluster import Cluster
 from .process import _now
 from .threads import _finish_before_exit, _in_thread
 from .values import SyncshError
-from .watch import _Watch
+from .watch import Watch
 
 _UNWATCHED = 0.5  # seconds between attempts if nothing can be watched
 _SIGNALS = 0.05  # seconds between attempts after signals, which may concern any lock of the object
@@ -64,7 +64,7 @@ class _Waiter:
                 self._wake.clear()
         return None
 
-    def _watch(self, changes: _Watch, signals: _Watch) -> None:
+    def _watch(self, changes: Watch, signals: Watch) -> None:
         try:
             if not self._follow_changes(changes):
                 self._follow_signals(signals)
@@ -72,7 +72,7 @@ class _Waiter:
             self._unwatched = True
             self._wake.set()
 
-    def _follow_changes(self, changes: _Watch) -> bool:
+    def _follow_changes(self, changes: Watch) -> bool:
         """Returns False if the user may not read the object."""
         unreadable = self._cluster._unreadable
         if self._object in unreadable:
@@ -90,7 +90,7 @@ class _Waiter:
         unreadable.add(self._object)
         return False
 
-    def _follow_signals(self, signals: _Watch) -> None:
+    def _follow_signals(self, signals: Watch) -> None:
         signals._read_ahead().wait()
         self._wake.set()  # the signal may have come before the subscription
         for event in signals:

@@ -107,7 +107,7 @@ class _Feed:
             self._messages.close()
 
 
-class _Watch(Iterator[dict[str, Any]]):
+class Watch(Iterator[dict[str, Any]]):
     """Yields updates to `for` or `async for`, until close(). A forked child continues from the same position."""
 
     def __init__(self, nodes: _Nodes, request: _Request, last: Any, begun: bool):
@@ -150,7 +150,7 @@ class _Watch(Iterator[dict[str, Any]]):
             self._read_ahead().wait()
         raise builtins.StopIteration
 
-    def __aiter__(self) -> _Watch:
+    def __aiter__(self) -> Watch:
         return self
 
     async def __anext__(self) -> dict[str, Any]:
@@ -165,3 +165,6 @@ class _Watch(Iterator[dict[str, Any]]):
         self._feed.close()
 
     __del__ = close
+
+
+_Watch = Watch  # its name before 0.6
