@@ -27,7 +27,7 @@ func Parse(text []byte) (any, error) { return parser{}.parse(text) }
 // sender, those digits would mean a different integer.
 func ParseJavaScript(text []byte) (any, error) { return parser{rounds: true}.parse(text) }
 
-type parser struct{ rounds bool }
+type parser struct{ rounds, keepsLong bool }
 
 func (p parser) parse(text []byte) (any, error) {
 	if list := parseFlat(text); list != nil {
@@ -130,6 +130,9 @@ func (p parser) plain(v any) (any, error) {
 	switch v := v.(type) {
 	case json.Number:
 		f, err := v.Float64()
+		if p.keepsLong && isLong(v, f) {
+			return Long(v), nil
+		}
 		if inexact := lualib.CheckInteger(v.String()); inexact != nil && !p.rounds {
 			return nil, inexact
 		}
@@ -186,7 +189,7 @@ func (p parser) form(key string, inner any) (out any, special bool, err error) {
 			if len(pair) != 2 {
 				return nil, true, errors.New("$map: expected an array of [key, value] pairs")
 			}
-			k, err := p.plain(pair[0])
+			k, err := parser{rounds: p.rounds}.plain(pair[0])
 			if b, isBytes := k.([]byte); isBytes {
 				k = string(b)
 			}
