@@ -3,12 +3,13 @@ package transfer
 import (
 	"bufio"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
@@ -39,12 +40,12 @@ func (x *Export) CSV(w io.Writer) error {
 		return err
 	}
 	defer t.close()
-	out := csv.NewWriter(bufio.NewWriterSize(w, sampleBytes))
+	out := bufio.NewWriterSize(w, sampleBytes)
 	cells, position := make([]string, len(header)), map[string]int{}
 	for i, name := range header {
-		cells[i], position[name] = x.inert(name), i
+		cells[i], position[name] = quote(x.inert(name)), i
 	}
-	if err := out.Write(cells); err != nil {
+	if err := writeRow(out, cells); err != nil {
 		return err
 	}
 	err = x.each(t, func(e command.Entry) (err error) {
@@ -61,10 +62,24 @@ func (x *Export) CSV(w io.Writer) error {
 				return err
 			}
 		}
-		return out.Write(cells)
+		return writeRow(out, cells)
 	})
-	out.Flush()
-	return cmp.Or(err, out.Error())
+	return cmp.Or(err, out.Flush())
+}
+
+func writeRow(out *bufio.Writer, cells []string) error {
+	_, err := out.WriteString(strings.Join(cells, ",") + "\n")
+	return err
+}
+
+// quote returns text as a CSV cell. It follows csv.Writer, but also quotes an empty string, so that
+// an import can tell it from a missing field. PostgreSQL would take \. for the end of the data.
+func quote(text string) string {
+	first, _ := utf8.DecodeRuneInString(text)
+	if text == "" || text == `\.` || unicode.IsSpace(first) || strings.ContainsAny(text, ",\"\r\n") {
+		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
+	}
+	return text
 }
 
 // survey opens the table and finds its columns.
@@ -129,15 +144,15 @@ func isRecord(value []byte) bool {
 	return true
 }
 
-// cellOf formats a UTF-8 string as spreadsheet-safe text, and any other value as JSON.
+// cellOf returns the cell for a value: a UTF-8 string as spreadsheet-safe text, and any other as JSON.
 func (x *Export) cellOf(value []byte) (string, error) {
 	if r := codec.NewReader(value); r.Peek() == codec.KindString {
 		if text := r.String(); utf8.ValidString(text) {
-			return x.inert(text), nil
+			return quote(x.inert(text)), nil
 		}
 	}
 	text, err := jsonvalue.AppendExact(nil, value, nil)
-	return string(text), err
+	return quote(string(text)), err
 }
 
 // inert adds a leading apostrophe to text that a spreadsheet would run as a formula.
