@@ -2,13 +2,9 @@ package transfer
 
 import (
 	"bufio"
-	"encoding/csv"
 	"errors"
 	"io"
-	"regexp"
 	"strings"
-
-	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // Values of Options.Quoting, which says how a file protects the delimiters and line breaks in a cell.
@@ -16,13 +12,16 @@ const (
 	QuotingCSV       = "csv"       // with double quotes, as in RFC 4180
 	QuotingNone      = "none"      // not at all, as sqlite3 writes tab-separated values
 	QuotingBackslash = "backslash" // with escapes such as \t, as in the text formats of PostgreSQL and MySQL
+	// QuotingCSVBackslash has both quotes and escapes, as MySQL's INTO OUTFILE writes them with ENCLOSED BY.
+	QuotingCSVBackslash = "csv-backslash"
 )
 
 // QuotingNames lists the valid values of Options.Quoting.
-var QuotingNames = []string{QuotingCSV, QuotingNone, QuotingBackslash}
+var QuotingNames = []string{QuotingCSV, QuotingNone, QuotingBackslash, QuotingCSVBackslash}
 
-// backslashNull is a missing value under QuotingBackslash.
-const backslashNull = `\N`
+// quotingAdvice names the styles for a file that is not valid CSV.
+const quotingAdvice = `pass --quoting csv-backslash if quotes in a quoted cell are written as \", as by MySQL; ` +
+	`if the file quotes no cells, pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text`
 
 // A cellReader splits a file into rows of cells. It leaves backslash escapes in the cells.
 //
@@ -34,10 +33,8 @@ type cellReader struct {
 	layout  *layout
 	quoting string // empty until a line has decided it
 	lines   int    // the number of lines that were read without quoted
-	quoted  *csv.Reader
-	// options, if set, receives the warning about line breaks in quoted cells.
-	options *Options
-	// lenient accepts stray quotes under QuotingCSV.
+	quoted  *quotedReader
+	// lenient accepts stray quotes in a file with quoted cells.
 	lenient bool
 }
 
@@ -62,7 +59,7 @@ func (r *cellReader) skipTitles() error {
 // *csv.ParseError, and reading may continue after it.
 func (r *cellReader) read() (cells []string, line int, err error) {
 	if r.quoted != nil {
-		return r.readQuoted()
+		return r.quoted.read()
 	}
 	text, err := r.readLine()
 	if err != nil {
@@ -71,9 +68,9 @@ func (r *cellReader) read() (cells []string, line int, err error) {
 	if r.quoting == "" && strings.Contains(text, `"`) {
 		r.quoting = quotingOf(text, r.layout)
 	}
-	if r.quoting == QuotingCSV {
+	if r.quoting == QuotingCSV || r.quoting == QuotingCSVBackslash {
 		r.startQuoted(text)
-		return r.readQuoted()
+		return r.quoted.read()
 	}
 	line = r.lines + 1
 	text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
@@ -128,83 +125,15 @@ func quotingOf(line string, l *layout) string {
 	return QuotingNone
 }
 
-// startQuoted makes a csv.Reader read the rest of the file, beginning with the given line.
+// startQuoted makes a quotedReader read the rest of the file, beginning with the given line.
 func (r *cellReader) startQuoted(line string) {
 	rest := io.MultiReader(strings.NewReader(line), r.in)
-	if r.options != nil {
-		rest = &quotedCRLF{Reader: rest, options: r.options, lines: r.lines}
+	if r.quoting == QuotingCSVBackslash {
+		rest = &escapesAsCSV{in: bufio.NewReader(rest)}
 	}
-	r.quoted = r.layout.csvReader(rest)
-	r.quoted.LazyQuotes = r.lenient
+	r.quoted = newQuotedReader(rest, r.layout, r.lines)
+	r.quoted.csv.LazyQuotes = r.lenient
 }
 
-func (r *cellReader) readQuoted() (cells []string, line int, err error) {
-	cells, err = r.quoted.Read()
-	if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
-		syntax.StartLine += r.lines
-		syntax.Line += r.lines
-		return nil, syntax.StartLine, syntax
-	} else if err != nil {
-		return nil, 0, err
-	}
-	line, _ = r.quoted.FieldPos(0)
-	return cells, r.lines + line, nil
-}
-
-// quotedCRLF warns when a CRLF inside a quoted cell is read through it, because csv.Reader
-// drops its CR. It also warns of a line break there that crLines may have converted.
-type quotedCRLF struct {
-	io.Reader
-	options *Options
-	lines   int // the number of complete lines
-	quoted  bool
-	afterCR bool
-}
-
-func (r *quotedCRLF) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	for _, c := range p[:n] {
-		switch c {
-		case '"':
-			r.quoted = !r.quoted
-		case '\n':
-			r.lines++
-			if r.quoted && r.lines >= r.options.From && (r.afterCR || r.options.crLines) {
-				r.options.warnOnce(diag.RowAltered, "line %d ends inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves a CR", r.lines)
-			}
-		}
-		r.afterCR = c == '\r'
-	}
-	return n, err
-}
-
-// escapes has the characters that stand for another after a backslash. \0 is MySQL's.
-var escapes = map[byte]byte{'0': 0, 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
-
-// unescape decodes a cell under QuotingBackslash.
-func unescape(cell string) string {
-	if !strings.Contains(cell, `\`) {
-		return cell
-	}
-	text := make([]byte, 0, len(cell))
-	for i := 0; i < len(cell); i++ {
-		c := cell[i]
-		if c == '\\' && i+1 < len(cell) {
-			i++
-			c = cell[i]
-			if meant, ok := escapes[c]; ok {
-				c = meant
-			}
-		}
-		text = append(text, c)
-	}
-	return string(text)
-}
-
-// escapedCell matches a cell that has backslashes, all of which a database could have added.
-var escapedCell = regexp.MustCompile(`^(\\N|[^\\]*(\\[\\0bfnrtv][^\\]*)+)$`)
-
-// mayBeEscaped reports whether a cell has another meaning under QuotingBackslash.
-func mayBeEscaped(cell string) bool {
-	return strings.Contains(cell, `\`) && escapedCell.MatchString(cell)
-}
+// inQuotes reports whether cell i of the latest row was in quotes.
+func (r *cellReader) inQuotes(i int) bool { return r.quoted != nil && r.quoted.inQuotes[i] }

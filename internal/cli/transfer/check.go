@@ -40,8 +40,8 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 }
 
 // checked wraps rows, and reports an import that would store less than the file holds: one whose
-// method drops its arguments, or one that repeats keys.
-func checked(rows Rows, input *lineCounter, o *Options) Rows {
+// method drops its arguments, or one that repeats keys. count points to the number of units read so far.
+func checked(rows Rows, count *int, o *Options) Rows {
 	first, keys := true, newKeyLines()
 	return func() (Row, error) {
 		row, err := rows()
@@ -54,8 +54,8 @@ func checked(rows Rows, input *lineCounter, o *Options) Rows {
 		case err == nil:
 			o.checkArity(row)
 			o.checkTypes()
-		case errors.Is(err, io.EOF) && o.From > input.lines+1: // an interrupted import may resume just after the last line
-			err = fmt.Errorf("line %d %w, which ends at line %d", o.From, ErrPastEnd, input.lines)
+		case errors.Is(err, io.EOF) && o.From > *count+1: // an interrupted import may resume just after the last line
+			err = fmt.Errorf("%s %d %w, which ends at %s %d", o.unit, o.From, ErrPastEnd, o.unit, *count)
 		}
 		first = false
 		return row, err
@@ -83,7 +83,7 @@ func (k *keyLines) check(row Row, o *Options) {
 	switch line, repeated := k.lines[hash]; {
 	case repeated:
 		k.lines = nil
-		o.warn(diag.RepeatedKey, "line %d has the same key as line %d; if the method stores rows by key, only the last is kept; later cases are not listed", row.Line, line)
+		o.warn(diag.RepeatedKey, "%s %d has the same key as %s %d; if the method stores rows by key, only the last is kept; later cases are not listed", o.unit, row.Line, o.unit, line)
 	case len(k.lines) < keysMax:
 		k.lines[hash] = row.Line
 	}
@@ -94,7 +94,7 @@ func (o *Options) checkNulls(row Row) {
 	r := codec.NewReader(row.Args)
 	for range r.Len() {
 		if r.HasNilElement() {
-			o.warnOnce(diag.RowAltered, "line %d has null in an array; a table can't hold nil, so the list gets a gap or becomes shorter; later cases are not listed", row.Line)
+			o.warnOnce(diag.RowAltered, "%s %d has null in an array; a table can't hold nil, so the list gets a gap or becomes shorter; later cases are not listed", o.unit, row.Line)
 			return
 		}
 	}
@@ -103,7 +103,7 @@ func (o *Options) checkNulls(row Row) {
 // checkRepeatedKey warns if JSON in the given line loses a value to a repeated key.
 func (o *Options) checkRepeatedKey(line int, text []byte) {
 	if key, found := jsonvalue.RepeatedKey(text); found {
-		o.warnOnce(diag.RepeatedKey, "line %d has the key %.40q twice in one object, and only its last value is imported; later cases are not listed", line, key)
+		o.warnOnce(diag.RepeatedKey, "%s %d has the key %.40q twice in one object, and only its last value is imported; later cases are not listed", o.unit, line, key)
 	}
 }
 

@@ -30,8 +30,7 @@ const (
 // TypeNames lists the valid values of Options.Types.
 var TypeNames = []string{typeString, typeNumber, typeInteger, typeBoolean, typeJSON}
 
-// column converts the cells of one column of a CSV file, or the strings in one field of a
-// JSON Lines file.
+// column converts the cells of one column of a CSV file, or the values of one field of JSON rows.
 type column struct {
 	index    int
 	name     string
@@ -39,6 +38,9 @@ type column struct {
 	required bool   // the type annotation requires a value; only a string cell may be empty
 	decimal  string // decimal separator; if empty, either is accepted when unambiguous
 	inJSON   bool   // the column is a field of a JSON object
+	// emptyIsNil is set if an empty cell without quotes is nil even as a string. That is how
+	// PostgreSQL and sqlite3 write NULL, unless the file has another notation for it.
+	emptyIsNil bool
 }
 
 // columnsOf returns the named columns of a header, and the key column.
@@ -81,8 +83,10 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 	}
 	for _, f := range o.Declared.Resolve(rowParam.Type).Fields {
 		if i, ok := find(f.Name); ok {
-			columns[i].typ, columns[i].required = typeOf(f.Type, o.Declared, 0), !f.Optional
-		} else if !f.Optional && o.Declared.Resolve(f.Type).Kind != signature.Any {
+			columns[i].typ = typeOf(f.Type, o.Declared, 0)
+			columns[i].required = !optional(f, o.Declared)
+			columns[i].emptyIsNil = !columns[i].required && o.Null == "" && !o.hasEscapes()
+		} else if !optional(f, o.Declared) && o.Declared.Resolve(f.Type).Kind != signature.Any {
 			return nil, key, missing(f.Name, "for the method's parameter "+rowParam.Name)
 		}
 	}
@@ -92,7 +96,9 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		if !ok {
 			return nil, key, missing(name, "for --type")
 		}
-		columns[i].typ, typed[i] = o.Types[name], true
+		columns[i].typ = o.Types[name]
+		columns[i].emptyIsNil = false
+		typed[i] = true
 	}
 	if len(columns) == 0 {
 		return nil, key, fmt.Errorf("the header in line %d has no named columns", l.headerLine)
@@ -112,6 +118,13 @@ func columnsOf(l layout, o *Options) (columns []column, key column, err error) {
 		key.typ = typeOf(keyParam.Type, o.Declared, 0)
 	}
 	return columns, key, nil
+}
+
+// optional reports whether a field may be nil, by its own annotation or by that of an alias.
+func optional(f signature.Field, declared signature.Types) bool {
+	t := declared.Resolve(f.Type)
+	isNil := func(one signature.Type) bool { return one.Kind == signature.Nil }
+	return f.Optional || t.Kind == signature.Union && slices.ContainsFunc(t.Of, isNil)
 }
 
 // typeOf returns the column type for an annotation. It prefers typeString if the annotation
@@ -231,16 +244,31 @@ func (c *column) number(text string) (float64, error) {
 	switch {
 	case err != nil || !decimalNumber.MatchString(text):
 		return 0, fmt.Errorf("is not a number; %s", c.numberAdvice(text))
-	case lualib.CheckInteger(text) != nil && c.inJSON:
-		return 0, errors.New("is too large to represent exactly as a number; annotate the field as a string")
 	case lualib.CheckInteger(text) != nil:
-		return 0, fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", c.name)
-	case c.typ == typeInteger && strings.ContainsAny(text, "eE"):
-		return 0, errors.New("is in scientific notation, so the spreadsheet may have rounded it; format the column as text and save again")
-	case c.typ == typeInteger && (hasFraction || math.Abs(n) > 1<<53):
+		return 0, tooLarge(c.name)
+	case c.typ != typeInteger, abbreviatesInteger(text, n):
+		return n, nil
+	case strings.ContainsAny(text, "eE"):
+		return 0, fmt.Errorf("is in scientific notation, so it may have been rounded; save the column with all its digits, or pass --type %s=number", c.name)
+	case hasFraction || math.Abs(n) > 1<<53:
 		return 0, errors.New("is not an integer up to 2^53")
 	}
 	return n, nil
+}
+
+// tooLarge returns the end of the error about an integer in the named column.
+func tooLarge(name string) error {
+	return fmt.Errorf("is too large to represent exactly as a number; pass --type %s=string", name)
+}
+
+// abbreviatesInteger reports whether text is the integer n in scientific notation that has lost no
+// digits. R writes 1e+05 because that is shorter, and keeps 15 digits. A spreadsheet's 1.23457E+11
+// has a capital E, and printf's 1.23457e+06 is longer than the number; both are rounded.
+func abbreviatesInteger(text string, n float64) bool {
+	if !strings.Contains(text, "e") || n != math.Trunc(n) || math.Abs(n) >= 1e15 {
+		return false
+	}
+	return len(text) <= len(strconv.FormatInt(int64(n), 10))
 }
 
 // numberAdvice explains how to correct text that is not a number.

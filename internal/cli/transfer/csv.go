@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type csvFile struct {
 	from    int
 	options *Options
 
+	reordered int // the line of the latest header if that has the names in another order, or 0
 	rowNumber int // the latest number in an unnamed first column; -1 before the first
 }
 
@@ -38,7 +40,7 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 	named := l // f.layout keeps the header as written, to recognize a repetition
 	named.header = slices.Clone(l.header)
 	f.handleApostrophes(l.headerLine, named.header)
-	if o.Quoting == QuotingBackslash {
+	if o.hasEscapes() {
 		for i, name := range named.header {
 			named.header[i] = unescape(name)
 		}
@@ -47,7 +49,6 @@ func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
 		return nil, err
 	}
 	f.reader = newCellReader(f.limit, &f.layout, o.Quoting)
-	f.reader.options = o
 	return f.next, f.reader.skipTitles()
 }
 
@@ -95,7 +96,14 @@ func (f *csvFile) read() ([]string, error) {
 		case f.limit.N == 0:
 			return nil, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
 		case malformed && syntax.Line >= f.from: // even if it starts earlier, as it may with an unclosed quote
-			return nil, &RowError{f.line, fmt.Errorf("%w; %s", syntax.Err, quotingAdvice)}
+			return nil, &RowError{f.line, fmt.Errorf(`%w; a cell that contains " must be quoted, with each " doubled; %s`, syntax.Err, quotingAdvice)}
+		case malformed:
+			continue
+		}
+		f.trackHeaders(cells)
+		switch {
+		case f.line >= f.from && f.reordered != 0:
+			return nil, f.reorderedError()
 		case f.line >= f.from:
 			return cells, nil
 		case f.line > f.headerLine && f.from <= f.line+lineBreaks(cells):
@@ -104,8 +112,6 @@ func (f *csvFile) read() ([]string, error) {
 	}
 }
 
-const quotingAdvice = `a cell that contains " must be quoted, with each " doubled; if the file quotes no cells, pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text`
-
 func lineBreaks(cells []string) (n int) {
 	for _, cell := range cells {
 		n += strings.Count(cell, "\n")
@@ -113,29 +119,15 @@ func lineBreaks(cells []string) (n int) {
 	return n
 }
 
-// skips reports whether a record belongs to the start of another file that was appended.
-func (f *csvFile) skips(cells []string) bool {
-	switch {
-	case f.repeatsHeader(cells):
-		f.options.warnOnce(diag.RowSkipped, "line %d repeats the header, so it is skipped, like any later repetition", f.line)
-	case cells[0] == "sep=" && filled(cells) == 1:
-		f.options.warnOnce(diag.RowSkipped, "line %d declares a delimiter, so it is skipped, like any later such line", f.line)
-	default:
-		return false
-	}
-	return true
-}
-
 // decode replaces the cells of a record by their values, and sets f.null.
 func (f *csvFile) decode(cells []string) {
 	cells[0] = strings.TrimPrefix(cells[0], bom) // concatenated files can have one on any line
-	escaped := f.options.Quoting == QuotingBackslash
 	f.null = f.null[:0]
 	for i, cell := range cells {
-		null := cell != "" && cell == f.options.Null || escaped && cell == backslashNull
+		null := f.isNull(cell, f.reader.inQuotes(i))
 		if null {
 			cells[i] = ""
-		} else if escaped {
+		} else if f.options.hasEscapes() {
 			cells[i] = unescape(cell)
 		}
 		f.null = append(f.null, null)
@@ -144,6 +136,15 @@ func (f *csvFile) decode(cells []string) {
 	if f.header[0] == "" {
 		f.dropRowNumber(cells)
 	}
+}
+
+// isNull reports whether a cell stands for a missing value, whatever its column.
+func (f *csvFile) isNull(cell string, inQuotes bool) bool {
+	o := f.options
+	if cell == "" {
+		return o.NullIsEmpty && !inQuotes
+	}
+	return cell == o.Null || o.hasEscapes() && cell == backslashNull
 }
 
 // dropRowNumber empties the unnamed first cell if it is a row number, as pandas and R write it.
@@ -174,22 +175,21 @@ func (f *csvFile) handleApostrophes(line int, cells []string) {
 	}
 }
 
-// warnIfAmbiguous warns about a record that can be read in two ways, unless a flag has chosen one.
+// warnIfAmbiguous warns about quotes and backslashes that can be read in two ways, unless a flag has chosen one.
 func (f *csvFile) warnIfAmbiguous(cells []string) {
 	o := f.options
-	if o.HeaderLine == 0 && f.reordersHeader(cells) {
-		o.warnOnce(diag.AmbiguousFile, "line %d has the header's names in another order, and is imported as a row; if it starts another file, the rows below it get the wrong columns; otherwise pass --header-line %d",
-			f.line, f.headerLine)
-	}
 	if o.Quoting != "" {
 		return
 	}
-	tabs, quoted := f.delimiter == '\t', f.reader.quoting == QuotingCSV
+	unquotedTabs := f.delimiter == '\t' && f.reader.quoting != QuotingCSV
 	for _, cell := range cells {
 		switch {
 		case cell == o.Null:
-		case tabs && !quoted && mayBeEscaped(cell):
-			o.warnOnce(diag.AmbiguousFile, "line %d: the backslashes in %.40s and similar cells are imported as text; if PostgreSQL or MySQL wrote the file, pass --quoting backslash, otherwise --quoting none", f.line, cell)
+		case mayBeEscaped(cell, unquotedTabs):
+			shown, _, _ := strings.Cut(cell, "\n")
+			o.warnOnce(diag.AmbiguousFile, "line %d: the backslashes in %.40s and similar cells are imported as text; "+
+				"if a database added them, pass --quoting backslash, or --quoting csv-backslash if cells are in quotes; otherwise --quoting %s",
+				f.line, shown, cmp.Or(f.reader.quoting, QuotingNone))
 		case cell == backslashNull && o.Null == "":
 			o.warnOnce(diag.AmbiguousFile, `line %d: \N is imported as text; pass --null '\N' if it stands for a missing value, otherwise --quoting csv`, f.line)
 		case f.mayBeUnquoted() && strings.Contains(cell, "\n") && f.mayBeSeveralRows(cells):
@@ -217,6 +217,9 @@ func (f *csvFile) warnIfAltered(cells []string) {
 		f.options.warnOnce(diag.RowAltered, "line %d has %d cells, but the header has %d; an unquoted %q shifts the cells after it; later cases are not listed",
 			f.line, len(cells), len(f.header), f.delimiter)
 	}
+	if quoted := f.reader.quoted; quoted != nil && (quoted.lostCR || f.options.crLines && lineBreaks(cells) > 0) {
+		f.options.warnOnce(diag.RowAltered, "line %d ends inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves a CR", f.line)
+	}
 	for i := range f.columns {
 		if c := &f.columns[i]; c.typ == typeJSON {
 			f.options.checkRepeatedKey(f.line, []byte(cells[c.index]))
@@ -226,33 +229,6 @@ func (f *csvFile) warnIfAltered(cells []string) {
 
 func isTotal(cell string) bool {
 	return slices.ContainsFunc([]string{"total", "total:", "totals", "grand total", "subtotal", "sum"}, func(word string) bool { return strings.EqualFold(cell, word) })
-}
-
-// repeatsHeader reports whether cells repeat the header, as in concatenated files. A single cell
-// does not count, because it may be a value that equals the name of its column.
-func (f *csvFile) repeatsHeader(cells []string) bool {
-	return len(cells) > 1 && slices.EqualFunc(withoutEmptyEnd(cells), withoutEmptyEnd(f.header), func(cell, name string) bool { return columnName(cell) == name })
-}
-
-// reordersHeader reports whether cells, which don't repeat the header, have its names.
-func (f *csvFile) reordersHeader(cells []string) bool {
-	if len(cells) < 2 || !slices.Contains(f.header, columnName(cells[0])) { // spares most rows the copies
-		return false
-	}
-	var names []string
-	for _, cell := range withoutEmptyEnd(cells) {
-		names = append(names, columnName(cell))
-	}
-	slices.Sort(names)
-	return slices.Equal(names, slices.Sorted(slices.Values(withoutEmptyEnd(f.header))))
-}
-
-// withoutEmptyEnd removes the empty cells at the end of a row, whose number varies between files.
-func withoutEmptyEnd(cells []string) []string {
-	for len(cells) > 1 && strings.TrimSpace(cells[len(cells)-1]) == "" {
-		cells = cells[:len(cells)-1]
-	}
-	return cells
 }
 
 // checkCells rejects a row that does not fit the header, or is not UTF-8.
@@ -276,11 +252,15 @@ func (f *csvFile) checkCells(cells []string) error {
 
 // omits reports whether a column is left out of the current row's table.
 func (f *csvFile) omits(c *column, cells []string) bool {
-	return f.null[c.index] || c.omits(cells[c.index])
+	cell := cells[c.index]
+	return f.null[c.index] || c.omits(cell) || c.emptyIsNil && cell == "" && !f.reader.inQuotes(c.index)
 }
 
 func (f *csvFile) args(cells []string) (b []byte, err error) {
 	if err := f.checkCells(cells); err != nil {
+		if !f.options.hasEscapes() && slices.ContainsFunc(cells, endsInEscape) {
+			err = fmt.Errorf("%w; if backslashes protect the delimiters and line breaks, as in MySQL's text, pass --quoting backslash", err)
+		}
 		return nil, err
 	}
 	size, present := 0, 0

@@ -203,8 +203,9 @@ func (l *layout) check(sample []byte, o *Options) error {
 	case !utf8.ValidString(strings.Join(l.header, " ")):
 		return fmt.Errorf("the header in line %d %w", l.headerLine, errNotUTF8)
 	case o.Quoting == "" && o.From == 0 && l.mixesQuoting(sample):
-		return errors.New("some cells are in quotes, but others contain a quote without being quoted; if the quotes are part of the text, " +
-			"pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text; otherwise pass --quoting csv")
+		return errors.New("some cells are in quotes, but others contain a quote without being quoted; " + quotingAdvice + "; otherwise pass --quoting csv")
+	case o.Quoting == QuotingBackslash && !slices.ContainsFunc(l.header, lacksQuotes):
+		return fmt.Errorf("the header in line %d is in quotes, which --quoting backslash takes as text; pass --quoting csv-backslash", l.headerLine)
 	case o.HeaderLine != 0:
 		return nil
 	case decimalNumber.MatchString(l.header[0]):
@@ -230,6 +231,10 @@ func (l *layout) mixesQuoting(sample []byte) bool {
 			return errors.Is(err, csv.ErrBareQuote)
 		}
 	}
+}
+
+func lacksQuotes(cell string) bool {
+	return !strings.HasPrefix(cell, `"`) || !strings.HasSuffix(cell, `"`)
 }
 
 func columnName(cell string) string { return strings.TrimSpace(strings.TrimPrefix(cell, bom)) }

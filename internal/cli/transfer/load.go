@@ -63,14 +63,14 @@ func ParsePosition(text string) (p Position, err error) {
 
 // Stopped is returned when an import ends early. Every row before Resume.Line was applied,
 // except for those in Loader.Refused. Later rows may have been applied only if Resume has a
-// session.
+// session. Its text leaves out Line, which needs a Unit.
 type Stopped struct {
 	Resume Position
 	Line   int // the line that Err refers to
 	Err    error
 }
 
-func (e *Stopped) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e *Stopped) Error() string { return e.Err.Error() }
 func (e *Stopped) Unwrap() error { return e.Err }
 
 // ErrOtherInput is returned if a resumed import can't be the continuation of the earlier one.
@@ -213,6 +213,9 @@ func (l *Loader) load(ctx context.Context, rows Rows, from Position) error {
 		return nil
 	}
 	if bad := (*RowError)(nil); errors.As(end, &bad) {
+		if bad.Line < from.Line { // resuming there would repeat rows
+			return &Stopped{from, bad.Line, bad.Err}
+		}
 		nextLine, end = bad.Line, bad.Err
 	}
 	return &Stopped{l.position(nextLine, l.acked >= l.unknown || from.Session != 0 && ctx.Err() == nil), nextLine, end}

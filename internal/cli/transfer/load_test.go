@@ -98,7 +98,7 @@ func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Dura
 			lines[i] = replacement
 		}
 	}
-	rows, err := NewRows(strings.NewReader(strings.Join(lines, "\n")), Options{From: from.Line})
+	rows, _, err := NewRows(strings.NewReader(strings.Join(lines, "\n")), Options{From: from.Line})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestLoadRefusesPositionOfOtherInput(t *testing.T) {
 	c := newLossyCluster(t, 1, `local T = object "tally" function T.replicated:add(row) return true end`)
 	var start Position
 	load := func(row string, n int, from Position) error {
-		rows, err := NewRows(strings.NewReader(strings.Repeat(row+"\n", n)), Options{})
+		rows, _, err := NewRows(strings.NewReader(strings.Repeat(row+"\n", n)), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

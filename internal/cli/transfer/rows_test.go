@@ -17,7 +17,7 @@ import (
 // If an error stops the reading, the result ends with "! " and the error message.
 func readRows(file io.Reader, o Options) string {
 	var got []string
-	rows, err := NewRows(file, o)
+	rows, unit, err := NewRows(file, o)
 	for err == nil {
 		var row Row
 		if row, err = rows(); err == nil {
@@ -25,10 +25,28 @@ func readRows(file io.Reader, o Options) string {
 			got = append(got, string(text))
 		}
 	}
-	if !errors.Is(err, io.EOF) {
+	if bad, ok := errors.AsType[*RowError](err); ok {
+		got = append(got, fmt.Sprintf("! %s %d: %v", unit, bad.Line, err))
+	} else if !errors.Is(err, io.EOF) {
 		got = append(got, "! "+err.Error())
 	}
 	return strings.Join(got, " ")
+}
+
+// withParams returns the options for a method whose parameters have the given annotations, such as
+// "id string". A method with two parameters gets the column id as its key.
+func withParams(annotations ...string) Options {
+	var m command.Method
+	for _, annotation := range annotations {
+		name, _, _ := strings.Cut(annotation, " ")
+		m.Params = append(m.Params, name)
+		m.Doc += "@param " + annotation + "\n"
+	}
+	o := Options{Params: signature.Of(m).Params}
+	if len(annotations) == 2 {
+		o.Key = "id"
+	}
+	return o
 }
 
 func TestSpreadsheetForms(t *testing.T) {
@@ -63,11 +81,7 @@ func TestRows(t *testing.T) {
 		return Options{Key: "id", Params: signature.Of(m).Params, Declared: signature.ReadTypes(scripts)}
 	}
 	number := Options{Types: map[string]string{"n": "number"}}
-	for _, c := range []struct {
-		file string
-		o    Options
-		want string // the expected rows; an error message only has to match as a prefix
-	}{
+	checkRows(t, []rowsCase{
 		{"id,n\n1,2\n", Options{Key: "id"}, `["1",{"id":"1","n":"2"}]`},
 		{"name\nann\nsmith, bob\n", Options{}, `[{"name":"ann"}] ! line 3: cell 2`},
 		{"Users\n\nid\n1\n", Options{Key: "id"}, `["1",{"id":"1"}]`},
@@ -135,20 +149,69 @@ func TestRows(t *testing.T) {
 		{`{"id":7,"n":"2","ok":"yes","tags":"","more":"1"}`, annotated("string"), `["7",{"id":7,"more":"1","n":2,"ok":true}]`},
 		{`{"id":"7","n":2,"tags":["a"]}`, annotated("integer"), `[7,{"id":"7","n":2,"tags":["a"]}]`},
 		{`{"id":7,"n":"n/a"}`, annotated("string|number"), `! line 1: field "n": "n/a" is not a number; enter a number`},
-		{`{"id":7,"n":"9007199254740993"}`, annotated("any"), `! line 1: field "n": "9007199254740993" is too large to represent exactly as a number; annotate`},
-		{`{"id":7,"n":0.5}`, annotated("any"), `! line 1: "n" has the wrong type: the method expects integer`},
+		{`{"id":7,"n":"9007199254740993"}`, annotated("any"), `! line 1: field "n": "9007199254740993" is too large to represent exactly as a number; pass --type n=string`},
+		{`{"id":7,"n":0.5}`, annotated("any"), `! line 1: "n" has the wrong type: expected integer`},
 		{`{"id":7,"n":1,"tags":1}`, annotated("any"), `! line 1: "tags" has the wrong type`},
 		{`{"id":7,"n":null}`, annotated("any"), `! line 1: "n" is missing`},
 		{"{\"a\":1}\n{\"a\":", Options{}, `[{"a":1}] ! line 2: invalid JSON`},
 		{"{\"a\":\n{\"a\":2}", Options{From: 2}, `[{"a":2}]`},
 		{`{"a":1}`, Options{Key: "id"}, `! line 1: the row has no field "id"`},
-		{`[{"a":1}]`, Options{}, "! line 1: found an array"},
-	} {
+		{`[{"a":1}]`, Options{Format: JSONLines}, "! line 1: found an array, but JSON Lines has one object per line; pass --format json"},
+	})
+}
+
+type rowsCase struct {
+	file string
+	o    Options
+	want string // the expected rows; an error message only has to match as a prefix
+}
+
+func checkRows(t *testing.T, cases []rowsCase) {
+	t.Helper()
+	for _, c := range cases {
 		got := readRows(strings.NewReader(c.file), c.o)
 		if got != c.want && !(strings.Contains(c.want, "! ") && strings.HasPrefix(got, c.want)) {
 			t.Errorf("%q:\n got %s\nwant %s", c.file, got, c.want)
 		}
 	}
+}
+
+// Scientific notation is accepted for an integer only in a form that has lost no digits.
+func TestIntegersInScientificNotation(t *testing.T) {
+	integer := withParams("row {n: integer}")
+	checkRows(t, []rowsCase{{"a;n\nx;1,2e+07\n", integer, `[{"a":"x","n":12000000}]`}})
+	for _, text := range []string{"1.23457E+11", "1E+05", "1.23457e+06", "1e+15", "1e-04", "1.5e+00"} {
+		checkRows(t, []rowsCase{{"n\n" + text, integer, `! line 2: column "n": "` + text + `" is in scientific notation`}})
+	}
+}
+
+func TestEmptyCellsAsNil(t *testing.T) {
+	optional := withParams("row {s: string?}")
+	otherNull, escaped, typed := optional, optional, optional
+	otherNull.Null = "NA"
+	escaped.Quoting = QuotingBackslash
+	typed.Types = map[string]string{"s": typeString}
+	aliased := withParams("row {s: Text, n: Count}")
+	aliased.Declared = signature.ReadTypes([]command.Script{{Source: "---@alias Text string?\n---@alias Count integer|nil"}})
+	required := withParams("row {s: string}")
+	required.NullIsEmpty = true
+	const (
+		missing = `[{"a":"x"}]`
+		empty   = `[{"a":"x","s":""}]`
+	)
+	checkRows(t, []rowsCase{
+		{"a,s\nx,\nx,\"\"\nx, \n", optional, missing + " " + empty + ` [{"a":"x","s":" "}]`},
+		{"a|s\nx|\n", optional, missing},
+		{"a, s\r\n\r\nx, \r\n\r\nx, \"\"", optional, missing + " " + empty},
+		{"a,s\n\"é\n\nx\",\"\"\n\"é\n\nx\",\n", optional, `[{"a":"é\n\nx","s":""}] [{"a":"é\n\nx"}]`},
+		{"a,s,n\nx,,\n", aliased, missing},
+		{"a,s\nx,\n", withParams("row {s: string}"), empty},
+		{"a,s\nx,\n", typed, empty},
+		{"a,s\nx,\n", required, `! line 2: column "s" is null`},
+		// A file with another notation for null means an empty string.
+		{"a,s\nx,\nx,NA\n", otherNull, empty + " " + missing},
+		{"a\ts\nx\t\nx\t\\N\n", escaped, empty + " " + missing},
+	})
 }
 
 func TestDoubtfulLayoutsAreNoted(t *testing.T) {
@@ -231,8 +294,8 @@ func (endlessReader) Read(p []byte) (int, error) {
 }
 
 func TestRowSizeIsBounded(t *testing.T) {
-	for _, start := range []string{"a,b\n1,\"", "a\tb\n1\t", "{}\n{"} {
-		if got, want := readRows(io.MultiReader(strings.NewReader(start), endlessReader{}), Options{}), fmt.Sprint("! line 2: ", errRowSize); !strings.Contains(got, want) {
+	for _, start := range []string{"a,b\n1,\"", "a\tb\n1\t", "{}\n{", `[{},{"a":"`} {
+		if got, want := readRows(io.MultiReader(strings.NewReader(start), endlessReader{}), Options{}), fmt.Sprint(" 2: ", errRowSize); !strings.Contains(got, want) {
 			t.Errorf("%q: %.200s", start, got)
 		}
 	}
