@@ -15,7 +15,7 @@ from .call import _Call
 from .notices import _warn_once
 from .process import _POLL, _UNFINISHED, _await_unfinished, _delay_exit, _now
 from .threads import _Worker
-from .values import SyncshError
+from .values import _UNAVAILABLE, SyncshError
 
 _BACKLOG = 32 << 20  # bytes of a client's submitted writes, and again of its queries
 _OVERHEAD = 2048  # bytes of a call and its future
@@ -80,18 +80,17 @@ class _Backlog:
 
     def add(self, call: _Call) -> None:
         """Waits for room. The call's timeout starts once it has some."""
-        size, by = len(call.line) + _OVERHEAD, call.by + 1  # by then, the earlier calls have expired
-        while (
-            self.size and self.size + size > _BACKLOG and not self.worker.is_current()
-        ):  # a callback would wait for itself
-            if _now() > by:
-                raise SyncshError(
-                    "overloaded", "too many submitted calls are unfinished: is a future's callback blocked?", False, 503
-                )
+        size = len(call.line) + _OVERHEAD
+        give_up_at = call.deadline + 1  # by then, the earlier calls have expired
+        # A callback doesn't wait, because it would wait for itself.
+        while self.size and self.size + size > _BACKLOG and not self.worker.is_current():
+            if _now() > give_up_at:
+                detail = "too many submitted calls are unfinished: is a future's callback blocked?"
+                raise SyncshError("overloaded", detail, happened=False, status=_UNAVAILABLE)
             time.sleep(_POLL)
-            call.by = _now() + call.timeout
+            call.deadline = _now() + call.timeout
         with self._lock:
-            _delay_exit(call, call.by + 1)
+            _delay_exit(call, call.deadline + 1)
             self.size += size
 
     def remove(self, call: _Call) -> None:

@@ -10,9 +10,10 @@ from urllib.parse import unquote
 
 from .link import _Nodes
 from .process import _now
-from .values import SyncshError, _encode, _shaped
+from .values import _GATEWAY_TIMEOUT, _UNAVAILABLE, SyncshError, _copy_error, _encode, _shaped
 
 _Kind = typing.Literal["write", "query", "renewal"]  # a renewal may be repeated, so it needs no session
+_USER_OVERHEAD = len('{"as":""},')  # bytes that name a user in a line, besides the name
 
 
 class _Call:
@@ -23,25 +24,36 @@ class _Call:
     """
 
     __slots__ = (
-        "abandoned", "acting", "after", "answer", "by", "caller", "in_flight", "index", "last", "line", "loop", "maybe",
-        "nodes", "object", "returns", "subject", "timeout", "waiter",
+        "abandoned", "acting", "answer", "caller", "deadline", "gates", "in_flight", "index", "last_error", "line",
+        "loop", "may_have_happened", "nodes", "object", "returns", "subject", "timeout", "waiter",
     )  # fmt: skip
 
     def __init__(self, nodes: _Nodes, acting: str, line: Any, returns: int, timeout: float):
-        self.nodes, self.acting, self.returns, self.timeout = nodes, acting, returns, timeout
+        """line: [object, method, *arguments], or a dict with "create" or "drop"."""
+        self.nodes = nodes
+        self.acting = acting
         self.object = str(line[0] if type(line) is list else line.get("create") or line.get("drop"))
-        self.subject: object = (acting, self.object) if acting else self.object  # different users' calls need no order
         self.line = _encode(line).encode()
-        self.by = _now() + timeout
-        self.abandoned = self.in_flight = False
-        self.maybe = False  # an earlier attempt may have taken effect
-        self.last: SyncshError | None = None  # why the last attempt failed
-        self.answer: Any = None  # a list of values, or an error
+        self.returns = returns
+        self.timeout = timeout
+        self.deadline = _now() + timeout
+
+        # Its order among other calls.
+        self.subject: object = (acting, self.object) if acting else self.object  # different users' calls need no order
+        self.caller: object = None  # set if later calls of this caller, or with this subject, must follow this one
+        self.gates: typing.Collection[concurrent.futures.Future[Any]] = ()  # it is not sent before these are done
+
+        # Its progress.
+        self.in_flight = False
+        self.may_have_happened = False  # in an earlier attempt
+        self.last_error: SyncshError | None = None  # why the last attempt failed
+        self.answer: list[Any] | SyncshError | None = None
         self.index = 0  # in the log, once it has taken effect
+
+        # Its caller.
+        self.abandoned = False
         self.waiter: Any = None  # a bell to ring, or a future
         self.loop: Any = None  # the event loop or backlog that completes the future
-        self.caller: object = None  # set if later calls of this caller, or with this subject, must follow this one
-        self.after: typing.Collection[concurrent.futures.Future[Any]] = ()  # it is not sent before these are done
 
     def copy(self) -> _Call:
         """Returns an independent call with the same line and deadline."""
@@ -51,46 +63,73 @@ class _Call:
         return copy
 
     def size(self) -> int:
-        """Returns about the bytes that it takes in a batch."""
-        return len(self.line) + (len(self.acting) + 11 if self.acting else 1)
+        """Returns about the bytes that it takes in a batch, including its newline."""
+        user_size = len(self.acting) + _USER_OVERHEAD if self.acting else 0
+        return len(self.line) + user_size + 1
 
     def line_with_user(self) -> bytes:
         """Returns its line for a batch with several users."""
         if not self.acting:
             return self.line
         user = b'"as":' + _encode(unquote(self.acting)).encode()
-        return (b"[{%s}," if self.line.startswith(b"[") else b"{%s,") % user + self.line[1:]
+        rest = self.line[1:]
+        if self.line.startswith(b"["):
+            return b"[{" + user + b"}," + rest
+        return b"{" + user + b"," + rest
+
+    def awaits_answer(self) -> bool:
+        return self.answer is None and not self.abandoned
 
     def pending(self, now: float) -> bool:
-        return self.answer is None and not self.abandoned and now < self.by
+        """Whether it awaits an answer, and has time left."""
+        return self.answer is None and not self.abandoned and now < self.deadline
 
-    def fail(self, problem: dict[str, Any], repeatable: bool) -> None:
+    def succeed(self, values: list[Any], index: int) -> None:
+        self.index = index
+        self.answer = values
+        self.in_flight = False  # last, or its caller could take it for unsent
+
+    def fail(self, error: SyncshError, *, repeatable: bool) -> None:
         """Records a failed attempt, and ends the call unless it is to be retried.
 
         repeatable: it can't execute twice.
         """
-        self.last = e = SyncshError(**problem)
-        self.maybe = self.maybe or e.happened is None and e.code != "session"
-        if not (_retryable(problem) and (repeatable or not self.maybe)):
-            if self.maybe and e.happened is False and e.code not in ("script", "budget"):
-                e.happened = None  # only the method's own error says anything about earlier attempts
-            self.index, self.answer = (e.index or 0) if e.happened else 0, e
-        self.in_flight = False
+        self.last_error = error = _copy_error(error)  # a batch's calls share an error, but each caller raises its own
+        if error.happened is None and error.code != "session":
+            self.may_have_happened = True
+        retried = _is_retryable(error) and (repeatable or not self.may_have_happened)
+        if not retried:
+            self._end_with(error)
+        self.in_flight = False  # last, or its caller could take it for unsent
+
+    def _end_with(self, error: SyncshError) -> None:
+        # Only the method's own error says anything about earlier attempts.
+        from_method = error.code in ("script", "budget")
+        if self.may_have_happened and error.happened is False and not from_method:
+            error.happened = None
+        if error.happened:
+            self.index = error.index or 0
+        self.answer = error
 
     def outcome(self) -> Any:
         """Abandons the call. Returns its result, or the SyncshError to raise."""
         self.abandoned = True
-        unknown, answer = self.in_flight or self.maybe, self.answer
+        unknown = self.in_flight or self.may_have_happened  # before the answer, which the sender sets first
+        answer = self.answer
         if type(answer) is list:
             return _shaped(answer, self.returns)
         if answer is not None:
             return answer
-        e = self.last or SyncshError("timeout", f"no response within {self.timeout:g} s", None, 504)
-        return SyncshError(e.code, e.detail, None if unknown else False, e.status, None, e.index)
+
+        happened = None if unknown else False
+        last = self.last_error
+        if last is None:
+            return SyncshError("timeout", f"no response within {self.timeout:g} s", happened, _GATEWAY_TIMEOUT)
+        return SyncshError(last.code, last.detail, happened, last.status, index=last.index)
 
 
-def _retryable(problem: dict[str, Any]) -> bool:
-    return bool(problem["status"] >= 503 or problem["code"] == "session")
+def _is_retryable(error: SyncshError) -> bool:
+    return error.status >= _UNAVAILABLE or error.code == "session"
 
 
 def _wake(calls: list[_Call]) -> None:

@@ -48,9 +48,8 @@ class Cluster(_Nodes):
         except TypeError:
             timeout = 10.0
         super().__init__(target, timeout)
-        self._senders: dict[
-            tuple[tuple[int, int], _Kind], _Sender
-        ] = {}  # by scheduler: a forked child needs its own sessions
+        # By scheduler: a forked child needs its own sessions.
+        self._senders: dict[tuple[tuple[int, int], _Kind], _Sender] = {}
         self._mirrors: list[Mirror] = []
         self._watches: dict[int, weakref.ref[Watch]] = {}
         self._unreadable: set[str] = set()  # objects that a waiting helper was not allowed to watch
@@ -262,7 +261,7 @@ class Cluster(_Nodes):
             copy for copy in self._copies() if copy.name == call.object and copy.in_event_loop and not copy.stuck()
         ]
         result = await self._sender(kind).arun(call)
-        while any(copy.may_reach(call.index) for copy in related) and _now() < call.by:
+        while any(copy.may_reach(call.index) for copy in related) and _now() < call.deadline:
             await asyncio.sleep(4 * _POLL)
         return result
 

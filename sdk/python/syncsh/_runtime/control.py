@@ -91,9 +91,8 @@ class _Control:
         return link
 
     def _keep(self, link: _Link) -> None:
-        if (
-            self._scheduler != _scheduler()
-        ):  # gevent has patched the process since, and its sockets can't move between real threads
+        if self._scheduler != _scheduler():
+            # gevent has patched the process since, and its sockets can't move between real threads.
             return link.close()
         self._busy.discard(link)
         self._spare.append(link)

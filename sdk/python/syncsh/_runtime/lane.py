@@ -2,234 +2,317 @@
 
 from __future__ import annotations
 
-import operator
 import re
 import time
 import typing
-from typing import Any
 
-from .call import _Call, _Kind, _retryable
+from .call import _Call, _is_retryable, _Kind
 from .link import _Link, _Nodes, _Request
 from .notices import _warn_once
 from .pace import _Pace
 from .process import _from_signal_handler, _now
-from .values import SyncshError, _decode
+from .values import _TOO_LARGE, _UNAVAILABLE, SyncshError, _copy_error, _decode
 
 _Report = typing.Callable[[list[_Call]], object]
 _Response = typing.Iterable[str]
-_Problems = dict[_Call, dict[str, Any]]
-_BY, _TIMEOUT = operator.attrgetter("by"), operator.attrgetter("timeout")
-_SUCCESS = re.compile(r'{"values":(\[.*\]),"index":(\d+)}\n')
+_Errors = dict[_Call, SyncshError]  # the calls that an attempt has not ended, each with the reason
+
 _RENEWAL_PATIENCE = 30.0  # seconds; meanwhile, renewal.py tries other nodes
+_PAUSE_MIN = 0.01  # seconds before the first retry
+_PAUSE_MAX = 0.5
+_PATIENCE_SPENT = 0.8  # an attempt that takes this share of its patience has run out of time
+_NO_SESSION = 0
+_SUCCESS = re.compile(r'{"values":(?P<values>\[.*\]),"index":(?P<index>\d+)}\n')
+
+# What a node or a malformed response can cause. Any other exception interrupts a caller that does its own I/O.
+_FAILURES = SyncshError, ValueError, TypeError, LookupError, AttributeError, RecursionError
+
+
+class _Backoff:
+    """How long each attempt of a batch may take, and the pauses between them."""
+
+    def __init__(self, patience: float):
+        self.patience = patience  # seconds that a node has to respond
+        self._pause = _PAUSE_MIN
+
+    def next(self, took: float, *, progressed: bool) -> float:
+        """Returns the seconds to pause after a failed attempt. progressed: it has ended some of the calls."""
+        if took > _PATIENCE_SPENT * self.patience:
+            self.patience *= 2  # the call or the network may be slow, not the node
+            return 0.0
+        if progressed:
+            return 0.0
+        pause = self._pause
+        self._pause = min(2 * pause, _PAUSE_MAX, self.patience / 4)
+        return pause
 
 
 class _Lane:
-    """A connection and, for writes, a session. It has one batch in flight at a time."""
+    """A connection and, for writes, a session.
+
+    It has one batch in flight at a time, and remains usable if that is interrupted. A call keeps its sequence number
+    and its bytes in all attempts.
+    """
 
     def __init__(self, kind: _Kind, pace: _Pace):
         self.link = _Link()
-        self.size_max = 1 << 20  # of a batch: nginx's default limit, halved when a proxy rejects a batch
-        self.too_old = False  # the node rejected the last batch, because it had several users; that had no effect
-        self._kind, self._pace = kind, pace
-        self._plain = _Request("calls?read=linearizable&" if kind == "query" else "calls?")  # the option refuses writes
-        self._request = self._plain  # of the last attempt
-        self._session, self._serial = 0, 1  # the sequence number of the batch's first call
+        self._kind = kind
+        self._pace = pace
+        # The option "read" refuses writes.
+        self._base_request = _Request("calls?read=linearizable&" if kind == "query" else "calls?")
+        self._last_url = self._base_request.url
+        self._session = _NO_SESSION
+        self._sequence = 1  # the number of the batch's first call in the session
 
-    def send(self, calls: list[_Call], report: _Report | None = None) -> None:
-        """Retries a batch until its calls have ended or expired, or too_old is set.
-
-        It remains usable if it is interrupted.
+    def send(self, batch: list[_Call], report: _Report) -> list[_Call]:
+        """Retries a batch until its calls have ended or expired.
 
         report() gets the calls as they end. It is also called when an attempt has been sent or has failed.
-        Without it, there must be only one call, which its caller is sending.
+
+        If the batch is rejected for its size or its mix of users, it returns the calls that are left. They have had no
+        effect, and belong in new batches.
         """
-        self.too_old = False
         try:
-            response = None if report else self._shortcut(calls[0])
-            too_large = self._retry(calls, report, response) if response is None or calls[0].answer is None else None
+            return self._retry(batch, report)
         except BaseException:
             self.link.close()  # the response may still arrive
             raise
         finally:
-            self._serial += len(calls)
-        if too_large:
-            self.size_max = sum(len(c.line) for c in too_large) // 2
-            self.send(too_large[: len(too_large) // 2], report)
-            if not self.too_old:
-                self.send(too_large[len(too_large) // 2 :], report)
+            self._sequence += len(batch)
+
+    def send_alone(self, call: _Call) -> None:
+        """send() for a single call, on its caller's thread."""
+        try:
+            response = self._shortcut(call)
+            if call.answer is None:
+                self._retry([call], _report_nothing, response)
+        except BaseException:
+            self.link.close()  # the response may still arrive
+            raise
+        finally:
+            self._sequence += 1
 
     def _shortcut(self, call: _Call) -> _Response | None:
-        """Sends a call like the previous one, if possible, and ends it if it succeeds at once. This only saves CPU."""
-        if not self._session and self._kind != "query":
+        """Sends a call like the previous one, and ends it if it succeeds at once. This only saves CPU.
+
+        Returns the response, or None if the call could not be sent this way.
+        """
+        if self._session == _NO_SESSION and self._kind != "query":
             return None
-        request = self._plain.acting_for(call.acting)
-        if request.url != self._request.url:
+        request = self._base_request.acting_for(call.acting)
+        if request.url != self._last_url:
             return None
+
+        patience = call.nodes._first_try(call.timeout)
+        head = request.head + self._idempotency_header()
         call.in_flight = True
-        response = self.link.repeat(
-            call.nodes, call.nodes._first_try(call.timeout), call.by, call.line, request.head + self._key()
-        )
-        call.in_flight = response is not None
-        if type(response) is tuple and (success := _SUCCESS.fullmatch(response[0])):
-            try:
-                call.index, call.answer = int(success[2]), _decode(success[1])
-                call.in_flight = False
-            except _FAILURES as why:  # _attempt deals with a malformed response
-                if _from_signal_handler(why):
-                    raise
+        response = self.link.repeat(call.nodes, patience, call.deadline, call.line, head)
+        if response is None:
+            call.in_flight = False
+        elif type(response) is tuple:  # all of it has arrived
+            _end_if_successful(call, response[0])
         return response
 
-    def _key(self) -> str:
-        return f"Idempotency-Key: {self._session}.{self._serial}\r\n" if self._session else ""
-
-    def _retry(self, calls: list[_Call], report: _Report | None, response: _Response | None) -> list[_Call]:
-        """Returns the calls that must be sent in smaller batches.
-
-        response: that of the first attempt, if it has been sent.
-
-        A call keeps its sequence number and its bytes in all attempts.
-        """
-        timeout = min(map(_TIMEOUT, calls))
-        patience = min(timeout, _RENEWAL_PATIENCE) if self._kind == "renewal" else calls[0].nodes._first_try(timeout)
-        pause, began = 0.01, _now() if response is None else self.link.began
-        while left := self._worth_sending(calls, began, report):
-            problems, response = self._attempt(calls, left, patience, report, response), None
-            if not problems:
+    def _retry(self, batch: list[_Call], report: _Report, response: _Response | None = None) -> list[_Call]:
+        """Does the work of send(). response: that of the first attempt, if it has been sent."""
+        backoff = _Backoff(self._first_patience(batch))
+        began = _now() if response is None else self.link.began
+        while pending := self._worth_sending(batch, began, report):
+            errors = self._attempt(batch, pending, backoff.patience, report, response)
+            if not errors:
                 break
-            too_large = len(left) > 1 and all(p["status"] == 413 for p in problems.values())
-            too_old = all(p["detail"].startswith('unknown option "as"') for p in problems.values())
-            if (too_large or too_old) and not any(c.maybe for c in left):
-                for call in left:
+            if self._learn_limits(pending, errors):
+                for call in pending:
                     call.in_flight = False
-                self.too_old = too_old
-                return left if too_large else []
-            if too_old:  # only a newer node can settle them
-                problems = {call: {**problem, "status": 503} for call, problem in problems.items()}
-            codes = {p["code"] for p in problems.values()}
-            if "session" in codes:  # it has expired
-                self._session = 0
-            if "timeout" in codes:
-                self._pace.lost()
-            if "overloaded" in codes:
-                self._pace.overloaded()
-            for call, problem in problems.items():
-                call.fail(problem, self._kind != "write" or self._session != 0)
-            if report:
-                report([call for call in problems if call.answer is not None])
-            now = _now()
-            if now - began > 0.8 * patience:
-                patience *= 2  # the call or the network may be slow, not the node
-            elif len(problems) == len(left) and (
-                rests := [c.by - now for c in left if c.pending(now)]
-            ):  # otherwise there is progress
-                time.sleep(min(pause, max(rests)))
-                pause = min(2 * pause, 0.5, patience / 4)
+                return pending
+            self._record_failures(errors)
+            report([call for call in errors if call.answer is not None])
+
+            progressed = len(errors) < len(pending)
+            pause = backoff.next(_now() - began, progressed=progressed)
+            _pause_for(pending, pause)
             began = _now()
+            response = None
         return []
 
-    def _worth_sending(self, calls: list[_Call], now: float, report: _Report | None) -> list[_Call]:
-        """Ends the calls that have waited until too little time is left, and returns the others.
+    def _first_patience(self, batch: list[_Call]) -> float:
+        timeout = min([call.timeout for call in batch])
+        if self._kind == "renewal":
+            return min(timeout, _RENEWAL_PATIENCE)
+        return batch[0].nodes._first_try(timeout)
 
-        An outage is retried to the end.
-        """
-        left, reserve = [c for c in calls if c.pending(now)], 0 if self._kind == "renewal" else self._pace.reserve()
-        late = [c for c in left if c.by - now < reserve and c.by - now < c.timeout / 2 and not (c.maybe or c.in_flight)]
-        if not (late := [c for c in late if c.last is None or c.last.code == "overloaded"]):
-            return left
+    def _worth_sending(self, batch: list[_Call], now: float, report: _Report) -> list[_Call]:
+        """Ends the calls that have waited until too little time is left, and returns those that are still pending."""
+        pending = [call for call in batch if call.pending(now)]
+        if self._kind == "renewal":
+            return pending
+        reserve = self._pace.reserve()
+        late = [call for call in pending if call.deadline - now < reserve and _may_give_up(call, now)]
+        if not late:
+            return pending
         for call in late:
-            call.answer = call.last or SyncshError(
-                "overloaded", "the call waited for earlier ones until too little time was left", False, 503
-            )
-        if report:
-            report(late)
-        return [c for c in left if c.answer is None]
+            call.answer = call.last_error or _waited_too_long()
+        report(late)
+        return [call for call in pending if call.answer is None]
+
+    def _learn_limits(self, pending: list[_Call], errors: _Errors) -> bool:
+        """Adapts later batches if this one was rejected for its size or its mix of users. Returns whether it was."""
+        if any(call.may_have_happened for call in pending):
+            return False  # such a call must keep its sequence number
+        error = next(iter(errors.values()))  # such a rejection is the same for all calls
+        if error.status == _TOO_LARGE and len(pending) > 1:
+            self._pace.too_large(sum(call.size() for call in pending))
+            return True
+        return pending[0].nodes._legacy.fall_back_after(error)
+
+    def _record_failures(self, errors: _Errors) -> None:
+        """Learns from a failed attempt, and ends the calls that are not to be retried."""
+        codes = {error.code for error in errors.values()}
+        if "session" in codes:  # it has expired
+            self._session = _NO_SESSION
+        if "timeout" in codes:
+            self._pace.lost()
+        if "overloaded" in codes:
+            self._pace.overloaded()
+        repeatable = not self._needs_session()
+        for call, error in errors.items():
+            call.fail(error, repeatable=repeatable)
 
     def _attempt(
-        self, calls: list[_Call], left: list[_Call], patience: float, report: _Report | None, response: _Response | None
-    ) -> _Problems:
-        """Sends a batch to one node, unless there is a response.
-
-        Returns the calls that did not end there, each with its problem.
-        """
-        link, sent = self.link, response is not None
-        refused: _Problems = {}
+        self, batch: list[_Call], pending: list[_Call], patience: float, report: _Report, response: _Response | None
+    ) -> _Errors:
+        """Sends a batch to one node, unless there is a response already, and ends calls as their lines arrive."""
+        errors: _Errors = {}
+        sent = response is not None
         try:
             if response is None:
-                by = max(map(_BY, left))
-                # A call that has had no effect so far must hear that before its own deadline.
-                self._open(left[0].nodes, patience, by, min([c.by for c in left if not c.maybe], default=by))
-                sent, now = True, _now()
-                for call in left:
-                    call.in_flight = True
-                    call.in_flight = call.pending(now)
-                self._send(calls)
-                if report:
-                    report([])
-                response = link.response()
-            _read_answers(response, calls, refused, report)
-            for call in left:
-                if call.in_flight and call not in refused:
-                    raise ValueError("the response is incomplete")
-            # An overloaded object or leader is the same through every node.
-            if refused and any(p["status"] >= 503 and p["code"] != "overloaded" for p in refused.values()):
-                link.leave()
-            return refused
+                self._connect(pending, patience)
+                sent = True
+                self._send_request(batch, pending)
+                report([])
+                response = self.link.response()
+            _read_answers(response, batch, errors, report)
+            if any(call.in_flight and call not in errors for call in pending):
+                raise ValueError("the response is incomplete")
         except _FAILURES as why:
             if _from_signal_handler(why):
                 raise
-            e = why if isinstance(why, SyncshError) else link.lost(why, None)
-            problem = {**vars(e), "happened": e.happened if sent else False}
-            return {c: refused.get(c, problem) for c in left if c.in_flight or not sent}
+            error = why if isinstance(why, SyncshError) else self.link.lost(why, happened=None)
+            if not sent:
+                return dict.fromkeys(pending, _copy_error(error, happened=False))
+            return {call: errors.get(call, error) for call in pending if call.in_flight}
+        if any(map(_is_node_fault, errors.values())):
+            self.link.leave()
+        return errors
 
-    def _send(self, calls: list[_Call]) -> None:
-        """Sends the request for a batch. If its calls act for different users, their lines name these."""
-        if len({c.acting for c in calls}) > 1:
-            request, lines = (
-                _Request(self._plain.url + "as=lines&"),
-                [c.line_with_user() if c.in_flight else b"null" for c in calls],
-            )
-        else:
-            request, lines = (
-                self._plain.acting_for(calls[0].acting),
-                [c.line if c.in_flight else b"null" for c in calls],
-            )
-        self._request = request
-        self.link.send(request.url, b"\n".join(lines), request.head + self._key())
-
-    def _open(self, nodes: _Nodes, patience: float, by: float, due: float) -> None:
+    def _connect(self, pending: list[_Call], patience: float) -> None:
         """Connects, and opens a session if one is needed."""
-        if self._kind == "write" and self._session == 0:
-            self.link.open(nodes, patience, by)
-            self._session, self._serial = _decode("".join(self.link.request("session?", b"")))["session"], 1
-        self.link.open(nodes, patience, by, due)
+        nodes = pending[0].nodes
+        deadline = max([call.deadline for call in pending])
+        if self._needs_session():
+            self._open_session(nodes, patience, deadline)
+        # A call that has had no effect so far must hear that before its own deadline.
+        due = min([call.deadline for call in pending if not call.may_have_happened], default=deadline)
+        self.link.open(nodes, patience, deadline, due)
+
+    def _needs_session(self) -> bool:
+        return self._kind == "write" and self._session == _NO_SESSION
+
+    def _open_session(self, nodes: _Nodes, patience: float, deadline: float) -> None:
+        self.link.open(nodes, patience, deadline)
+        response = "".join(self.link.request("session?", b""))
+        self._sequence = 1
+        self._session = _decode(response)["session"]
+
+    def _send_request(self, batch: list[_Call], pending: list[_Call]) -> None:
+        """Sends the request for a batch. If its calls act for different users, their lines name these."""
+        now = _now()
+        for call in pending:
+            call.in_flight = True  # before it is tested, or its caller could abandon it as unsent; see _Call
+            if not call.pending(now):
+                call.in_flight = False
+
+        # A call that is left out becomes null, so that the later ones keep their sequence numbers.
+        users = {call.acting for call in batch}
+        if len(users) > 1:
+            request = _Request(self._base_request.url + "as=lines&")
+            lines = [call.line_with_user() if call.in_flight else b"null" for call in batch]
+        else:
+            request = self._base_request.acting_for(batch[0].acting)
+            lines = [call.line if call.in_flight else b"null" for call in batch]
+        self._last_url = request.url
+        self.link.send(request.url, b"\n".join(lines), request.head + self._idempotency_header())
+
+    def _idempotency_header(self) -> str:
+        if self._session == _NO_SESSION:
+            return ""
+        return f"Idempotency-Key: {self._session}.{self._sequence}\r\n"
 
 
-def _read_answers(response: _Response, calls: list[_Call], refused: _Problems, report: _Report | None) -> None:
-    """Ends calls as their lines of a response arrive. Adds those that a retry may help to `refused`."""
+def _read_answers(response: _Response, batch: list[_Call], errors: _Errors, report: _Report) -> None:
+    """Ends calls as their lines of a response arrive. Adds those that a retry may help to `errors`."""
     position = -1
     for lines in response:
         ended = []
         try:
-            for answer in _decode("[" + lines.strip().replace("\n", ",") + "]"):
+            answers = _decode("[" + lines.strip().replace("\n", ",") + "]")
+            for answer in answers:
                 position = answer.get("position", position + 1)
-                call = calls[position]
+                call = batch[position]
                 if not call.in_flight:
                     continue
                 if "values" in answer:
-                    call.index, call.answer = answer.get("index", 0), list(answer["values"])
-                    call.in_flight = False
-                elif _retryable(vars(SyncshError(**answer))):
-                    refused[call] = answer
-                    continue
+                    call.succeed(list(answer["values"]), answer.get("index", 0))
                 else:
-                    call.fail(answer, False)
+                    error = SyncshError(**answer)
+                    if _is_retryable(error):
+                        errors[call] = error
+                        continue
+                    call.fail(error, repeatable=False)
                 ended.append(call)
                 for warning in answer.get("warnings", ()):
                     _warn_once(warning)
         finally:
-            if report:
-                report(ended)
+            report(ended)
 
 
-# What a node or a malformed response can cause. Any other exception interrupts a caller that does its own I/O.
-_FAILURES = SyncshError, ValueError, TypeError, LookupError, AttributeError, RecursionError
+def _end_if_successful(call: _Call, response: str) -> None:
+    """Ends a call whose whole response is a plain success. Anything else is left to _read_answers()."""
+    success = _SUCCESS.fullmatch(response)
+    if success is None:
+        return
+    try:
+        call.succeed(_decode(success["values"]), int(success["index"]))
+    except _FAILURES as why:
+        if _from_signal_handler(why):
+            raise
+
+
+def _may_give_up(call: _Call, now: float) -> bool:
+    """Whether a call has spent half its time just waiting for its turn. An outage is retried to the end."""
+    if call.in_flight or call.may_have_happened:
+        return False
+    in_outage = call.last_error is not None and call.last_error.code != "overloaded"
+    return not in_outage and call.deadline - now < call.timeout / 2
+
+
+def _pause_for(calls: list[_Call], seconds: float) -> None:
+    """Sleeps before a retry, but no longer than any of the calls is pending."""
+    now = _now()
+    time_left = max([call.deadline - now for call in calls if call.pending(now)], default=0.0)
+    if seconds > 0 and time_left > 0:
+        time.sleep(min(seconds, time_left))
+
+
+def _is_node_fault(error: SyncshError) -> bool:
+    """Whether another node may do better. An overloaded object or leader is the same through every node."""
+    return error.status >= _UNAVAILABLE and error.code != "overloaded"
+
+
+def _waited_too_long() -> SyncshError:
+    detail = "the call waited for earlier ones until too little time was left"
+    return SyncshError("overloaded", detail, happened=False, status=_UNAVAILABLE)
+
+
+def _report_nothing(_: list[_Call]) -> None:
+    """The report for a caller that sends its own call, and so needs no waking."""

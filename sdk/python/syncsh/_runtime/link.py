@@ -19,10 +19,11 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
+from .legacy import _explain_legacy, _Legacy
 from .notices import _warn_of_headers, _warn_once
 from .process import _FORK_AWARE, _from_signal_handler, _in_uwsgi_master, _now
 from .threads import _in_thread, _spawn
-from .values import SyncshError, _problem
+from .values import _GATEWAY_TIMEOUT, SyncshError, _problem
 
 _TRY = 3.0  # seconds for one node to respond
 _SPEED = 500_000  # bytes of a request that need a second more, at worst
@@ -88,13 +89,13 @@ class _Nodes:
         self._tls = ssl.create_default_context() if scheme == "https" or login and scheme != "http" else None
         self._at = 0  # modulo len(nodes); it only grows, so that a link can tell whether another has moved on
         self._seek_at, self._seek_wait = 0.0, _SEEK
+        self._legacy = _Legacy()
 
     def connect(self, host: str, timeout: float) -> http.client.HTTPConnection:
         if self._tls is None:
             return http.client.HTTPConnection(host, timeout=timeout)
-        if not isinstance(
-            self._tls, ssl.SSLContext
-        ):  # gevent has patched ssl since, and the old sockets would block all greenlets
+        if not isinstance(self._tls, ssl.SSLContext):
+            # gevent has patched ssl since, and the old sockets would block all greenlets.
             self._tls = ssl.create_default_context()
         return http.client.HTTPSConnection(host, timeout=timeout, context=self._tls)
 
@@ -193,11 +194,11 @@ class _Link:
             if self.stopped:
                 raise OSError("stopped")
         except _LOST as e:
-            raise self.lost(e, False) from None
+            raise self.lost(e, happened=False) from None
         except (TypeError, RecursionError) as e:  # the ssl module raises these if gevent replaces its classes meanwhile
             if classes == (ssl.SSLContext, ssl.SSLSocket):
                 raise
-            raise self.lost(e, False) from None
+            raise self.lost(e, happened=False) from None
 
     def _connect(self, nodes: _Nodes) -> None:
         host, slash, prefix = self._node.partition("/")
@@ -225,9 +226,8 @@ class _Link:
         After an error, here or in the response, further requests go to the next node.
         """
         self.began = _now()
-        timeout = 0.9 * (
-            min(self._by, self._due) - self.began
-        )  # the node times out first, because it knows better what became of a call
+        # The node times out first, because it knows better what became of a call.
+        timeout = 0.9 * (min(self._by, self._due) - self.began)
         target, self._silence = _timing(path, self._patience, min(self._patience, timeout))
         start = f"{method} {self._root}{target}{self._head}"
         data = (
@@ -242,7 +242,7 @@ class _Link:
         except (BrokenPipeError, ConnectionResetError):
             pass  # the response may say why
         except _LOST as e:
-            raise self.lost(e, None) from None
+            raise self.lost(e, happened=None) from None
 
     def response(self) -> typing.Iterable[str]:
         """Yields the response as it arrives, in whole lines. A caller that stops reading must close the link."""
@@ -250,7 +250,7 @@ class _Link:
             self._limit_wait()
             return self._parse(self._sock.recv(_READ))
         except _LOST as e:
-            raise self.lost(e, None) from None
+            raise self.lost(e, happened=None) from None
 
     def repeat(self, nodes: _Nodes, patience: float, by: float, body: bytes, head: str) -> typing.Iterable[str] | None:
         """A shortcut for open(), send() and response() to the path of the last request.
@@ -269,7 +269,7 @@ class _Link:
             self._sock.sendall(f"{self._usual}{head}Content-Length: {len(body)}\r\n\r\n".encode() + body)
             return self._parse(self._sock.recv(_READ))
         except _LOST as e:
-            return _failing(self.lost(e, None))
+            return _failing(self.lost(e, happened=None))
 
     def _parse(self, data: bytes) -> typing.Iterable[str]:
         """Returns the response that starts with these bytes. It is a tuple if they are all of a quick success."""
@@ -292,7 +292,7 @@ class _Link:
             if status >= 300:
                 problem = _problem(status, b"".join(self._read_body(headers)))
                 self.leave()
-                raise problem
+                raise _explain_legacy(problem)
             if stream:
                 applied, self._by = re.split(b", *", headers.get(b"preference-applied", b"")), math.inf
                 self._silence = _SILENCE if b"heartbeat=1" in applied else _SILENCE_OLD
@@ -307,7 +307,7 @@ class _Link:
             if text and not stream:
                 yield text.decode()
         except _LOST as e:
-            raise self.lost(e, None) from None
+            raise self.lost(e, happened=None) from None
 
     def _read_headers(self) -> tuple[int, dict[bytes, bytes]]:
         while True:
@@ -383,7 +383,8 @@ class _Link:
         if _from_signal_handler(why):
             raise why
         self.leave()
-        return SyncshError("timeout", f"no response from {self._node}: {str(why) or type(why).__name__}", happened, 504)
+        detail = f"no response from {self._node}: {str(why) or type(why).__name__}"
+        return SyncshError("timeout", detail, happened, _GATEWAY_TIMEOUT)
 
     def leave(self) -> None:
         self.close()
@@ -401,9 +402,8 @@ class _Link:
         self._stopped = True
         sock = self._sock
         if sock is not None and self._pid == os.getpid():  # a child shares its parent's socket
-            plain: Any = (
-                super(type(sock), sock) if hasattr(sock, "cipher") else sock
-            )  # TLS is not thread-safe, nor is gevent's wrapper
+            # TLS is not thread-safe, nor is gevent's wrapper.
+            plain: Any = super(type(sock), sock) if hasattr(sock, "cipher") else sock
             with contextlib.suppress(OSError):  # it is closed
                 getattr(sock, "_sock", plain).shutdown(socket.SHUT_RDWR)
 

@@ -16,15 +16,8 @@ from .threads import _call_back, _running_loop
 _START = 60.0  # seconds for a child that waits for no other
 _SWITCHES = "insecure", "lease_reads", "observer"  # the options that take a bool
 _DIRECTORIES = "data", "backup_to"  # any text would be created
-_OF_MEMBERS = (
-    "name",
-    "addr",
-    "advertise",
-    "join",
-    "expect",
-    "data",
-    "key_file",
-)  # without these, the node is a throwaway one
+# Without these, the node is a throwaway one.
+_OF_MEMBERS = "name", "addr", "advertise", "join", "expect", "data", "key_file"
 _OF_THROWAWAYS = {"name": "n1", "addr": "127.0.0.1:0", "expect": 1, "log_level": "error"}  # defaults
 
 

@@ -6,9 +6,14 @@ import math
 
 from .process import _now
 
-_WINDOW_MIN, _WINDOW_MAX = 64 << 10, 32 << 20
+_WINDOW_MIN = 64 << 10
+_WINDOW_MAX = 32 << 20
 _WINDOW_TIME = 1.0  # seconds' worth of bytes that may be unanswered, besides the network's latency
-_RESERVE_MAX, _RESERVE_OVERLOADED = 2.0, 1.0  # see reserve()
+_WINDOW_GROWTH = 4  # the window grows to at most this multiple of a batch that has been measured
+_BATCH_SIZE_MAX = 1 << 20  # nginx's default limit
+_RESERVE_FACTOR = 1.5  # times the duration of the last batch; see reserve()
+_RESERVE_OVERLOADED = 1.0
+_RESERVE_MAX = 2.0
 _OVERLOAD_LASTS = 5.0  # seconds after the last refusal
 
 
@@ -20,9 +25,9 @@ class _Pace:
     """
 
     def __init__(self) -> None:
-        self.window: float = (
-            _WINDOW_MIN  # bytes that may be unanswered; more would wait in buffers, where no node sees their deadline
-        )
+        # Bytes that may be unanswered. More would wait in buffers, where no node sees their deadline.
+        self.window: float = _WINDOW_MIN
+        self.batch_size_max = _BATCH_SIZE_MAX  # bytes that one request may have
         self._latency = math.inf  # seconds that the quickest batch took
         self._took = 0.0  # seconds that the last batch took
         self._overloaded_at = -math.inf
@@ -34,11 +39,14 @@ class _Pace:
         """
         self._took = took
         self._latency = min(self._latency, took)
-        fitting = size * (self._latency + min(_WINDOW_TIME, timeout / 4)) / max(took, 0.001)
+        allowed = self._latency + min(_WINDOW_TIME, timeout / 4)
+        fitting = size * allowed / max(took, 0.001)
         if fitting >= size:
-            self.window = min(max(self.window, min(fitting, 4 * size)), _WINDOW_MAX)
+            grown = min(fitting, _WINDOW_GROWTH * size, _WINDOW_MAX)
+            self.window = max(self.window, grown)
         elif size > _WINDOW_MIN / 2:  # a small batch says nothing of the link
-            self.window = max(min(self.window, fitting), _WINDOW_MIN)
+            shrunk = max(fitting, _WINDOW_MIN)
+            self.window = min(self.window, shrunk)
 
     def is_slow(self, took: float) -> bool:
         """Returns whether the network does not explain so many seconds. Before the first batch, it explains none."""
@@ -47,6 +55,10 @@ class _Pace:
     def lost(self) -> None:
         """Records that a request got no response, perhaps because too much was in flight."""
         self.window = _WINDOW_MIN
+
+    def too_large(self, size: int) -> None:
+        """Records that a proxy has rejected a batch of so many bytes as too large."""
+        self.batch_size_max = min(self.batch_size_max, size // 2)
 
     def overloaded(self) -> None:
         """Records that the cluster has refused a call as overloaded."""
@@ -58,4 +70,4 @@ class _Pace:
         An overloaded leader would only refuse one that is nearly due.
         """
         least = _RESERVE_OVERLOADED if _now() - self._overloaded_at < _OVERLOAD_LASTS else 0.0
-        return min(max(1.5 * self._took, least), _RESERVE_MAX)
+        return min(max(_RESERVE_FACTOR * self._took, least), _RESERVE_MAX)

@@ -79,9 +79,8 @@ def _announce_fork(next_hook: typing.Callable[[], object] | None = None) -> None
 def _start_in_child(start: typing.Callable[[], object]) -> None:
     """Calls a function that starts threads, from a fork hook."""
     if _uses_greenlets():
-        _thread.start_new_thread(
-            start, ()
-        )  # waiting for a thread here would run all inherited greenlets, even before an exec
+        # Waiting for a thread here would run all inherited greenlets, even before an exec.
+        _thread.start_new_thread(start, ())
     else:
         _finish_importing_gevent()
         start()  # at once, so that gevent can't patch the process halfway through
@@ -128,9 +127,8 @@ def _guard_exit() -> None:
 def _hook_worker_exit(pid: int) -> None:
     """The workers of multiprocessing and Celery end with os._exit, which skips atexit."""
     if util := sys.modules.get("multiprocessing.util"):
-        util.Finalize(
-            None, _await_unfinished, exitpriority=100
-        )  # before its queues, which a callback may use, are closed
+        # This priority runs it before the queues, which a callback may use, are closed.
+        util.Finalize(None, _await_unfinished, exitpriority=100)
     if signals := sys.modules.get("celery.signals"):
         signals.worker_process_shutdown.connect(_await_unfinished)
     if pool := sys.modules.get("multiprocessing.pool"):
@@ -151,10 +149,8 @@ class _ResultLock:
 
     def __enter__(self) -> None:
         pid = os.getpid()
-        for work, (
-            owner,
-            by,
-        ) in _UNFINISHED.copy().items():  # not what other threads add meanwhile, which may never end
+        # The copy leaves out what other threads add meanwhile, which may never end.
+        for work, (owner, by) in _UNFINISHED.copy().items():
             while owner == pid and work in _UNFINISHED and _now() < by:
                 time.sleep(_POLL / 10)
         self._lock.__enter__()

@@ -173,14 +173,8 @@ class HeldLock(_Lease):
         """Returns a token that was confirmed recently, or None. Repeating the call renews the lock."""
         line = [self._object, "try_acquire", self.name, self.owner, self._ttl]
         if self._wait != 0:
-            line = [
-                self._object,
-                "acquire",
-                self.name,
-                self.owner,
-                self._ttl,
-                max(self._ttl, 5),
-            ]  # how long the place is kept
+            patience = max(self._ttl, 5)  # how long the place is kept
+            line = [self._object, "acquire", self.name, self.owner, self._ttl, patience]
         slow = 0
         while not self._waiter.cancelled:
             self._sent, claimed, self._claimed = _now(), self._claimed, True
@@ -407,13 +401,11 @@ class _Taker:
     """Waits for jobs and reserves them, one at a time."""
 
     def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, timeout: float | None):
-        self._cluster, self._object, self._seconds, self._delay, self._timeout = (
-            cluster,
-            object,
-            seconds,
-            delay,
-            timeout,
-        )
+        self._cluster = cluster
+        self._object = object
+        self._seconds = seconds
+        self._delay = delay
+        self._timeout = timeout
         self.waiter = _Waiter(cluster, [object, "ready_count"], bool, "ready")
         self._older = False  # the queue has no reserve_once
         self._key = ""  # makes reserve_once return the same job again

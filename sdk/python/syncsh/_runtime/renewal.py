@@ -34,8 +34,9 @@ def _send_renewal(call: _Call, send: typing.Callable[[_Call], object]) -> _Call:
                 _spawn(run, copies[-1])
             except RuntimeError:  # there can be no threads
                 run(copies[-1])
-            rang = ended.wait(call.by if len(copies) == _RENEWALS else min(_now() + interval, call.by))
-            if rang or _now() >= call.by or len(copies) == _RENEWALS:
+            is_last = len(copies) == _RENEWALS
+            rang = ended.wait(call.deadline if is_last else min(_now() + interval, call.deadline))
+            if rang or is_last or _now() >= call.deadline:
                 return next((copy for copy in copies if copy.answer is not None), copies[0])
             nodes._leave(at)
     finally:

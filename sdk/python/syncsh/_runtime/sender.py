@@ -32,9 +32,8 @@ class _Sender:
 
     def __init__(self, kind: _Kind):
         self._kind: _Kind = kind
-        self._callers: dict[
-            _Call, int | None
-        ] = {}  # the calls that someone waits for; with the thread, unless it is a task
+        # The calls that someone waits for; with the thread, unless it is a task.
+        self._callers: dict[_Call, int | None] = {}
         self._gates: set[concurrent.futures.Future[Any]] = set()
         self._spare: list[_Lane] = []
         self._backlog = _Backlog()
@@ -43,7 +42,8 @@ class _Sender:
         self._worker = _Worker(self._run_dispatcher)
         self._finisher = _Worker()  # waits for mirrors
         self._turns: dict[asyncio.AbstractEventLoop, object] = {}  # identifies the current iteration of each event loop
-        self._closed = self._submitted_acting = False
+        self._closed = False
+        self._submitted_acting = False  # a view has submitted a write
         # A greenlet gains little from doing its own I/O, and its timeout could not be told from the socket's.
         self._direct = not _uses_greenlets()
 
@@ -59,11 +59,10 @@ class _Sender:
             else:
                 call.waiter = _Bell()
                 if self._kind == "write" and self._backlog.size and (call.acting or self._submitted_acting):
-                    call.caller = (
-                        threading.get_ident()
-                    )  # its thread's submitted calls may act for another user, and have stalled
+                    # Its thread's submitted calls may act for another user, and have stalled.
+                    call.caller = threading.get_ident()
                 self._enqueue(call)
-                if not call.waiter.wait(call.by):  # it may have ended, and be waiting for a mirror
+                if not call.waiter.wait(call.deadline):  # it may have ended, and be waiting for a mirror
                     call.abandoned = True
                     _await_copies(self._copies(call), call.index, 0)
             return call.outcome()
@@ -92,7 +91,8 @@ class _Sender:
 
     def submit(self, call: _Call) -> concurrent.futures.Future[Any]:
         future = _Submitted(call.object)
-        call.waiter, call.loop = future, self._backlog
+        call.waiter = future
+        call.loop = self._backlog
         if self._kind == "write":
             call.caller = threading.get_ident()
             if call.acting:
@@ -123,7 +123,7 @@ class _Sender:
         self._worker.join()
         self._backlog.worker.join()
         for call, thread in self._callers.copy().items():
-            while thread not in (None, threading.get_ident()) and call in self._callers and _now() < call.by:
+            while thread not in (None, threading.get_ident()) and call in self._callers and _now() < call.deadline:
                 time.sleep(_POLL)
 
     def _start(self, call: _Call) -> None:
@@ -135,7 +135,7 @@ class _Sender:
 
     def _enqueue(self, call: _Call) -> None:
         if self._gates:
-            call.after = self._gates.copy()
+            call.gates = self._gates.copy()
         self._dispatcher.put(call)
 
     def _send(self, call: _Call) -> None:
@@ -145,14 +145,14 @@ class _Sender:
         except builtins.IndexError:
             lane = _Lane(self._kind, self._pace)
         try:
-            lane.send([call])
+            lane.send_alone(call)
         finally:
             self._spare.append(lane)
             if self._closed or len(self._spare) > _SPARE:
                 self._close_spare(keep=0 if self._closed else _SPARE)
         if copies := self._copies(call):
             _request_progress(copies, call.index)
-            _await_copies(copies, call.index, call.by)
+            _await_copies(copies, call.index, call.deadline)
 
     def _close_spare(self, keep: int) -> None:
         while len(self._spare) > keep:
@@ -170,9 +170,10 @@ class _Sender:
         copies = self._copies(calls[0])
         if not copies:
             return _wake(calls)
-        index, by = max(c.index for c in calls), min(c.by for c in calls)
+        index = max(call.index for call in calls)
+        deadline = min(call.deadline for call in calls)
         _request_progress(copies, index)
-        self._finisher.call_soon_threadsafe(_await_copies, copies, index, by)
+        self._finisher.call_soon_threadsafe(_await_copies, copies, index, deadline)
         self._finisher.call_soon_threadsafe(_wake, calls)
 
     def _copies(self, call: _Call) -> list[_Copy]:

@@ -32,10 +32,8 @@ class _Tree:
     def load(self, page: dict[str, Any]) -> None:
         table = self._reach([0, *page["path"][self._depth :]])
         values = page["values"]
-        if set(map(type, values)) in (
-            {int},
-            {str},
-        ):  # equal values share one object, which saves memory and cache misses
+        if set(map(type, values)) in ({int}, {str}):
+            # Equal values share one object, which saves memory and cache misses.
             values = map(dict(zip(values, values)).__getitem__, values)
         if "keys" in page:
             size = len(table) + len(page["keys"])

@@ -12,6 +12,15 @@ from typing import Any
 
 from .notices import _warn_once
 
+# The HTTP statuses that the client acts on. Those from _UNAVAILABLE up mean that a retry may help.
+_REQUEST_TIMEOUT = 408
+_CONFLICT = 409
+_TOO_LARGE = 413
+_TOO_MANY_REQUESTS = 429
+_SERVER_ERROR = 500
+_UNAVAILABLE = 503
+_GATEWAY_TIMEOUT = 504
+
 
 class SyncshError(Exception):
     """The error from a failed call.
@@ -63,23 +72,23 @@ def _shaped(values: list[Any], returns: int) -> Any:
     return _Results(values + [None] * (returns - len(values)))
 
 
+def _copy_error(error: SyncshError, **changes: Any) -> SyncshError:
+    return SyncshError(**{**vars(error), **changes})
+
+
 def _problem(status: int, text: bytes) -> SyncshError:
     """Returns the error in a response, which may come from a proxy instead of a node."""
     with contextlib.suppress(ValueError, TypeError):
-        problem = _decode(text.decode())
-        if "detail" in problem and str(problem["detail"]).startswith('unknown option "acting"'):
-            problem["detail"] = "acting for a user requires a newer version of syncsh: upgrade the nodes"
-        return SyncshError(**problem)
+        return SyncshError(**_decode(text.decode()))
     detail = f"a proxy responded with status {status}"
-    if status >= 500 or status == 408:
-        return SyncshError("timeout", detail, None, 504)
-    if status == 429:
-        return SyncshError("overloaded", detail, False, 503)
-    if status == 413:
+    if status >= _SERVER_ERROR or status == _REQUEST_TIMEOUT:
+        return SyncshError("timeout", detail, happened=None, status=_GATEWAY_TIMEOUT)
+    if status == _TOO_MANY_REQUESTS:
+        return SyncshError("overloaded", detail, happened=False, status=_UNAVAILABLE)
+    if status == _TOO_LARGE:
         detail += ": raise its limit for request bodies (nginx: client_max_body_size)"
-    return SyncshError(
-        {401: "login", 403: "denied", 404: "not_found"}.get(status, "bad_argument"), detail, False, status
-    )
+    code = {401: "login", 403: "denied", 404: "not_found"}.get(status, "bad_argument")
+    return SyncshError(code, detail, happened=False, status=status)
 
 
 def _encode(value: Any) -> str:
