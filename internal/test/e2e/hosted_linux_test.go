@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -22,7 +23,12 @@ func TestPythonInAHostileProcess(t *testing.T) {
 	c.syncsh("generate", "py", "-c", c.connect(), "-o", filepath.Join(dir, "syncsh.py"))
 	copyFile(t, "testdata/clients/hosted.py", filepath.Join(dir, "hosted.py"))
 	p := c.startProgram(dir, []string{"python3", "hosted.py"}, "SYNCSH_CONNECT="+c.connect(), fmt.Sprint("NODE_PID=", c.nodes[0].Pid()))
+	// Each check prints a line, so that it has the timeout of readLine to itself.
 	for line := p.readLine(); line != "done"; line = p.readLine() {
-		t.Errorf("%s failed", line)
+		if strings.HasSuffix(line, " passed") {
+			t.Log(line)
+		} else {
+			t.Error(line)
+		}
 	}
 }

@@ -1,6 +1,6 @@
 """Checks the client against what its process can do to it: forks, signals, closed event loops and suspensions.
 
-It prints the name of each check that fails, then "done". Arguments select checks. Nothing here times out: a fault hangs.
+It prints the outcome of each check, then "done". Arguments select checks. Nothing here times out: a fault hangs.
 """
 
 import asyncio
@@ -383,7 +383,8 @@ for name in sys.argv[1:] or checks:
     try:
         with Cluster(timeout=FOREVER) as client:
             checks[name](client)
+        print(name, "passed", flush=True)
     except Exception:  # noqa: BLE001 (the test reports it)
         traceback.print_exc()
-        print(name, flush=True)
+        print(name, "failed", flush=True)
 print("done")
