@@ -6,6 +6,7 @@ import asyncio
 import builtins
 import concurrent.futures
 import contextlib
+import datetime
 import functools
 import os
 import typing
@@ -30,6 +31,7 @@ from .watch import Watch, _check_path, _url_path
 
 _Future = concurrent.futures.Future  # for the generated classes, whose methods may hide a module
 _M = typing.TypeVar("_M", bound=Mirror)
+_TIMEOUT = 10.0  # seconds
 
 
 class Cluster(_Nodes):
@@ -37,17 +39,13 @@ class Cluster(_Nodes):
 
     target: "host:port,host:port", the line that `syncsh user add` prints, for HTTPS, or the
         address of `syncsh web` or a proxy; by default SYNCSH_CONNECT
-    timeout: the deadline of a call in seconds, including its retries
+    timeout: the deadline of a call, including its retries, in seconds or as a timedelta; None means the default
     """
 
     _acting = ""  # the user to act for, as in the header
 
-    def __init__(self, target: str | None = None, timeout: float = 10.0):
-        try:
-            timeout = 0.0 + timeout  # unlike float(), this rejects a string
-        except TypeError:
-            timeout = 10.0
-        super().__init__(target, timeout)
+    def __init__(self, target: str | None = None, timeout: float | datetime.timedelta | None = _TIMEOUT):
+        super().__init__(target, _timeout_seconds(timeout))
         # By scheduler: a forked child needs its own sessions.
         self._senders: dict[tuple[tuple[int, int], _Kind], _Sender] = {}
         self._mirrors: list[Mirror] = []
@@ -293,6 +291,16 @@ class _ActingView(Cluster):
 
     def _opened(self, stream: Mirror | Watch) -> None:
         self._streams.add(weakref.ref(stream, self._streams.discard))
+
+
+def _timeout_seconds(timeout: Any) -> float:
+    if timeout is None:  # as from a setting that is missing
+        return _TIMEOUT
+    if isinstance(timeout, datetime.timedelta):
+        return timeout.total_seconds()
+    if not isinstance(timeout, typing.SupportsFloat):  # float() alone would parse a str
+        raise TypeError(f"timeout must be a number of seconds or a timedelta, not {type(timeout).__name__}")
+    return float(timeout)
 
 
 def _set_attribute(self: object, name: str, value: object) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 import json
 import logging
 import os
@@ -10,7 +11,7 @@ import typing
 from typing import Any
 
 from .child import _Child, _find_program
-from .cluster import Cluster
+from .cluster import _TIMEOUT, Cluster, _timeout_seconds
 from .threads import _call_back, _running_loop
 
 _START = 60.0  # seconds for a child that waits for no other
@@ -34,7 +35,7 @@ class LocalNode(Cluster):
     starts its own when that ends.
 
     name, addr, join, expect, data, key_file, **options: the flags of `syncsh node`; without join, expect is 1
-    timeout: the deadline of a call in seconds
+    timeout: the deadline of a call, as for a Cluster
     program: the syncsh command; by default the one that was installed with this package, or else that on PATH
     start_timeout: seconds to wait for a quorum and the deploy; by default there is no limit
     on_exit: called on a thread, with a RuntimeError, if the node ends without close(); by default that is logged
@@ -48,9 +49,9 @@ class LocalNode(Cluster):
     def __init__(
         self,
         *scripts: str | os.PathLike[str],
-        timeout: float = 10.0,
+        timeout: float | datetime.timedelta | None = _TIMEOUT,
         program: str | None = None,
-        start_timeout: float | None = None,
+        start_timeout: float | datetime.timedelta | None = None,
         on_exit: typing.Callable[[RuntimeError], object] | None = None,
         name: str | None = None,
         addr: str | None = None,
@@ -60,8 +61,11 @@ class LocalNode(Cluster):
         key_file: str | os.PathLike[str] | None = None,
         **options: Any,
     ):
+        timeout = _timeout_seconds(timeout)  # before a node is started in vain
+        if isinstance(start_timeout, datetime.timedelta):
+            start_timeout = start_timeout.total_seconds()
         if start_timeout is not None and not isinstance(start_timeout, (int, float)):
-            raise TypeError("the option start_timeout must be a number of seconds")
+            raise TypeError("the option start_timeout must be a number of seconds or a timedelta")
         peers = join if join is None or isinstance(join, str) else ",".join(join)
         options.update(name=name, addr=addr, join=peers, expect=expect, data=data, key_file=key_file)
         flags = _node_flags(**_with_defaults(options))

@@ -9,6 +9,7 @@ import queue
 import signal
 import threading
 import warnings
+from datetime import timedelta
 
 from syncsh import AsyncLock, Cluster, Kv, LocalNode, Lock, Queue, SyncshError
 
@@ -95,8 +96,10 @@ with cluster:
     Lock(cluster, "door").hold("front")
     expect("hold() took no lock")
     asyncio.run(lose_lock(cluster))
-with LocalNode("counter", on_exit="restart") as cluster:
-    with Cluster(cluster.address, timeout="5") as other:
+with LocalNode("counter", on_exit="restart", timeout=timedelta(minutes=2), start_timeout=timedelta(hours=1)) as cluster:
+    assert cluster.timeout == 120
+    with Cluster(cluster.address, timeout=None) as other:
+        assert other.timeout == 10
         assert other.call("counter", "inc") == 1
     with Cluster(f"{cluster.address},127.0.0.1:740o,[::1]:7400,db") as other:
         assert other.call("counter", "inc") == 2
@@ -110,11 +113,16 @@ async def on_exit(error):
 with LocalNode("counter", on_exit=on_exit) as cluster:
     os.kill(cluster.pid, signal.SIGTERM)
     assert "has ended" in str(exits.get())
-for name, value in ("data", False), ("data", 0), ("data", ["a"]), ("data", b"a"), ("name", True), ("backup_to", False), ("start_timeout", "5s"):
+for name, value in ("data", False), ("data", 0), ("data", ["a"]), ("data", b"a"), ("name", True), ("backup_to", False), ("start_timeout", "5s"), ("timeout", "5"):
     try:
         LocalNode(program="absent", **{name: value})
     except TypeError as e:
         assert name in str(e), e
+assert Cluster(timeout=timedelta(milliseconds=1500)).timeout == 1.5
+for value in "5", b"5", (3, 5), {"seconds": 5}:
+    with contextlib.suppress(TypeError):
+        Cluster(timeout=value)
+        raise AssertionError(f"{value!r} was accepted as a timeout")
 with contextlib.suppress(RuntimeError):  # the options are valid, but there is no such program
     LocalNode(program="absent", observer=False, join=["a:1"], expect=3)
 print("ok")
