@@ -19,10 +19,15 @@ dist: LICENSED_FOR = linux darwin windows
 GORELEASER_VERSION := 2.11.2
 GORELEASER ?= $(or $(shell command -v goreleaser),$(GO) run github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION))
 
-# 1.2.0 at a release, and 1.2.0-dev.COMMITS+gabcdef01 before it. Debian packages and wheels spell
-# the latter in their own ways, so that it sorts before 1.2.0.
+# 1.2.0 at a release, and 1.2.0-dev.COMMITS+gabcdef01 before it, or just 1.2.0-dev in a source
+# archive. Debian packages and wheels spell these in their own ways, so that they sort before 1.2.0.
 RELEASE         := $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/syncsh/version.go)
-PACKAGE_VERSION = $(RELEASE)$(if $(filter %-dev,$(RELEASE)),.$(shell git rev-list --count HEAD)+g$(shell git rev-parse --short=8 HEAD))
+COMMIT_SUFFIX   = $(if $(wildcard .git),.$(shell git rev-list --count HEAD)+g$(shell git rev-parse --short=8 HEAD))
+PACKAGE_VERSION = $(RELEASE)$(if $(filter %-dev,$(RELEASE)),$(COMMIT_SUFFIX))
+
+# The time of the files in a wheel: that of the last commit, or else 1980, the earliest in ZIP.
+WHEEL_TIME = $(if $(wildcard .git),$(shell git log -1 --format=%ct),315532800)
+WHEEL_DIR := dist
 
 # Debian requires a contact address: by default that of the last commit.
 MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
@@ -51,17 +56,18 @@ uninstall: ## remove what make install installed
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
 wheel: build ## write the Python package for this platform, with the binary, to dist/
-	@mkdir -p dist && rm -f dist/syncsh-*.whl
-	@SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
-		$(GO) run ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh dist
-	@ls dist/syncsh-*.whl
+	@mkdir -p '$(WHEEL_DIR)' && rm -f '$(WHEEL_DIR)'/syncsh-*.whl
+	@SOURCE_DATE_EPOCH=$(WHEEL_TIME) \
+		$(GO) run ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh '$(WHEEL_DIR)'
+	@ls '$(WHEEL_DIR)'/syncsh-*.whl
 
 npm: ## write the npm package to dist/ (needs npm)
 	@npm ls --prefix .ci >/dev/null 2>&1 || npm install --prefix .ci --no-package-lock --no-audit --no-fund --silent
 	@rm -rf bin/npm dist/syncsh-*.tgz && mkdir -p dist
 	@$(GO) run ./contrib/npm $(PACKAGE_VERSION) bin/npm
 	@cp LICENSE bin/npm && ln -s ../../.ci/node_modules bin/npm
-	@cd bin/npm && node_modules/.bin/tsc && npm pack --silent >/dev/null && cp syncsh-*.tgz ../../dist
+	@cd bin/npm && node_modules/.bin/tsc && node_modules/.bin/tsc -p tsconfig.cjs.json
+	@cd bin/npm && npm pack --silent >/dev/null && cp syncsh-*.tgz ../../dist
 	@ls dist/syncsh-*.tgz
 
 # GoReleaser empties dist/, so the npm package is copied there again.

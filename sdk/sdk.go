@@ -10,5 +10,5 @@ import "embed"
 // Sources holds the directories python and typescript. Their contents change between releases.
 //
 //go:embed python/METADATA python/README.md python/syncsh/py.typed python/syncsh/*.py python/syncsh/_runtime/*.py
-//go:embed typescript/*.json typescript/README.md typescript/src/*.ts
+//go:embed typescript/*.json typescript/cjs/package.json typescript/README.md typescript/src/*.ts
 var Sources embed.FS

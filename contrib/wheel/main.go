@@ -112,13 +112,16 @@ func writeWheel(packageVersion, target, binary, directory string) error {
 	return os.WriteFile(filepath.Join(directory, name+"-py3-none-"+strings.Join(tags, ".")+".whl"), archive, 0o644)
 }
 
-var packageVersionForm = regexp.MustCompile(`^\d+\.\d+\.\d+(-dev\.\d+\+g[0-9a-f]+)?$`)
+var packageVersionForm = regexp.MustCompile(`^\d+\.\d+\.\d+(-dev(\.\d+\+g[0-9a-f]+)?)?$`)
 
-// pythonVersion converts 1.2.0-dev.34+gabcdef01 to 1.2.0.dev34+gabcdef01. A release number
-// such as 1.2.0 is the same in both forms.
+// pythonVersion converts 1.2.0-dev.34+gabcdef01 to 1.2.0.dev34+gabcdef01, and 1.2.0-dev to
+// 1.2.0.dev0. A release number such as 1.2.0 is the same in both forms.
 func pythonVersion(packageVersion string) (string, error) {
 	if !packageVersionForm.MatchString(packageVersion) {
-		return "", fmt.Errorf("invalid version %q: expected 1.2.0 or 1.2.0-dev.34+gabcdef01", packageVersion)
+		return "", fmt.Errorf("invalid version %q: expected 1.2.0, 1.2.0-dev or 1.2.0-dev.34+gabcdef01", packageVersion)
+	}
+	if release, ok := strings.CutSuffix(packageVersion, "-dev"); ok {
+		return release + ".dev0", nil
 	}
 	return strings.Replace(packageVersion, "-dev.", ".dev", 1), nil
 }

@@ -67,6 +67,12 @@ func TestInstall(t *testing.T) {
 	})
 
 	t.Run("wheel", testWheel)
+	t.Run("pip from git", func(t *testing.T) { testPipBuild(t, "git+file://"+source) })
+	t.Run("pip from a source archive", func(t *testing.T) {
+		root := t.TempDir()
+		commandOutput(t, source, nil, "sh", "-c", `git archive HEAD | tar -x -C "$0"`, root)
+		testPipBuild(t, root)
+	})
 	t.Run("npm", testNPMPackage)
 
 	t.Run("make install", func(t *testing.T) {
@@ -158,8 +164,21 @@ func testWheel(t *testing.T) {
 	commandOutput(t, p.dir, nil, "mypy", "--strict", "--cache-dir", os.DevNull, "--python-executable", python, "port.py")
 }
 
+// testPipBuild has pip build and install the package from its source, and runs a program with it.
+func testPipBuild(t *testing.T, source string) {
+	requireTools(t, "python3")
+	root := t.TempDir()
+	python := filepath.Join(root, "bin/python")
+	commandOutput(t, root, nil, "python3", "-m", "venv", ".")
+	commandOutput(t, root, nil, python, "-m", "pip", "install", "--no-index", source)
+	const program = "from syncsh import Counter, LocalNode\nwith LocalNode('counter') as cluster: print(Counter(cluster).inc())"
+	if got := commandOutput(t, root, []string{"PATH="}, python, "-c", program); got != "1" {
+		t.Errorf("the program printed %q, want 1", got)
+	}
+}
+
 // testNPMPackage installs the npm package into an empty directory, and compiles, runs and bundles
-// programs with it.
+// programs with it. It also loads it as CommonJS, under Jest.
 func testNPMPackage(t *testing.T) {
 	needClients(t)
 	dir := t.TempDir()
@@ -179,6 +198,10 @@ func testNPMPackage(t *testing.T) {
 		t.Errorf("app.js printed %q", out)
 	}
 	checkPageBundle(t, dir)
+
+	outputIn(t, dir, filepath.Join(tools, ".bin/jest"), "--no-cache", "app.test.cjs")
+	// ts-jest compiles to CommonJS, with a module resolution that ignores the manifest's exports.
+	outputIn(t, dir, filepath.Join(tools, ".bin/tsc"), "--strict", "--target", "es2022", "--module", "commonjs", "--noEmit", "objects.ts")
 }
 
 // artifact returns the path of the release file, built by "make dist", whose name matches the glob
