@@ -30,10 +30,12 @@ func (p Policy) Unknown() (list []Diagnostic) {
 }
 
 func unknownCode(code Code) (d Diagnostic, unknown bool) {
-	switch code.Level() {
-	case "":
+	switch level := code.Level(); {
+	case level == "":
 		return New(UnknownCode, "there is no diagnostic %.64q to ignore", code), true
-	case Error:
+	case code == InvalidScript:
+		return New(UnknownCode, "%s can be ignored only by a comment in the script", code), true
+	case level == Error:
 		return New(UnknownCode, "%s is an error, which can't be ignored", code), true
 	}
 	return Diagnostic{}, false
@@ -67,7 +69,7 @@ func (c *Collector) Honour(file, source string) {
 func (c *Collector) AddUnknownCodes(file string) {
 	for _, comment := range c.comments[file] {
 		for _, code := range comment.codes {
-			if d, unknown := unknownCode(code); unknown {
+			if d, unknown := unknownCode(code); unknown && code != InvalidScript { // see Covers
 				c.Add(d.At(file, comment.line, comment.col))
 			}
 		}
@@ -76,8 +78,12 @@ func (c *Collector) AddUnknownCodes(file string) {
 
 // Silences reports whether the policy or a comment silences d.
 func (c *Collector) Silences(d Diagnostic) bool {
-	return c.Policy.Ignores(d) || c.comments[d.File].silence(d)
+	return c.Policy.Ignores(d) || d.Level != Error && c.Covers(d)
 }
+
+// Covers reports whether a comment asks to ignore d, even if it is an error. The linter honours that
+// for its own errors, since the state machine enforces the same rules.
+func (c *Collector) Covers(d Diagnostic) bool { return c.comments[d.File].cover(d) }
 
 // Add records diagnostics.
 func (c *Collector) Add(list ...Diagnostic) {

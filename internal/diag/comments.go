@@ -16,8 +16,8 @@ type comment struct {
 
 type comments []comment
 
-func (all comments) silence(d Diagnostic) bool {
-	return d.Level != Error && slices.ContainsFunc(all, func(c comment) bool {
+func (all comments) cover(d Diagnostic) bool {
+	return slices.ContainsFunc(all, func(c comment) bool {
 		return (c.wholeFile || c.line == d.Line) && (len(c.codes) == 0 || slices.Contains(c.codes, d.Code))
 	})
 }

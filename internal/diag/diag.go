@@ -19,7 +19,7 @@ import (
 type Level string
 
 const (
-	// An Error stops the command, and can't be ignored.
+	// An Error stops the command. Only those of the linter can be ignored; see Collector.Covers.
 	Error Level = "error"
 	// A Risk fails a dry run, a rehearsal or a test.
 	Risk Level = "risk"

@@ -69,14 +69,15 @@ func TestComments(t *testing.T) {
 }
 
 func TestUnknownCodes(t *testing.T) {
-	all := Collector{Policy: Policy{Ignore: []Code{NoMigrate, "no-migrat", InvalidScript}}}
-	all.Honour("a.lua", "x()\n y() -- syncsh: ignore broken-call broken-cal")
+	all := Collector{Policy: Policy{Ignore: []Code{NoMigrate, "no-migrat", InvalidScript, RejectedDeploy}}}
+	all.Honour("a.lua", "x()\n y() -- syncsh: ignore broken-call broken-cal invalid-script")
 	all.AddUnknownCodes("a.lua")
 	all.Add(all.Policy.Unknown()...)
 	want := []string{
 		`a.lua:2:6: there is no diagnostic "broken-cal" to ignore [unknown-code]`,
 		`there is no diagnostic "no-migrat" to ignore [unknown-code]`,
-		`invalid-script is an error, which can't be ignored [unknown-code]`,
+		`invalid-script can be ignored only by a comment in the script [unknown-code]`,
+		`rejected-deploy is an error, which can't be ignored [unknown-code]`,
 	}
 	if got := Messages(all.List()); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

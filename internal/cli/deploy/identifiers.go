@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
@@ -78,8 +79,9 @@ func (w *Words) note(node any) {
 	case *ast.IdentExpr:
 		w.Names[node.Value] = true
 	case *ast.FuncDefStmt:
-		w.Methods = w.Methods || definesMethod(node)
-		if receiver, ok := node.Name.Receiver.(*ast.IdentExpr); ok && node.Name.Method == "init" {
+		table, name := targetOf(node)
+		w.Methods = w.Methods || holdsMethods(table)
+		if receiver, ok := table.(*ast.IdentExpr); ok && name == "init" {
 			w.Inits = w.Inits || w.definitions[receiver.Value]
 		}
 	case *ast.LocalAssignStmt:
@@ -120,9 +122,18 @@ func callsObject(e ast.Expr) bool {
 	return ok && f.Value == "object"
 }
 
-// definesMethod reports whether def has the form X.replicated:name or X.query:name.
-func definesMethod(def *ast.FuncDefStmt) bool {
-	receiver, ok := def.Name.Receiver.(*ast.AttrGetExpr)
+// targetOf returns the table that def adds a function to, with a colon or a dot, and the function's
+// name. The table is nil for a variable.
+func targetOf(def *ast.FuncDefStmt) (table ast.Expr, name string) {
+	if field, ok := def.Name.Func.(*ast.AttrGetExpr); ok {
+		return field.Object, field.Key.(*ast.StringExpr).Value
+	}
+	return def.Name.Receiver, def.Name.Method
+}
+
+// holdsMethods reports whether table has the form X.replicated or X.query.
+func holdsMethods(table ast.Expr) bool {
+	receiver, ok := table.(*ast.AttrGetExpr)
 	if !ok {
 		return false
 	}
@@ -130,16 +141,19 @@ func definesMethod(def *ast.FuncDefStmt) bool {
 	return ok && (key.Value == "replicated" || key.Value == "query")
 }
 
+// methodDefinition finds a replicated method or a query in a script that doesn't parse.
+var methodDefinition = regexp.MustCompile(`\.(replicated|query):|\bfunction\s+\w+\.(replicated|query)\.`)
+
 // DefinesObjects reports whether a script defines objects, and so must be deployed.
 func DefinesObjects(source string) bool {
 	w, err := WordsOf(source)
 	if err != nil { // guess from the text; the deploy will report the syntax error
-		return strings.Contains(source, ".replicated:") || strings.Contains(source, ".query:")
+		return methodDefinition.MatchString(source)
 	}
 	if len(w.Objects) > 0 {
 		return true
 	}
-	// A script that computes the names is meant for a deploy too, which will explain its mistake.
+	// A script may compute the names, but so may client code that looks up objects.
 	return w.Calls["object"] && w.Methods && !lint.IsModule(command.Script{Source: source})
 }
 

@@ -10,14 +10,11 @@ import (
 // WithoutDependentInits returns a copy of valid scripts in which each init that may read another
 // object is renamed, so that a deploy does not run it. All positions stay the same.
 func WithoutDependentInits(scripts []command.Script) []command.Script {
-	cache, objects := scriptCache{}, map[string]*checked{}
+	cache := scriptCache{}
+	all, _ := checkAll(scripts, newWorld(noObject), cache)
 	checkers := map[string]*checker{}
-	for _, s := range scripts {
-		checkers[s.Name] = newChecker(cache.source(s), objects, noObject)
-		checkers[s.Name].collect()
-	}
-	for _, c := range checkers {
-		c.run()
+	for _, c := range all {
+		checkers[c.src.Name] = c
 	}
 	changed := slices.Clone(scripts)
 	for i, s := range scripts {

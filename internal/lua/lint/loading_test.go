@@ -8,7 +8,7 @@ import (
 )
 
 // The linter must allow an assignment to a script's top-level local variable if the assignment runs
-// only while the script loads. It must reject the assignment if a method could run it.
+// only while the script loads. It must reject the assignment if a method is known to reach it.
 func TestAssignmentsWhileLoading(t *testing.T) {
 	for source, allowed := range map[string]bool{
 		`pcall(function() n = 1 end)`:                                            true,
@@ -19,7 +19,7 @@ func TestAssignmentsWhileLoading(t *testing.T) {
 		`local function set() ("ab"):gsub(".", function() n = 1 end) end set()`:  true,
 		`function X.replicated:m() pcall(function() n = 1 end) end`:              false,
 		`local function set() n = 1 end function X.query:m() pcall(set) end`:     false,
-		`local M = {} function M.set() pcall(function() n = 1 end) end return M`: false,
+		`local M = {} function M.set() pcall(function() n = 1 end) end return M`: true, // if a method uses it, loading fails
 	} {
 		findings := Check([]command.Script{{Name: "x.lua", Source: "local X, n = object 'x', 0\n" + source}}, nil)
 		rejected := len(findings) == 1 && strings.Contains(findings[0].Text, "top-level variable 'n'")

@@ -17,10 +17,10 @@ type local struct {
 	holds  statePlace   // set if the variable is self or is derived from the state
 	// function is set if the variable is declared with a function, in either form.
 	function *ast.FunctionExpr
-	// keeps is true if the script's top level stored a stateful iterator in the variable.
-	keeps bool
 	// field is the name of the field that the variable was read from, if any.
 	field string
+	// global is the global that the variable was read from, if any; see globalPath.
+	global string
 	// imported is set if the variable holds a module, or one of its fields.
 	imported moduleField
 	// These are set if the variable holds X.replicated or X.query:
@@ -36,9 +36,8 @@ type checkedFunc struct {
 	of     string             // the variable that the method is defined on
 	object *checked
 	chunk  bool
-	// literal is true for a function expression, as opposed to a function statement.
-	literal bool
-	inner   []*checkedFunc // nested functions
+	helper bool           // it is declared with "local function", so its uses are tracked
+	inner  []*checkedFunc // nested functions
 }
 
 func (f *checkedFunc) title() string { return f.object.name + ":" + f.name }
@@ -63,6 +62,9 @@ func (f *checkedFunc) within() *checkedFunc {
 const (
 	kindInit    = command.MethodKind(100)
 	kindMigrate = command.MethodKind(101)
+	// kindUntracked stands for the users of a function that are no known method: the top level, and
+	// the functions that it creates, which anybody may call.
+	kindUntracked = command.MethodKind(102)
 )
 
 func (c *checker) find(name string) *local {

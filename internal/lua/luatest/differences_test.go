@@ -197,7 +197,7 @@ var differences = []difference{
 		},
 	},
 	{
-		description: "Globals can't be assigned, and unknown names are errors",
+		description: "Globals can't be assigned, and `check` reports unknown names",
 		reason:      "only `self` is replicated",
 		scope:       inMethods,
 		wantResults: map[string]string{`(function() count = 1 return count end)()`: `error`},

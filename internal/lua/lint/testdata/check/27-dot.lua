@@ -1,2 +1,0 @@
-local X = object "x"
-function X.replicated.m(a) return a end

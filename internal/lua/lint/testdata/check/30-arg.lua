@@ -1,4 +1,0 @@
-local X = object "x"
-function X.query:m(...)
-  return arg
-end

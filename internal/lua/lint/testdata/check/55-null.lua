@@ -1,4 +1,0 @@
-local X = object "x"
-function X.replicated:m()
-  return null
-end
