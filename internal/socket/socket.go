@@ -1,4 +1,4 @@
-// Package socket reads and writes TCP connections with raw system calls.
+// Package socket opens TCP connections, and reads and writes them with raw system calls.
 //
 // An ordinary system call wakes the runtime's monitor thread in case the call blocks. Under
 // moderate load, that thread costs more than the calls. Go's sockets never block, so raw
