@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+
+	"github.com/syncsh/syncsh/internal/socket"
 )
 
 // AdvertiseAddr returns the address at which other nodes can reach this node. It uses the
@@ -31,10 +33,7 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 	if advertise != "" {
 		addr = advertise
 	}
-	if host, port, err := net.SplitHostPort(addr); err == nil && host == "" {
-		addr = net.JoinHostPort("0.0.0.0", port) // the host was omitted, as in ":7400"
-	}
-	addrs, err := resolve(context.Background(), addr)
+	addrs, err := socket.Lookup(context.Background(), addr)
 	if err == nil && len(addrs) == 0 {
 		err = fmt.Errorf("address %s: host has no IP addresses", addr)
 	}
@@ -44,6 +43,13 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 	a := addrs[0]
 	if a.Port() == 0 {
 		return netip.AddrPort{}, fmt.Errorf("%w: address %s: port must not be 0", ErrBadConfig, addr)
+	}
+	if a.Addr().IsLoopback() && isHostName(advertise) {
+		// Debian and others resolve a host's own name to a loopback address, where no other host can
+		// reach it. Another port than the bound one means a proxy, whose address is anybody's guess.
+		if bound, err := resolveAdvertise(bind, ""); err == nil && !bound.Addr().IsLoopback() && bound.Port() == a.Port() {
+			return bound, nil
+		}
 	}
 	if !a.Addr().IsUnspecified() {
 		return a, nil
@@ -56,6 +62,13 @@ func resolveAdvertise(bind, advertise string) (netip.AddrPort, error) {
 		return netip.AddrPort{}, err
 	}
 	return netip.AddrPortFrom(ip, a.Port()), nil
+}
+
+// isHostName reports whether addr has a name that other hosts may resolve differently.
+func isHostName(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	_, err := netip.ParseAddr(host)
+	return err != nil && host != "" && host != "localhost"
 }
 
 type hostAddr struct {

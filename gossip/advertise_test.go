@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/fault"
 )
 
 func TestBestAddr(t *testing.T) {
@@ -24,6 +26,23 @@ func TestBestAddr(t *testing.T) {
 		}
 		if got, err := bestAddr(addrs); got.String() != want || got.IsValid() != (err == nil) {
 			t.Errorf("%s: %v, %v, want %s", host, got, err, want)
+		}
+	}
+}
+
+// Debian resolves a host's own name to 127.0.1.1. A node that advertises that name gossips the
+// address that it is bound to, unless that is a loopback one too or a proxy is in front of it.
+func TestOwnNameOnLoopback(t *testing.T) {
+	defer new(fault.Resolver).Install()()
+	own := fault.NameOf(netip.MustParseAddrPort("127.0.1.1:7400"))
+	for _, c := range []struct{ bind, advertise, want string }{
+		{"192.0.2.5:7400", own, "192.0.2.5:7400"},
+		{"127.0.0.5:7400", own, "127.0.1.1:7400"},
+		{"192.0.2.5:7000", own, "127.0.1.1:7400"},
+		{"192.0.2.5:7400", "127.0.1.1:7400", "127.0.1.1:7400"},
+	} {
+		if got, err := resolveAdvertise(c.bind, c.advertise); got.String() != c.want {
+			t.Errorf("bound to %s, advertising %s: got %v, %v; want %s", c.bind, c.advertise, got, err, c.want)
 		}
 	}
 }

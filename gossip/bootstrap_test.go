@@ -126,7 +126,8 @@ func TestBootstrapWaits(t *testing.T) {
 }
 
 func TestBootstrapStateRoundTrip(t *testing.T) {
-	for _, s := range []BootstrapState{{}, {Generation: 7}, {Generation: 1, Promise: strings.Repeat("a", 32), Config: configuration([]Member{newMember(1, 2), newMember(2, 2)})}} {
+	for _, s := range []BootstrapState{{}, {Generation: 7}, {Generation: 1, Promise: strings.Repeat("a", 32), Config: configuration([]Member{newMember(1, 2), newMember(2, 2)})},
+		{Generation: 2, Heard: strings.Repeat("b", 32), Seats: Seat("n1", "n1:7400").Union(Seat("n2", "n2:7400"))}} {
 		b := s.Encode()
 		if got, err := DecodeState(b); err != nil || !reflect.DeepEqual(got, s) {
 			t.Errorf("got %+v, %v, want %+v", got, err, s)
@@ -372,6 +373,75 @@ func TestBootstrapSimulation(t *testing.T) {
 	}
 	if abandonedAttempts == 0 {
 		t.Error("no promise was ever revoked: the simulation is too tame")
+	}
+}
+
+// Nodes start at random times and contact all that are running, as with a join address that names
+// them all. Later updates are delayed. Whatever numbers the nodes expect, they form one cluster.
+func TestNodesThatSeeEachOtherFormOneCluster(t *testing.T) {
+	for _, expects := range [][]int{{2, 2, 3, 3, 3}, {1, 3, 3, 3}, {3, 3, 3, 5}, {2, 3, 3, 3}, {2, 2, 2, 2}, {3, 3, 3, 3, 3, 3}, {1, 1, 2, 2, 0}} {
+		for seed := range uint64(simSeeds) {
+			w := newWorld(t, seed, len(expects), 0)
+			for i, n := range w.nodes {
+				n.Meta.Expect = expects[i]
+			}
+			for _, i := range w.rng.Perm(len(w.nodes)) {
+				w.bootAndContact(i)
+				for range w.rng.IntN(150) {
+					i, j := w.rng.IntN(len(w.nodes)), w.rng.IntN(len(w.nodes))
+					if w.nodes[i].started {
+						w.nodes[i].updatesReceived[j] = len(w.nodes[j].history)
+						w.decide(i, false)
+					}
+				}
+			}
+			w.converge()
+			for _, n := range w.nodes {
+				if first := w.nodes[0]; n.Meta.Cluster == "" || n.Meta.Cluster != first.Meta.Cluster {
+					t.Fatalf("expecting %v, seed %d: %s is in cluster %q, and %s in %q", expects, seed, n.Name, n.Meta.Cluster, first.Name, first.Meta.Cluster)
+				}
+			}
+		}
+	}
+}
+
+// bootAndContact starts node i, which exchanges its state with every running node.
+func (w *world) bootAndContact(i int) {
+	n := w.nodes[i]
+	w.boot(n)
+	for j, other := range w.nodes {
+		n.updatesReceived[j] = len(other.history)
+		other.updatesReceived[i] = len(n.history)
+	}
+}
+
+// A node that is still seeking agrees to no founding set, but asks a cluster that it finds.
+func TestSeekingNodeOnlyAsks(t *testing.T) {
+	m, b := newMember(1, 1), NewAskingBootstrap(BootstrapState{})
+	b.Seeking = true
+	if d := settle(b, &m, nil); d.Kind != Wait || m.Meta.View != "" {
+		t.Errorf("alone: got %+v with the view %q", d, m.Meta.View)
+	}
+	member := newMember(2, 1)
+	member.Meta.Cluster = strings.Repeat("1", 32)
+	if d := settle(b, &m, []Member{member}); d.Kind != Ask {
+		t.Errorf("beside a member: got %+v", d)
+	}
+}
+
+// A node that has heard of a cluster still knows of it after a restart, with no member in sight.
+func TestHeardClusterOutlivesARestart(t *testing.T) {
+	member := newMember(2, 1)
+	member.Meta.Cluster, member.Meta.Seats = strings.Repeat("1", 32), member.seat()
+	m := newMember(1, 1)
+	d := bootstrapStep(NewAskingBootstrap(BootstrapState{}), &m, []Member{member})
+	stored, err := DecodeState(d.State.Encode())
+	if !d.Store || err != nil {
+		t.Fatalf("got %+v, %v; want a state to store", d, err)
+	}
+	m = newMember(1, 1)
+	if d := settle(NewAskingBootstrap(stored), &m, nil); d.Kind != Wait || !strings.Contains(d.Reason, "has no running member") {
+		t.Errorf("after the restart: got %+v", d)
 	}
 }
 

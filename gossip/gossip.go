@@ -11,11 +11,13 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/socket"
 )
 
 // These are memberlist's timing settings, which cannot change at run time. They tolerate a
@@ -51,6 +53,9 @@ type Config struct {
 	// Peers, if set, returns the service addresses of members that are known to be running by other
 	// means. They are contacted like those in Join.
 	Peers func() []string
+	// HasMember, if set, is asked about an address that does not respond to gossip. It reports whether
+	// a member of a cluster is there all the same, for example one that is still starting. See Seeking.
+	HasMember func(ctx context.Context, addr string) bool
 	// Packets encrypts and authenticates packets. If it is nil, they are sent in plaintext.
 	// If Open is set, plaintext packets are sent and accepted as well, which lets a running
 	// cluster switch to encryption.
@@ -98,6 +103,7 @@ type Gossip struct {
 	workers sync.WaitGroup
 	changed chan struct{} // signals that OnChange must be called
 	publish chan struct{} // signals that this node's metadata must be broadcast
+	seeking atomic.Bool   // see Seeking
 
 	mu      sync.Mutex
 	meta    Meta
@@ -133,7 +139,7 @@ func Start(cfg Config) (*Gossip, error) {
 		tr.dial = cfg.Dial
 	}
 	if cfg.resolve == nil {
-		cfg.resolve = resolve
+		cfg.resolve = socket.Lookup
 	}
 	g := &Gossip{
 		resolve:   cfg.resolve,
@@ -157,7 +163,8 @@ func Start(cfg Config) (*Gossip, error) {
 	}
 	g.workers.Go(g.notify)
 	g.workers.Go(g.broadcast)
-	g.workers.Go(func() { g.seek(cfg.Join, cfg.Peers) })
+	g.seeking.Store(len(cfg.Join) > 0)
+	g.workers.Go(func() { g.seek(cfg) })
 	return g, nil
 }
 

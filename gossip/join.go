@@ -3,13 +3,11 @@ package gossip
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,29 +16,24 @@ const (
 	seekWaitMax = 10 * time.Second
 	// seekAfter is the polling interval while all join addresses belong to live members.
 	seekAfter = 2 * time.Second
-	// joinAddrsMax is the maximum number of addresses used for one host name.
-	joinAddrsMax  = 32
-	lookupTimeout = 5 * time.Second
 )
 
 // seek keeps contacting the join addresses and peers that do not belong to a live member. It
 // runs until Close, because nothing else reunites a cluster after a long partition.
-func (g *Gossip) seek(join []string, peers func() []string) {
-	if peers == nil {
-		peers = func() []string { return nil }
-	}
+func (g *Gossip) seek(cfg Config) {
 	wait := seekWaitMin
 	for {
-		addrs := slices.Concat(join, peers())
-		slices.Sort(addrs)
-		missing := g.missing(slices.Compact(addrs))
-		var contacts sync.WaitGroup // the addresses are contacted in parallel, since an unreachable one takes seconds to fail
-		for _, addr := range missing {
-			contacts.Go(func() { g.contact(addr) })
+		addrs := slices.Clone(cfg.Join)
+		if cfg.Peers != nil {
+			addrs = append(addrs, cfg.Peers()...)
 		}
-		contacts.Wait()
+		slices.Sort(addrs)
+		missing, silentMember := g.contactMissing(slices.Compact(addrs), cfg.HasMember)
+		if g.seeking.Swap(silentMember) != silentMember {
+			signal(g.changed)
+		}
 		pause := seekAfter
-		if len(missing) > 0 {
+		if missing {
 			pause, wait = wait, min(2*wait, seekWaitMax)
 		} else {
 			wait = seekWaitMin
@@ -53,8 +46,43 @@ func (g *Gossip) seek(join []string, peers func() []string) {
 	}
 }
 
-// missing resolves the join addresses and returns those that belong to no live member.
-func (g *Gossip) missing(join []string) []string {
+// Seeking reports whether Members may still lack a cluster at one of the join addresses. That is so
+// until each address has responded or failed once, and while Config.HasMember holds for one that fails.
+func (g *Gossip) Seeking() bool { return g.seeking.Load() }
+
+// contactMissing contacts the addresses that belong to no live member. It reports whether there were
+// any, and whether one that failed has a member all the same. It works on all of them in parallel,
+// since a lookup or an unreachable address takes seconds to fail.
+func (g *Gossip) contactMissing(names []string, hasMember func(context.Context, string) bool) (missing, silentMember bool) {
+	known := g.knownAddrs()
+	var contacted, silent atomic.Bool
+	var all sync.WaitGroup
+	contact := func(addr string) {
+		contacted.Store(true)
+		if !g.contact(addr) && hasMember != nil && hasMember(g.ctx, addr) {
+			silent.Store(true)
+		}
+	}
+	for _, name := range names {
+		if known[name] {
+			continue
+		}
+		all.Go(func() {
+			addrs, err := g.resolve(g.ctx, name)
+			if err != nil && g.ctx.Err() == nil {
+				g.log.warn("cannot resolve join address", "addr", name, "err", err)
+			}
+			for _, addr := range unknownAddrs(addrs, known, g.alone()) {
+				all.Go(func() { contact(addr) })
+			}
+		})
+	}
+	all.Wait()
+	return contacted.Load(), silent.Load()
+}
+
+// knownAddrs returns the addresses of this node and of the live members.
+func (g *Gossip) knownAddrs() map[string]bool {
 	known := map[string]bool{g.advertise.String(): true, g.transport.conn.LocalAddr().String(): true}
 	for _, m := range g.Members() {
 		if m.Alive {
@@ -62,19 +90,7 @@ func (g *Gossip) missing(join []string) []string {
 			known[m.Meta.Addr] = true
 		}
 	}
-	var missing []string
-	for _, name := range join {
-		if known[name] {
-			continue
-		}
-		addrs, err := g.resolve(g.ctx, name)
-		if err != nil {
-			g.log.warn("cannot resolve join address", "addr", name, "err", err)
-			continue
-		}
-		missing = append(missing, unknownAddrs(addrs, known, g.alone())...)
-	}
-	return missing
+	return known
 }
 
 // unknownAddrs selects which of a host name's addresses to contact. It selects unknown
@@ -105,45 +121,14 @@ func (g *Gossip) alone() bool {
 	return true
 }
 
-// contact exchanges state with the member at addr.
-func (g *Gossip) contact(addr string) {
-	if addr == g.advertise.String() {
-		return
-	}
-	if _, err := g.list.Join([]string{addr}); err != nil && g.ctx.Err() == nil {
+// contact exchanges state with the member at addr, and reports whether it responded.
+func (g *Gossip) contact(addr string) bool {
+	_, err := g.list.Join([]string{addr})
+	if err != nil && g.ctx.Err() == nil {
 		if one := errors.Unwrap(err); one != nil {
 			err = one // unwrap the error from memberlist's multi-line error list
 		}
 		g.log.say(slog.LevelInfo, "cannot reach join address; retrying", "addr", addr, "err", err)
 	}
-}
-
-// resolve looks up host:port. An IP address resolves to itself.
-func resolve(ctx context.Context, addr string) ([]netip.AddrPort, error) {
-	if ap, err := netip.ParseAddrPort(addr); err == nil {
-		return []netip.AddrPort{unmap(ap)}, nil
-	}
-	host, portText, err := net.SplitHostPort(addr)
-	if err != nil {
-		return nil, err
-	}
-	port, err := strconv.ParseUint(portText, 10, 16)
-	if err != nil {
-		return nil, fmt.Errorf("address %s: invalid port %q", addr, portText)
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, err
-	}
-	var addrs []netip.AddrPort
-	for _, ip := range ips[:min(len(ips), joinAddrsMax)] {
-		addrs = append(addrs, unmap(netip.AddrPortFrom(ip, uint16(port))))
-	}
-	return addrs, nil
-}
-
-func unmap(a netip.AddrPort) netip.AddrPort {
-	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+	return err == nil
 }

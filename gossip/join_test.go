@@ -61,3 +61,30 @@ func TestUnknownAddrs(t *testing.T) {
 		}
 	}
 }
+
+// A node is seeking until its last join address has responded or failed.
+func TestSeekingAwaitsEveryJoinAddress(t *testing.T) {
+	addrs := wiretest.Addrs(t, 3)
+	startPeer(t, "near", func(c *peerConfig) { c.Bind = addrs[0] })
+	startPeer(t, "far", func(c *peerConfig) { c.Bind = addrs[1] })
+	arrived := make(chan struct{})
+	p := startPeer(t, "new", func(c *peerConfig) {
+		c.Join = []string{addrs[0], "far:7400", addrs[2]}
+		c.resolve = func(_ context.Context, name string) ([]netip.AddrPort, error) {
+			if name == "far:7400" {
+				<-arrived
+				name = addrs[1]
+			}
+			return []netip.AddrPort{netip.MustParseAddrPort(name)}, nil
+		}
+	})
+	awaitPeer(t, p, "the near node", func() bool { return len(p.Members()) == 2 })
+	if !p.Seeking() {
+		t.Error("the node has stopped seeking before the far address responded")
+	}
+	close(arrived)
+	awaitPeer(t, p, "the end of seeking", func() bool { return !p.Seeking() })
+	if got := len(p.Members()); got != 3 {
+		t.Errorf("the node knows %d members, want 3", got)
+	}
+}
