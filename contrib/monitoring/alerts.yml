@@ -50,12 +50,21 @@ groups:
           summary: The data directory of {{ $labels.instance }} was deleted
           description: "Do not restart it before you have a backup. See docs/TROUBLESHOOTING.md, a deleted data directory."
       - alert: SyncshAlarm # every alarm that has no alert of its own
-        expr: syncsh_alarms{alarm!~"diverged|undecided|disk_full|log_missing"} > 0
+        expr: syncsh_alarms{alarm!~"diverged|undecided|disk_full|log_missing|leaderless"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
           description: "syncsh doctor shows the cause and the remedy. See docs/MONITORING.md, alarms."
+      - alert: SyncshBackupOld # by the node that knows the newest; an unchanged state counts as backed up
+        expr: |
+          min by (job, namespace, cluster) (syncsh_backup_checked_age_seconds)
+            > 2 * max by (job, namespace, cluster) (syncsh_backup_interval_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup is {{ $value | humanizeDuration }} old"
+          description: "Backups have stopped for two intervals. See syncsh doctor, and docs/BACKUP.md."
       - alert: SyncshMemberDown # half of the nodes say so; one that is cut off says it of all others
         expr: avg by (job, namespace, cluster, member, role) (syncsh_member_up) <= 0.5
         for: 2m

@@ -366,3 +366,20 @@ tests:
             exp_annotations:
               summary: A migration has been running for an hour
               description: "Its object is unavailable until it ends. syncsh status shows whether its cursor advances."
+  - name: backups stop in one cluster, and in another only one node's schedule hangs
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_backup_interval_seconds{job="shop",instance="n1"}', values: '3600x180'}
+      - {series: 'syncsh_backup_checked_age_seconds{job="shop",instance="n1"}', values: '0+60x180'}
+      - {series: 'syncsh_backup_interval_seconds{job="games",instance="n1"}', values: '3600x180'}
+      - {series: 'syncsh_backup_checked_age_seconds{job="games",instance="n1"}', values: '0+60x180'}
+      - {series: 'syncsh_backup_checked_age_seconds{job="games",instance="n2"}', values: '0+60x59 0+60x59 0+60x60'}
+    alert_rule_test:
+      - {alertname: SyncshBackupOld, eval_time: 110m, exp_alerts: []}
+      - alertname: SyncshBackupOld
+        eval_time: 150m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: The last backup is 2h 30m 0s old
+              description: "Backups have stopped for two intervals. See syncsh doctor, and docs/BACKUP.md."

@@ -63,8 +63,8 @@ type File struct {
 	Size     int64
 }
 
-// cleanupTimeout bounds the removal of an upload that could not be verified.
-const cleanupTimeout = 5 * time.Second
+// CleanupTimeout bounds the removal of an upload that could not be verified.
+const CleanupTimeout = 5 * time.Second
 
 // Upload stores a snapshot file, reads it back and compares it with meta. A copy that can't
 // be verified is deleted, so that it is never mistaken for the newest backup.
@@ -73,7 +73,7 @@ func Upload(ctx context.Context, s Store, name string, file io.ReaderAt, meta ra
 		return fmt.Errorf("write %s: %w", s.Location(name), err)
 	}
 	if err := readBack(ctx, s, name, meta); err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CleanupTimeout)
 		defer cancel()
 		if failed := s.Delete(ctx, name); failed != nil {
 			err = fmt.Errorf("%w; the file could not be deleted, so a restore may choose it: %w", err, failed)

@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/logqueue"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/web"
 	"github.com/syncsh/syncsh/persist"
@@ -23,6 +24,13 @@ import (
 
 // statusTimeout limits the status request that Client makes to explain a failed wait.
 const statusTimeout = 100 * time.Millisecond
+
+// Nothing can interrupt an access to a hung mount. So a start waits only adviceWait for the check of
+// the backup destination, and a stop only scheduleWait for the schedule, which has time to clean up.
+const (
+	adviceWait   = time.Second
+	scheduleWait = backup.CleanupTimeout + time.Second
+)
 
 // ErrStopped is returned by Client when the node has stopped.
 var ErrStopped = errors.New("the node has stopped")
@@ -71,13 +79,51 @@ func (c *Config) advise() {
 		c.Advice.Warn(text)
 	}
 	if store := c.Backups.Store; store != nil {
-		location := store.Location("")
-		if dir, ok := store.(backup.Dir); ok {
-			location = string(dir) // as written: Location drops a leading ./
-		}
-		for _, text := range backup.Warnings(store, location, c.Data) {
-			c.Advice.Warn(text)
-		}
+		awaitWithin(inBackground(func() { c.adviseOnBackups(store) }), adviceWait)
+	}
+}
+
+// adviseOnBackups accesses the destination, so it may never return.
+func (c *Config) adviseOnBackups(store backup.Store) {
+	location := store.Location("")
+	if dir, ok := store.(backup.Dir); ok {
+		location = string(dir) // as written: Location drops a leading ./
+	}
+	for _, text := range backup.Warnings(store, location, c.Data) {
+		c.Advice.Warn(text)
+	}
+}
+
+// inBackground runs a function on its own goroutine, and closes the returned channel when it ends.
+func inBackground(run func()) <-chan struct{} {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		run()
+	}()
+	return ended
+}
+
+func awaitWithin(ended <-chan struct{}, limit time.Duration) {
+	select {
+	case <-ended:
+	case <-time.After(limit):
+	}
+}
+
+// queueLogs keeps the loggers from blocking the node.
+func (c *Config) queueLogs() {
+	log := cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Logger = logqueue.Wrap(log)
+	if c.Advice == nil || c.Advice == log {
+		c.Advice = c.Logger
+	}
+	c.Advice = logqueue.Wrap(c.Advice)
+}
+
+func (c *Config) flushLogs() {
+	if logqueue.Flush(c.Logger) {
+		logqueue.Flush(c.Advice)
 	}
 }
 
@@ -103,8 +149,9 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	if cfg.Name == "" {
 		cfg.Name = cfg.defaultName()
 	}
-	cfg.Logger, cfg.Names = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Names, node.FlagNames)
-	cfg.Advice = cmp.Or(cfg.Advice, cfg.Logger)
+	cfg.queueLogs()
+	defer cfg.flushLogs()
+	cfg.Names = cmp.Or(cfg.Names, node.FlagNames)
 	cfg.Deploying = len(cfg.Scripts) > 0
 	mistaken := backup.MistakenData(cfg.Data) // before the start makes it a data directory
 	n, err := node.StartContext(ctx, cfg.Config)
@@ -123,6 +170,7 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 // run runs the background tasks until the node stops, then waits for them to exit.
 func (s *Service) run() {
 	defer close(s.done)
+	defer s.cfg.flushLogs()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -134,7 +182,8 @@ func (s *Service) run() {
 	tasks.Go(func() { s.runStartup(ctx) })
 	if schedule := s.cfg.Backups; schedule.Store != nil {
 		schedule.Log = s.cfg.Logger.With("node", s.node.Name())
-		tasks.Go(func() { schedule.Run(ctx, s.node) })
+		ended := inBackground(func() { schedule.Run(ctx, s.node) })
+		defer awaitWithin(ended, scheduleWait)
 	}
 
 	<-s.node.Done()
