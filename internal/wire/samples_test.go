@@ -189,6 +189,7 @@ func frameKinds() []frameKind {
 			return PeerMessage{Forward: &q}
 		}),
 		peerForm("ping", func(r *rand.Rand) PeerMessage { return PeerMessage{Ping: &Ping{randomUint(r)}} }),
+		peerForm("peer alive", func(*rand.Rand) PeerMessage { return PeerMessage{Alive: true} }),
 		peerForm("again", func(*rand.Rand) PeerMessage { return PeerMessage{Again: true} }),
 		peerForm("forward-reply", func(r *rand.Rand) PeerMessage {
 			return PeerMessage{ForwardReply: &ForwardReply{randomUint(r), encodeResult(randomResult(r))}}

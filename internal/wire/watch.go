@@ -367,7 +367,7 @@ func DecodeWatchEnd(frame []byte) (WatchEnd, error) {
 	return e, r.End()
 }
 
-// AppendAlive appends the keepalive frame of an idle watch.
+// AppendAlive appends the keepalive frame of an idle watch or a peer connection.
 func AppendAlive(b []byte) []byte { return appendFrameHead(b, 1, FrameAlive) }
 
 // DecodeAlive returns an error unless frame is a keepalive.

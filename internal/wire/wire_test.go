@@ -102,7 +102,7 @@ func TestFrameTypes(t *testing.T) {
 }
 
 func isPeer(name string) bool {
-	return name == "raft" || strings.HasPrefix(name, "join") || name == "digest" || name == "runs" || name == "report" || name == "clock" || name == "again" || name == "ping" || strings.HasPrefix(name, "forward")
+	return name == "raft" || strings.HasPrefix(name, "join") || name == "digest" || name == "runs" || name == "report" || name == "clock" || name == "again" || name == "ping" || strings.HasSuffix(name, "alive") || strings.HasPrefix(name, "forward")
 }
 
 // TestGolden compares the encoding of one frame of each kind with a golden file. Any change to the

@@ -3,6 +3,7 @@ package node
 import (
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 
@@ -69,6 +70,20 @@ func (b *book) addr(id raft.ID) string {
 		return m.Meta.Addr
 	}
 	return b.known[id].Addr
+}
+
+// gossipEndpoint returns the IP address and port of the running member that advertises addr.
+func (b *book) gossipEndpoint(addr string) (netip.AddrPort, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, m := range b.gossip {
+		if m.Alive && m.Meta.Addr == addr {
+			_, port, _ := net.SplitHostPort(addr)
+			endpoint, err := netip.ParseAddrPort(net.JoinHostPort(m.Host(), port))
+			return endpoint, err == nil
+		}
+	}
+	return netip.AddrPort{}, false
 }
 
 // isOf reports whether addr belongs to a member's host, ignoring the port.

@@ -27,6 +27,8 @@ var conditions = []struct {
 }{
 	{wire.AlarmApplyLag, (*loop).lagging},
 	{wire.AlarmClockSkew, func(l *loop) string { return l.replica.ClockSkew() }},
+	{wire.AlarmConnectionStalled, (*loop).stalledConnections},
+	{wire.AlarmLeaderless, (*loop).leaderless},
 	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
 	{wire.AlarmMembersLost, (*loop).lostMembers},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},

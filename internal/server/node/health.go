@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,9 @@ const (
 	// unreachableAfter is how long a running member may fail to accept a connection before
 	// that raises an alarm. It exceeds the time that gossip needs to notice a dead member.
 	unreachableAfter = 20 * time.Second
+	// leaderlessAfter is how long a member may lack a leader before that raises an alarm, in addition
+	// to the two election timeouts that any failover may take.
+	leaderlessAfter = 10 * time.Second
 	// barrierTimeoutMs is the timeout of the barrier read; see the type progress.
 	barrierTimeoutMs = 2000
 )
@@ -40,6 +44,8 @@ type progress struct {
 	lag       time.Duration // how long the target index has been waiting to be applied
 
 	transferErr error // why the leader's last snapshot was not installed
+
+	unled time.Duration // how long the node has had no leader, counted in ticks
 }
 
 // watchProgress measures the state machine's lag on every tick.
@@ -49,6 +55,11 @@ func (l *loop) watchProgress() {
 		p.target, p.sampledAt, p.transferErr = r.Commit(), now, nil
 	}
 	p.lag = now - p.sampledAt
+	if r.Leader() == 0 {
+		p.unled += TickInterval
+	} else {
+		p.unled = 0
+	}
 	if p.lag > lagMax || l.Lags() || r.Contradicted() {
 		p.served = false
 	}
@@ -86,6 +97,9 @@ func (l *loop) caughtUp() bool {
 
 // lagging returns the text of the apply_lag alarm, or "" if the node is keeping up.
 func (l *loop) lagging() string {
+	if text := l.applier.alarmText(); text != "" {
+		return text
+	}
 	p := &l.progress
 	if p.lag < lagAlarmAfter {
 		return ""
@@ -95,6 +109,29 @@ func (l *loop) lagging() string {
 		text += fmt.Sprintf("; the leader's snapshot was not installed: %v", p.transferErr)
 	}
 	return text
+}
+
+// leaderless returns the text of the leaderless alarm, or "" if the node has a leader, has had one
+// recently, or has an alarm that says more.
+func (l *loop) leaderless() string {
+	limit := leaderlessAfter + 2*time.Duration(l.electionTimeout.Load())
+	if l.progress.unled < limit || l.removed || l.lostMembers() != "" {
+		return ""
+	}
+	var unreached []string
+	for _, id := range l.replica.Configuration().Voters() {
+		if p := l.peers[id]; id != l.id && (p == nil || !p.control.isOpen()) {
+			unreached = append(unreached, l.nameOf(id))
+		}
+	}
+	slices.Sort(unreached)
+	switch {
+	case !l.reachesQuorum() && len(unreached) > 0:
+		return "the node has no leader, and no connection to these voters: " + strings.Join(unreached, " ")
+	case l.replica.Untrusted():
+		return "the node has no leader, and does not vote, because its log may lack acknowledged calls"
+	}
+	return "the node has no leader, although it reaches a quorum of the voters"
 }
 
 // unreachableMembers returns the text of the member_unreachable alarm, or "" if this node
@@ -116,7 +153,11 @@ func (l *loop) unreachableMembers() string {
 		case p.blockedSince == 0:
 			p.blockedSince = now
 		case now-p.blockedSince >= unreachableAfter:
-			blocked = append(blocked, l.nameOf(m.ID)+" at "+l.book.addr(m.ID))
+			text := l.nameOf(m.ID) + " at " + l.book.addr(m.ID)
+			if err := p.dialErr.Load(); err != nil && *err != nil {
+				text += fmt.Sprintf(" (%v)", *err)
+			}
+			blocked = append(blocked, text)
 		}
 	}
 	if len(blocked) == 0 {

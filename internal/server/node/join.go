@@ -33,8 +33,8 @@ func (l *loop) findCluster() error {
 	defer ticker.Stop()
 	defer func() { l.waits = "" }()
 	var in inputs
-	var askedAt time.Time
 	for l.Cluster() == "" {
+		b.Seeking = l.gossip.Seeking() // before Members, which is complete only afterwards
 		d := b.Decide(l.cfg.Name, l.gossip.Meta(), l.gossip.Members())
 		if d.Kind != gossip.Publish {
 			l.applyTo(d)
@@ -54,8 +54,8 @@ func (l *loop) findCluster() error {
 		case gossip.Join:
 			return l.join(d.Cluster)
 		case gossip.Ask:
-			if time.Since(askedAt) >= joinInterval {
-				askedAt = time.Now()
+			if l.leaving == nil && time.Since(l.askedAt) >= joinInterval {
+				l.askedAt = time.Now()
 				l.askToJoin()
 			}
 		}
@@ -75,6 +75,7 @@ func (l *loop) findCluster() error {
 		if err := l.answerUnfounded(&in); err != nil {
 			return err
 		}
+		l.leave()
 	}
 	return nil
 }
@@ -154,7 +155,7 @@ func (l *loop) join(cluster string) error {
 
 // askToJoin sends a join request to all live nodes of the cluster; the leader acts on it.
 func (l *loop) askToJoin() {
-	if l.gossip == nil || l.removed {
+	if l.gossip == nil || l.removed || l.leaving != nil {
 		return
 	}
 	me := l.joinRequest()

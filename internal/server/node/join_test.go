@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
+	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -90,8 +92,8 @@ func TestRestartedMembersBootstrapAgain(t *testing.T) {
 	}
 }
 
-// A cluster is down while three new nodes wait to join it. They must not bootstrap another, and join
-// it once it is back.
+// A cluster is down while three new nodes wait to join it. They must not bootstrap another, even
+// after they have restarted together, and join it once it is back.
 func TestNewNodesAwaitAnAbsentCluster(t *testing.T) {
 	var configs []Config
 	old, addrs := startThree(t, func(_ int, cfg *Config) { configs = append(configs, *cfg) })
@@ -99,14 +101,21 @@ func TestNewNodesAwaitAnAbsentCluster(t *testing.T) {
 	old[0].Kill()
 	old[1].Kill()
 	var added []*Node
-	for i, addr := range wiretest.Addrs(t, 3) {
-		n := startUntilCleanup(t, Config{Name: fmt.Sprintf("new%d", i), Addr: addr, Expect: 3, Join: addrs})
+	newAddrs := wiretest.Addrs(t, 3)
+	for i, addr := range newAddrs {
+		n := startUntilCleanup(t, Config{Name: fmt.Sprintf("new%d", i), Addr: addr, Data: t.TempDir(), Expect: 3, Join: slices.Concat(addrs, newAddrs)})
 		awaitReason(t, n, "has no leader to admit this node")
 		added = append(added, n)
 	}
 	stop(t, old[2])
 	for _, n := range added {
-		awaitReason(t, n, "stop all of new0 new1 new2 and then start them again")
+		n.Kill()
+	}
+	for i, n := range added {
+		added[i] = startUntilCleanup(t, n.cfg)
+	}
+	for _, n := range added {
+		awaitReason(t, n, "stop all of new0 new1 new2 and then start them again without data")
 	}
 	for _, cfg := range configs {
 		startUntilCleanup(t, cfg)
@@ -146,4 +155,67 @@ func TestNonVotersLeaveTogether(t *testing.T) {
 	awaitNodeStatus(t, voter, "one member", func(s *client.NodeStatus) bool {
 		return len(s.Members) == 1 && s.Members[0].Role == raft.Voter.String()
 	})
+}
+
+// A member that is still loading its log answers no gossip. A new node that could bootstrap alone
+// must wait for it all the same.
+func TestNewNodeAwaitsAStartingMember(t *testing.T) {
+	t.Parallel()
+	addrs := wiretest.Addrs(t, 2)
+	cfg := Config{Name: "old", Addr: addrs[0], Data: t.TempDir(), Expect: 1}
+	old := startUntilCleanup(t, cfg)
+	await(t, old)
+	stop(t, old)
+
+	loading, loaded := make(chan struct{}), make(chan struct{})
+	cfg.FS = pausedLoad{persist.OSFS(), sync.OnceFunc(func() {
+		close(loading)
+		<-loaded
+	})}
+	restarted := make(chan *Node)
+	go func() {
+		n, err := Start(cfg)
+		if err != nil {
+			t.Error(err)
+		}
+		restarted <- n
+	}()
+	<-loading
+	added := startUntilCleanup(t, Config{Name: "new", Addr: addrs[1], Expect: 1, Join: addrs[:1]})
+	time.Sleep(time.Second)
+	close(loaded)
+	defer (<-restarted).Kill()
+	if await(t, added); added.Cluster() != old.Cluster() {
+		t.Errorf("the new node is in cluster %s, not in %s", added.Cluster(), old.Cluster())
+	}
+}
+
+// pausedLoad is a file system that calls a function before it opens a log segment.
+type pausedLoad struct {
+	persist.FS
+	pause func()
+}
+
+func (fs pausedLoad) Open(path string) (persist.File, error) {
+	if strings.HasSuffix(path, ".wal") {
+		fs.pause()
+	}
+	return fs.FS.Open(path)
+}
+
+// A node without data that is stopped before it has received the log leaves the cluster, whether or
+// not it has heard that the leader admitted it.
+func TestJoiningNodeLeaves(t *testing.T) {
+	t.Parallel()
+	addrs := wiretest.Addrs(t, 2)
+	voter := startUntilCleanup(t, Config{Name: "voter", Addr: addrs[0], Data: t.TempDir(), Expect: 1})
+	await(t, voter)
+	var deaf atomic.Bool
+	learner := startUntilCleanup(t, Config{Name: "learner", Addr: addrs[1], Join: addrs[:1], Link: func(raft.ID) bool { return !deaf.Load() }})
+	awaitCondition(t, "a connection", func() bool { return len(voter.connectedPeers()) > 0 })
+	deaf.Store(true)
+	awaitCondition(t, "the admission", func() bool { return len(raftStatus(voter).Config.Members) == 2 })
+	time.AfterFunc(100*time.Millisecond, func() { deaf.Store(false) })
+	stop(t, learner)
+	awaitNodeStatus(t, voter, "one member", func(s *client.NodeStatus) bool { return len(s.Members) == 1 })
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
-	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -149,27 +147,6 @@ func (g *guard) enter(n *Node, c net.Conn, user access.User) (leave func(), err 
 
 func sameUser(a, b access.User) bool {
 	return slices.Equal(a.Public, b.Public) && slices.Equal(a.Rights.Strings(), b.Rights.Strings())
-}
-
-// dialNode connects to a node over TCP and authenticates as a member.
-func (n *Node) dialNode(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	conn, keys := socket.Wrap(conn), n.keys()
-	if err != nil || keys == nil {
-		return conn, err
-	}
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-	under := newNonblockingConn(conn)
-	c, err := secure.Dial(under, &secure.Credentials{Keys: keys})
-	if err == nil {
-		return sealed{c, under}, nil
-	}
-	conn.Close()
-	if n.cfg.Insecure && errors.Is(err, secure.ErrOpen) { // the other side has no key yet
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
-	}
-	return nil, err
 }
 
 // prove authenticates a new connection. It returns the connection to use from now on, and

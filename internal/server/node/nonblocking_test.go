@@ -35,7 +35,7 @@ func TestWriteNow(t *testing.T) {
 		}
 		accepted <- c
 	}()
-	n := &Node{ctx: context.Background()}
+	n := &Node{ctx: context.Background(), book: newBook()}
 	n.guard.keys.Store(&keys)
 	conn, err := n.dialNode(t.Context(), l.Addr().String())
 	if err != nil {

@@ -12,15 +12,9 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-const (
-	// aliveEvery is the keepalive interval for inbound peer connections.
-	aliveEvery = time.Second
-	// A dial may take dialTimeout plus three round trips, for TCP, TLS and authentication.
-	dialTimeout = 3 * time.Second
-	// silenceMax is how long the node waits for a peer's keepalive before it redials. After
-	// a period of packet loss, TCP alone may wait minutes to retransmit.
-	silenceMax = 5 * aliveEvery
-)
+// Once the peer's name is resolved, a dial may take dialTimeout plus three round trips, for TCP, TLS
+// and authentication.
+const dialTimeout = 3 * time.Second
 
 // A peerChannel is one of the two connections to a peer, with its queue of outgoing messages.
 type peerChannel struct {
@@ -121,9 +115,13 @@ func (c *peerChannel) dial(ctx context.Context) (_ *peerConn, err error) {
 	if n.cut(p.id) {
 		return nil, fmt.Errorf("simulated network partition")
 	}
+	endpoints, err := n.lookup(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
 	keys := n.keys()
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout+3*p.roundTrip())
-	conn, err := n.dialNode(dialing, addr)
+	conn, err := n.dialEndpoints(dialing, endpoints)
 	cancel()
 	if err != nil {
 		return nil, err
@@ -182,11 +180,11 @@ func (c *peerChannel) write(ctx context.Context, conn *peerConn) error {
 func (c *peerChannel) listen(conn *peerConn) {
 	p, n := c.peer, c.peer.node
 	for {
+		conn.SetReadDeadline(time.Now().Add(silenceMax)) // the read reports any error
 		frame, err := conn.frames.Next()
 		if err != nil {
 			return
 		}
-		conn.SetReadDeadline(time.Now().Add(silenceMax)) // the next read reports any error
 		switch kind, _ := wire.FrameType(frame); kind {
 		case wire.FramePing:
 			if m, err := wire.DecodePeer(frame); err == nil {

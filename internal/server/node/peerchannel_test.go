@@ -58,7 +58,7 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan channelFram
 // A node normally opens two connections, called channels, to each peer. A peer that speaks protocol
 // version 4 understands neither a second connection nor pings, and would disconnect. With such a
 // peer, the node must use a single connection and send no pings.
-func TestLanesFollowTheProtocolVersion(t *testing.T) {
+func TestChannelsFollowTheProtocolVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1})
 	defer n.Kill()

@@ -172,6 +172,24 @@ func (n *Node) ask(ctx context.Context, addr string) (*answer, error) {
 	return a, nil
 }
 
+// hasMember reports whether a member of a cluster responds at addr. It does so as soon as it has
+// opened its port, but to gossip only once it has loaded its log. Only a node without a cluster cares.
+func (n *Node) hasMember(ctx context.Context, addr string) bool {
+	if n.Cluster() != "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	conn, err := n.dialNode(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_, welcome, err := n.greet(conn)
+	return err == nil && welcome.Cluster != ""
+}
+
 // The node gives up after its name is rejected refusalsMax times per second of the election
 // timeout. The leader's rejections arrive twice a second and may be temporary, because a
 // dead member with that name counts as live for one election timeout.

@@ -94,4 +94,5 @@ func (l *loop) watchRoundTrips() {
 		}
 	}
 	l.replica.SetRoundTrip(min(farthest, roundTripMax).Milliseconds())
+	l.electionTimeout.Store(l.replica.ElectionTimeoutMs() * int64(time.Millisecond))
 }

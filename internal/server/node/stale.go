@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
@@ -212,6 +213,12 @@ func (l *loop) serveOverdueStale() {
 	}
 	v, queries := s.version, s.waiting
 	overdue := len(queries) > 0 && time.Since(s.since) >= staleWait
+	if why := l.replica.Stuck(); v == nil && overdue && why != "" {
+		s.waiting = nil
+		s.mu.Unlock()
+		l.refuseStale(queries, why)
+		return
+	}
 	if v == nil || !overdue {
 		s.overdue.Store(overdue)
 		s.mu.Unlock()
@@ -221,4 +228,15 @@ func (l *loop) serveOverdueStale() {
 	s.waiting = nil
 	s.mu.Unlock()
 	l.readers.push(v, queries)
+}
+
+// refuseStale sends stale reads to another node, because the applier is stuck and has published no
+// version to serve them from.
+func (l *loop) refuseStale(queries []replica.Query, why string) {
+	refusal := command.AppendError(nil, 0, command.CodeNoLeader, why, "", nil)
+	for i := range queries {
+		q := &queries[i]
+		l.readers.ended(q)
+		q.Ticket.To.Reply(q.Ticket.ID, refusal)
+	}
 }

@@ -15,6 +15,10 @@ import (
 // leader removes one member at a time, so the wait starts again whenever another one has left.
 const leaveWait = 2 * time.Second
 
+// admissionWait is how long after its last join request a stopping node waits to be admitted. The
+// leader may have added it, and it can ask for its removal only once it has heard of that.
+const admissionWait = time.Second
+
 // leaving is the progress of a node that is stopping. The loop owns it.
 type leaving struct {
 	done     signal // set once the node may shut down
@@ -75,6 +79,7 @@ func (l *loop) leave() {
 	r, s := l.replica, l.leaving
 	switch {
 	case s == nil:
+	case r == nil && l.cfg.Data == "" && time.Since(l.askedAt) < admissionWait:
 	case r == nil || !l.reachesQuorum() && r.IsLeader(): // no successor could be elected
 		s.done.set()
 	case r.IsLeader():
@@ -84,7 +89,7 @@ func (l *loop) leave() {
 			l.log.Debug("leadership transfer failed", "err", err)
 			s.done.set()
 		}
-	case l.cfg.Data == "" && !s.settled && (l.role() == "observer" || l.role() == "learner"):
+	case l.cfg.Data == "" && !s.settled && slices.Contains([]string{"observer", "learner", "joining"}, l.role()):
 		members := len(r.Configuration().Members)
 		if members < s.members {
 			s.advanced.set()

@@ -70,3 +70,18 @@ func TestLeadershipReachesTheVoterThatStays(t *testing.T) {
 		t.Errorf("the transfer took %d terms", terms)
 	}
 }
+
+// A node that is stopped while it waits for a cluster has no replica, whatever input is still waiting.
+func TestStopBeforeThereIsACluster(t *testing.T) {
+	t.Parallel()
+	for range 30 {
+		n := startNode(t, Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 3})
+		n.inbox.do(func(l *loop) {
+			l.cancel()
+			l.inbox.wake.set()
+		})
+		if <-n.Done(); n.Err() != nil {
+			t.Fatal(n.Err())
+		}
+	}
+}

@@ -10,12 +10,17 @@ import (
 )
 
 // asyncFile contains the host's boot id. It exists whenever acknowledged entries might not
-// be on disk: in async mode, and after a crash until the node has caught up.
-const asyncFile = "async"
+// be on disk: in async mode, and after a crash until the node has caught up. If the leader has shown
+// that entries are missing, it contains entriesLost instead, which is no boot's id.
+const (
+	asyncFile   = "async"
+	entriesLost = "lost\n"
+)
 
 // MayLackEntries reports whether a data directory's log may be missing acknowledged entries
-// because the host crashed while the node ran in async mode. A changed boot id indicates a host
-// crash. If only the process crashes, nothing is lost, since the operating system has the data.
+// because the host crashed while the node ran in async mode, or because a leader said so. A changed
+// boot id indicates a host crash. If only the process crashes, nothing is lost, since the operating
+// system has the data.
 func MayLackEntries(readNote func(name string) ([]byte, error)) bool {
 	was, err := readNote(asyncFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +40,7 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 		n.alarm(wire.AlarmCallsLost, "the host crashed; calls acknowledged shortly before the crash may be lost")
 		return false
 	}
-	n.log.Warn("the log may be missing acknowledged entries because the host crashed; this node will not vote until a leader has restored them. If a majority of the voters log this warning, no leader can be elected: see 'syncsh recover --help'")
+	n.log.Warn("the log may be missing acknowledged entries, because the host crashed or the data directory was put back; this node will not vote until a leader has restored them. If a majority of the voters log this warning, no leader can be elected: see 'syncsh recover --help'")
 	return true
 }
 
@@ -55,6 +60,18 @@ func (n *Node) markTrusted() error {
 
 // unmark removes asyncFile. The whole log must be on disk.
 func (n *Node) unmark() error { return n.dir.RemoveNote(asyncFile) }
+
+// recordLoss stores that the leader has found entries missing from the log. The leader forgets the
+// node's acknowledgements once the node responds, so it could not say so again after a restart.
+func (l *loop) recordLoss() {
+	if l.distrusted || !l.replica.Untrusted() {
+		return
+	}
+	l.distrusted = true
+	if err := l.dir.WriteNote(asyncFile, []byte(entriesLost)); err != nil {
+		l.log.Error("could not record that the log lacks acknowledged entries; don't restart this node until it has caught up", "err", err)
+	}
+}
 
 // watchTrust marks the log as trusted once the leader has resent any missing entries.
 func (l *loop) watchTrust() error {

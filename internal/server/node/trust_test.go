@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
+	"github.com/syncsh/syncsh/raft"
 )
 
 // simulateReboot changes the boot id in the marker file that a node writes with async durability,
@@ -96,5 +97,25 @@ func TestAsyncMarkerIsKeptUntilCaughtUp(t *testing.T) {
 	stop(t, n)
 	if got := readAsyncMarker(data); got != "another boot\n" {
 		t.Fatalf("a stop before the log was filled up left the mark %q", got)
+	}
+}
+
+// A leader says only once that a node's log lacks acknowledged entries. The node must still abstain
+// after a restart.
+func TestReportedLossOutlivesARestart(t *testing.T) {
+	nodes, _ := startThree(t, func(_ int, cfg *Config) { cfg.Logger = slog.New(slog.DiscardHandler) })
+	n, leader := nodes[0], nodes[1]
+	leader.Kill()
+	nodes[2].Kill()
+	onLoop(n, func(l *loop) {
+		heartbeat := raft.Message{Kind: raft.MsgHeartbeat, From: leader.id, To: n.id, Term: l.replica.Term() + 1, LogIndex: 999, Stream: 1}
+		if err := l.replica.Step(wire.PeerMessage{From: leader.id, Raft: &heartbeat}, nil); err != nil {
+			t.Error(err)
+		}
+	})
+	onLoop(n, func(*loop) {})
+	stop(t, n)
+	if !raftStatus(startUntilCleanup(t, n.cfg)).Untrusted {
+		t.Error("the node votes again after a restart")
 	}
 }

@@ -44,6 +44,7 @@ func (r *Replica) relieveLeader() {
 	if best == nil || r.raft.Transfer(to.ID) != nil {
 		return
 	}
-	best.healthyAt = r.ran // space out the attempts
+	best.healthyAt = r.ran    // space out the attempts
+	r.leaderAt = best.Applied // so that readers are sent away before the new leader has reported
 	r.note("the state machine stands still at index %d; transferring leadership to %s", r.stalledAt, to.Name)
 }

@@ -27,7 +27,6 @@ func TestStalledLeaderHandsOver(t *testing.T) {
 	c.stallAppliers(old)
 	c.tickUntil("another leader", func() bool { return c.leader() != old })
 	c.inc(c.leader().id)
-	c.tickUntil("the old leader to notice that it is behind", old.r.Behind)
 	if res, ok := c.request(old.id, getRequest(wire.Linearizable)); !ok || res.Code != command.CodeNoLeader {
 		t.Errorf("a read at the stalled member: answered %v, %+v; want no_leader", ok, res)
 	}
