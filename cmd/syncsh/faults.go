@@ -3,23 +3,36 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/fault"
 	"github.com/syncsh/syncsh/persist"
 )
 
-// chaosEnv is the environment variable that holds the fault injection seed. If it is set,
-// the node executes fault commands from standard input and exits at EOF, so that it can't
-// outlive the test that started it.
-const chaosEnv = "SYNCSH_CHAOS"
+const (
+	// chaosEnv is the environment variable that holds the fault injection seed. If it is set,
+	// the node executes fault commands from standard input and exits at EOF, so that it can't
+	// outlive the test that started it.
+	chaosEnv = "SYNCSH_CHAOS"
+	// firstFaultEnv may hold a fault command to execute before the node starts.
+	firstFaultEnv = "CHAOS_FIRST_FAULT"
+)
 
-// underFaults injects faults into a node's disk and wall clock if chaosEnv is set.
-func underFaults(conf *node.Config) {
+var faults fault.Faults
+
+// Every command resolves the names that a test gives its nodes.
+func init() { faults.Resolver.Install() }
+
+// underFaults injects faults into a node if chaosEnv is set.
+func underFaults(conf *service.Config) {
 	text, ok := os.LookupEnv(chaosEnv)
 	if !ok {
 		return
@@ -29,12 +42,49 @@ func underFaults(conf *node.Config) {
 		fmt.Fprintf(tty.Stderr, "%s=%s: expected a number\n", chaosEnv, text)
 		os.Exit(2)
 	}
-	disk, clock := fault.NewDisk(persist.OSFS(), seed), new(fault.Clock)
-	conf.FS, conf.Now = disk, clock.Now
-	go func() {
-		if err := fault.Obey(os.Stdin, disk, clock); err != nil {
+	faults.Disk = fault.NewDisk(persist.OSFS(), seed)
+	conf.FS, conf.Now = faults.Disk, faults.Clock.Now
+	conf.Print = func(string, string) { faults.Print.Pass() }
+	if conf.Backups.Store != nil {
+		conf.Backups.Store = gatedStore{conf.Backups.Store}
+	}
+	obey := func(commands io.Reader) {
+		if err := faults.Obey(commands); err != nil {
 			fmt.Fprintln(tty.Stderr, err)
+			os.Exit(fault.ExitCode)
 		}
+	}
+	obey(strings.NewReader(os.Getenv(firstFaultEnv)))
+	go func() {
+		obey(os.Stdin)
 		os.Exit(fault.ExitCode)
 	}()
+}
+
+// A gatedStore hangs on command, as a mount does whose server is gone.
+type gatedStore struct{ backup.Store }
+
+func (s gatedStore) Warnings() []string {
+	faults.Backups.Pass()
+	return backup.SettingsWarnings(s.Store)
+}
+
+func (s gatedStore) List(ctx context.Context) ([]backup.File, error) {
+	faults.Backups.Pass()
+	return s.Store.List(ctx)
+}
+
+func (s gatedStore) Put(ctx context.Context, name string, content *io.SectionReader) error {
+	faults.Backups.Pass()
+	return s.Store.Put(ctx, name, content)
+}
+
+func (s gatedStore) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	faults.Backups.Pass()
+	return s.Store.Open(ctx, name)
+}
+
+func (s gatedStore) Delete(ctx context.Context, name string) error {
+	faults.Backups.Pass()
+	return s.Store.Delete(ctx, name)
 }

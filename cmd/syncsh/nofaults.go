@@ -2,7 +2,7 @@
 
 package main
 
-import "github.com/syncsh/syncsh/internal/server/node"
+import "github.com/syncsh/syncsh/internal/server/service"
 
 // underFaults does nothing. Fault injection requires a build with -tags chaos.
-func underFaults(*node.Config) {}
+func underFaults(*service.Config) {}

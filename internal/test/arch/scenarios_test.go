@@ -12,7 +12,7 @@ import (
 // scenarioCount is the number of Raft scenarios in docs/EVIDENCE.md. A scenario is a numbered
 // situation that Raft must handle, taken from the Raft dissertation or from a known bug in another
 // implementation.
-const scenarioCount = 84
+const scenarioCount = 85
 
 var (
 	scenarioRow = regexp.MustCompile(`(?m)^\| ([0-9]+) \| (.+) \| (.+) \|$`)

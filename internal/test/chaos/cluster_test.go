@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("CHAOS_RACE") != "" { // the race detector is optional because it requires a C compiler
 		flags = append([]string{"-race"}, flags...)
 	}
+	new(fault.Resolver).Install() // clients learn the names that nodes advertise
 	nodetest.Main(m, &binary, flags...)
 }
 
@@ -45,12 +46,12 @@ type node struct {
 }
 
 // start starts the node. It does nothing if the node is already running, has crashed, or is being
-// kept down by a fault.
-func (n *node) start() {
+// kept down by a fault. The arguments are added to its environment.
+func (n *node) start(env ...string) {
 	if n.keptDown.Load() || n.Crash() != nil {
 		return
 	}
-	if err := n.Start(fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+uint64(n.Starts()))); err != nil {
+	if err := n.Start(append(env, fmt.Sprintf("SYNCSH_CHAOS=%d", n.seed+uint64(n.Starts())))...); err != nil {
 		n.cluster.recordViolation("%v", err)
 	}
 }
@@ -76,6 +77,8 @@ func (n *node) sendFaultCommand(line string, mayExit bool) bool {
 type clusterConfig struct {
 	geography
 	useKey   bool
+	useNames bool           // nodes advertise host names, and join through them
+	keptDown bool           // no node is started, because the test decides what runs at each address
 	binaries map[int]string // paths of other syncsh binaries to run, by node index
 	// The proxy in front of each node normally finds out which node opened a connection, which is
 	// slow. If skipOwnerLookup is true, the proxies skip that step and treat every connection as a
@@ -148,14 +151,14 @@ func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64
 			t.Fatal(err)
 		}
 	}
-	for i, f := range c.links.proxies {
+	for i := range n {
 		name := fmt.Sprintf("n%d", i+1)
-		args := []string{"node", "--name", name, "--addr", f.nodeAddr.String(), "--advertise", f.addr.String(), "--expect", fmt.Sprint(n),
-			"--join", c.links.proxies[(i+1)%n].addr.String(), "--data", filepath.Join(dir, name)}
+		args := c.nodeArgs(i, name, "--expect", fmt.Sprint(n), "--join", c.advertised((i+1)%n), "--data", filepath.Join(dir, name))
 		c.nodes = append(c.nodes, &node{
-			Process: nodetest.Process{Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: c.withKey(append(args, nodeFlags...)...)},
+			Process: nodetest.Process{Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: append(args, nodeFlags...)},
 			cluster: c, seed: seed + uint64(i)<<32,
 		})
+		c.nodes[i].keptDown.Store(config.keptDown)
 	}
 	c.links.run()
 	t.Cleanup(c.stopAll)
@@ -163,6 +166,24 @@ func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64
 		n.start()
 	}
 	return c
+}
+
+// nodeArgs returns the command line of a node behind the i-th proxy.
+func (c *cluster) nodeArgs(i int, name string, flags ...string) []string {
+	args := []string{"node", "--name", name, "--addr", c.links.proxies[i].nodeAddr.String(), "--advertise", c.advertised(i)}
+	if c.config.useNames && c.keyFile == "" {
+		args = append(args, "--insecure") // a node can't know that a name is a loopback one
+	}
+	return c.withKey(append(args, flags...)...)
+}
+
+// advertised returns the address under which the others know the node behind the i-th proxy.
+func (c *cluster) advertised(i int) string {
+	addr := c.links.proxies[i].addr
+	if c.config.useNames {
+		return fault.NameOf(addr)
+	}
+	return addr.String()
 }
 
 // withKey adds the cluster's key file, if the cluster has one, to a command's arguments.
@@ -256,7 +277,7 @@ func (c *cluster) awaitEqual() *client.Status {
 	var s *client.Status
 	c.await("one leader and equal indexes", func() bool {
 		s = c.status()
-		if s == nil || s.Health == client.Unhealthy || len(s.Nodes) != len(c.nodes) {
+		if s == nil || s.Health == client.Unhealthy || len(s.Nodes) != c.size() {
 			return false
 		}
 		leaders := 0
@@ -281,6 +302,16 @@ func (c *cluster) awaitEqual() *client.Status {
 		}
 	}
 	return s
+}
+
+// size returns the number of nodes that should be running.
+func (c *cluster) size() (nodes int) {
+	for _, n := range c.nodes {
+		if !n.keptDown.Load() {
+			nodes++
+		}
+	}
+	return nodes
 }
 
 // leader returns the index of the leader, or -1 if no node claims to be the leader. It queries

@@ -3,14 +3,9 @@
 package chaos
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -30,6 +25,8 @@ type linkState struct {
 	reject  bool          // if the link is cut, close connections instead of stalling them
 	tcpOnly bool          // cut only TCP: UDP packets still pass, so gossip keeps working
 	lag     time.Duration // maximum random delay for each chunk of TCP data and each UDP packet
+	// dropsLarge makes the link lose every packet over packetBytesMax, as a tunnel with a wrong MTU does.
+	dropsLarge bool
 }
 
 // links is the simulated network between the nodes. Each node advertises the address of a proxy
@@ -66,7 +63,11 @@ type nodeProxy struct {
 type relay struct {
 	from, to           int
 	accepted, upstream net.Conn
-	closed             bool // guarded by links.mu
+
+	// These are guarded by links.mu.
+	closed  bool
+	bytes   int  // forwarded in either direction
+	stalled link // the direction in which the proxy has stopped forwarding; the zero link for none
 }
 
 func newLinks(g geography) *links {
@@ -127,6 +128,9 @@ func (l *links) set(s linkState, targets ...link) {
 			}
 		}
 	}
+	for r := range l.relays {
+		l.filterPackets(r)
+	}
 	l.changed.Broadcast()
 }
 
@@ -181,6 +185,7 @@ func (l *links) relay(proxy *nodeProxy, accepted net.Conn) {
 	l.mu.Lock()
 	there, back := l.states[link{from, proxy.node}], l.states[link{proxy.node, from}]
 	l.relays[r] = true
+	l.filterPackets(r)
 	if l.closed || there.cut && there.reject || back.cut && back.reject {
 		l.closeRelay(r)
 	}
@@ -199,7 +204,7 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	l.running.Go(func() { p.carry(src, segments) })
 	for s := range segments {
 		time.Sleep(time.Until(s.arrivalTime))
-		if !l.awaitOpen(r, k) {
+		if !l.awaitOpen(r, k, len(s.data)) {
 			// The connection is closed. Keep discarding its data, so that the goroutine that sends
 			// on the segments channel can finish.
 			continue
@@ -212,9 +217,9 @@ func (l *links) pump(r *relay, k link, src, dst net.Conn) {
 	}
 }
 
-// awaitOpen waits until link k lets data through. It returns false if the connection r is closed in
-// the meantime.
-func (l *links) awaitOpen(r *relay, k link) bool {
+// awaitOpen waits until link k lets the given number of bytes through. It returns false if the
+// connection r is closed in the meantime.
+func (l *links) awaitOpen(r *relay, k link, bytes int) bool {
 	l.mu.Lock()
 	lag := l.states[k].lag
 	l.mu.Unlock()
@@ -223,9 +228,10 @@ func (l *links) awaitOpen(r *relay, k link) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.states[k].cut && !r.closed {
+	for (l.states[k].cut || r.stalled == k) && !r.closed {
 		l.changed.Wait()
 	}
+	r.bytes += bytes
 	return !r.closed
 }
 
@@ -253,7 +259,7 @@ func (l *links) forwardPackets(proxy *nodeProxy) {
 		l.mu.Lock()
 		s := l.states[k]
 		l.mu.Unlock()
-		if s.cut && !s.tcpOnly {
+		if s.cut && !s.tcpOnly || s.dropsLarge && n > packetBytesMax {
 			continue
 		}
 		packet := append([]byte(nil), buf[:n]...)
@@ -265,45 +271,4 @@ func (l *links) forwardPackets(proxy *nodeProxy) {
 			send()
 		}
 	}
-}
-
-// socketOwner returns the index in pids of the process that owns the TCP connection between two
-// addresses, according to the kernel's socket tables. If none of those processes owns it, the
-// connection comes from a client, and the result is clientEndpoint.
-func socketOwner(from, to netip.AddrPort, pids []int) int {
-	inode := socketInode(from, to)
-	if inode == "" {
-		return clientEndpoint
-	}
-	for i, pid := range pids {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-		for _, file := range files {
-			if target, err := os.Readlink(file); err == nil && target == "socket:["+inode+"]" {
-				return i
-			}
-		}
-	}
-	return clientEndpoint
-}
-
-// socketInode looks up the inode of a connection's socket in /proc/net/tcp.
-func socketInode(from, to netip.AddrPort) string {
-	table, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
-		return ""
-	}
-	local, remote := procAddr(from), procAddr(to)
-	for _, line := range strings.Split(string(table), "\n") {
-		if w := strings.Fields(line); len(w) > 9 && w[1] == local && w[2] == remote {
-			return w[9]
-		}
-	}
-	return ""
-}
-
-// procAddr formats an IPv4 address as /proc/net/tcp does on a little-endian
-// host.
-func procAddr(a netip.AddrPort) string {
-	b := a.Addr().Unmap().As4()
-	return fmt.Sprintf("%02X%02X%02X%02X:%s", b[3], b[2], b[1], b[0], strings.ToUpper(fmt.Sprintf("%04s", strconv.FormatUint(uint64(a.Port()), 16))))
 }

@@ -293,8 +293,10 @@ func stringAt(v []any, i int) string {
 	return s
 }
 
-// addToLedger adds a unique id to the ledger object, which counts how many times each id was added.
-func (w *worker) addToLedger(i int) {
+func (w *worker) addToLedger(i int) { w.add(i) }
+
+// add adds a unique id to the ledger object, which counts how many times each id was added.
+func (w *worker) add(i int) ledgerAdd {
 	a := ledgerAdd{id: fmt.Sprintf("%s-%d", w.name, i)}
 	v, err := w.cl.Call(context.Background(), "ledger", "add", a.id)
 	if a.outcome = w.recordOutcome("ledger:add", err); a.outcome == succeeded {
@@ -306,6 +308,7 @@ func (w *worker) addToLedger(i int) {
 	w.load.mu.Lock()
 	w.load.adds = append(w.load.adds, a)
 	w.load.mu.Unlock()
+	return a
 }
 
 // acquireOrRelease performs the worker's i-th call on a random lock: an attempt to acquire it if i

@@ -116,6 +116,9 @@ func (m *nemesis) inject(s step, target int) (undo func(), ok bool) {
 	case "reset clients":
 		return func() {}, m.c.links.resetClients(target) > 0
 	}
+	if inject := longFaults[s.class].inject; inject != nil {
+		return inject(m, s, target), true
+	}
 	return m.injectNetworkFault(s, target), true
 }
 
@@ -219,33 +222,24 @@ func (m *nemesis) injectNetworkFault(s step, target int) (undo func()) {
 			targetSide[(target+i)%len(m.c.nodes)] = true
 		}
 	}
-	var affectedLinks []link
-	for from := range m.c.nodes {
-		for to := range m.c.nodes {
-			k, affected := link{from, to}, false
-			switch s.class {
-			case "cut one way":
-				affected = k == link{target, other}
-			case "cut both ways":
-				affected = k == link{target, other} || k == link{other, target}
-			case "isolate", "halves":
-				affected = targetSide[from] != targetSide[to]
-			case "deaf", "block tcp":
-				affected = from != target && to == target
-			case "lag":
-				affected = from != to && (from == target || to == target)
-			}
-			if affected {
-				affectedLinks = append(affectedLinks, k)
-			}
+	affected := func(k link) bool {
+		switch s.class {
+		case "cut one way":
+			return k == link{target, other}
+		case "cut both ways":
+			return k == link{target, other} || k == link{other, target}
+		case "isolate", "halves":
+			return targetSide[k.from] != targetSide[k.to]
+		case "deaf", "block tcp":
+			return k.to == target
 		}
+		return k.from == target || k.to == target
 	}
 	set := linkState{cut: true, reject: s.reject, tcpOnly: s.class == "block tcp"}
 	if s.class == "lag" {
 		set = linkState{lag: s.amount}
 	}
-	m.c.links.set(set, affectedLinks...)
-	return func() { m.c.links.set(linkState{}, affectedLinks...) }
+	return m.c.setLinks(set, affected)
 }
 
 // heal ends all faults. A node may still exit afterwards because of an earlier disk fault, in which

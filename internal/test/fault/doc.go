@@ -1,5 +1,5 @@
-// Package fault injects disk and wall clock faults into a real process. It is linked only
-// into binaries built with -tags chaos; see internal/test/chaos.
+// Package fault injects faults into a real process: of its disk, wall clock, resolver, output and
+// backup destination. It is linked only into binaries built with -tags chaos; see internal/test/chaos.
 //
 // A Disk can be slow, fill up, fail its syncs or lose power. It tracks unsynced writes, and
 // when a sync fails or power is lost, each one is kept, discarded or torn at a sector

@@ -160,18 +160,19 @@ func TestFull(t *testing.T) {
 }
 
 func TestObey(t *testing.T) {
-	d, c := NewDisk(persist.OSFS(), 1), new(Clock)
-	if err := Obey(strings.NewReader("disk slow 1 2\nclock 3600000\n"), d, c); err != nil {
+	f := &Faults{Disk: NewDisk(persist.OSFS(), 1)}
+	d, c := f.Disk, &f.Clock
+	if err := f.Obey(strings.NewReader("disk slow 1 2\nclock 3600000\n")); err != nil {
 		t.Fatal(err)
 	}
 	if ahead := time.Until(c.Now()); ahead < 59*time.Minute || d.min != time.Millisecond || d.max != 2*time.Millisecond {
 		t.Errorf("clock %v ahead, syncs %v to %v slower", ahead, d.min, d.max)
 	}
-	if err := Obey(strings.NewReader("disk fail\ndisk ok\ndisk full\nclock -5\n"), d, c); err != nil || d.failing || !d.full || d.min != 0 || c.offset.Load() != int64(-5*time.Millisecond) {
+	if err := f.Obey(strings.NewReader("disk fail\ndisk ok\ndisk full\nclock -5\n")); err != nil || d.failing || !d.full || d.min != 0 || c.offset.Load() != int64(-5*time.Millisecond) {
 		t.Errorf("%v; failing %v, full %v", err, d.failing, d.full)
 	}
 	for _, line := range []string{"disk", "disk slow 2 1", "disk slow 1", "clock", "clock 1 2", "power 1", ""} {
-		if err := Obey(strings.NewReader(line+"\n"), d, c); !errors.Is(err, ErrCommand) {
+		if err := f.Obey(strings.NewReader(line + "\n")); !errors.Is(err, ErrCommand) {
 			t.Errorf("%q: %v, want ErrCommand", line, err)
 		}
 	}

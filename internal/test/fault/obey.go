@@ -14,6 +14,15 @@ const ExitCode = 86
 
 var ErrCommand = errors.New("not a fault command")
 
+// Faults holds the parts of a process that fail on command.
+type Faults struct {
+	Disk     *Disk
+	Clock    Clock
+	Resolver Resolver
+	Print    Gate // for the output of scripts
+	Backups  Gate // for each access to the backup destination
+}
+
 // Obey executes fault commands from r, one per line, until EOF:
 //
 //	disk ok             clear all disk faults
@@ -22,17 +31,23 @@ var ErrCommand = errors.New("not a fault command")
 //	disk full           fail with ENOSPC when a file would grow
 //	clock MS            set the wall clock MS milliseconds ahead
 //	power               lose unsynced writes and exit
-func Obey(r io.Reader, d *Disk, c *Clock) error {
+//	resolver slow MS    answer each name lookup after MS milliseconds
+//	resolver hang       answer no lookup
+//	print hang          block the output of scripts
+//	backups hang        block each access to the backup destination
+//	resolver ok, print ok, backups ok
+func (f *Faults) Obey(r io.Reader) error {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
-		if err := obey(lines.Text(), d, c); err != nil {
+		if err := f.obey(lines.Text()); err != nil {
 			return err
 		}
 	}
 	return lines.Err()
 }
 
-func obey(line string, d *Disk, c *Clock) error {
+func (f *Faults) obey(line string) error {
+	d := f.Disk
 	var low, high int64
 	has := func(format string, numbers ...any) bool {
 		_, err := fmt.Sscanf(line+"\n", format+"\n", numbers...)
@@ -48,7 +63,17 @@ func obey(line string, d *Disk, c *Clock) error {
 	case line == "disk full":
 		d.Fill()
 	case has("clock %d", &low):
-		c.Set(time.Duration(low) * time.Millisecond)
+		f.Clock.Set(time.Duration(low) * time.Millisecond)
+	case has("resolver slow %d", &low):
+		f.Resolver.Delay(time.Duration(low) * time.Millisecond)
+	case line == "resolver hang":
+		f.Resolver.Delay(Forever)
+	case line == "resolver ok":
+		f.Resolver.Delay(0)
+	case line == "print hang", line == "print ok":
+		f.Print.Shut(line == "print hang")
+	case line == "backups hang", line == "backups ok":
+		f.Backups.Shut(line == "backups hang")
 	case line == "power":
 		d.PowerCut(func() { os.Exit(ExitCode) })
 	default:

@@ -9,6 +9,7 @@ end
 
 --- Notes an id. Returns the number of all notes, and how often this id was noted.
 function Ledger.replicated:add(id)
+  print("add", id)
   self.total = self.total + 1
   self.times[id] = (self.times[id] or 0) + 1
   return self.total, self.times[id]
