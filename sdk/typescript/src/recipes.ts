@@ -400,7 +400,8 @@ export async function consumeQueue<T>(
         await settle("fail", delay);
       }
     }
-    await (failing ? settle("fail", delay) : settle("ack"));
+    // After a loss, work may have stopped early.
+    await (failing || lost.signal.aborted ? settle("fail", delay) : settle("ack"));
   }
 }
 
