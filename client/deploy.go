@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -30,10 +31,9 @@ func (c *Client) DeployOver(ctx context.Context, read, scripts []Script) (report
 		return c.Deploy(ctx, scripts)
 	}
 	report, index, err = c.report(c.Exec(ctx, wire.OpDeploy, c.cfg.Mode, command.AppendReplace(nil, read, scripts)))
-	if CodeOf(err) == CodeBadArgument { // a conflict shares its code with an invalid script
-		if conflict := c.checkUnchanged(ctx, read); errors.Is(conflict, ErrConflict) {
-			return nil, index, conflict
-		}
+	// A conflict shares its code with an invalid script.
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == CodeBadArgument && strings.HasSuffix(e.Message, command.Conflict) {
+		return nil, index, &Error{Code: CodeBadArgument, Message: e.Message, Cause: ErrConflict}
 	}
 	return report, index, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,19 +18,24 @@ import (
 type hookedConn struct {
 	net.Conn
 	beforeSend func()
+	cut        *atomic.Bool // set once that request has been sent; every later write then fails
 }
 
 func (c hookedConn) Write(b []byte) (int, error) {
+	if c.cut.Load() {
+		return 0, net.ErrClosed
+	}
 	if bytes.Contains(b, []byte("overtaken")) {
 		c.beforeSend()
+		c.cut.Store(true)
 	}
 	return c.Conn.Write(b)
 }
 
 // DeployOver first checks that the deployed scripts are the expected ones, and then deploys. If
-// another client deploys between those two steps, DeployOver must fail with ErrConflict. An invalid
-// script fails with the same code as a conflict (bad_argument), but its error must not match
-// ErrConflict.
+// another client deploys between those two steps, DeployOver must fail with ErrConflict, even if the
+// cluster is unreachable afterwards. An invalid script fails with the same code as a conflict
+// (bad_argument), but its error must not match ErrConflict.
 func TestDeployOverDetectsLateConflict(t *testing.T) {
 	c, stop := connect()
 	defer stop()
@@ -43,9 +49,10 @@ func TestDeployOverDetectsLateConflict(t *testing.T) {
 		_, _, err := c.Deploy(t.Context(), script(`object "a" -- second`))
 		check(err)
 	})
+	cut := new(atomic.Bool)
 	slow, err := client.Dial(t.Context(), client.Config{Addrs: []string{status.Addr}, Timeout: time.Minute, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-		return hookedConn{conn, overtake}, err
+		return hookedConn{conn, overtake, cut}, err
 	}})
 	check(err)
 	defer slow.Close()
