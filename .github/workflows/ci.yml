@@ -24,6 +24,9 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory '*'
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
