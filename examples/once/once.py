@@ -3,7 +3,7 @@ import signal
 import subprocess
 import sys
 
-from syncsh import Cluster, Lock, SyncshError
+from objects import Cluster, Lock, SyncshError
 
 try:
     with Lock(Cluster()).hold(sys.argv[1], ttl=15, wait=0) as held:

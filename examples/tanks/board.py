@@ -2,7 +2,7 @@
 
 import time
 
-from syncsh import Cluster
+from objects import Cluster
 
 with Cluster() as cluster, cluster.mirror("tanks") as tanks:
     print("waiting for the event", flush=True)

@@ -10,7 +10,7 @@ import sys
 import time
 from pathlib import Path
 
-from syncsh import LocalNode, Tanks
+from objects import LocalNode, Tanks
 
 region, peers = sys.argv[1], os.environ["SYNCSH_CONNECT"].split(",")
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # leaves the with block, which stops the node

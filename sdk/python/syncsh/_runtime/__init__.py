@@ -7,8 +7,10 @@ So a top-level name starts with an underscore unless internal/generate/python.go
 reserved or public, and a capitalized built-in may be used only if that file reserves it.
 
 Read process.py and threads.py first: their rules for forks and interruptions hold everywhere.
-A call goes from cluster.py to sender.py, then through dispatcher.py unless its caller is alone,
-to lane.py, which retries it at the pace of pace.py, and link.py, which speaks HTTP. A mirror (mirror.py) or a live
-query (live.py) has, in each process, a copy (copy.py) that a stream (stream.py) keeps up to date.
-The streams of a client share one connection (shared.py).
+
+A call (call.py) goes from cluster.py to sender.py. Unless its caller is alone, it then waits in order.py until
+dispatcher.py puts it into a batch. lane.py retries that at the pace of pace.py, and link.py speaks HTTP.
+
+A mirror (mirror.py) or a live query (live.py) has, in each process, a copy (copy.py) that a stream (stream.py) keeps up
+to date. The streams of a client share one connection (shared.py).
 """
