@@ -90,7 +90,9 @@ func (e *eventWriter) write(pieces ...[]byte) error {
 func (e *eventWriter) begin() error {
 	h := e.w.Header()
 	h.Set("Content-Type", "text/event-stream")
-	h.Set("X-Accel-Buffering", "no") // stop nginx from buffering the response
+	// A proxy would hold messages back to compress them, and nginx to buffer them.
+	h.Set("Cache-Control", "no-store, no-transform")
+	h.Set("X-Accel-Buffering", "no")
 	h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", e.heartbeat.Seconds()))
 	_ = e.control.SetReadDeadline(time.Time{}) // clear the deadline for the unused request body
 	if e.begun = true; e.head {

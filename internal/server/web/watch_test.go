@@ -445,3 +445,16 @@ function R:migrate(_, cursor) self.eur = plan.eur; assert(plan.eur or not cursor
 		}
 	})
 }
+
+// A proxy that compresses text, as Next.js does, leaves every kind of stream alone.
+func TestStreamsForbidCompression(t *testing.T) {
+	forBothServers(t, func(t *testing.T, s *site, ctx context.Context) {
+		for _, path := range []string{"stream", "watch/kv", "watch?topic=*", "mirror/kv", "live/counter/get"} {
+			response := s.request(ctx, "GET /v1/"+path, "")
+			response.Body.Close()
+			if got, want := response.Header.Get("Cache-Control"), "no-store, no-transform"; got != want {
+				t.Errorf("%s: got Cache-Control %q, want %q", path, got, want)
+			}
+		}
+	})
+}
