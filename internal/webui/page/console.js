@@ -245,7 +245,8 @@ function showStatus() {
   tab.title = recent ? "Calls have failed in the last minute" : "";
   showTable("failures", ["when", "call", "for", "node", "error"], errors.map(e =>
     [duration(e.seconds_ago) + " ago", callName(e), {text: e.as || "", style: "wrap"}, e.node, {text: e.code + (e.message ? ": " + e.message : ""), style: "wrap error"}]));
-  setText("failures-note", withheld || (errors.length ? "" : none));
+  const retried = cluster.retried && "Attempts that clients retry, as after no_leader, are left out: " + cluster.retried + ". 'syncsh top' lists them.";
+  setText("failures-note", withheld || retried || (errors.length ? "" : none));
   setText("cluster-id", "Nodes" + (cluster.cluster ? " of cluster " + cluster.cluster.slice(0, 8) : ""));
   showTable("nodes", ["node", "role", "address", "term", "applied", "lag", "calls/s", "trouble"], (cluster.nodes || []).map(n => n.alive
     ? [n.name, n.role, n.addr, String(n.term), number(n.applied), number(n.lag), n.counts ? n.calls_per_second.toFixed(0) : "", {text: n.trouble || "", style: "error"}]

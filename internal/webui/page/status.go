@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/top"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 const (
@@ -29,6 +29,7 @@ type status struct {
 	Nodes   []top.Node   `json:"nodes"`
 	Calls   []top.Method `json:"calls"`
 	Errors  []top.Sample `json:"errors"`
+	Retried int          `json:"retried"` // the failed attempts that Errors leaves out
 	// Withheld says why there are no call statistics and errors, if the user may not see them.
 	Withheld string `json:"withheld,omitempty"`
 }
@@ -99,12 +100,24 @@ func (s status) unreachable(err error) status {
 }
 
 func statusOf(v *top.View, why string) status {
-	s := status{Cluster: v.Cluster, Healthy: v.Healthy, Health: health(v, why), Nodes: v.Nodes, Calls: v.Calls[:min(len(v.Calls), callsMax)], Errors: slices.Clone(v.Failed)}
-	for i := range s.Errors {
-		s.Errors[i].Acting = tty.Harmless(s.Errors[i].Acting)
-		s.Errors[i].Message = tty.Harmless(s.Errors[i].Message)
+	s := status{Cluster: v.Cluster, Healthy: v.Healthy, Health: health(v, why), Nodes: v.Nodes, Calls: v.Calls[:min(len(v.Calls), callsMax)]}
+	for _, failure := range v.Failed {
+		if isRetried(failure) {
+			s.Retried++
+			continue
+		}
+		failure.Acting = tty.Harmless(failure.Acting)
+		failure.Message = tty.Harmless(failure.Message)
+		s.Errors = append(s.Errors, failure)
 	}
 	return s
+}
+
+// isRetried reports whether clients retry after a failed attempt. Its node can't know whether the call
+// has then succeeded.
+func isRetried(failure top.Sample) bool {
+	code, _ := command.ParseCode(failure.Code)
+	return code.Retry() != command.Never || code == command.CodeSession
 }
 
 func health(v *top.View, why string) string {
