@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -31,6 +32,15 @@ type reloader struct {
 
 	deployed []command.Script // the files' contents at the last successful reload
 	saved    map[string]int64 // their modification times then, by script name
+}
+
+// Redeploy redeploys the scripts in the given files and directories when they are saved, until ctx is
+// done. It reads no input.
+func Redeploy(ctx context.Context, node Node, paths []string) {
+	s := shell.New(shell.Config{Cluster: node, Out: tty.Stdout, Err: tty.Stderr})
+	defer s.Close()
+	r := &reloader{console: NewConsole(s, node, "stdin", nil), paths: paths}
+	r.run(ctx)
 }
 
 func (r *reloader) add(file string) {

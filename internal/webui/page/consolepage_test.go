@@ -268,7 +268,7 @@ end`, 1))
 func TestConsoleLosesNodes(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
-	d := must(repl.StartDev(t.Context(), 3, "test"))
+	d := must(repl.StartDev(t.Context(), 3, "", "test"))
 	defer d.Close()
 	deployScript(t, d.Client, "shop.lua", shopSource)
 	c := NewConsole(d.Client)

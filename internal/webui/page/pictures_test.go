@@ -112,7 +112,7 @@ func TestConsolePicture(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make screenshots takes it")
 	}
-	d := must(repl.StartDev(t.Context(), 3, "test"))
+	d := must(repl.StartDev(t.Context(), 3, "", "test"))
 	defer d.Close()
 	must(deploy.Run(t.Context(), d.Client, scripts.Default()))
 	deployScript(t, d.Client, "shop.lua", shopSource)
