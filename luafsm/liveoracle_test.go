@@ -216,6 +216,7 @@ func (h *liveHistory) step(step int) {
 		h.clock += 700
 		h.m.SetQueryClock(h.clock)
 	}
+	h.m.Compact(step%4*100, 0)
 	// Make the live queries fall behind in two ways. If hasVersion is false, they are notified of
 	// the changes but get no version of the state to run on. If runAll is false, only a few of the
 	// waiting queries get to run in this step.

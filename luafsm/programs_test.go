@@ -132,8 +132,8 @@ func (r *programRunner) restore() error {
 }
 
 // doNodeLocalWork does work that happens on only some nodes of a cluster. It dry-runs the entry's
-// commands, as a leader does, and runs an extra query. This work must not change the state machine,
-// or replicas would diverge.
+// commands, as a leader does, compacts the state and runs an extra query. This work must not change
+// the state machine, or replicas would diverge.
 func (r *programRunner) doNodeLocalWork(e raft.Entry, query []byte) error {
 	charged := r.m.Charged()
 	before := describeMachine(r.m)
@@ -147,8 +147,13 @@ func (r *programRunner) doNodeLocalWork(e raft.Entry, query []byte) error {
 			}
 		}
 	}
+	if e.Index%2 == 0 {
+		moveEverything(r.m)
+	} else {
+		r.m.Compact(100, 0) // leaves a compaction unfinished
+	}
 	if after := describeMachine(r.m); after != before {
-		return fmt.Errorf("a dry run leaves %s, before it was %s", after, before)
+		return fmt.Errorf("a dry run and a compaction leave %s, before it was %s", after, before)
 	}
 	now := r.m.Charged()
 	r.priorCharges.Steps -= now.Steps - charged.Steps

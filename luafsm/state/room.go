@@ -63,6 +63,11 @@ func (c *content) vals() []word {
 	return (*[1 << 8]word)(unsafe.Pointer(&c.first))[:c.used:c.room]
 }
 
+// allocation returns the address and size of c and its values.
+func (c *content) allocation() (unsafe.Pointer, int) {
+	return unsafe.Pointer(c), int(unsafe.Offsetof(c.first) + uintptr(c.room)*unsafe.Sizeof(c.first))
+}
+
 // fill sets the values of a new content, which must have room for them.
 func (c *content) fill(vals []word) {
 	c.used = uint8(len(vals))

@@ -29,3 +29,8 @@ func unpackText(p unsafe.Pointer, n textLen) string {
 	}
 	return unsafe.String((*byte)(p), n)
 }
+
+// sameText reports whether a and b are the same bytes in memory.
+func sameText(a, b string) bool {
+	return len(a) == len(b) && (a == "" || unsafe.StringData(a) == unsafe.StringData(b))
+}

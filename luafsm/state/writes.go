@@ -9,15 +9,15 @@ const writesMax = 1 << 15
 // is empty.
 type Writes struct {
 	// All reports that anything may have changed.
-	All   bool
-	slots []slot // a slot with noKey stands for the whole table
+	All    bool
+	points []point
 }
 
 // Fact adds a change of a fact; see Version.Depend.
-func (w *Writes) Fact(fact string) { w.add(nil, stringKey(fact)) }
+func (w *Writes) Fact(fact string) { w.add(facts, stringKey(fact)) }
 
-func (w *Writes) add(t *Table, k key) {
-	if len(w.slots) == writesMax {
+func (w *Writes) add(t tableID, k key) {
+	if len(w.points) == writesMax {
 		*w = Writes{All: true}
 	}
 	if w.All {
@@ -26,7 +26,7 @@ func (w *Writes) add(t *Table, k key) {
 	if len(k.s) > recordedKeyBytesMax {
 		k.s = strings.Clone(k.recorded().s) // a substring would keep the whole key alive
 	}
-	w.slots = append(w.slots, slot{t, k})
+	w.points = append(w.points, point{t, k})
 }
 
 // Record adds the writes of all later commits to w; nil stops that. Only the writer may
@@ -48,9 +48,9 @@ func (s *Store) record() {
 		case e.t == objects: // queries find objects by name, without reading this table
 			w.Fact(e.key.s)
 		case e.op == opSet:
-			w.add(e.t, e.key)
+			w.add(e.t.id, e.key)
 		default: // Insert and Remove shift the sequence
-			w.add(e.t, noKey)
+			w.add(e.t.id, noKey)
 		}
 	}
 }
