@@ -37,25 +37,16 @@ func TestHeadroomShrinksAsTheHeapGrows(t *testing.T) {
 	}
 }
 
-// Memory is returned once the work has ended, and only once.
-func TestMemoryIsReturnedWhenQuiet(t *testing.T) {
+// The garbage from before a pause is collected, so that the paused work can reuse its memory.
+func TestPauseBeginsWithACollection(t *testing.T) {
 	const garbage = 64 << 20
 	c := newCollector(t, math.MaxInt64)
-	c.floor = heapFloor
-	resume := c.Pause()
-	began, before := metric(allocatedBytes), metric(collections)
-	for range garbage >> 20 {
-		allocated = append(allocated[:0], make([]byte, 1<<20))
-	}
-	c.releaseIfQuiet(metric(allocatedBytes))
-	resume()
-	ended := c.releaseIfQuiet(began)
-	if n := metric(collections) - before; n != 0 {
-		t.Fatalf("%d collections during the pause and the work", n)
-	}
-	c.releaseIfQuiet(c.releaseIfQuiet(ended))
-	if n, kept := metric(collections)-before, metric(heapBytes)+metric(freeBytes); n != 1 || kept > garbage/4 {
-		t.Errorf("%d bytes are kept after %d collections", kept, n)
+	allocated = [][]byte{make([]byte, garbage)}
+	runtime.GC()
+	allocated = nil
+	c.Pause()
+	if n := metric(heapBytes); n > garbage/2 {
+		t.Errorf("the heap has %d bytes at the start of the pause", n)
 	}
 }
 

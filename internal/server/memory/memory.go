@@ -49,10 +49,23 @@ func SetLimit() {
 	if decommit() {
 		mappable = 0 // the limit counts only memory that is in use
 	}
-	if n := Available(); n > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(runtimeLimit(n, mappable))
+	available := Available()
+	if available == 0 {
+		return
+	}
+	limit = runtimeLimit(available, mappable)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
+	} else if given := debug.SetMemoryLimit(-1); given < available {
+		limit = max(limit, given)
 	}
 }
+
+var limit int64
+
+// Limit returns how much memory the runtime can safely use, as found by SetLimit, or 0 if that is
+// unknown. GOMEMLIMIT can raise it within the available memory. A lower one is only a preference.
+func Limit() int64 { return limit }
 
 // runtimeLimit returns the runtime's share of the available memory. mappable is the limit
 // set by rlimits, or 0 if there is none.

@@ -1,0 +1,194 @@
+// Package heap watches the Go heap of a node's process. It decides when to compact the state and when to
+// return memory to the operating system, and reports how close the process is to its limit.
+//
+// Every action needs a cause that the action removes, so an idle process comes to rest.
+package heap
+
+import (
+	"context"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	checkEvery = 100 * time.Millisecond
+
+	// An action must promise worthwhileMin bytes, and its share of the live heap. However,
+	// 1/limitShare of the limit is always enough.
+	worthwhileMin = 32 << 20
+	limitShare    = 16
+	// Returning memory costs a collection, so at least 1/releaseShare of the live heap must be unused.
+	releaseShare = 8
+	// A compaction walks the state twice, so at least 1/compactShare of the live heap must be wasted.
+	compactShare = 4
+
+	// A process is quiet if, at the rate of the last quietInterval, it would take quietIntervals of them to
+	// allocate what is worth returning. A steady load thus causes at most one release a minute.
+	quietInterval  = 3 * time.Second
+	quietIntervals = 20
+
+	// restMax is the longest pause after a compaction that has gained nothing.
+	restMax = time.Minute
+
+	// Memory is Tight from tightPercent of the limit. It is Low from the limit, until it has fallen
+	// to recoveredPercent.
+	tightPercent     = 75
+	recoveredPercent = 90
+)
+
+// Pressure says how much of its limit a process needs, even after a collection.
+type Pressure int32
+
+const (
+	Normal Pressure = iota
+	// Tight means that a compaction must not fall behind the calls.
+	Tight
+	// Low means that the garbage collector can't keep the process within its limit. The operating system's
+	// limit is not far above.
+	Low
+)
+
+// State is what a Monitor compacts.
+type State interface {
+	// Size returns the size of the state, as counted for the quota.
+	Size() int64
+	// Compact compacts the state if that could free the given number of bytes, and reports whether
+	// anything has moved. It returns once the originals are garbage, or ctx is done.
+	Compact(ctx context.Context, worthwhile int64) (moved bool)
+}
+
+// A Monitor watches the heap for one node.
+type Monitor struct {
+	limit   int64 // 0 if unknown
+	read    func() sample
+	release func() // collects the garbage and returns free memory; nil if the node does not own the process
+	low     atomic.Bool
+
+	// The other fields belong to Run.
+	state     State
+	peak      int64         // the state's greatest size since the last release
+	stuckFree int64         // free memory that the last release could not return
+	stuckGaps int64         // gaps that the last compaction could not close
+	rest      time.Duration // the pause after the last compaction; it doubles while they gain nothing
+	restUntil time.Time
+}
+
+// NewOwner returns the Monitor for a node that owns its process, whose runtime should use at most limit
+// bytes. A limit of 0 means that it is unknown.
+func NewOwner(limit int64) *Monitor {
+	return &Monitor{limit: limit, read: read, release: debug.FreeOSMemory}
+}
+
+// NewGuest returns the Monitor for a node inside an application. It compacts the state, but starts no
+// collection and reports no pressure.
+func NewGuest() *Monitor { return &Monitor{read: read} }
+
+// Pressure measures the current pressure. It also returns the bytes that the process needs, and its limit.
+// Any goroutine may call it.
+func (m *Monitor) Pressure() (p Pressure, needed, limit int64) {
+	if m.limit == 0 {
+		return Normal, 0, 0
+	}
+	needed = m.read().needed()
+	switch {
+	case needed > m.limit, m.low.Load() && needed > m.limit/100*recoveredPercent:
+		p = Low
+	case needed > m.limit/100*tightPercent:
+		p = Tight
+	}
+	m.low.Store(p == Low)
+	return p, needed, m.limit
+}
+
+// Run watches the heap until ctx is done.
+func (m *Monitor) Run(ctx context.Context, state State) {
+	m.state = state
+	since, allocated := time.Now(), m.read().allocated
+	for sleep(ctx, checkEvery) {
+		s := m.read()
+		m.peak = max(m.peak, state.Size())
+		m.stuckFree = min(m.stuckFree, s.free)
+		m.stuckGaps = min(m.stuckGaps, s.gaps)
+		quiet := false
+		if time.Since(since) >= quietInterval {
+			quiet = s.allocated-allocated < m.worthwhile(s, releaseShare)/quietIntervals
+			since, allocated = time.Now(), s.allocated
+		}
+		if quiet && m.release != nil && m.releasable(s) > m.worthwhile(s, releaseShare) {
+			s = m.collect(ctx)
+		}
+		m.compactIfDue(ctx, s, quiet)
+	}
+}
+
+// worthwhile returns the bytes that an action with the given share of the live heap must promise.
+func (m *Monitor) worthwhile(s sample, share int64) int64 {
+	bytes := max(s.live/share, worthwhileMin)
+	if m.limit > 0 {
+		return min(bytes, m.limit/limitShare)
+	}
+	return bytes
+}
+
+// releasable estimates the memory that a collection would make available. The runtime by itself keeps its
+// headroom forever, and a deletion may allocate too little to start a collection.
+func (m *Monitor) releasable(s sample) int64 {
+	garbage, deleted := s.objects-s.live, m.peak-m.state.Size()
+	return garbage + deleted + s.free - m.stuckFree
+}
+
+// collect returns a sample from after a whole collection. A guest has to wait for that.
+func (m *Monitor) collect(ctx context.Context) sample {
+	m.peak = m.state.Size()
+	if m.release != nil {
+		m.release()
+	} else {
+		ended := m.read().collections + 2 // the first may have begun already
+		for m.read().collections < ended && sleep(ctx, checkEvery) {
+		}
+	}
+	s := m.read()
+	m.stuckFree = s.free // a host whose pages are larger than the runtime's takes back only whole ones
+	return s
+}
+
+// compactIfDue compacts the state if the heap has enough gaps that no earlier compaction has failed to close.
+func (m *Monitor) compactIfDue(ctx context.Context, before sample, quiet bool) {
+	wasted := before.gaps - m.stuckGaps
+	if !quiet { // the load would grow the heap to its goal again
+		wasted = min(wasted, before.spans()-before.goal)
+	}
+	worthwhile, began := m.worthwhile(before, compactShare), time.Now()
+	if wasted <= worthwhile || began.Before(m.restUntil) {
+		return
+	}
+	moved := m.state.Compact(ctx, worthwhile)
+	if ctx.Err() != nil {
+		return
+	}
+	took, after := time.Since(began), before
+	if moved {
+		after = m.collect(ctx)
+	}
+	if before.spans()-after.spans() > worthwhile/2 {
+		m.stuckGaps = 0
+		m.rest = 0
+		return
+	}
+	if quiet || !moved { // otherwise the load may have opened as many gaps as were closed
+		m.stuckGaps = after.gaps
+	}
+	m.rest = min(max(2*m.rest, took), restMax)
+	m.restUntil = time.Now().Add(m.rest)
+}
+
+// sleep waits for d, and reports false if ctx was done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

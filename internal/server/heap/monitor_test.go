@@ -1,0 +1,161 @@
+package heap
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const mib = 1 << 20
+
+// A fakeProcess is a heap and the state in it, in virtual time.
+type fakeProcess struct {
+	mu sync.Mutex
+	sample
+	size int64
+	// dead is counted as live until the next collection, which turns it into gaps.
+	dead int64
+	// kept is the free memory that the host does not take back.
+	kept int64
+	// closable is the part of the gaps that a compaction can close. If futile is set, a compaction moves
+	// objects even if there is none.
+	closable int64
+	futile   bool
+	busy     bool // allocates a MiB between any two samples
+
+	releases, compactions int
+}
+
+func (p *fakeProcess) do(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f()
+}
+
+func (p *fakeProcess) read() (s sample) {
+	p.do(func() {
+		if p.busy {
+			p.allocated += mib
+		}
+		s = p.sample
+	})
+	return s
+}
+
+func (p *fakeProcess) release() {
+	p.do(func() {
+		p.releases++
+		p.collections++
+		p.live -= p.dead
+		p.gaps += p.dead
+		p.closable += p.dead
+		p.dead = 0
+		p.objects = p.live
+		p.free = min(p.free, p.kept)
+	})
+}
+
+func (p *fakeProcess) Size() (size int64) {
+	p.do(func() { size = p.size })
+	return size
+}
+
+func (p *fakeProcess) Compact(_ context.Context, worthwhile int64) (moved bool) {
+	time.Sleep(time.Second)
+	p.do(func() {
+		p.compactions++
+		moved = p.futile
+		if p.closable >= worthwhile {
+			p.gaps -= p.closable
+			p.closable = 0
+			moved = true
+		}
+	})
+	return moved
+}
+
+// In each situation, a monitor acts as often as it must, and then comes to rest.
+func TestMonitorComesToRest(t *testing.T) {
+	for _, c := range []struct {
+		name                  string
+		guest                 bool
+		start                 func(*fakeProcess)
+		releases, compactions int
+	}{
+		{"a tidy heap", false, func(*fakeProcess) {}, 0, 0},
+		{"headroom", false, func(p *fakeProcess) { p.free = 100 * mib }, 1, 0},
+		{"garbage", false, func(p *fakeProcess) { p.objects += 100 * mib }, 1, 0},
+		{"headroom on a host with large pages", false, func(p *fakeProcess) { p.free, p.kept = 100*mib, 90*mib }, 1, 0},
+		{"headroom under load", false, func(p *fakeProcess) { p.free, p.busy = 100*mib, true }, 0, 0},
+		{"headroom of an application", true, func(p *fakeProcess) { p.free = 100 * mib }, 0, 0},
+		{"a deletion", false, func(p *fakeProcess) { p.size, p.dead = 20*mib, 180*mib }, 2, 1},
+		{"gaps that are not the state's", false, func(p *fakeProcess) { p.gaps = 100 * mib }, 0, 1},
+		{"gaps that moving does not close", false, func(p *fakeProcess) { p.gaps, p.futile = 100*mib, true }, 1, 1},
+		{"gaps that the load will fill", false, func(p *fakeProcess) { p.gaps, p.closable, p.busy = 60*mib, 60*mib, true }, 0, 0},
+		{"more gaps than the load will fill", false, func(p *fakeProcess) { p.gaps, p.closable, p.busy = 200*mib, 200*mib, true }, 1, 1},
+		// The pauses are 1, 2, 4, 8, 16 and 32 s, and then a minute.
+		{"gaps under load that moving does not close", false, func(p *fakeProcess) { p.gaps, p.futile, p.busy = 200*mib, true, true }, 15, 15},
+		{"gaps in an application", true, func(p *fakeProcess) { p.gaps, p.closable = 100*mib, 100*mib }, 0, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &fakeProcess{sample: sample{live: 200 * mib, objects: 200 * mib, goal: 260 * mib}, size: 200 * mib}
+			m := &Monitor{read: p.read, release: p.release}
+			if c.guest {
+				m.release = nil
+			}
+			go m.Run(t.Context(), p)
+			time.Sleep(time.Second)
+			p.do(func() { c.start(p) })
+			time.Sleep(10 * time.Minute)
+			p.do(func() {
+				if p.releases != c.releases || p.compactions != c.compactions {
+					t.Errorf("%s: got %d releases and %d compactions, want %d and %d", c.name, p.releases, p.compactions, c.releases, c.compactions)
+				}
+			})
+		})
+	}
+}
+
+// Garbage and free spans cause no pressure. Memory that has been low stays so until a tenth is free again.
+func TestPressure(t *testing.T) {
+	p := &fakeProcess{sample: sample{objects: 2000 * mib, free: 500 * mib, gaps: 150 * mib, other: 50 * mib}}
+	m := &Monitor{limit: 1000 * mib, read: p.read}
+	for _, c := range []struct {
+		live int64
+		want Pressure
+	}{{500, Normal}, {600, Tight}, {790, Tight}, {810, Low}, {710, Low}, {690, Tight}, {790, Tight}} {
+		p.live = c.live * mib
+		if got, _, _ := m.Pressure(); got != c.want {
+			t.Errorf("with %d MiB of live objects: got the pressure %d, want %d", c.live, got, c.want)
+		}
+	}
+}
+
+// Objects that survive among garbage show as wasted memory, which the process needs.
+func TestSampleShowsGaps(t *testing.T) {
+	const count, size = 32 << 10, 1024
+	debug.FreeOSMemory()
+	before := read()
+	objects := make([]*[size]byte, count)
+	for i := range objects {
+		objects[i] = new([size]byte)
+	}
+	for i := range objects {
+		if i%4 > 0 {
+			objects[i] = nil
+		}
+	}
+	debug.FreeOSMemory()
+	near := func(got, want int64) bool { return got > want*9/10 && got < want*12/10 }
+	if got := Wasted() - before.gaps; !near(got, count*size*3/4) {
+		t.Errorf("%d more bytes are wasted, want about %d", got, count*size*3/4)
+	}
+	if got := read().needed() - before.needed(); !near(got, count*size) {
+		t.Errorf("%d more bytes are needed, want about %d", got, count*size)
+	}
+	runtime.KeepAlive(objects)
+}
