@@ -30,7 +30,7 @@ type limits struct {
 
 	autopilot, voters, deadAfter int // see Autopilot
 
-	stateBytes, derivedQuota, defaultQuota int64 // see quota.go
+	stateBytes, derivedQuota, defaultQuota, heldQuota int64 // see quota.go
 }
 
 // A setting describes one field of limits.

@@ -156,6 +156,8 @@ const (
 	// A strict object rejects @private on a local method. A script keeps this quirk until it
 	// changes: see code.rules.
 	quirkPrivateLocalRejected quirk = 6
+	// The setting command.HeldQuota does not exist.
+	quirkNoHeldQuota quirk = 6
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -17,6 +17,10 @@ import (
 //
 // The quota is the state_bytes setting or, if that is 0, a default that the leader derives
 // from the voters' memory and proposes as command.DerivedQuota.
+//
+// While a voter is low on memory, the leader also holds the state at its size (command.HeldQuota).
+// That acts on calls like a full quota. Lowering the quota itself would not do: state_bytes overrides
+// the default, and the limits that derive from it would evict sessions and events.
 
 const (
 	settingQuota = "state_bytes"
@@ -41,18 +45,30 @@ type Usage struct {
 	// Oversized reports that the default quota was raised above Derived to fit data that
 	// has since been deleted. Proposing Derived again would then lower the default.
 	Oversized bool
+	Held      bool // the state may not grow, because a voter is low on memory
 }
 
 // Usage returns the current quota usage.
 func (m *Machine) Usage() Usage {
 	l, used := m.limits, m.used()
-	return Usage{Bytes: used, Quota: l.quota(), Derived: l.derivedQuota, Oversized: l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota}
+	return Usage{
+		Bytes: used, Quota: l.quota(), Derived: l.derivedQuota, Held: l.heldQuota > 0,
+		Oversized: l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota,
+	}
 }
 
 func (m *Machine) used() int64 { return m.sizeOf(countedSections...) }
 
 // quota returns the quota in effect, or 0 if there is none.
 func (l *limits) quota() int64 { return cmp.Or(l.stateBytes, l.defaultQuota) }
+
+// growthLimit returns the usage up to which calls may grow the state, or 0 if there is no limit.
+func (l *limits) growthLimit() int64 {
+	if quota := l.quota(); l.heldQuota == 0 || 0 < quota && quota <= l.heldQuota {
+		return quota
+	}
+	return l.heldQuota
+}
 
 // readQuotas reads the quota settings, which may not fit in an int.
 func (l *limits) readQuotas(settings *state.Table) {
@@ -63,6 +79,7 @@ func (l *limits) readQuotas(settings *state.Table) {
 		return 0
 	}
 	l.stateBytes, l.derivedQuota, l.defaultQuota = read(settingQuota), read(command.DerivedQuota), read(keyDefaultQuota)
+	l.heldQuota = read(command.HeldQuota)
 }
 
 func (l *limits) quotaInfo() command.SettingInfo {
@@ -92,10 +109,22 @@ func (m *Machine) setQuota(b []byte, name string, value float64) []byte {
 	return m.appendLines(b, nil)
 }
 
-// ceiling returns the highest usage allowed after the next call: the quota, or the current
-// usage if that is higher. It returns 0 if there is no quota.
+// holdQuota starts or ends a hold. The setting stores the usage at the start.
+func (m *Machine) holdQuota(hold bool) {
+	held := lua.LNil
+	if hold {
+		held = lua.LNumber(cmp.Or(m.limits.heldQuota, m.used(), 1))
+	}
+	m.begin()
+	sure(m.store.Section(sectionSettings).SetString(command.HeldQuota, held))
+	m.commit()
+	*m.limits = readLimits(m.store)
+}
+
+// ceiling returns the highest usage allowed after the next call: the growth limit, or the
+// current usage if that is higher. It returns 0 if there is no limit.
 func (m *Machine) ceiling() int64 {
-	quota := m.limits.quota()
+	quota := m.limits.growthLimit()
 	if quota == 0 || m.store.Size() <= quota { // fast path: most calls need not sum the sections
 		return quota
 	}
@@ -116,7 +145,7 @@ func (m *Machine) admitInFork(used int64) error {
 	if m.current.ceiling == 0 {
 		return nil
 	}
-	room := max(m.limits.quota()-used, 0)
+	room := max(m.limits.growthLimit()-used, 0)
 	if growth := m.store.Growth(countedSections, room); growth > room {
 		return m.overQuota(used + growth)
 	}
@@ -126,6 +155,10 @@ func (m *Machine) admitInFork(used int64) error {
 // overQuota returns the error for a call that would raise the usage to the given bytes.
 func (m *Machine) overQuota(used int64) error {
 	m.prog.x.blocker = waitRoom
+	if limit := m.limits.growthLimit(); limit != m.limits.quota() {
+		return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the state would grow to %d bytes, the limit is %d while a voter is low on memory; delete data or add memory",
+			used, limit)}
+	}
 	return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the state would grow to %d bytes, the limit is %d; delete data or raise the setting %s",
 		used, m.limits.quota(), settingQuota)}
 }

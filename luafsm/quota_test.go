@@ -150,3 +150,47 @@ func TestMeasureAgreesWithTheMachine(t *testing.T) {
 		t.Error("half a dump was measured")
 	}
 }
+
+// A hold stops the state at its size, whatever its quota. Calls may reuse what deletions free. The limits
+// that derive from the quota stay as they are, and a timer that lacks room waits for the hold to end.
+func TestHeldStateDoesNotGrow(t *testing.T) {
+	for _, quota := range []float64{0, 1 << 32} {
+		r := newRig(t)
+		r.mustDeploy("hoard.lua", hoard+`
+function H.replicated:put_later(k) after(1, "put", k, 5000) end`)
+		r.set(command.DerivedQuota, 1<<28)
+		r.set("state_bytes", quota)
+		r.call("hoard", "put", "a", 1000)
+		r.call("hoard", "put_later", "timed")
+		before, size := r.m.Memory(), func() string { return show(r.query(command.AppendQuery(nil, "hoard", "size", nil))) }
+
+		r.set(command.HeldQuota, 1)
+		r.m = restored(t, r.m)
+		if res := r.call("hoard", "put", "a", 1001); res.Code != command.CodeBudget || !strings.Contains(res.Message, "a voter is low on memory") {
+			t.Errorf("growth during the hold: got %s, want an error about memory", show(res))
+		}
+		if after := r.m.Memory(); after.CallBytes != before.CallBytes || !slices.EqualFunc(after.Holders, before.Holders, func(a, b Holder) bool { return a.Limit == b.Limit }) {
+			t.Errorf("the limits went from %+v to %+v", before, after)
+		}
+		r.expect("a deletion", show(r.call("hoard", "delete", "a")), "")
+		r.set(command.HeldQuota, 1) // a leader may repeat its proposal
+		r.expect("reusing the room", show(r.call("hoard", "put", "b", 1000)), "")
+		r.fireAll()
+		r.expect("rows after the timer was due", size(), "1")
+
+		r.set(command.HeldQuota, 0)
+		r.clock += roomRetryMs
+		r.fireAll()
+		r.expect("rows after the hold", size(), "2")
+	}
+}
+
+// A cluster that is restored from a backup does not inherit a hold.
+func TestRebaseEndsAHold(t *testing.T) {
+	r := newRig(t)
+	r.set(command.HeldQuota, 1)
+	held := r.m.Usage().Held
+	if err := r.m.Rebase(1000); err != nil || !held || r.m.Usage().Held {
+		t.Errorf("got the error %v; held before: %v, afterwards: %v", err, held, r.m.Usage().Held)
+	}
+}

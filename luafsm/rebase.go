@@ -39,6 +39,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	empty(m.store.Section(sectionOwned))
 	empty(m.store.Section(sectionOwners))
 	m.commit()
+	m.holdQuota(false) // the new cluster has other voters
 	return nil
 }
 

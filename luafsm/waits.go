@@ -71,7 +71,7 @@ func (m *Machine) wakeMigrations() {
 
 // room returns the free quota in bytes, which is negative if the quota is exceeded.
 func (m *Machine) room() int64 {
-	if quota := m.limits.quota(); quota > 0 {
+	if quota := m.limits.growthLimit(); quota > 0 {
 		return quota - m.used()
 	}
 	return quotaMax
