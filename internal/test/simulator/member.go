@@ -467,9 +467,20 @@ func (m *member) Work(works []replica.Work, done *replica.Done) int {
 		m.Applier.Do(w, done)
 		if w.Kind == replica.WorkApply && w.Entry.Index > before.Index {
 			m.w.history.applied(m, w.Entry, m.Applier.State())
+			m.compact(w.Entry.Index)
 		}
 	}
 	return n
+}
+
+// compact moves a part of the state after some entries, which differ between the members. How far a step
+// gets depends on a cache of the whole process, so it must not affect the seed's random choices.
+func (m *member) compact(applied raft.Index) {
+	const every, work = 5, 300
+	if (uint64(applied)+uint64(m.id))%every == 0 {
+		m.Applier.Compact(work, 0)
+		m.w.stats.CompactionSteps++
+	}
 }
 
 func (m *member) Dumped(meta raft.SnapshotMeta, err error) {

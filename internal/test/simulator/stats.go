@@ -38,6 +38,7 @@ type stats struct {
 	Timeouts         int `done:"answers: timeout"`
 	ForwardReplies   int `done:"forwarded requests answered"`
 	Snapshots        int `done:"snapshots written"`
+	CompactionSteps  int `done:"steps of compactions of the state"`
 	FailedSnapshots  int `done:"snapshots that failed"`
 	Installs         int `done:"snapshots installed"`
 	FailedInstalls   int `done:"snapshots that could not be installed"`
