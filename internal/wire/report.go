@@ -9,14 +9,15 @@ import (
 
 // Report is a member's description of its own health, sent to the leader.
 type Report struct {
-	ClockMs  int64      // wall clock, in Unix time
-	Applied  raft.Index // last index applied to the state machine
-	Priority int        // leadership priority
-	Expect   int        // minimum number of voters that a new member requests for the cluster, or 0
-	Memory   int64      // memory limit of the process in bytes, or 0 if unknown
-	Faulty   bool       // the member's disk is full, its state diverged, or its log may have lost entries
-	Slow     bool       // the member's disk is much slower than the others'
-	Watched  bool       // the member serves watches, so it needs to learn of each commit at once; since version 6
+	ClockMs   int64      // wall clock, in Unix time
+	Applied   raft.Index // last index applied to the state machine
+	Priority  int        // leadership priority
+	Expect    int        // minimum number of voters that a new member requests for the cluster, or 0
+	Memory    int64      // memory limit of the process in bytes, or 0 if unknown
+	Faulty    bool       // the member's disk is full, its state diverged, or its log may have lost entries
+	Slow      bool       // the member's disk is much slower than the others'
+	Watched   bool       // the member serves watches, so it needs to learn of each commit at once; since version 6
+	LowMemory bool       // the member is nearly out of memory; since version 9
 }
 
 // Clock is the leader's response to a Report. It pairs a reading of the log clock (Ms) with
@@ -44,6 +45,7 @@ const (
 	reportFaulty = 1 << iota
 	reportSlow
 	reportWatched
+	reportLowMemory
 )
 
 func appendReport(b []byte, r *Report) []byte {
@@ -56,6 +58,9 @@ func appendReport(b []byte, r *Report) []byte {
 	}
 	if r.Watched {
 		flags |= reportWatched
+	}
+	if r.LowMemory {
+		flags |= reportLowMemory
 	}
 	b = codec.AppendInt(appendFrameHead(b, 7, FrameReport), min(max(r.ClockMs, -clockMsMax), clockMsMax))
 	b = codec.AppendInt(codec.AppendUint(b, uint64(r.Applied)), int64(r.Priority))
@@ -76,7 +81,8 @@ func decodeReport(frame []byte) (*Report, error) {
 		ClockMs: within("clock", clockMsMax), Applied: raft.Index(r.Uint()), Priority: int(within("priority", PriorityMax)),
 		Expect: int(r.UintIn("report voter count", 0, expectMax)), Memory: int64(r.UintIn("report memory", 0, memoryMax)),
 	}
-	flags := r.UintIn("report flags", 0, reportFaulty|reportSlow|reportWatched)
+	flags := r.UintIn("report flags", 0, reportFaulty|reportSlow|reportWatched|reportLowMemory)
 	report.Faulty, report.Slow, report.Watched = flags&reportFaulty != 0, flags&reportSlow != 0, flags&reportWatched != 0
+	report.LowMemory = flags&reportLowMemory != 0
 	return report, r.End()
 }

@@ -1,6 +1,11 @@
 package replica
 
-import "github.com/syncsh/syncsh/internal/command"
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/raft"
+)
 
 const (
 	// The default quota is 1/quotaShare of the smallest voter's memory.
@@ -12,6 +17,15 @@ const (
 	quotaRetryMs = 5000
 	// quotaSince is the first machine version with a quota.
 	quotaSince = 2
+
+	// holdSince is the first machine version with command.HeldQuota. All members accept
+	// Report.LowMemory once it is active.
+	holdSince = 6
+	// holdRetryMs is how long the leader waits before it starts or ends a hold again.
+	holdRetryMs = 200
+	// silentVoterMs is how long a hold waits for a voter's next report. A voter that is low on memory
+	// may be slow, but one that has died must not stop growth for good.
+	silentVoterMs = 10_000
 )
 
 // deriveQuota adjusts the default of the state_bytes setting to the voters' memory. The
@@ -41,8 +55,52 @@ func (r *Replica) deriveQuota() {
 	}
 }
 
-// setsDerivedQuota reports whether a Setting command names the leader's hidden setting.
-func setsDerivedQuota(cmd []byte) bool {
+// SetLowMemory sets whether this member is nearly out of memory. If it is a voter, the leader stops
+// the state from growing until it has recovered.
+func (r *Replica) SetLowMemory(low bool) {
+	if low != r.reports.lowMemory {
+		r.reports.lowMemory = low
+		r.reports.sentIn = 0 // report at once
+	}
+}
+
+// holdQuota holds the state at its size while any voter is low on memory.
+func (r *Replica) holdQuota() {
+	if r.applied.Version < holdSince || r.ran < r.reports.holdRetryAt {
+		return
+	}
+	hold := slices.ContainsFunc(r.Configuration().Members, r.needsHold)
+	if hold == r.applied.Usage.Held {
+		return
+	}
+	value := 0.0
+	if hold {
+		value = 1
+	}
+	r.propose(proposal{payload: command.AppendSetting(nil, 0, 0, command.HeldQuota, value)})
+	r.reports.holdRetryAt = r.ran + holdRetryMs
+}
+
+// needsHold reports whether m is a voter that is low on memory. During a hold, a new leader assumes
+// that it is until it has reported.
+func (r *Replica) needsHold(m raft.Member) bool {
+	switch o := r.reports.members[m.ID]; {
+	case m.Role != raft.Voter:
+		return false
+	case m.ID == r.cfg.Self.ID:
+		return r.reports.lowMemory
+	case o == nil || !o.reported:
+		return r.applied.Usage.Held && (o == nil || r.ran-o.aliveAt < silentVoterMs)
+	default:
+		return o.LowMemory && r.ran-o.reportedAt < silentVoterMs
+	}
+}
+
+// hiddenSetting returns the name in a Setting command if only the leader may set it, and otherwise "".
+func hiddenSetting(cmd []byte) string {
 	c, _ := command.Decode(cmd) // the state machine reports a malformed command
-	return c.Name == command.DerivedQuota
+	if c.Name == command.DerivedQuota || c.Name == command.HeldQuota {
+		return c.Name
+	}
+	return ""
 }

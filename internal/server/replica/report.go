@@ -26,12 +26,14 @@ const (
 
 // reports holds the state for sending reports or, on the leader, collecting them.
 type reports struct {
-	sentAt  int64     // on Replica.ran
-	sentIn  raft.Term // the term in which the last report was sent
-	slow    bool      // see SetSlow
-	watched bool      // see SetWatched
+	sentAt    int64     // on Replica.ran
+	sentIn    raft.Term // the term in which the last report was sent
+	slow      bool      // see SetSlow
+	watched   bool      // see SetWatched
+	lowMemory bool      // see SetLowMemory
 
 	quotaRetryAt int64 // on Replica.ran; see deriveQuota
+	holdRetryAt  int64 // on Replica.ran; see holdQuota
 
 	// The following fields are used only on the leader, and cover its current term.
 	members  map[raft.ID]*observed
@@ -70,8 +72,9 @@ func (r *Replica) report() {
 	s.sentIn, s.sentAt = r.Term(), r.ran
 	r.tell(leader, wire.PeerMessage{Report: &wire.Report{
 		ClockMs: r.wall, Applied: r.applied.Index, Priority: r.cfg.Priority, Expect: r.expects(), Slow: s.slow, Memory: r.cfg.Memory,
-		Faulty:  r.full != nil || r.consistency.diverged || r.Untrusted(),
-		Watched: s.watched && r.applied.Version >= watchedSince,
+		Faulty:    r.full != nil || r.consistency.diverged || r.Untrusted(),
+		Watched:   s.watched && r.applied.Version >= watchedSince,
+		LowMemory: s.lowMemory && r.applied.Version >= holdSince,
 	}})
 }
 
@@ -111,7 +114,11 @@ func (r *Replica) tickPolicies() {
 	r.report()
 	r.noteLeader()
 	// A leader can't determine which members are caught up until it has committed an entry.
-	if !r.IsLeader() || r.emittedTerm != r.Term() || r.ran/r.cfg.TickMs%observeTicks != 0 {
+	if !r.IsLeader() || r.emittedTerm != r.Term() {
+		return
+	}
+	r.holdQuota() // on every tick, since the state may be growing fast
+	if r.ran/r.cfg.TickMs%observeTicks != 0 {
 		return
 	}
 	r.observe()
