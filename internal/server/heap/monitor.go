@@ -14,15 +14,6 @@ import (
 const (
 	checkEvery = 100 * time.Millisecond
 
-	// An action must promise worthwhileMin bytes, and its share of the live heap. However,
-	// 1/limitShare of the limit is always enough.
-	worthwhileMin = 32 << 20
-	limitShare    = 16
-	// Returning memory costs a collection, so at least 1/releaseShare of the live heap must be unused.
-	releaseShare = 8
-	// A compaction walks the state twice, so at least 1/compactShare of the live heap must be wasted.
-	compactShare = 4
-
 	// A process is quiet if, at the rate of the last quietInterval, it would take quietIntervals of them to
 	// allocate what is worth returning. A steady load thus causes at most one release a minute.
 	quietInterval  = 3 * time.Second
@@ -31,10 +22,25 @@ const (
 	// restMax is the longest pause after a compaction that has gained nothing.
 	restMax = time.Minute
 
-	// Memory is Tight from tightPercent of the limit. It is Low from the limit, until it has fallen
-	// to recoveredPercent.
+	// Memory is Tight from tightPercent of the limit. It is Low from lowPercent, where collections
+	// begin to follow each other without a pause, until it has fallen to recoveredPercent.
 	tightPercent     = 75
-	recoveredPercent = 90
+	lowPercent       = 95
+	recoveredPercent = 85
+)
+
+// A threshold says how much memory an action must promise: some bytes, and also 1/share of the live heap.
+// However, 1/limitShare of the limit is always enough.
+type threshold struct{ bytes, share int64 }
+
+const limitShare = 16
+
+var (
+	// Returning memory costs a collection.
+	releaseThreshold = threshold{32 << 20, 8}
+	// A compaction walks the state twice. That takes time from calls, unless the process is quiet.
+	busyThreshold  = threshold{32 << 20, 4}
+	quietThreshold = threshold{8 << 20, 16}
 )
 
 // Pressure says how much of its limit a process needs, even after a collection.
@@ -44,8 +50,8 @@ const (
 	Normal Pressure = iota
 	// Tight means that a compaction must not fall behind the calls.
 	Tight
-	// Low means that the garbage collector can't keep the process within its limit. The operating system's
-	// limit is not far above.
+	// Low means that the garbage collector can hardly keep the process within its limit. The operating
+	// system's limit is not far above.
 	Low
 )
 
@@ -92,7 +98,7 @@ func (m *Monitor) Pressure() (p Pressure, needed, limit int64) {
 	}
 	needed = m.read().needed()
 	switch {
-	case needed > m.limit, m.low.Load() && needed > m.limit/100*recoveredPercent:
+	case needed > m.limit/100*lowPercent, m.low.Load() && needed > m.limit/100*recoveredPercent:
 		p = Low
 	case needed > m.limit/100*tightPercent:
 		p = Tight
@@ -112,19 +118,19 @@ func (m *Monitor) Run(ctx context.Context, state State) {
 		m.stuckGaps = min(m.stuckGaps, s.gaps)
 		quiet := false
 		if time.Since(since) >= quietInterval {
-			quiet = s.allocated-allocated < m.worthwhile(s, releaseShare)/quietIntervals
+			quiet = s.allocated-allocated < m.worthwhile(s, releaseThreshold)/quietIntervals
 			since, allocated = time.Now(), s.allocated
 		}
-		if quiet && m.release != nil && m.releasable(s) > m.worthwhile(s, releaseShare) {
+		if quiet && m.release != nil && m.releasable(s) > m.worthwhile(s, releaseThreshold) {
 			s = m.collect(ctx)
 		}
 		m.compactIfDue(ctx, s, quiet)
 	}
 }
 
-// worthwhile returns the bytes that an action with the given share of the live heap must promise.
-func (m *Monitor) worthwhile(s sample, share int64) int64 {
-	bytes := max(s.live/share, worthwhileMin)
+// worthwhile returns a threshold in bytes.
+func (m *Monitor) worthwhile(s sample, t threshold) int64 {
+	bytes := max(t.bytes, s.live/t.share)
 	if m.limit > 0 {
 		return min(bytes, m.limit/limitShare)
 	}
@@ -155,15 +161,17 @@ func (m *Monitor) collect(ctx context.Context) sample {
 
 // compactIfDue compacts the state if the heap has enough gaps that no earlier compaction has failed to close.
 func (m *Monitor) compactIfDue(ctx context.Context, before sample, quiet bool) {
-	wasted := before.gaps - m.stuckGaps
-	if !quiet { // the load would grow the heap to its goal again
-		wasted = min(wasted, before.spans()-before.goal)
+	wasted, worthwhile := before.gaps-m.stuckGaps, m.worthwhile(before, quietThreshold)
+	if !quiet {
+		wasted = min(wasted, before.spans()-before.goal) // the load would grow the heap to its goal again
+		worthwhile = m.worthwhile(before, busyThreshold)
 	}
-	worthwhile, began := m.worthwhile(before, compactShare), time.Now()
+	began := time.Now()
 	if wasted <= worthwhile || began.Before(m.restUntil) {
 		return
 	}
-	moved := m.state.Compact(ctx, worthwhile)
+	expected := worthwhile / 2 // some gaps are in spans that are nearly full
+	moved := m.state.Compact(ctx, expected)
 	if ctx.Err() != nil {
 		return
 	}
@@ -171,7 +179,7 @@ func (m *Monitor) compactIfDue(ctx context.Context, before sample, quiet bool) {
 	if moved {
 		after = m.collect(ctx)
 	}
-	if before.spans()-after.spans() > worthwhile/2 {
+	if before.spans()-after.spans() > expected {
 		m.stuckGaps = 0
 		m.rest = 0
 		return

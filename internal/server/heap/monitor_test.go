@@ -93,6 +93,7 @@ func TestMonitorComesToRest(t *testing.T) {
 		{"headroom under load", false, func(p *fakeProcess) { p.free, p.busy = 100*mib, true }, 0, 0},
 		{"headroom of an application", true, func(p *fakeProcess) { p.free = 100 * mib }, 0, 0},
 		{"a deletion", false, func(p *fakeProcess) { p.size, p.dead = 20*mib, 180*mib }, 2, 1},
+		{"a few gaps", false, func(p *fakeProcess) { p.gaps, p.closable = 20*mib, 15*mib }, 1, 1},
 		{"gaps that are not the state's", false, func(p *fakeProcess) { p.gaps = 100 * mib }, 0, 1},
 		{"gaps that moving does not close", false, func(p *fakeProcess) { p.gaps, p.futile = 100*mib, true }, 1, 1},
 		{"gaps that the load will fill", false, func(p *fakeProcess) { p.gaps, p.closable, p.busy = 60*mib, 60*mib, true }, 0, 0},
@@ -127,7 +128,7 @@ func TestPressure(t *testing.T) {
 	for _, c := range []struct {
 		live int64
 		want Pressure
-	}{{500, Normal}, {600, Tight}, {790, Tight}, {810, Low}, {710, Low}, {690, Tight}, {790, Tight}} {
+	}{{500, Normal}, {600, Tight}, {740, Tight}, {760, Low}, {660, Low}, {640, Tight}, {740, Tight}} {
 		p.live = c.live * mib
 		if got, _, _ := m.Pressure(); got != c.want {
 			t.Errorf("with %d MiB of live objects: got the pressure %d, want %d", c.live, got, c.want)
