@@ -45,7 +45,7 @@ type Config struct {
 
 	// CompactKeepEntries and CompactKeepBytes limit the entries that Compact keeps before
 	// the snapshot, so that a slightly lagging follower does not need a snapshot. The lower
-	// limit applies. Defaults 4096 and 16 MiB.
+	// limit applies. A sole member keeps none. Defaults 4096 and 16 MiB.
 	CompactKeepEntries int
 	CompactKeepBytes   uint64
 	// CompactHoldBytes limits the entries that Compact keeps for live followers that still

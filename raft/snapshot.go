@@ -37,6 +37,9 @@ func (r *Raft) Compact(meta SnapshotMeta) {
 
 // keepFrom returns the position up to which the log can be discarded.
 func (r *Raft) keepFrom(snapshot Index) Index {
+	if len(r.Configuration().Members) == 1 { // no follower can lag
+		return snapshot
+	}
 	k := r.log.search(snapshot + 1) // entries[:k] are in the snapshot
 	keep := snapshot
 	var bytes uint64

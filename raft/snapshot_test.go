@@ -40,6 +40,24 @@ func TestCompactedWaitsForTheDisk(t *testing.T) {
 	}
 }
 
+// The entries before a snapshot stay in memory only if there is another member that may need them.
+func TestSoleMemberKeepsNoEntries(t *testing.T) {
+	for members, kept := range map[int]bool{1: false, 2: true} {
+		config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Observer}}[:members]}
+		entries := []Entry{Bootstrap(config), {Index: 2, Term: 1, Span: 1, Kind: EntryBatch, Data: []byte("call")}}
+		r, err := New(Config{ID: 1}, Initial{HardState: HardState{Term: 1, Commit: 2}, Entries: entries})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Output()
+		r.Applied(2)
+		r.Compact(SnapshotMeta{Index: 2, Term: 1, Config: config})
+		if bytes := r.LogBytes(); bytes > 0 != kept {
+			t.Errorf("%d members: the log has %d bytes; want it kept: %v", members, bytes, kept)
+		}
+	}
+}
+
 // When a snapshot transfer stalls, the leader eventually abandons it and sends a newer snapshot,
 // because the older snapshot's file may be corrupt. It does so even if it still has all the log
 // entries that follow the older snapshot (scenario 77 in docs/EVIDENCE.md).
