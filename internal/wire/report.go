@@ -27,10 +27,11 @@ type Clock struct {
 	Ms    int64
 }
 
-// The protocol versions that introduced Report and Clock.
+// The protocol versions that introduced Report, Clock and Report.LowMemory.
 const (
-	reportSince = 5
-	clockSince  = 6
+	reportSince    = 5
+	clockSince     = 6
+	lowMemorySince = 9
 )
 
 // Limits of a Report.

@@ -31,6 +31,7 @@ var conditions = []struct {
 	{wire.AlarmLeaderless, (*loop).leaderless},
 	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
 	{wire.AlarmMembersLost, (*loop).lostMembers},
+	{wire.AlarmMemoryLow, (*loop).lowMemory},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
 	{wire.AlarmTooManyClients, (*loop).refusingClients},

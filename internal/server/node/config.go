@@ -59,6 +59,8 @@ type Config struct {
 	// PauseCollector, if set, pauses garbage collection while the node restores its snapshot
 	// at startup. Only a program that owns the whole process should set it.
 	PauseCollector func() (resume func())
+	// Heap, if set, makes the node compact its state and report when it is low on memory.
+	Heap HeapMonitor
 
 	// History sets how much old log and how many old snapshots the data directory retains
 	// in addition to those that the node needs.

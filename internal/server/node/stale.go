@@ -191,6 +191,13 @@ func (s *staleReads) setIdle(v *luafsm.Version) {
 	s.idle = v
 }
 
+// forgetIdle releases s.idle. The next read then publishes a version again.
+func (s *staleReads) forgetIdle() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setIdle(nil)
+}
+
 // current retains and returns s.idle, which may be nil.
 func (s *staleReads) current() *luafsm.Version {
 	s.mu.Lock()

@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/heap"
 	"github.com/syncsh/syncsh/internal/server/logqueue"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/web"
@@ -152,6 +153,9 @@ func Start(ctx context.Context, cfg Config) (*Service, error) {
 	cfg.queueLogs()
 	defer cfg.flushLogs()
 	cfg.Names = cmp.Or(cfg.Names, node.FlagNames)
+	if cfg.Heap == nil {
+		cfg.Heap = heap.NewGuest()
+	}
 	cfg.Deploying = len(cfg.Scripts) > 0
 	mistaken := backup.MistakenData(cfg.Data) // before the start makes it a data directory
 	n, err := node.StartContext(ctx, cfg.Config)

@@ -1,0 +1,174 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/server/heap"
+	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/luafsm/state"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A HeapMonitor decides when a node compacts its state, and measures its memory. See heap.Monitor.
+type HeapMonitor interface {
+	Run(context.Context, heap.State)
+	Pressure() (p heap.Pressure, needed, limit int64)
+}
+
+const (
+	// compactionWork is the size of a step, which takes about a tenth of a millisecond.
+	compactionWork = 3000
+	// compactionPoll is how often a compaction that waits for versions checks on them.
+	compactionPoll = 100 * time.Millisecond
+
+	// A busy applier gives a compaction these percentages of the time that its other work takes. The second
+	// applies when memory is tight. It slows the calls down, so that they can't open gaps faster than
+	// they are closed.
+	compactionPercent      = 25
+	tightCompactionPercent = 800
+	// compactionTurnMax bounds the time for which a compaction keeps the next entry waiting.
+	compactionTurnMax = 250 * time.Millisecond
+)
+
+// atOnce is always ready to receive from.
+var atOnce = func() <-chan time.Time {
+	c := make(chan time.Time)
+	close(c)
+	return c
+}()
+
+// A compactor runs the compactions that the heap's monitor requests, on the applier and between its other
+// work. It implements heap.State.
+type compactor struct {
+	n        *Node
+	requests chan *compaction
+	pressure atomic.Int32 // a heap.Pressure, as of the last tick
+
+	// Owned by the applier goroutine:
+	current *compaction      // nil unless one has started
+	due     <-chan time.Time // when an idle applier takes the next step; nil without a compaction
+}
+
+type compaction struct {
+	worthwhile int64
+	moved      chan bool // receives the outcome
+
+	began time.Time
+	owed  time.Duration // earned by other work, and not yet spent
+	// seenUpTo is the newest index whose versions may see the originals. It is 0 until all have moved.
+	seenUpTo raft.Index
+}
+
+// Size returns the size of the state, as last reported by the applier.
+func (c *compactor) Size() (bytes int64) {
+	if m := c.n.machine.Load(); m != nil {
+		for _, h := range m.Holders {
+			bytes += h.Bytes
+		}
+	}
+	return bytes
+}
+
+// Compact passes a compaction to the applier, and waits for its end.
+func (c *compactor) Compact(ctx context.Context, worthwhile int64) bool {
+	request := &compaction{worthwhile: worthwhile, moved: make(chan bool, 1), began: time.Now()}
+	select {
+	case c.requests <- request:
+	case <-ctx.Done():
+		return false
+	}
+	select {
+	case moved := <-request.moved:
+		return moved
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// lowMemory returns the text of the memory_low alarm, or "". It also passes the pressure on to the
+// applier and the replica.
+func (l *loop) lowMemory() string {
+	if l.cfg.Heap == nil {
+		return ""
+	}
+	pressure, needed, limit := l.cfg.Heap.Pressure()
+	l.compactor.pressure.Store(int32(pressure))
+	l.replica.SetLowMemory(pressure == heap.Low)
+	if pressure != heap.Low {
+		return ""
+	}
+	text := fmt.Sprintf("the node is nearly out of memory: it needs %d of the %d bytes that it can safely use", needed, limit)
+	if l.replica.Applied().Usage.Held {
+		text += "; calls that grow the state fail until all voters have recovered"
+	}
+	return text
+}
+
+// The functions below run on the applier goroutine.
+
+func (c *compactor) start(request *compaction) {
+	c.current = request
+	c.due = atOnce
+}
+
+// idle takes a step between two batches of work.
+func (c *compactor) idle(a *replica.Applier) {
+	c.n.stale.forgetIdle() // that version would keep the originals
+	c.step(a)
+	runtime.Gosched()
+}
+
+// keepUp gives the compaction its turn after other work that took the given time.
+func (c *compactor) keepUp(a *replica.Applier, took time.Duration) {
+	if c.due != atOnce {
+		return
+	}
+	percent := time.Duration(compactionPercent)
+	if heap.Pressure(c.pressure.Load()) >= heap.Tight {
+		percent = tightCompactionPercent
+	}
+	current := c.current
+	current.owed = min(current.owed+took*percent/100, compactionTurnMax)
+	if current.owed > staleWait {
+		c.n.stale.hold(a) // for the stale reads that arrive during the turn
+	}
+	for current.owed > 0 && c.due == atOnce {
+		began := time.Now()
+		c.step(a)
+		current.owed -= time.Since(began)
+	}
+}
+
+// step continues the compaction. It waits for snapshots and paginated reads whose versions would keep too
+// much, or keep the originals. Only if memory is low does it evict those reads.
+func (c *compactor) step(a *replica.Applier) {
+	n, current := c.n, c.current
+	low := heap.Pressure(c.pressure.Load()) == heap.Low
+	if !low && a.Retained() > n.retained.Limit()/2 {
+		c.due = time.After(compactionPoll)
+		return
+	}
+	progress := a.Compact(compactionWork, current.worthwhile)
+	n.boundVersions(a)
+	switch progress {
+	case state.Compacting:
+		c.due = atOnce
+	case state.AwaitingVersions:
+		if current.seenUpTo == 0 {
+			current.seenUpTo = a.State().Index
+		}
+		for low && n.pins.evictOldest(current.seenUpTo) {
+			n.retained.Shed()
+		}
+		c.due = time.After(compactionPoll)
+	default:
+		n.log.Debug("compacted the state", "moved", progress == state.Compacted, "took", time.Since(current.began))
+		current.moved <- progress == state.Compacted
+		c.current = nil
+		c.due = nil
+	}
+}

@@ -1,0 +1,138 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/heap"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// A fakeHeap reports the pressure that a test sets, and requests no compaction.
+type fakeHeap struct{ pressure atomic.Int32 }
+
+func (*fakeHeap) Run(context.Context, heap.State) {}
+
+func (h *fakeHeap) Pressure() (heap.Pressure, int64, int64) {
+	return heap.Pressure(h.pressure.Load()), 99, 100
+}
+
+const rowsScript = `local R = object "rows"
+function R:init() self.a, self.b = "first", "second" end
+function R.replicated:put(key, value) self[key] = value end`
+
+// moveEverything starts a compaction that moves all of n's state. The channel receives its outcome.
+func moveEverything(t *testing.T, n *Node) <-chan bool {
+	moved := make(chan bool, 1)
+	go func() { moved <- n.compactor.Compact(t.Context(), 0) }()
+	return moved
+}
+
+func awaitCompaction(t *testing.T, moved <-chan bool) {
+	t.Helper()
+	select {
+	case ok := <-moved:
+		if !ok {
+			t.Error("the compaction has moved nothing")
+		}
+	case <-time.After(patience):
+		t.Fatal("the compaction has not ended")
+	}
+}
+
+// A compaction on an idle node ends. It waits for a paginated read, which continues on its own version,
+// until memory is low.
+func TestCompactionWaitsForPaginatedReads(t *testing.T) {
+	t.Parallel()
+	memory := new(fakeHeap)
+	n := startNode(t, Config{Name: "n1", Single: true, Heap: memory})
+	t.Cleanup(n.Kill)
+	await(t, n)
+	cl := dial(t, n)
+	defer cl.Close()
+	deployNamed(t, cl, "rows.lua", rowsScript)
+	_, err := cl.Get(t.Context(), "rows", "a")
+	mustSucceed(t, err)
+	awaitCompaction(t, moveEverything(t, n))
+
+	cursor := sourceOf(cl).Open("rows")
+	_, err = cursor.Page(command.PageQuery{Entries: 1, Bytes: 100})
+	mustSucceed(t, err)
+	_, err = cl.Call(t.Context(), "rows", "put", "b", "changed")
+	mustSucceed(t, err)
+	moved := moveEverything(t, n)
+	select {
+	case <-moved:
+		t.Fatal("the compaction has ended while a read still sees the originals")
+	case <-time.After(3 * compactionPoll):
+	}
+	second := command.PageQuery{Key: codec.AppendString(nil, "a"), Entries: 1, Bytes: 100}
+	if page, err := cursor.Page(second); err != nil || !strings.Contains(string(page.Entries[0].Value), "second") {
+		t.Fatalf("got the page %v and the error %v, want the value from before the call", page, err)
+	}
+
+	memory.pressure.Store(int32(heap.Low))
+	awaitCompaction(t, moved)
+	if _, err := cursor.Page(second); !errors.Is(err, scan.ErrLost) {
+		t.Errorf("got %v, want the read to start over", err)
+	}
+}
+
+// While a follower is low on memory, it raises an alarm, and the whole cluster refuses growth. Reads and
+// deletions continue. No client can lift the hold, which ends when the follower has recovered.
+func TestLowMemoryStopsGrowth(t *testing.T) {
+	var heaps [3]fakeHeap
+	nodes, _ := startThree(t, func(i int, cfg *Config) { cfg.Heap = &heaps[i] })
+	follower := slices.IndexFunc(nodes, func(n *Node) bool { return !n.leads.Load() })
+	cl := dial(t, nodes[follower])
+	defer cl.Close()
+	deployNamed(t, cl, "rows.lua", rowsScript)
+	size := 0
+	growUntil := func(want client.Code) (err error) {
+		t.Helper()
+		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(TickInterval) {
+			size += 10
+			if _, err = cl.Call(t.Context(), "rows", "put", "c", strings.Repeat("c", size)); client.CodeOf(err) == want {
+				return err
+			}
+		}
+		t.Fatalf("a call that grows the state gives %v, want the code %v", err, want)
+		return nil
+	}
+	hasAlarm := func() bool {
+		status, err := cl.NodeStatus(t.Context())
+		mustSucceed(t, err)
+		return slices.ContainsFunc(status.Alarms, func(a client.Alarm) bool { return a.Name == wire.AlarmMemoryLow })
+	}
+
+	heaps[follower].pressure.Store(int32(heap.Low))
+	if err := growUntil(client.CodeBudget); !strings.Contains(err.Error(), "low on memory") {
+		t.Errorf("got %v, want an error that names the cause", err)
+	}
+	if !hasAlarm() {
+		t.Error("the follower has no alarm")
+	}
+	_, err := cl.Get(t.Context(), "rows", "a")
+	mustSucceed(t, err)
+	_, err = cl.Call(t.Context(), "rows", "put", "a", nil)
+	mustSucceed(t, err)
+	if err := cl.SetSetting(t.Context(), command.HeldQuota, 0); client.CodeOf(err) != client.CodeBadArgument {
+		t.Errorf("lifting the hold: got %v, want bad_argument", err)
+	}
+
+	size += 1000 // more than the deletion has freed
+	heaps[follower].pressure.Store(int32(heap.Tight))
+	growUntil(client.CodeOK)
+	if hasAlarm() {
+		t.Error("the follower still has the alarm")
+	}
+}
