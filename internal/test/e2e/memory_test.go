@@ -46,7 +46,7 @@ const (
 )
 
 const hogScript = `local H = object "hog"
-function H:init() self.rows, self.small, self.news, self.count = {}, {}, {}, 0 end
+function H:init() self.rows, self.small, self.notes, self.news, self.count = {}, {}, {}, {}, 0 end
 function H.replicated:add(n) self.rows[#self.rows + 1] = ("r"):rep(n) end
 function H.replicated:put(i, row) self.rows[i] = row end
 function H.query:size() return #self.rows end
@@ -58,6 +58,15 @@ function H.replicated:rewrite(from, n)
     self.rows[at] = ("%08d"):format(index()) .. self.rows[at]:sub(9)
   end
 end
+function H.replicated:add_notes(batch, count, n)
+  local notes = {}
+  for i = 1, count do notes[i] = ("n"):rep(n) end
+  self.notes[batch] = notes
+end
+function H.replicated:thin_notes(batch, keep_every)
+  for i in pairs(self.notes[batch]) do if i % keep_every > 0 then self.notes[batch][i] = nil end end
+end
+function H.replicated:drop_notes() self.notes = {} end
 function H.replicated:inc() self.count = self.count + 1 return self.count end
 function H.replicated:ignore() end
 function H.replicated:announce() self.news[1] = ("n"):rep(500000 + index() % 1000) end
@@ -204,8 +213,8 @@ var holderLoads = map[string]func(s *memoryStress, bytes int64){
 }
 
 // TestMemory starts three nodes with 512 MiB each and fills their state quota. It then overloads
-// each part of their memory budget (each "holder") on its own, and finally all parts together. No
-// node may die, and no acknowledged call may be lost.
+// each part of their memory budget (each "holder") on its own, fragments their heaps, and finally
+// overloads all parts together. No node may die, and no acknowledged call may be lost.
 func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
@@ -227,6 +236,7 @@ func TestMemory(t *testing.T) {
 		})
 	}
 	phase("live", func() { s.overloadLiveQueries(overloadFactor * s.limits["watches"]) })
+	phase("fragmentation", func() { s.fragment() })
 	phase("together", func() {
 		lagging := s.follower()
 		awaitInstall := s.expectSnapshotInstall(lagging)
@@ -316,8 +326,60 @@ func (s *memoryStress) overloadLiveQueries(bytes int64) {
 	}
 }
 
-// newMemoryStress starts three nodes with limited memory, and fills the state almost up to its
-// quota. The remaining space lets later phases of the test set a few timers.
+// fragment replaces the rows with short strings, in rounds. Each round fills 95 % of the quota with strings
+// of another size class, and then deletes seven in eight. The survivors keep all of that round's memory,
+// unless the nodes compact it. No call may be refused.
+func (s *memoryStress) fragment() {
+	const notesPerCall, keepEvery, entryBytes = 2000, 8, 64
+	call := func(method string, args ...any) {
+		if _, err := s.cl.Call(s.ctx, "hog", method, args...); err != nil {
+			s.t.Fatalf("%s: %v", method, err)
+		}
+	}
+	call("remove", s.countRows())
+	var batches int64
+	for _, noteBytes := range []int64{300, 400, 500, 700, 1000, 1300, 2000, 3000} {
+		var room int64
+		s.await("the size of the state", func() bool {
+			st := s.status()
+			if st == nil || st.State == nil {
+				return false
+			}
+			room = st.State.Quota/100*95 - st.State.Bytes
+			return room > st.State.Quota/10 // otherwise the status is from before the deletions
+		})
+		first := batches
+		for notes := room / (noteBytes + entryBytes); notes > 0; notes -= notesPerCall {
+			batches++
+			call("add_notes", batches, min(notes, notesPerCall), noteBytes)
+		}
+		for batch := first + 1; batch <= batches; batch++ {
+			call("thin_notes", batch, keepEvery)
+		}
+	}
+	call("drop_notes")
+	s.fillWithRows()
+}
+
+// fillWithRows fills the state almost up to its quota. The remaining space lets the phases of the test
+// set a few timers.
+func (s *memoryStress) fillWithRows() {
+	s.runConcurrently(8, 8, func(int64) {
+		for err := error(nil); client.CodeOf(err) != client.CodeBudget && s.ctx.Err() == nil; {
+			_, err = s.cl.Call(s.ctx, "hog", "add", rowBytes)
+		}
+	})
+	s.makeCalls(1, 1, "remove", 12)
+}
+
+func (s *memoryStress) countRows() (rows int64) {
+	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
+		s.t.Fatal(values, err)
+	}
+	return rows
+}
+
+// newMemoryStress starts three nodes with limited memory, and fills the state.
 func newMemoryStress(t *testing.T) *memoryStress {
 	s := &memoryStress{cluster: newCluster(t, 3), limits: map[string]int64{}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
@@ -338,12 +400,7 @@ func newMemoryStress(t *testing.T) *memoryStress {
 	}
 	s.runPhase("fill", func() {
 		s.makeCalls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
-		s.runConcurrently(8, 8, func(int64) {
-			for err := error(nil); client.CodeOf(err) != client.CodeBudget && s.ctx.Err() == nil; {
-				_, err = s.cl.Call(s.ctx, "hog", "add", rowBytes)
-			}
-		})
-		s.makeCalls(1, 1, "remove", 12)
+		s.fillWithRows()
 	})
 	for _, h := range s.awaitHealthy(3).Nodes[0].Memory {
 		s.limits[h.Name] = h.Limit
@@ -496,11 +553,7 @@ func (s *memoryStress) resources() (peakMiB []int, cpu []time.Duration) {
 // smaller than the state. Only the phase with a diskless node needs this, because that node keeps
 // its snapshots in memory. Random rows would slow down the other phases.
 func (s *memoryStress) randomizeRows() {
-	var rows int64
-	if values, err := s.cl.Query(s.ctx, "hog", "size"); err != nil || client.Scan(values, &rows) != nil {
-		s.t.Fatal(values, err)
-	}
-	s.runConcurrently(8, rows, func(i int64) {
+	s.runConcurrently(8, s.countRows(), func(i int64) {
 		row := make([]byte, rowBytes)
 		rand.Read(row)
 		if _, err := s.cl.Call(s.ctx, "hog", "put", i+1, row); err != nil {
