@@ -321,6 +321,26 @@ print(*(c.result() for c in calls))`,
 		want: "1 1 1 1",
 	},
 	{
+		name: "calls keep their order when a proxy's limit splits their batch, and one that is too large fails alone",
+		ts: `
+const calls = [400, 400, 400, 2000, 10, 400, 400].map((size) => cluster.call("o", "m", ["x".repeat(size)]));
+console.log(...(await Promise.all(calls.map((call) => call.catch((e) => e.status)))))`,
+		py: `
+calls = together(*[["x" * size] for size in (400, 400, 400, 2000, 10, 400, 400)])
+print(*(call.exception().status if call.exception() else call.result() for call in calls))`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength > 1000 {
+				http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
+				return
+			}
+			body, _ := io.ReadAll(r.Body)
+			for range strings.Lines(string(body)) {
+				fmt.Fprintf(w, "{\"values\":[%d]}\n", c.executed.Add(1))
+			}
+		},
+		want: "1 2 3 413 4 5 6",
+	},
+	{
 		name: "a call that is refused delays only later calls to its object",
 		ts: `
 const rows = [1, 2].map((n) => cluster.call("rows", "m", [n]));
