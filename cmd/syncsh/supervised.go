@@ -35,10 +35,12 @@ func addSupervised(fs *pflag.FlagSet, on *bool, prints string) {
 // to or closes this process's input. The end of the input alone would not do, because the
 // parent's forked children keep it open.
 //
-// It also ignores SIGTERM from now on. A service manager sends that to all of a service's
-// processes at once, and the parent still needs this one for its last calls.
+// It also detaches the process from a service manager, for which the parent is the service. The
+// manager sends its signals to all of a service's processes at once, while the parent still needs
+// this one for its last calls. And it would take this one's notifications for the parent's.
 func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) {
-	signal.Ignore(syscall.SIGTERM)
+	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
+	os.Unsetenv("NOTIFY_SOCKET")
 	ctx, cancel := context.WithCancel(ctx)
 	parent := os.Getppid()
 	go func() {
@@ -53,12 +55,12 @@ func untilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) 
 	return ctx, cancel
 }
 
-// stopSignals returns the signals that stop a node.
-func stopSignals(supervised bool) []os.Signal {
+// untilSignalled returns a context that is cancelled by SIGINT or SIGTERM, unless the node is supervised.
+func untilSignalled(ctx context.Context, supervised bool) (context.Context, context.CancelFunc) {
 	if supervised {
-		return []os.Signal{os.Interrupt}
+		return context.WithCancel(ctx)
 	}
-	return []os.Signal{os.Interrupt, syscall.SIGTERM}
+	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 }
 
 // reportMembers waits until the node has deployed its startup scripts, and then reports it to

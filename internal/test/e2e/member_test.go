@@ -83,6 +83,46 @@ func TestSupervisedNodeWaitsForItsPort(t *testing.T) {
 	}
 }
 
+// A service manager sends its signals to all of a service's processes, and each inherits its
+// notification socket. A supervised node ignores the signals, and sends nothing to the socket.
+func TestSupervisedNodeAnswersOnlyToItsParent(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	socket := filepath.Join(dir, "notify")
+	manager, err := net.ListenPacket("unixgram", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer manager.Close()
+	addr := wiretest.Addrs(t, 1)[0]
+	c := &cluster{t: t}
+	p := c.startProgram(dir, []string{binary, "node", "--supervised", "--expect=1", "--log-level=error", "--addr=" + addr, "counter"}, "NOTIFY_SOCKET="+socket)
+	p.readLine() // it is ready
+
+	for i, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGINT} {
+		if err := syscall.Kill(p.pid, signal); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := outputIn(t, dir, binary, "call", "counter", "inc", "-c", addr), strconv.Itoa(i+1); got != want {
+			t.Errorf("after the signal %q the counter is %s, want %s", signal, got, want)
+		}
+	}
+
+	p.sendLine("")
+	for p.out.Scan() { // until it has exited
+	}
+	// Whatever the node has sent comes before this message.
+	const last = "end of test"
+	if _, err := manager.WriteTo([]byte(last), manager.LocalAddr()); err != nil {
+		t.Fatal(err)
+	}
+	message := make([]byte, 100)
+	n, _, err := manager.ReadFrom(message)
+	if err != nil || string(message[:n]) != last {
+		t.Errorf("the service manager got %q (%v), want nothing from the node", message[:n], err)
+	}
+}
+
 // memberCluster is a cluster formed by instances of testdata/clients/member.py or member.ts, each
 // of which runs its own node.
 type memberCluster struct {
