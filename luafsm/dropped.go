@@ -13,6 +13,8 @@ import (
 // that is how a set holds its members. If withKeys is set, so does every string key.
 //
 // Its memory grows with the object, so it is meant for offline tools and not for a node.
+//
+// Deprecated: syncsh no longer uses it; see Version.Walk.
 func Dropped(from, to *Version, object string, withKeys bool) map[lua.LValue]int {
 	dropped := map[lua.LValue]int{}
 	eachEntry(from, lua.LNil, objectIn(from, object), func(key, value lua.LValue) {

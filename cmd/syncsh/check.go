@@ -23,9 +23,11 @@ func newCheck() *cobra.Command {
 		Short: "Check scripts without a cluster",
 		Long: `Does what a deploy to a new cluster would: checks file names, encoding, syntax
 and the static rules, loads the scripts and runs each init. Prints each finding as
-'file:line:col: message [code]', and exits with 1 if one is an error, or under
---strict. To run migrate, use 'syncsh deploy --dry-run' or 'syncsh rehearse'. To run
-the other methods, use 'syncsh test'.
+'file:line:col: message [code]', and exits with 1 if one is an error or a risk, or
+under --strict. To run migrate, use 'syncsh deploy --dry-run' or 'syncsh rehearse'.
+To run the other methods, use 'syncsh test'.
+
+The comment '-- syncsh: ignore' exempts its line from the static rules.
 
 If a script uses objects from other scripts, list those scripts too. Given a
 directory (default: the current one), checks the scripts in it that define objects,
@@ -55,7 +57,7 @@ and their modules. It names the other Lua files that it skips, on standard error
 		}
 		for _, d := range found {
 			d.Text += libraryHint(d, given)
-			fmt.Fprintln(tty.Stdout, d)
+			fmt.Fprintln(tty.Stdout, d.Display())
 		}
 		clientHint(slices.DeleteFunc(given, func(s command.Script) bool {
 			return !slices.ContainsFunc(found, func(d diag.Diagnostic) bool { return d.Level == diag.Error && d.File == s.Name })

@@ -38,6 +38,7 @@ type (
 		Untimed     []string   `json:"timers_untimed,omitempty"` // objects whose timers' due times are not compared
 		Renumbered  []string   `json:"taken_for_timer_ids,omitempty"`
 		Shared      []string   `json:"migrated_in_replay_too,omitempty"` // objects whose earlier data the comparison can't check
+		Converted   []string   `json:"converted_unchecked,omitempty"`    // objects in which new values replace old ones
 		Emitted     uint64     `json:"events_unchecked,omitempty"`       // by init and migrate
 	}
 	pendingJSON struct {
@@ -116,7 +117,7 @@ func rehearsedOf(r *past.Rehearsal, diagnostics []diag.Diagnostic) any {
 		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
 	}
 	if g := r.Migration; g != nil {
-		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed, g.Renumbered, g.Shared, g.Emitted}
+		out.Migration = &migrationJSON{append([]string{}, g.Changes...), g.Compared, append([]string{}, g.Differences...), []lossJSON{}, append([]string{}, g.Forgotten...), g.Untimed, g.Renumbered, g.Shared, g.Converted, g.Emitted}
 		for _, l := range g.Losses {
 			out.Migration.Losses = append(out.Migration.Losses, lossJSON(l))
 		}

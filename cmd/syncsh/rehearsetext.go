@@ -7,7 +7,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/past"
 )
@@ -15,9 +14,9 @@ import (
 // pathsShown limits the paths of one difference in the text report; JSON has more.
 const pathsShown = 5
 
-// writeRehearsal writes the report, with the rehearsal's own diagnostics. The number of warnings
-// includes those of the deploy, and the doubts about the history, which go to standard error.
-func writeRehearsal(w io.Writer, r *past.Rehearsal, own []diag.Diagnostic, warnings int) error {
+// writeRehearsal writes the report, with the rehearsal's own diagnostics. The last line counts all
+// of them, which include those of the deploy, and the doubts about the history on standard error.
+func writeRehearsal(w io.Writer, r *past.Rehearsal, own, all []diag.Diagnostic) error {
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
@@ -55,19 +54,22 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal, own []diag.Diagnostic, warni
 		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
 	}
 	for _, d := range own {
-		fmt.Fprintln(w, command.Warning+d.Message())
+		fmt.Fprintf(w, "%s: %s\n", d.Level, d.Message())
 	}
-	return writeRehearsalSummary(w, r, differ, warnings)
+	return writeRehearsalSummary(w, r, differ, all)
 }
 
 // writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
-func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings int) error {
+func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, found []diag.Diagnostic) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
 	case !r.Reached:
 		fmt.Fprint(w, ", but none directly to the given scripts")
-	case !differ:
+	case differ:
+	case r.Migration != nil && !r.Migration.Conclusive():
+		fmt.Fprint(w, ": the same results, but the migration could not be compared in full")
+	default:
 		fmt.Fprint(w, ": no differences")
 	}
 	if r.Untried > 0 {
@@ -79,7 +81,7 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, warnings
 	if o := r.Outdated; o.Calls > 0 {
 		fmt.Fprintf(w, "; %s, up to index %d, ran before a change to %s", tty.Count(int(o.Calls), "call"), o.Until, strings.Join(o.Changes, ", "))
 	}
-	_, err := fmt.Fprintln(w, warningCount(warnings))
+	_, err := fmt.Fprintln(w, countsOf(found))
 	return err
 }
 
@@ -142,9 +144,21 @@ func writeMigration(w io.Writer, g *past.Migration, index uint64) {
 	case len(g.Renumbered) > 0:
 		fmt.Fprintf(w, "the replay with the new scripts arrives at the same state, except for numbers taken for the ids of pending timers (replayed -> migrated):\n%s\n",
 			strings.Join(g.Renumbered, "\n"))
-	case g.Compared && !g.CreatesOnly:
+	case g.Compared && !g.CreatesOnly && len(g.Shared) == 0:
 		fmt.Fprintln(w, "the replay with the new scripts arrives at the same state")
 	}
+	if len(g.Shared) > 0 {
+		fmt.Fprintf(w, "not compared: the data that %s had when the replay began, because it ran the same migration\n", someObjects(g.Shared))
+	}
+}
+
+// someObjects joins the first few of a list of objects, which may be thousands of instances.
+func someObjects(names []string) string {
+	const shown = 3
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
 func writeDifference(w io.Writer, d *past.Difference) error {

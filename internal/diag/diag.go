@@ -21,7 +21,8 @@ type Level string
 const (
 	// An Error stops the command. Only those of the linter can be ignored; see Collector.Covers.
 	Error Level = "error"
-	// A Risk fails a dry run, a rehearsal or a test.
+	// A Risk fails a check, a dry run, a rehearsal or a test. The last two count their deploy's
+	// risks as warnings.
 	Risk Level = "risk"
 	// A Warning fails a command only under --strict.
 	Warning Level = "warning"
@@ -55,14 +56,14 @@ const (
 	brokenCallIntro = "this deploy leaves a broken call: "
 )
 
-// String returns d as a line of output:
+// String returns d as a line of a deploy's report:
 //
 //	FILE:LINE:COL: TEXT [CODE]             an error
 //	warning: FILE:LINE:COL: TEXT [CODE]    a risk
 //	FILE:LINE:COL: warning: TEXT [CODE]    a warning
 //
 // Without a position, released clients take a warning for a risk, so each one in a deploy's
-// report needs a position.
+// report needs a position. The state machine writes such lines too, so these forms must not change.
 func (d Diagnostic) String() string {
 	switch d.Level {
 	case Risk:
@@ -71,6 +72,22 @@ func (d Diagnostic) String() string {
 		return d.position() + label + d.Text + d.suffix()
 	}
 	return d.Message()
+}
+
+// Display is like String, but calls a risk a risk. It is for printing.
+func (d Diagnostic) Display() string {
+	if d.Level == Risk {
+		return "risk: " + d.Message()
+	}
+	return d.String()
+}
+
+// DisplayLine returns a line of a deploy's report as it is printed.
+func DisplayLine(line string) string {
+	if d, ok := Parse(line); ok {
+		return d.Display()
+	}
+	return line
 }
 
 // Message is like String, without the word "warning". It is for lists of warnings in JSON, for

@@ -40,6 +40,20 @@ func TestLines(t *testing.T) {
 	}
 }
 
+// Only a risk is printed differently from its line in a report.
+func TestDisplayLine(t *testing.T) {
+	for line, want := range map[string]string{
+		"warning: a.lua:3:7: odd [strict-lost]":    "risk: a.lua:3:7: odd [strict-lost]",
+		"warning: of release 0.4":                  "risk: of release 0.4",
+		"a.lua:3:7: warning: odd [unknown-escape]": "a.lua:3:7: warning: odd [unknown-escape]",
+		"a: new, version 1 (a.lua)":                "a: new, version 1 (a.lua)",
+	} {
+		if got := DisplayLine(line); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestComments(t *testing.T) {
 	for _, c := range []struct {
 		source   string

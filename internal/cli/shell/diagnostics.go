@@ -6,7 +6,6 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
@@ -96,7 +95,7 @@ func (r *reporter) forget() {
 func (s *Session) newReporter() *reporter {
 	r := &reporter{collector: diag.Collector{Policy: s.conf.Policy}, show: s.conf.Report, commented: map[string]string{}}
 	if r.show == nil {
-		r.show = func(d diag.Diagnostic) { s.output.errorf("%s%s\n", command.Warning, d.Message()) }
+		r.show = func(d diag.Diagnostic) { s.output.errorf("%s: %s\n", d.Level, d.Message()) }
 	}
 	return r
 }

@@ -1,0 +1,36 @@
+package luafsm
+
+import (
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// A Cell is an entry of a table in an object's state.
+type Cell struct {
+	Key      lua.LValue
+	Value    lua.LValue // lua.LNil if the entry holds a table
+	TableKey lua.LValue // the key of the table that has the entry; lua.LNil for a field of the object
+	InList   bool       // the key is one of 1, 2, ... up to the table's length
+}
+
+// Walk visits every entry of an object, at any depth. It visits none if there is no such object.
+func (v *Version) Walk(object string, visit func(Cell)) {
+	if root, ok := state.TableOf(objectIn(v, object)); ok {
+		v.walk(root, lua.LNil, visit)
+	}
+}
+
+func (v *Version) walk(t *state.Table, tableKey lua.LValue, visit func(Cell)) {
+	length := lua.LNumber(t.Len(v.state))
+	t.Each(v.state, func(key, value lua.LValue) bool {
+		n, isNumber := key.(lua.LNumber)
+		cell := Cell{Key: key, Value: value, TableKey: tableKey, InList: isNumber && n >= 1 && n <= length && whole(float64(n))}
+		if inner, isTable := state.TableOf(value); isTable {
+			cell.Value = lua.LNil
+			v.walk(inner, key, visit)
+		}
+		visit(cell)
+		return true
+	})
+}
