@@ -21,8 +21,8 @@ type feed interface {
 	// follow calls handle for each further frame, until handle or the connection fails.
 	follow(handle func(frame []byte) error) error
 	// sync requests a progress report once the watch has passed index. It never blocks, and
-	// any goroutine may call it once the watch has started.
-	sync(index uint64)
+	// any goroutine may call it once the watch has started. For together, see WatchSync.
+	sync(index uint64, together bool)
 	close()
 }
 
@@ -98,7 +98,7 @@ func (f *ownFeed) follow(handle func(frame []byte) error) error {
 	}
 }
 
-func (f *ownFeed) sync(index uint64) {
+func (f *ownFeed) sync(index uint64, _ bool) {
 	f.wanted.Store(index)
 	signal(f.wake)
 }

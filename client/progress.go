@@ -82,6 +82,9 @@ type WatchSync struct {
 	mu    sync.Mutex
 	index uint64
 	feed  feed // nil while the watch is disconnected
+	// together is set for a mirror. A client's mirrors all request the index of its latest write,
+	// so they may share a request. The indexes of other watches may be anything.
+	together bool
 }
 
 // Request asks for a call to OnProgress once the watch passes index. It never blocks.
@@ -91,7 +94,7 @@ func (s *WatchSync) Request(index uint64) {
 	if index > s.index {
 		s.index = index
 		if s.feed != nil {
-			s.feed.sync(index)
+			s.feed.sync(index, s.together)
 		}
 	}
 }
@@ -105,7 +108,7 @@ func (w *watch) serveSync(f feed) (stop func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.feed = f; s.index > w.seen {
-		f.sync(s.index)
+		f.sync(s.index, s.together)
 	}
 	return func() {
 		s.mu.Lock()

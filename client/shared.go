@@ -110,7 +110,7 @@ func (s *sharing) dialed(ctx context.Context, dialed *conn, err error, retry boo
 func (s *sharing) start(dialed *conn) *sharedConn {
 	k := &sharedConn{
 		s: s, conn: dialed, asks: make(chan struct{}, asksMax), wake: make(chan struct{}, 1), broken: make(chan struct{}),
-		feeds: map[uint64]*sharedFeed{}, stops: map[uint64]*sharedFeed{},
+		feeds: map[uint64]*sharedFeed{}, stops: map[uint64]*sharedFeed{}, alone: map[*sharedFeed]uint64{},
 	}
 	if s.byAddr == nil {
 		s.byAddr = map[string]*sharedConn{}
@@ -138,6 +138,7 @@ type sharedConn struct {
 	out    []byte                 // requests for the writer
 	feeds  map[uint64]*sharedFeed // by request id: the watches that the node has, or may have
 	stops  map[uint64]*sharedFeed // by request id: the stop requests in flight
+	alone  map[*sharedFeed]uint64 // the indexes of syncAlone, until the writer takes them
 
 	// A sync request normally covers all watches of the connection. At most one of those is
 	// in flight, and the next one serves everyone who has asked in the meantime.
@@ -186,13 +187,18 @@ func (k *sharedConn) sync(f *sharedFeed, index uint64) {
 	}
 	k.syncAskers++
 	if k.syncAskers*reportsPerSync < len(k.feeds) {
-		spec := f.spec
-		spec.Sync, spec.Only = index, f.req.ID
-		k.send(f.req, spec)
+		k.syncAlone(f, index)
 		return
 	}
 	k.syncFor = f
 	k.sendSync()
+}
+
+// syncAlone requests a progress report for f only. The writer encodes the request, so that a
+// watch never has more than one waiting. The caller holds s.mu.
+func (k *sharedConn) syncAlone(f *sharedFeed, index uint64) {
+	k.alone[f] = index
+	signal(k.wake)
 }
 
 // sendSync sends the next sync request for all watches, if one is due. The caller holds s.mu.
@@ -212,6 +218,12 @@ func (k *sharedConn) write() {
 			return
 		}
 		k.s.mu.Lock()
+		for f, index := range k.alone {
+			spec := f.spec
+			spec.Sync, spec.Only = index, f.req.ID
+			k.send(f.req, spec)
+		}
+		clear(k.alone)
 		out := k.out
 		k.out = nil
 		k.s.mu.Unlock()

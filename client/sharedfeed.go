@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A sharedFeed is one watch on a sharedConn. It can ask only once.
+// A sharedFeed is one watch on a sharedConn.
 type sharedFeed struct {
 	k      *sharedConn
 	done   <-chan struct{} // of the watch's context
@@ -52,8 +52,9 @@ func (f *sharedFeed) conn() *conn { return f.k.conn }
 func (f *sharedFeed) ask(req wire.Request, spec wire.Watch) (res command.Result, err error) {
 	defer f.doneAsking()
 	k := f.k
-	f.req, f.spec = req, spec
 	k.s.mu.Lock()
+	delete(k.feeds, f.req.ID) // a topic's retained events may take several requests
+	f.req, f.spec = req, spec
 	f.req.ID = k.send(req, spec)
 	k.feeds[f.req.ID] = f
 	k.s.mu.Unlock()
@@ -136,11 +137,15 @@ func (f *sharedFeed) deliver(frame []byte) {
 	}
 }
 
-func (f *sharedFeed) sync(index uint64) {
+func (f *sharedFeed) sync(index uint64, together bool) {
 	k := f.k
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()
-	k.sync(f, index)
+	if together {
+		k.sync(f, index)
+	} else {
+		k.syncAlone(f, index)
+	}
 }
 
 func (f *sharedFeed) close() {
