@@ -42,3 +42,22 @@ func (s *Server) admit(lane string, n int) (leave func(), err error) {
 	}
 	return leave, nil
 }
+
+// admit is like Server.admit, and also charges a visitor's share.
+func (a *account) admit(lane string, n int) (leave func(), err error) {
+	if a.share == nil {
+		return a.server.admit(lane, n)
+	}
+	if err := a.share.take(openCalls, int64(n)); err != nil {
+		return nil, err
+	}
+	leaveServer, err := a.server.admit(lane, n)
+	if err != nil {
+		a.share.add(openCalls, -int64(n))
+		return nil, err
+	}
+	return func() {
+		leaveServer()
+		a.share.add(openCalls, -int64(n))
+	}, nil
+}

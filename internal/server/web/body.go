@@ -18,8 +18,10 @@ const (
 	// frame limit.
 	bodyBytesMax = 64 << 20
 	// ownBytesMax is the memory budget of a server without a node. It applies separately to
-	// request bodies, responses and subscriptions.
+	// request bodies and responses.
 	ownBytesMax = 256 << 20
+	// ownSubscriptionBytesMax is such a server's budget for subscriptions and visitors.
+	ownSubscriptionBytesMax = 1 << 30
 	// valueBytes is the approximate memory overhead of one parsed JSON value.
 	valueBytes = 64
 	// chunkBytes is the initial size of a body's buffer. This much is not charged to the
@@ -36,7 +38,37 @@ const (
 )
 
 // bodies accounts for the memory of request bodies that are being read or processed.
-type bodies struct{ held *node.Holder }
+type bodies struct {
+	held  *node.Holder
+	share *share // is charged too; may be nil
+}
+
+// bodies returns the accounting for the bodies of a's requests.
+func (a *account) bodies() *bodies { return &bodies{held: a.server.bodies.held, share: a.share} }
+
+// limit returns how much memory one request may take.
+func (b *bodies) limit() int64 {
+	if b.share != nil {
+		return shareLimits[bodyBytes].most
+	}
+	return b.held.Limit()
+}
+
+func (b *bodies) take(n int64) error {
+	if err := b.share.take(bodyBytes, n); err != nil {
+		return err
+	}
+	if !b.held.Take(n) {
+		b.share.add(bodyBytes, -n)
+		return errTooManyBodies
+	}
+	return nil
+}
+
+func (b *bodies) release(n int64) {
+	b.held.Add(-n)
+	b.share.add(bodyBytes, -n)
+}
 
 // answers accounts for the memory of responses that are being written.
 type answers struct{ held *node.Holder }
@@ -67,8 +99,8 @@ func (a *answers) room(n int) bool {
 // after an error.
 func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, release func(), err error) {
 	held := int64(0)
-	release = func() { b.held.Add(-held) }
-	most := min(bodyBytesMax, b.held.Limit())
+	release = func() { b.release(held) }
+	most := min(bodyBytesMax, b.limit())
 	if r.ContentLength > most {
 		return nil, release, tooLarge(most)
 	}
@@ -84,13 +116,13 @@ func (b *bodies) read(w http.ResponseWriter, r *http.Request) (body []byte, rele
 				end = r.ContentLength
 			}
 			more := min(int64(len(body)), end+1-int64(len(body)))
-			if !b.held.Take(more) {
-				return nil, release, errTooManyBodies
+			if err := b.take(more); err != nil {
+				return nil, release, err
 			}
 			held += more
 			body = append(make([]byte, 0, len(body)+int(more)), body...)
 		}
-		if len(body) > 0 { // Server.guarded has set the first deadline
+		if len(body) > 0 { // NewHTTPServer has set the first deadline
 			control.SetReadDeadline(time.Now().Add(arrivingTimeout))
 		}
 		for from := len(body); len(body) < cap(body) && len(body) < max(2*from, chunkBytes); {
@@ -126,15 +158,15 @@ func (b *bodies) parse(text []byte, o *options) (v any, release func(), err erro
 			held += valueBytes
 		}
 	}
-	if held+int64(len(text)) > b.held.Limit() {
+	if held+int64(len(text)) > b.limit() {
 		p := badArgument("request has too many JSON values (%d) for this node's memory; send fewer at a time", held/valueBytes)
 		p.Status = http.StatusRequestEntityTooLarge
 		return nil, func() {}, p
 	}
-	if !b.held.Take(held) {
-		return nil, func() {}, errTooManyBodies
+	if err := b.take(held); err != nil {
+		return nil, func() {}, err
 	}
-	release = func() { b.held.Add(-held) }
+	release = func() { b.release(held) }
 	if v, err = o.parse(text); err != nil && !json.Valid(text) {
 		err = badArgument("invalid JSON: %v", err)
 	}

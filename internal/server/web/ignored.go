@@ -45,15 +45,15 @@ func (s *Server) checkIgnored(w http.ResponseWriter, r *http.Request, a *account
 	if r.ContentLength == 0 || !bodiless.has(r) {
 		return nil
 	}
-	return s.checkUnusedBody(w, r)
+	return a.checkUnusedBody(w, r)
 }
 
 // placeholders are the bodies that some HTTP libraries send with every request.
 var placeholders = []string{"", "{}", "[]", "null", `""`}
 
 // checkUnusedBody rejects the body of a request whose route reads none.
-func (s *Server) checkUnusedBody(w http.ResponseWriter, r *http.Request) error {
-	body, release, err := s.bodies.read(w, r)
+func (a *account) checkUnusedBody(w http.ResponseWriter, r *http.Request) error {
+	body, release, err := a.bodies().read(w, r)
 	defer release()
 	switch {
 	case err == nil && slices.Contains(placeholders, string(bytes.TrimSpace(body))):

@@ -80,13 +80,25 @@ func (sh *sharedStream) add(n uint64, by owner, size int64, outcome chan<- error
 		return nil, badArgument("item %d has already been used on this stream", n)
 	case len(sh.items)+len(sh.ended) >= itemsMax:
 		return nil, &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("this stream has reached its limit of %d items", itemsMax)}
-	case !sh.a.server.subscriptions.Take(size):
+	}
+	if err := sh.a.share.take(openItems, 1); err != nil {
+		return nil, err
+	}
+	if !sh.a.server.subscriptions.Take(size) {
+		sh.a.share.add(openItems, -1)
 		return nil, errStreamMemory
 	}
 	it := &item{shared: sh, number: n, owner: by, size: size, outcome: outcome}
 	it.ctx, it.cancel = context.WithCancel(sh.ctx)
 	sh.items[n] = it
 	return it, nil
+}
+
+// release undoes what sharedStream.add has charged for the item.
+func (it *item) release() {
+	a := it.shared.a
+	a.server.subscriptions.Add(-it.size)
+	a.share.add(openItems, -1)
 }
 
 // run serves st, whose last watch has ended with err, until it ends or joins the group.
@@ -134,7 +146,7 @@ func (it *item) end(err error) {
 	defer sh.mu.Unlock()
 	if sh.items != nil {
 		delete(sh.items, it.number)
-		sh.a.server.subscriptions.Add(-it.size)
+		it.release()
 	}
 	if it.outcome != nil {
 		it.outcome <- err

@@ -55,7 +55,7 @@ func (s *Server) postLiveQuery(w http.ResponseWriter, r *http.Request, a *accoun
 	if r.ContentLength > liveBodyBytesMax {
 		return tooLarge(liveBodyBytesMax)
 	}
-	body, release, err := s.bodies.read(w, r)
+	body, release, err := a.bodies().read(w, r)
 	release()
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (st *stream) parse() (*call, error) {
 	q := st.live
 	c := &call{object: st.spec.Object, method: st.spec.Method, segments: q.segments}
 	if len(q.body) > 0 {
-		args, release, err := st.a.server.bodies.parse(q.body, st.o)
+		args, release, err := st.a.bodies().parse(q.body, st.o)
 		release()
 		if err == nil {
 			err = c.take(args)

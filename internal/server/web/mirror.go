@@ -21,9 +21,10 @@ type mirror struct {
 	elapsed   int64  // milliseconds reported in the last progress record
 }
 
-// syncer is a stream's entry in Server.streams.
+// syncer is a stream's entry in Server.streams. It has either a lease or a syncable.
 type syncer struct {
 	owner owner
+	lease *lease
 	syncable
 }
 
@@ -69,11 +70,15 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, o 
 	}
 	found, _ := s.streams.Load(r.PathValue("stream"))
 	stream, ok := found.(syncer)
-	_, isLease := stream.syncable.(*lease) // a visitor who has logged out may act for nobody
+	isLease := stream.lease != nil // a visitor who has logged out may act for nobody
 	if !ok || !o.mayUse(a, stream.owner) || isLease && o.acting != stream.owner.acting {
 		return notFound("no such stream on this node")
 	}
-	stream.Sync(index)
+	if isLease {
+		stream.lease.renew(w, r)
+	} else {
+		stream.Sync(index)
+	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -86,7 +91,7 @@ func (st *stream) syncWith(sync syncable) (stop func()) {
 	}
 	name, streams := st.a.server.newStreamID(), &st.a.server.streams
 	st.mirror.stream = name
-	streams.Store(name, syncer{st.o.owner(st.a), sync})
+	streams.Store(name, syncer{owner: st.o.owner(st.a), syncable: sync})
 	it, shared := st.out.(*item)
 	if shared {
 		it.syncWith(sync)

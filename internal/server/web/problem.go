@@ -98,7 +98,7 @@ func writeProblem(w http.ResponseWriter, err error) {
 	case http.StatusServiceUnavailable:
 		h.Set("Retry-After", "1")
 	case http.StatusUnauthorized:
-		h.Set("WWW-Authenticate", `Basic realm="syncsh", charset="UTF-8"`)
+		h.Set("WWW-Authenticate", cmp.Or(h.Get("WWW-Authenticate"), `Basic realm="syncsh", charset="UTF-8"`))
 	}
 	w.WriteHeader(p.Status)
 	send(w, append(p.json(), '\n'))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -25,8 +26,14 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account,
 		}
 		open.via = a.login
 	}
+	if err := a.share.take(recentSessions, 1); err != nil {
+		return err
+	}
 	res, err := a.wait(r.Context(), open)
 	if err != nil {
+		if client.CodeOf(err).Outcome() == command.Nothing {
+			a.share.add(recentSessions, -1)
+		}
 		return err
 	}
 	list := codec.NewReader(res.Values)
@@ -35,5 +42,6 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account,
 	if err := list.End(); err != nil {
 		return err
 	}
+	a.share.noteSession(id)
 	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
 }

@@ -70,7 +70,7 @@ func (s *Server) getStream(w http.ResponseWriter, r *http.Request, a *account, o
 	id := s.newStreamID()
 	sh.turn <- struct{}{}
 	s.shared.Store(id, sh)
-	s.streams.Store(id, syncer{sh.owner, sh})
+	s.streams.Store(id, syncer{owner: sh.owner, syncable: sh})
 	defer s.streams.Delete(id)
 	err := sh.out.send(new(record).raw("event: stream\ndata: {\"stream\":").name(id).raw("}\n\n").b)
 	<-sh.turn
@@ -89,7 +89,7 @@ func (sh *sharedStream) removeItems() {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for _, it := range sh.items {
-		sh.a.server.subscriptions.Add(-it.size)
+		it.release()
 	}
 	sh.items = nil
 }

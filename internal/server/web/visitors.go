@@ -20,7 +20,7 @@ const (
 	// leaseHeader tells a client the seconds after which its stream ends, and the id for the sync
 	// requests that postpone that.
 	leaseHeader = "Syncsh-Lease"
-	// leaseMax is how long a visitor's stream may outlive their login.
+	// leaseMax is how long a visitor's stream may outlive their login at a proxy.
 	leaseMax = 45 * time.Second
 )
 
@@ -81,20 +81,32 @@ func (s *Server) streamContext(w http.ResponseWriter, r *http.Request, a *accoun
 	if !o.visitor {
 		return ctx, cancel
 	}
-	id, l := s.newStreamID(), &lease{time.AfterFunc(o.lease, cancel), o.lease}
-	s.streams.Store(id, syncer{o.owner(a), l})
-	w.Header().Set(leaseHeader, fmt.Sprintf("%.0f %s", o.lease.Seconds(), id))
+	l := &lease{id: s.newStreamID(), timer: time.AfterFunc(o.lease, cancel), period: o.lease}
+	l.renew(w, r)
+	s.streams.Store(l.id, syncer{owner: o.owner(a), lease: l})
+	unlink := context.AfterFunc(s.ctx, cancel) // for Gateway.EndStreams
 	return ctx, func() {
-		s.streams.Delete(id)
+		s.streams.Delete(l.id)
 		l.timer.Stop()
+		unlink()
 		cancel()
 	}
 }
 
 // A lease ends a stream unless sync requests keep arriving.
 type lease struct {
+	id     string
 	timer  *time.Timer
 	period time.Duration
 }
 
-func (l *lease) Sync(uint64) { l.timer.Reset(l.period) }
+// renew postpones the end of the stream, and says so in the response to r. A gateway knows when the
+// visitor's credentials expire, so its lease lasts until then.
+func (l *lease) renew(w http.ResponseWriter, r *http.Request) {
+	period := l.period
+	if v := visitOf(r); v != nil {
+		period = max(time.Until(v.expires), 0)
+	}
+	l.timer.Reset(period)
+	w.Header().Set(leaseHeader, fmt.Sprintf("%d %s", period/time.Second, l.id))
+}

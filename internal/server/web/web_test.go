@@ -657,7 +657,7 @@ func TestBodies(t *testing.T) {
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 3<<20)+`"]`)
 	// MultiReader hides the body's size, so the request has no Content-Length.
 	oversized := io.MultiReader(strings.NewReader(strings.Repeat(" ", bodyBytesMax+1)))
-	if _, _, err := (&bodies{node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", oversized)); err == nil {
+	if _, _, err := (&bodies{held: node.NewHolder(ownBytesMax)}).read(httptest.NewRecorder(), httptest.NewRequest("POST", "/", oversized)); err == nil {
 		t.Error("a body that is too long is taken")
 	}
 	const sent = 100_000
@@ -665,7 +665,7 @@ func TestBodies(t *testing.T) {
 	partial := httptest.NewRequest("POST", "/", io.MultiReader(strings.NewReader(strings.Repeat(" ", sent)), iotest.ErrReader(io.ErrUnexpectedEOF)))
 	partial.ContentLength = bodyBytesMax
 	// The body's memory stays reserved after the error, because the test does not release it.
-	if _, _, err := (&bodies{held}).read(httptest.NewRecorder(), partial); err == nil || held.Load() == 0 || held.Load() > 2*sent {
+	if _, _, err := (&bodies{held: held}).read(httptest.NewRecorder(), partial); err == nil || held.Load() == 0 || held.Load() > 2*sent {
 		t.Errorf("%d bytes are reserved after %d were sent: %v", held.Load(), sent, err)
 	}
 	values := int(s.node.Requests().Limit() / valueBytes)
