@@ -16,7 +16,7 @@ func addCommands(root *cobra.Command) {
 	}
 	group("Use objects", newREPL(), newCall(), newEval(), newRun(), newExec(), newWatch(), newImport(), newExport())
 	group("Develop and deploy", newDev(), newInit(), newCheck(), newTest(), newDeploy(), newGenerate(), newScripts(), newCreate(), newDrop(), newPlay())
-	group("Run a cluster", newNode(), newMembers(), newMemberCommand(), newTransfer(), newSettings(), newTimers(), newZones())
+	group("Run a cluster", newNode(), newGateway(), newMembers(), newMemberCommand(), newTransfer(), newSettings(), newTimers(), newZones())
 	group("Monitor", newStatus(), newTop(), newWeb(), newDoctor(), newBench())
 	group("Control access", newLogin(), newUser(), newKeygen())
 	group("Back up and recover", newBackup(), newRestore(), newVerify(), newSnapshot(), newInspect(), newLog(), newRecover())

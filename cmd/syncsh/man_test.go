@@ -64,6 +64,7 @@ func TestJSONEverywhere(t *testing.T) {
 	exempt := map[string]string{
 		"syncsh node":       "logs, with --log-format json",
 		"syncsh web":        "answers in JSON, over HTTP",
+		"syncsh gateway":    "responds in JSON, over HTTP",
 		"syncsh completion": "prints a script",
 		"syncsh play":       "is for people",
 		"syncsh generate":   "has subcommands only",

@@ -33,6 +33,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh eval":             "0 1 2 3 4 5 7 130 143 json",
 	"syncsh exec":             "0 1 2 3 4 5 130 json",
 	"syncsh export":           "0 1 2 3 4 5 130 json",
+	"syncsh gateway":          "0 1 2 3 5",
 	"syncsh generate":         "2",
 	"syncsh generate go":      "0 1 2 3 4 5 130 json",
 	"syncsh generate openapi": "0 1 2 3 4 5 130 json",

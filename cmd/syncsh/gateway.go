@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/gateway"
+	"github.com/syncsh/syncsh/internal/server/logqueue"
+	"github.com/syncsh/syncsh/internal/server/node"
+)
+
+func newGateway() *cobra.Command {
+	var addr string
+	var conf gateway.Config
+	f := &clientFlags{timeout: client.DefaultTimeout}
+	cmd := &cobra.Command{
+		Use:   "gateway",
+		Short: "Serve a web application's pages, and verify their tokens",
+		Long: `Serves the HTTP API under /syncsh/ to the visitors of a web application. Each
+request needs a JWT as its bearer token, and acts for visitor:SUBJECT with the
+gateway's login. Visitors may only call, query and follow objects. See docs/WEB.md.
+
+The token's keys come from the OpenID discovery of --issuer, or from --secret-file.
+They and the certificate are reloaded every minute.
+
+On a non-loopback address, the gateway needs a login that may neither deploy nor
+administer. It tests that at the start, which the node logs as a refused check.
+
+It responds to /livez and /readyz. On SIGTERM or SIGINT it ends the streams, waits
+for the calls in flight and exits with 0. It exits if the cluster is replaced.`,
+		Example: `  syncsh gateway --addr :8080 --issuer https://id.example.com --audience notes --files public
+  syncsh gateway --secret-file token.secret --audience notes --allow-origin https://app.example.com`,
+		Args: cobra.NoArgs,
+		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
+			f.conf, err = f.config(cmd)
+			return err
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			err := runGateway(cmd, f, addr, conf)
+			if bad, ok := errors.AsType[gateway.ConfigError](err); ok {
+				return usage("%v", bad)
+			}
+			return err
+		},
+	}
+	f.targetFlags.add(cmd)
+	fs := cmd.Flags()
+	fs.StringVar(&addr, "addr", "127.0.0.1:8080", "host:port to listen on")
+	fs.StringVar(&conf.Issuer, "issuer", "", "URL of the OpenID provider, exactly as in the tokens' claim iss")
+	fs.StringVar(&conf.Audience, "audience", "", "what the tokens' claim aud must include (required)")
+	fs.StringVar(&conf.SecretFile, "secret-file", "", "verify HS256 tokens with any line of this file; --issuer is then optional")
+	fs.StringVar(&conf.Prefix, "prefix", "visitor:", "first part of a visitor's name")
+	fs.StringVar(&conf.Claim, "claim", "sub", "the claim that is the rest of a visitor's name")
+	fs.StringVar(&conf.Files, "files", "", "directory of files to serve to anybody")
+	fs.StringSliceVar(&conf.Origins, "allow-origin", nil, "origins of pages on other sites that may use the API (CORS)")
+	fs.StringVar(&conf.Cert, "cert", "", "TLS certificate file, to serve HTTPS; requires --cert-key")
+	fs.StringVar(&conf.CertKey, "cert-key", "", "private key file for --cert")
+	return cmd
+}
+
+func runGateway(cmd *cobra.Command, f *clientFlags, addr string, conf gateway.Config) error {
+	signal.Ignore(syscall.SIGPIPE) // otherwise a closed stderr pipe would kill the process
+	conf.Log = logqueue.Wrap(slog.New(slog.NewTextHandler(os.Stderr, nil)))
+	defer logqueue.Flush(conf.Log)
+	g, err := gateway.New(cmd.Context(), conf)
+	if err != nil {
+		return err
+	}
+	return f.withLogin(cmd, func(ctx context.Context, c *client.Client) error {
+		if !node.Loopback(addr) {
+			if err := gateway.CheckLogin(ctx, c, f.conf); err != nil {
+				return err
+			}
+		}
+		l, err := net.Listen("tcp", addr)
+		if err != nil {
+			return startError(err)
+		}
+		conf.Log.Info("ready", "addr", l.Addr().String())
+		return g.Serve(ctx, l, c)
+	})
+}
