@@ -167,6 +167,7 @@ var (
 func TestMonitoring(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
+	s.node.ReportBackup(wire.BackupStatus{Location: "newest.snap"})
 	_, text := s.ask("GET /metrics", "")
 	page, err := os.ReadFile("../../../docs/MONITORING.md")
 	if err != nil {
