@@ -210,12 +210,12 @@ func TestJoiningNodeLeaves(t *testing.T) {
 	addrs := wiretest.Addrs(t, 2)
 	voter := startUntilCleanup(t, Config{Name: "voter", Addr: addrs[0], Data: t.TempDir(), Expect: 1})
 	await(t, voter)
-	var deaf atomic.Bool
-	learner := startUntilCleanup(t, Config{Name: "learner", Addr: addrs[1], Join: addrs[:1], Link: func(raft.ID) bool { return !deaf.Load() }})
-	awaitCondition(t, "a connection", func() bool { return len(voter.connectedPeers()) > 0 })
-	deaf.Store(true)
-	awaitCondition(t, "the admission", func() bool { return len(raftStatus(voter).Config.Members) == 2 })
-	time.AfterFunc(100*time.Millisecond, func() { deaf.Store(false) })
+	admitted := func() bool { return len(raftStatus(voter).Config.Members) == 2 }
+	var repaired atomic.Bool
+	link := func(raft.ID) bool { return repaired.Load() || !admitted() }
+	learner := startUntilCleanup(t, Config{Name: "learner", Addr: addrs[1], Join: addrs[:1], Link: link})
+	awaitCondition(t, "the admission", admitted)
+	time.AfterFunc(100*time.Millisecond, func() { repaired.Store(true) })
 	stop(t, learner)
 	awaitNodeStatus(t, voter, "one member", func(s *client.NodeStatus) bool { return len(s.Members) == 1 })
 }
