@@ -112,7 +112,7 @@ func writeMethod(w io.Writer, m *past.Method) error {
 	if m.OneOff() {
 		fmt.Fprintln(w, "one-off chunks, which never run again and so don't fail the rehearsal:")
 	}
-	fmt.Fprintf(w, "%s  %s, %d -> %d steps each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
+	fmt.Fprintf(w, "%s  %s, %d -> %d instructions each, at most %d\n", m.Name, tty.Count(int(m.Calls), "call"), m.Was/m.Calls, m.Now/m.Calls, m.Most)
 	for _, d := range m.Differences {
 		if err := writeDifference(w, d); err != nil {
 			return err
@@ -121,7 +121,7 @@ func writeMethod(w io.Writer, m *past.Method) error {
 	return nil
 }
 
-// costChanges reports whether a method's calls take notably more or fewer steps: at least
+// costChanges reports whether a method's calls take notably more or fewer instructions: at least
 // twice or at most half as many, or a quarter more or fewer if that is 1,000 per call.
 func costChanges(m *past.Method) bool {
 	low, high := min(m.Was, m.Now)/m.Calls, max(m.Was, m.Now)/m.Calls

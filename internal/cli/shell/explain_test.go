@@ -70,7 +70,7 @@ func TestExplanation(t *testing.T) {
 			Events: []command.Emitted{{Object: "counter", Topic: "full", Values: one(6)}},
 			Timers: []command.TimerSet{{ID: 3, Object: "counter", Method: "inc", Args: one(1), Due: 3500}},
 		}, `result   6
-charged  12 of 100 steps, 3 of 200 bytes
+charged  12 of 100 instructions, 3 of 200 bytes
 changes  counter.value  1 -> 6
          counter.value  (too large to show) -> nil
          and 2 more
@@ -81,7 +81,7 @@ nothing was changed`, `{"index":10,"clock_ms":1000,"results":[6],"steps":12,"ste
 			`"changes":[{"path":"counter.value","old":1,"new":6},{"path":"counter.value","new":null,"old_too_large":true}],"changes_left_out":2,` +
 			`"events":[{"object":"counter","topic":"full","values":[6]}],"timers":[{"id":3,"object":"counter","method":"inc","args":[1],"due_ms":3500}],"timers_cancelled":1}`},
 		{command.Explanation{Result: command.AppendError(nil, 10, command.CodeScript, "counter.lua:3: no", "counter.lua:3: in function two", nil)},
-			"error    script: counter.lua:3: no\ncharged  0 of 0 steps, 0 of 0 bytes\nchanges  none\nnothing was changed",
+			"error    script: counter.lua:3: no\ncharged  0 of 0 instructions, 0 of 0 bytes\nchanges  none\nnothing was changed",
 			`{"index":10,"clock_ms":0,"error":{"code":"script","message":"counter.lua:3: no","traceback":"counter.lua:3: in function two"},"steps":0,"steps_max":0,"bytes":0,"bytes_max":0,` +
 				`"changes":[],"changes_left_out":0,"events":[],"timers":[],"timers_cancelled":0}`},
 	} {
