@@ -16,7 +16,9 @@ type Progress struct {
 	Current time.Time
 }
 
-// clockDrift assumes that this host's clock runs at most 1% faster than the node's.
+// clockDrift assumes that this host's clock runs at most 1% faster than the node's. If it
+// doesn't, the allowance accumulates until a report is dated at its arrival. So an age may be too
+// low by the usual latency of a report, but a sudden delay still shows.
 const clockDrift = 1.01
 
 // suspensionMin is the least gain of the wall clock on the monotonic clock, between two
