@@ -82,7 +82,7 @@ dist: share npm ## write archives, Debian packages, wheels, the npm package and 
 distcheck: ## on Linux: test each way to install, and type-check the other platforms
 	@$(MAKE) --no-print-directory dist TARGETS=linux_$$($(GO) env GOARCH)
 	$(TEST) -count=1 ./internal/test/arch -run '^TestTargets$$' -targets '$(TARGETS)'
-	$(TEST) -count=1 ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
+	$(TEST) -count=1 -timeout 30m ./internal/test/e2e -run '^TestInstall$$' -dist $(CURDIR)/dist
 
 record-release: ## after a release: write its fixtures, close its changelog section and begin the next version
 	contrib/record-release
