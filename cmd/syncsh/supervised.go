@@ -28,7 +28,7 @@ const (
 func addSupervised(fs *pflag.FlagSet, on *bool, prints string) {
 	fs.BoolVar(on, "supervised", false, "run as a program's child: print "+prints+" as a line\n"+
 		"of JSON once ready, and stop at any input, at its end, or when the parent exits,\n"+
-		"but not on SIGTERM")
+		"but not on SIGTERM, SIGINT, SIGHUP or SIGQUIT")
 }
 
 // untilParentEnds returns a context that is cancelled when the parent process exits, or writes
