@@ -70,6 +70,7 @@ func TestPictures(t *testing.T) {
 	b.awaitTrue(noCallRunning)
 	b.click(`document.querySelector(".node.off")`)
 	b.awaitTrue(clusterIdle)
+	b.showStep(6)
 	b.run(`counter:inc(5)`)
 	b.pauseWhen(lastRowMarkers + `.replaceAll(".", "") === "w" && flying.filter(m => m.kind === "entries" && (now - m.leaves) / (m.arrives - m.leaves) > .45).length === 2`)
 	b.checkTextVisible()
@@ -79,6 +80,7 @@ func TestPictures(t *testing.T) {
 	// occurs.
 	for split := false; !split; {
 		b.resetCluster()
+		b.showStep(1)
 		b.run(`counter:inc()`)
 		b.awaitStep(2)
 		b.click(leaderNode)
@@ -99,12 +101,18 @@ func TestPictures(t *testing.T) {
 	b.awaitTrue(`cut.length === 1`)
 	b.click(fmt.Sprintf(`document.querySelectorAll('[data-link*=%q]')[1]`, name))
 	b.awaitTrue(`cut.length === 2`)
+	b.showStep(4)
 	b.resume()
 	b.awaitTrue(noCallRunning)
 	b.pauseWhen("true")
 	b.checkTextVisible()
 	b.saveScreenshot("play-minority.png")
 	b.checkNoConsoleErrors()
+}
+
+// showStep moves the tour to a step, so that the headline matches the picture.
+func (b *browser) showStep(n int) {
+	b.click(fmt.Sprintf(`document.querySelector('[aria-label="Step %d"]')`, n))
 }
 
 // TestConsolePicture takes the screenshot of the console in docs/PLAY.md.
