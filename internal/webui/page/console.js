@@ -309,7 +309,7 @@ $("deploy").onclick = async () => {
   const review = await deployStep("review", {name, text}, "Trying the script on the leader ...");
   if (!review) return;
   setText("question", "Deploy " + name + "?");
-  $("report").replaceChildren(...review.report.map(l => make("pre", {class: l.startsWith("warning") ? "error" : ""}, l)));
+  $("report").replaceChildren(...review.report.map(l => make("pre", {class: l.startsWith("risk") ? "error" : ""}, l)));
   $("diff").replaceChildren();
   for (const l of review.diff.length ? review.diff : ["The source is already deployed."]) $("diff").append(make("pre", {class: diffStyles[l[0]]}, l));
   $("confirm").onclick = async () => {

@@ -264,6 +264,16 @@ func TestDeployMatchesReview(t *testing.T) {
 	}
 }
 
+func TestReviewNamesRisks(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	deployScript(t, admin, "box.lua", "object('box', {strict = true})")
+	r, problem := requestView[review](t, openConsole(t, admin), consoleRequest{Op: "review", Name: "box.lua", Text: "object 'box'"})
+	if !slices.ContainsFunc(r.Report, func(line string) bool { return strings.HasPrefix(line, "risk: ") }) {
+		t.Errorf("no risk in %q %s", r.Report, problem)
+	}
+}
+
 // The review shows each diagnostic once, and knows the types that deployed modules declare.
 func TestReviewWarnsOnce(t *testing.T) {
 	t.Parallel()
