@@ -124,8 +124,8 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 }
 
 // A leaderboard with 50,000 players must still be cheap to use. Updating a score must stay under a
-// fixed number of steps, and cost about as much as with 1,000 players. Looking up a player's rank
-// must not scan all players, so it must cost far less than one step per player.
+// fixed number of steps, and cost at most half as much again as with 1,000 players. Looking up the
+// last player's rank must visit only a few small nodes.
 func TestLeaderboardCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("seconds of work on one goroutine")
@@ -137,24 +137,24 @@ func TestLeaderboardCosts(t *testing.T) {
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const few, players = 1000, 50_000
 	// The function medianUpdate fills the leaderboard, updates 100 scores, and returns the median
-	// cost in steps. The mean would depend on how many updates happen to split a block of players.
+	// cost in steps. The mean would depend on how many updates happen to split a node.
 	medianUpdate := func(size int) int {
 		r.callMany(size, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })
 		var costs []int
 		for i := range 100 {
 			costs = append(costs, r.steps("leaderboard", "add", fmt.Sprint("p", i*size/100), 1000))
 		}
-		if slices.Sort(costs); slices.Max(costs) > 20_000 {
+		if slices.Sort(costs); slices.Max(costs) > 5000 {
 			t.Errorf("add with %d players: %d steps", size, slices.Max(costs))
 		}
 		return costs[len(costs)/2]
 	}
-	if withFew, withMany := medianUpdate(few), medianUpdate(players); withMany > withFew*5/4 {
+	if withFew, withMany := medianUpdate(few), medianUpdate(players); withMany > withFew*3/2 {
 		t.Errorf("add: %d steps with %d players, but %d with %d", withMany, players, withFew, few)
 	}
 	n := r.steps("asks", "rank", "p0")
 	t.Logf("rank: %d steps", n)
-	if n > 10*(players/64+512) {
+	if n > 1500 {
 		t.Errorf("rank: %d steps", n)
 	}
 }

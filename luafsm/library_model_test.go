@@ -429,11 +429,12 @@ func TestRateLimiterModel(t *testing.T) {
 }
 
 // The built-in leaderboard object must give the same results as a simple Go model. The object
-// stores its players in sorted blocks of limited size. The test adds and removes enough players
-// that blocks split, become empty and merge.
+// stores its players in a B-tree. The test adds and removes enough players that nodes split, become
+// empty and merge, and that the tree grows and shrinks. The first players are stored by version 1 of
+// the object, in blocks, and migrated.
 func TestLeaderboardModel(t *testing.T) {
 	r, rng := newRig(t), rand.New(rand.NewSource(1))
-	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
+	r.mustDeploy("leaderboard.lua", leaderboardVersion1)
 	scores := map[string]float64{}
 	sorted := func() []string {
 		return slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
@@ -451,7 +452,12 @@ func TestLeaderboardModel(t *testing.T) {
 			t.Fatalf("step %d: the order of %d players differs", round, len(order))
 		}
 		for range 20 {
-			p := order[rng.Intn(len(order))]
+			at := rng.Intn(len(order))
+			p := order[at]
+			page := show(r.query(command.AppendQuery(nil, "leaderboard", "top", args(40, p, scores[p]))))
+			if page != formatList(want[at+1:min(at+41, len(want))]) {
+				t.Fatalf("step %d: the page after %s differs", round, p)
+			}
 			rank := 1 + slices.IndexFunc(order, func(o string) bool { return scores[o] == scores[p] })
 			want := fmt.Sprintf("%d %.14g", rank, scores[p])
 			if got := show(r.query(command.AppendQuery(nil, "leaderboard", "rank", args(p)))); got != want {
@@ -470,24 +476,105 @@ func TestLeaderboardModel(t *testing.T) {
 		}
 		return rng.NormFloat64()
 	}
-	for round := range 4 {
+	set := func(p string) []byte {
+		scores[p] = score()
+		return command.AppendCall(nil, 0, 0, "leaderboard", "set", args(p, scores[p]))
+	}
+	remove := func(p string) []byte {
+		delete(scores, p)
+		return command.AppendCall(nil, 0, 0, "leaderboard", "remove", args(p))
+	}
+	for round := range 7 {
 		var cmds [][]byte
-		for range 2000 {
-			p := fmt.Sprintf("p%d", rng.Intn(3000))
-			if round%2 == 1 { // odd rounds remove players, and even rounds add them
-				delete(scores, p)
-				cmds = append(cmds, command.AppendCall(nil, 0, 0, "leaderboard", "remove", args(p)))
-				continue
+		switch order := sorted(); round {
+		case 1, 5: // remove players anywhere
+			for range 2000 {
+				cmds = append(cmds, remove(fmt.Sprintf("p%d", rng.Intn(3000))))
 			}
-			scores[p] = score()
-			cmds = append(cmds, command.AppendCall(nil, 0, 0, "leaderboard", "set", args(p, scores[p])))
+		case 3: // remove runs of neighbours, including the first and the last, which empties whole subtrees
+			for i, p := range slices.Backward(order) {
+				if i%300 != 10 {
+					cmds = append(cmds, remove(p))
+				}
+			}
+		default:
+			for range 3000 {
+				cmds = append(cmds, set(fmt.Sprintf("p%d", rng.Intn(3000))))
+			}
 		}
 		for _, res := range r.apply(cmds...) {
 			if res.Code != command.CodeOK {
 				t.Fatal(show(res))
 			}
 		}
+		if round == 0 {
+			r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
+		}
 		verify(round)
+		r.expect("the players in the tree", r.exec(countLeaderboard), fmt.Sprint(len(scores)))
 		r.m = restored(t, r.m)
 	}
 }
+
+// A small node is joined with the next one just as its last leaf becomes empty. Random changes seldom lead
+// there. The leaf would no longer be the last, so it must go.
+func TestLeaderboardJoinsANodeWithAnEmptyLeaf(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("leaderboard.lua", script(t, "leaderboard.lua"))
+	r.expect("the setup", r.exec(`leaderboard:set("a", 3) leaderboard:set("b", 2) leaderboard:set("c", 1)
+local keys, leaves = {}, {}
+for key, player in pairs(leaderboard.root.at) do
+  keys[player], leaves[player] = key, {count = 1, at = {[key] = player}}
+end
+leaderboard.height = 2
+leaderboard.root.at = {
+  [keys.b] = {count = 2, at = {[keys.a] = leaves.a, [keys.b] = leaves.b}},
+  ["~"] = {count = 1, at = {["~"] = leaves.c}},
+}
+return leaderboard:remove("b")`), "2")
+	r.expect("the players in the tree", r.exec(countLeaderboard), "2")
+}
+
+// countLeaderboard counts the players in the leaderboard's tree, and checks the invariants of its nodes.
+const countLeaderboard = `local function count(node, height)
+  local players = 0
+  for key, child in pairs(node.at) do
+    assert(height == 0 or child.count > 0 or not next(node.at, key), "an empty child is not the last")
+    players = players + (height == 0 and 1 or count(child, height - 1))
+  end
+  assert(players == node.count, "a node has a wrong count")
+  assert(height == 0 or table.size(node.at) <= 32, "a node is too large")
+  return players
+end
+return count(leaderboard.root, leaderboard.height)`
+
+// leaderboardVersion1 stores players as version 1 of the leaderboard did. Its blocks are smaller, so that
+// there are enough for two levels, and one stays empty, as in early releases.
+const leaderboardVersion1 = `local Leaderboard = object "leaderboard"
+function Leaderboard:init()
+  self.scores, self.count = {}, 0
+  self.blocks = {["3"] = {count = 0, at = {}}, ["4"] = {count = 0, at = {}}, ["~"] = {count = 0, at = {}}}
+end
+local function key_of(player, score)
+  if score == 0 then return "1" .. ("0"):rep(20) .. player end
+  local mantissa, exponent = math.frexp(math.abs(score))
+  if score > 0 then return ("0%04d%016d"):format(7999 - exponent, 2 ^ 53 - mantissa * 2 ^ 53) .. player end
+  return ("2%04d%016d"):format(exponent + 2000, mantissa * 2 ^ 53) .. player
+end
+local function put(self, key, player, change)
+  local block = self.blocks[key] or select(2, next(self.blocks, key))
+  block.at[key], block.count, self.count = player, block.count + change, self.count + change
+  if block.count > 80 then
+    local half, last = {count = 40, at = {}}, nil
+    for _ = 1, 40 do
+      last = next(block.at)
+      half.at[last], block.at[last] = block.at[last], nil
+    end
+    self.blocks[last], block.count = half, block.count - 40
+  end
+end
+function Leaderboard.replicated:set(player, score)
+  if self.scores[player] then put(self, key_of(player, self.scores[player]), nil, -1) end
+  self.scores[player] = score
+  put(self, key_of(player, score), player, 1)
+end`

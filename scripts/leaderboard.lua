@@ -1,23 +1,27 @@
 --- A leaderboard of up to 1,000,000 players, highest score first. Players with equal
 --- scores share a rank and are listed by name.
 ---
---- Writes are O(log n) and occasionally move 256 entries; `top` is O(limit * log n).
---- `rank` counts blocks of 64 to 512 players, so it visits at most about n / 64 + 512
---- entries.
+--- Writes and `rank` are O(log n); `top` is O(limit * log n).
 ---
 --- Events: `leader` (player, score) when another player takes first place.
-local Leaderboard = object "leaderboard"
+local Leaderboard = object("leaderboard", {version = 2})
+
+local tables = require("lib.tables")
 
 local players_most = 1000000
-local block_most, block_least = 512, 128     -- players of a block; fewer are joined with the next
-local last_block = "~"                       -- after all keys of players
 local paging_seconds = 10                    -- how long a client is assumed to take between two pages
+
+-- The players are sorted in a B-tree. A node is {count, at}, and count is the number of
+-- players below it. In a leaf, `at` maps keys to players. In any other node, it maps the
+-- highest key that a child may have to that child. Only a last child can be empty.
+local node_most, node_half = 32, 16          -- entries of a node
+local last_key = "~"                         -- after the keys of all players
 
 function Leaderboard:init()
   self.scores = {}                           -- player -> score
   self.count = 0
-  -- Players sorted, in blocks: the last key of a block -> {count, at = {key -> player}}.
-  self.blocks = {[last_block] = {count = 0, at = {}}}
+  self.root = {count = 0, at = {}}
+  self.height = 0                            -- of the root above the leaves
 end
 
 local function check_player(method, player)
@@ -46,60 +50,117 @@ local function sortable(score)
   return string.format("2%04d%016d", exponent + 2000, mantissa)
 end
 
--- The block that a key is in, or would be in, and its last key.
-local function block_of(self, key)
-  local last = self.blocks[key] and key or next(self.blocks, key)
-  return self.blocks[last], last
+-- Returns the child that a key is in, or would be in, and that child's key.
+local function child_for(node, key)
+  local child = node.at[key]
+  if not child then
+    key, child = next(node.at, key)
+  end
+  return child, key
 end
 
--- Moves up to n entries, the first ones, from a block to another. Returns the last key.
+-- Moves the first n entries of a node to a sibling, except for an empty child. Returns the
+-- last of their keys.
 local function move(from, to, n)
-  local last
-  for key, player in pairs(from.at) do
-    if n == 0 then
-      break
+  local key, value
+  local players = 0
+  for _ = 1, n do
+    key, value = next(from.at)
+    from.at[key] = nil
+    local count = type(value) == "table" and value.count or 1
+    if count > 0 then
+      to.at[key] = value
+      players = players + count
     end
-    last, n = key, n - 1
-    from.at[key], to.at[key] = nil, player
-    from.count, to.count = from.count - 1, to.count + 1
   end
-  return last
+  from.count = from.count - players
+  to.count = to.count + players
+  return key
 end
 
-local function include(self, player, score)
-  local key = sortable(score) .. player
-  local block = block_of(self, key)
-  block.at[key] = player
-  block.count = block.count + 1
-  if block.count > block_most then
+-- Splits off new children until `child` is small enough.
+local function split(node, child)
+  local size = tables.size(child.at)
+  while size > node_most do
     local half = {count = 0, at = {}}
-    self.blocks[move(block, half, block_most / 2)] = half
+    node.at[move(child, half, node_half)] = half
+    size = size - node_half
   end
 end
 
-local function exclude(self, player, score)
-  local key = sortable(score) .. player
-  local block, last = block_of(self, key)
-  block.at[key] = nil
-  block.count = block.count - 1
-  if last == last_block or block.count >= block_least then
+-- Joins the child at a key with the next one, if it is empty or both are small.
+local function join(node, key, child)
+  local size = tables.size(child.at)
+  if size > node_half / 2 and child.count > 0 then
     return
   end
-  local _, following = next(self.blocks, last)
-  if block.count == 0 or block.count + following.count <= block_most / 2 then
-    move(block, following, block.count)
-    self.blocks[last] = nil
+  local _, following = next(node.at, key)
+  if following and (child.count == 0 or size + tables.size(following.at) < node_most) then
+    move(child, following, size)
+    node.at[key] = nil
   end
+end
+
+-- Adds or removes levels at the top of the tree, until the root has a proper size.
+local function fit_root(self)
+  while tables.size(self.root.at) > node_most do
+    local child = self.root
+    self.root = {count = child.count, at = {[last_key] = child}}
+    self.height = self.height + 1
+    split(self.root, child)
+  end
+  while self.height > 0 and next(self.root.at) == last_key do
+    self.root = self.root.at[last_key]
+    self.height = self.height - 1
+  end
+end
+
+local function insert(node, height, key, player)
+  node.count = node.count + 1
+  if height == 0 then
+    node.at[key] = player
+    return
+  end
+  local child = child_for(node, key)
+  insert(child, height - 1, key, player)
+  split(node, child)
+end
+
+local function delete(node, height, key)
+  node.count = node.count - 1
+  if height == 0 then
+    node.at[key] = nil
+    return
+  end
+  local child, child_key = child_for(node, key)
+  delete(child, height - 1, key)
+  join(node, child_key, child)
+end
+
+-- Version 1 had one level of blocks with up to 512 players. They become the leaves, and
+-- each is split when it next gains a player.
+function Leaderboard:migrate()
+  for key, block in pairs(self.blocks) do
+    if block.count == 0 and key ~= last_key then
+      self.blocks[key] = nil
+    end
+  end
+  self.root = {count = self.count, at = self.blocks}
+  self.height = 1
+  self.blocks = nil
+  fit_root(self)
 end
 
 -- The player that is first.
 local function first(self)
-  for _, block in pairs(self.blocks) do
-    local _, player = next(block.at)
-    if player then
-      return player
-    end
+  if self.count == 0 then
+    return nil
   end
+  local found = self.root
+  for _ = 0, self.height do
+    found = select(2, next(found.at))
+  end
+  return found
 end
 
 local function store(self, method, player, score)
@@ -108,7 +169,7 @@ local function store(self, method, player, score)
     error("leaderboard:" .. method .. ": there are " .. players_most .. " players already", 0)
   end
   if before ~= nil then
-    exclude(self, player, before)
+    delete(self.root, self.height, sortable(before) .. player)
   else
     self.count = self.count + 1
   end
@@ -117,7 +178,11 @@ local function store(self, method, player, score)
     self.fell[player] = now()
   end
   self.scores[player] = score
-  include(self, player, score)
+  insert(self.root, self.height, sortable(score) .. player, player)
+  fit_root(self)
+  if leader and score < self.scores[leader] then -- another player has the lead, and keeps it
+    return
+  end
   local now_first = first(self)
   if now_first ~= leader then
     emit("leader", now_first, self.scores[now_first])
@@ -174,7 +239,8 @@ function Leaderboard.replicated:remove(player)
   if before == nil then
     return nil
   end
-  exclude(self, player, before)
+  delete(self.root, self.height, sortable(before) .. player)
+  fit_root(self)
   self.scores[player] = nil
   if self.fell then
     self.fell[player] = nil
@@ -204,20 +270,24 @@ function Leaderboard.query:rank(player)
   if not score then
     return nil
   end
-  local key, better = sortable(score), 0
-  for last, block in pairs(self.blocks) do
-    if last < key then
-      better = better + block.count
-    else
-      for k in pairs(block.at) do
-        if k >= key then
-          break
-        end
-        better = better + 1
+  local key = sortable(score)                -- before all players with that score
+  local node, better = self.root, 0
+  for _ = 1, self.height do
+    for child_key, child in pairs(node.at) do
+      if child_key > key then
+        node = child
+        break
       end
-      return better + 1, score
+      better = better + child.count
     end
   end
+  for player_key in pairs(node.at) do
+    if player_key > key then
+      break
+    end
+    better = better + 1
+  end
+  return better + 1, score
 end
 
 -- The score at which a client that names only the player last saw it. If it has just
@@ -232,6 +302,19 @@ local function cursor_score(self, player)
   return self.scores[player]
 end
 
+-- Appends the players below a node to `out`, from after a key, until `out` has `limit`.
+local function collect(self, node, height, after_key, limit, out)
+  local key, value = next(node.at, after_key)
+  while #out < limit and value do
+    if height == 0 then
+      out[#out + 1] = {value, self.scores[value]}
+    else
+      collect(self, value, height - 1, after_key, limit, out)
+    end
+    key, value = next(node.at, key)
+  end
+end
+
 --- Returns up to `limit` (default 10) players as a list of {player, score}. For the next
 --- page, pass both values of the last entry. Without `after_score` the page starts at the
 --- player's current position, and the call fails for 10 seconds after that score fell.
@@ -241,28 +324,16 @@ end
 ---@param after_score? number
 ---@return [string, number][] players
 function Leaderboard.query:top(limit, after_player, after_score)
-  limit = limit or 10
-  local out, key, last, block = {}, nil, nil, nil
+  local after_key
   if after_player ~= nil then
     local score = after_score or cursor_score(self, after_player)
     check_score("top(limit, after_player, after_score)", "after_score", score)
-    key = sortable(score) .. after_player
-    block, last = block_of(self, key)
-  else
-    if after_score and self.count > 0 and not (type(after_score) == "number" and after_score > self.scores[first(self)]) then
-      error("leaderboard:top(limit, after_player, after_score): after_score requires after_player", 0)
-    end
-    last, block = next(self.blocks)
+    after_key = sortable(score) .. after_player
+  elseif after_score and self.count > 0 and not (type(after_score) == "number" and after_score > self.scores[first(self)]) then
+    error("leaderboard:top(limit, after_player, after_score): after_score requires after_player", 0)
   end
-  while block and #out < limit do
-    local player
-    key, player = next(block.at, key)
-    if player then
-      out[#out + 1] = {player, self.scores[player]}
-    else
-      last, block = next(self.blocks, last)
-    end
-  end
+  local out = {}
+  collect(self, self.root, self.height, after_key, limit or 10, out)
   return out
 end
 

@@ -29,12 +29,12 @@ test("points that come from several clients all count", function(t)
   t:equal(leaderboard:score("ann"), 24)
 end)
 
-test("players that leave leave no empty blocks", function(t)
+test("players that leave leave no empty nodes", function(t)
   for i = 1, 513 do leaderboard:set("p" .. i, -i) end
   for i = 1, 256 do leaderboard:remove("p" .. i) end
   t:equal(leaderboard:top(1), {{"p257", -257}})
-  for _, block in pairs(leaderboard.blocks) do
-    t:truthy(block.count > 0)
+  for _, node in pairs(leaderboard.root.at) do
+    t:truthy(node.count > 0)
   end
 end)
 
