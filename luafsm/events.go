@@ -81,7 +81,8 @@ func (m *Machine) keepEvents(x *exec) {
 	var err error
 	for _, e := range x.events {
 		r.last++
-		b := appendEvent(nil, e)
+		b := appendEvent(x.scratch[:0], e)
+		x.scratch = b
 		m.rehearsal.noteEvent(r.last, b)
 		r.bytes += len(b)
 		err = cmp.Or(err, events.Set(lua.LNumber(r.last), lua.LString(b)))

@@ -63,6 +63,7 @@ type exec struct {
 	rand    lualib.Rand
 	seeded  bool // rand has been seeded
 	events  []Event
+	callers callers // scratch space for owner
 	print   func(object, text string)
 	trace   string
 	body    func()          // run by guardFunction

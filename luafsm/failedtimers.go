@@ -1,7 +1,6 @@
 package luafsm
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -29,7 +28,9 @@ const (
 	failedTextMax   = 512  // maximum bytes of a stored error message, and of listed arguments
 )
 
-func ownerKey(object string, id int64) string { return fmt.Sprintf("%s %0*d", object, timeDigits, id) }
+func ownerKey(object string, id int64) string {
+	return object + " " + string(appendPadded(make([]byte, 0, timeDigits), id))
+}
 
 // noteOwner adds a timer to its object's timer list, or removes it if the last argument is
 // LNil. The script is not charged, so that timers cost the same as in machine versions that

@@ -181,16 +181,16 @@ func (g *gopherVM) traceback() string {
 	return strings.Join(lines, "\n")
 }
 
-func (g *gopherVM) walk(note func(activation), more func() bool) {
+func (g *gopherVM) walk(c *callers) {
 	replaced := g.replaced
-	for f := luacode.Caller(g.L); f.Exists() && more(); f = f.Parent() {
+	for f := luacode.Caller(g.L); f.Exists() && c.more(); f = f.Parent() {
 		if f.Function().IsG {
 			continue
 		}
-		note(activation{f.Function(), f.Self()})
+		c.note(activation{f.Function(), f.Self()})
 		for n := len(replaced); n > 0 && replaced[n-1].depth >= f.Depth(); n-- {
 			if a := replaced[n-1]; a.depth == f.Depth() && f.Reused() {
-				note(a.activation)
+				c.note(a.activation)
 			}
 			replaced = replaced[:n-1]
 		}

@@ -37,10 +37,9 @@ type interpreter interface {
 	calledAs() string
 	// traceback lists the active Lua functions, innermost first.
 	traceback() string
-	// walk calls note for each active Lua call, innermost first, including calls that tail
-	// calls have replaced. It stops early if the callback more, which runs before each
-	// frame, returns false.
-	walk(note func(activation), more func() bool)
+	// walk calls c.note for each active Lua call, innermost first, including calls that tail
+	// calls have replaced. It stops early if c.more, which runs before each frame, returns false.
+	walk(c *callers)
 }
 
 // placeAt returns "script:line: " for a level of the stack, or "" if it is not a Lua function.

@@ -47,21 +47,42 @@ func (x *exec) owner() *object {
 	if x.limits.has(quirkTailCallOwner) {
 		return x.innermostMethod()
 	}
-	var helpers, methods []activation // innermost first; helpers are the calls above the innermost method
-	work := 0
-	note := func(a activation) {
-		if work++; x.objectOf(a) != nil {
-			methods = append(methods, a)
-		} else if len(methods) == 0 {
-			helpers = append(helpers, a)
-		}
-	}
-	x.walk(note, func() bool { return len(methods) == 0 || len(helpers) > 0 })
-	x.must(x.Steps(levelSteps + (work+len(helpers)*len(methods))/framesPerStep))
-	if len(methods) == 0 {
+	c := &x.callers
+	c.x = x
+	defer c.reset()
+	x.walk(c)
+	x.must(x.Steps(levelSteps + (c.noted+len(c.helpers)*len(c.methods))/framesPerStep))
+	if len(c.methods) == 0 {
 		return x.roots.named(x.object)
 	}
-	return x.objectOf(claimant(helpers, methods))
+	return x.objectOf(claimant(c.helpers, c.methods))
+}
+
+// callers collects the calls on the stack that decide the owner. Both lists are innermost first.
+type callers struct {
+	x       *exec
+	helpers []activation // the calls above the innermost method
+	methods []activation
+	noted   int
+}
+
+func (c *callers) note(a activation) {
+	c.noted++
+	if c.x.objectOf(a) != nil {
+		c.methods = append(c.methods, a)
+	} else if len(c.methods) == 0 {
+		c.helpers = append(c.helpers, a)
+	}
+}
+
+// more reports whether an outer call could still change the owner.
+func (c *callers) more() bool { return len(c.methods) == 0 || len(c.helpers) > 0 }
+
+// reset empties the lists for reuse, so that they keep no table alive.
+func (c *callers) reset() {
+	clear(c.helpers)
+	clear(c.methods)
+	*c = callers{helpers: c.helpers[:0], methods: c.methods[:0]}
 }
 
 // claimant returns the method for which the helpers act. Both lists are innermost first.

@@ -23,7 +23,19 @@ const timeDigits = 16
 
 // timeKey returns a fixed-width key that sorts by time, then by id.
 func timeKey(time, id int64) string {
-	return fmt.Sprintf("%0*d %0*d", timeDigits, time, timeDigits, id)
+	b := appendPadded(make([]byte, 0, 2*timeDigits+1), time)
+	return string(appendPadded(append(b, ' '), id))
+}
+
+// appendPadded appends n with leading zeros, up to timeDigits. It is several times as fast as package fmt.
+func appendPadded(b []byte, n int64) []byte {
+	const zeros = "0000000000000000"
+	if n < 0 {
+		return append(b, fmt.Sprintf("%0*d", timeDigits, n)...)
+	}
+	digits := strconv.AppendInt(make([]byte, 0, 20), n, 10)
+	b = append(b, zeros[:max(timeDigits-len(digits), 0)]...)
+	return append(b, digits...)
 }
 
 func readTimeKey(key string) (time, id int64, ok bool) {

@@ -98,15 +98,15 @@ func (m *vm) activation(f *frame) activation {
 	return activation{f.fn, m.stack[f.base].ref}
 }
 
-func (m *vm) walk(note func(activation), more func() bool) {
+func (m *vm) walk(c *callers) {
 	replaced := m.replaced
-	for i := m.calls - 1; i >= 0 && more(); i-- {
+	for i := m.calls - 1; i >= 0 && c.more(); i-- {
 		f := &m.frames[i]
 		if !f.fn.IsG {
-			note(m.activation(f))
+			c.note(m.activation(f))
 		}
 		for _, a := range slices.Backward(replaced[f.replaced:]) {
-			note(a)
+			c.note(a)
 		}
 		replaced = replaced[:f.replaced]
 	}

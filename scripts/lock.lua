@@ -59,13 +59,15 @@ end
 -- Hands a lock on to the first in line that still waits, or drops it.
 local function pass(self, name, lock)
   cancel(lock.timer)
-  for place, waiter in pairs(lock.line or {}) do
-    lock.line[place] = nil
-    if waiter.gone > now() then
-      if not next(lock.line) then
-        lock.line, lock.last = nil, nil
+  if lock.line then
+    for place, waiter in pairs(lock.line) do
+      lock.line[place] = nil
+      if waiter.gone > now() then
+        if not next(lock.line) then
+          lock.line, lock.last = nil, nil
+        end
+        return grant(self, lock, name, waiter.owner, waiter.ttl)
       end
-      return grant(self, lock, name, waiter.owner, waiter.ttl)
     end
   end
   self.held[name] = nil
@@ -77,8 +79,9 @@ local function settle(self, name)
   if lock and lock.expires <= now() then
     emit("expired", name, lock.owner)
     pass(self, name, lock)
+    return self.held[name]
   end
-  return self.held[name]
+  return lock
 end
 
 local function prolong(lock, name, ttl)
@@ -107,7 +110,7 @@ function Lock.replicated:try_acquire(name, owner, ttl)
   if lock then
     prolong(lock, name, ttl)
   else
-    lock = {}
+    lock = {owner = owner, token = 0, expires = 0, timer = 0} -- faster than adding the fields
     self.held[name] = lock
     grant(self, lock, name, owner, ttl)
   end

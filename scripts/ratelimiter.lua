@@ -49,7 +49,6 @@ end
 
 local function drop(self, name, key)
   local buckets = self.buckets[name]
-  cancel(buckets[key].timer)
   buckets[key] = nil
   self.count = self.count - 1
   if not next(buckets) then
@@ -117,23 +116,21 @@ function RateLimiter.replicated:allow(name, key, n)
   if have < n then
     return false, (n - have) / rule.rate
   end
-  if not bucket then
-    if n == 0 then
-      return true, have
-    end
+  if bucket then
+    bucket.tokens, bucket.at = have - n, now()
+  elseif n > 0 then
     if self.count >= buckets_most then
       error("ratelimiter:allow(name, key, n): there are " .. buckets_most .. " buckets already", 0)
     end
     if self.count >= rule_buckets_most and tables.size(self.buckets[name] or {}) >= rule_buckets_most then
       error("ratelimiter:allow(name, key, n): rule " .. name .. " has " .. rule_buckets_most .. " buckets already", 0)
     end
-    bucket = {timer = after(math.min(n / rule.rate, timer_most), "refill", name, key)}
+    local timer = after(math.min(n / rule.rate, timer_most), "refill", name, key)
     self.buckets[name] = self.buckets[name] or {}
-    self.buckets[name][key] = bucket
+    self.buckets[name][key] = {tokens = have - n, at = now(), timer = timer}
     self.count = self.count + 1
   end
-  bucket.tokens, bucket.at = have - n, now()
-  return true, bucket.tokens
+  return true, have - n
 end
 
 --- Drops a bucket that is full again. Called by a timer.
@@ -147,10 +144,10 @@ function RateLimiter.replicated:refill(name, key)
   end
   local rule = self.rules[name]
   local missing = rule.burst - tokens(rule, bucket)
+  cancel(bucket.timer)
   if missing <= 1e-9 then
     drop(self, name, key)
   else                                       -- more were taken meanwhile
-    cancel(bucket.timer)
     bucket.timer = after(math.min(missing / rule.rate, timer_most), "refill", name, key)
   end
 end

@@ -60,14 +60,20 @@ return function(kind, key_of)
     return receipt
   end
 
-  -- Ends what hand_out began.
-  local function take_back(self, receipt)
+  -- Ends what hand_out began, and returns the job.
+  local function withdraw(self, receipt)
     local job = self.taken[receipt]
     cancel(job.timer)
     self.taken[receipt] = nil
     if job.key then
       self.keys[job.key] = nil
     end
+    return job
+  end
+
+  -- Like withdraw, for a job that stays in the queue.
+  local function take_back(self, receipt)
+    local job = withdraw(self, receipt)
     job.due, job.timer, job.key = nil, nil, nil
     return job
   end
@@ -180,7 +186,7 @@ return function(kind, key_of)
       check_type("ack(receipt)", "receipt", receipt, "number")
       return false
     end
-    take_back(self, receipt)
+    withdraw(self, receipt)
     self.count = self.count - 1
     return true
   end
