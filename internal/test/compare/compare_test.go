@@ -221,3 +221,49 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 		t.Errorf("chart: %v\n%s", err, svg)
 	}
 }
+
+// A write that stalls must not hold up the later ones, or their wait would be missing from the figures.
+func TestSteadyLoadKeepsItsSchedule(t *testing.T) {
+	const stalled = 20
+	started, resume := make(chan struct{}, stalled), make(chan struct{})
+	write := func(context.Context) error {
+		select {
+		case started <- struct{}{}:
+			<-resume
+		case <-resume:
+		}
+		return nil
+	}
+	latencies, err := steadyLoad(t.Context(), write, func(context.Context) error { return nil }, func(context.Context) error {
+		for range stalled {
+			<-started
+		}
+		time.Sleep(stalled * tailsInterval)
+		close(resume)
+		return nil
+	})
+	if err != nil || len(latencies) < stalled || slices.Max(latencies) < stalled {
+		t.Errorf("got the latencies %v and the error %v, want at least %d of which one is %[3]d ms", latencies, err, stalled)
+	}
+}
+
+func TestTablesOfTailsAndObjects(t *testing.T) {
+	r := &report{
+		options: options{accounts: 100},
+		tails: map[system]tails{
+			syncsh1: {noEvent: {1}, snapshotted: {2}, logFilled: {5}},
+			redis1:  {noEvent: {1}, snapshotted: {20}},
+		},
+		objects: []objectCost{{"`lock:release`", "a script", 12, 4}},
+	}
+	for _, want := range []string{
+		"| a snapshot | 2.0 | 2.0 | 20 | 20 | 0.10 |",
+		"| large calls that fill log files | 5.0 | 5.0 |  |  |  |",
+		"| any of these | 5.0 | 5.0 | 20 | 20 | 0.25 |",
+		"| `lock:release` | a script | 12 | 4.0 | 3.0 |",
+	} {
+		if !strings.Contains(r.markdown(), want) {
+			t.Errorf("no %q in\n%s", want, r.markdown())
+		}
+	}
+}

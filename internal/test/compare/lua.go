@@ -29,7 +29,7 @@ func (t *testbed) newLuaBench() (*luaBench, error) {
 	if version == "" {
 		return nil, missing("Lua", "apt-get install lua5.1")
 	}
-	node, _, err := t.startSyncsh("methods", 1, "async")
+	node, _, err := t.startSyncsh("methods", "methods", 1, "async")
 	if err != nil {
 		return nil, err
 	}

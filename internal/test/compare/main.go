@@ -64,7 +64,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", ".", "directory on the disk to measure, for temporary data")
 	flag.StringVar(&o.page, "page", "", "Markdown file to update; the chart is written next to it")
 	flag.StringVar(&o.readme, "readme", "", "Markdown file to update with the headline figures")
-	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'connections', 'watch', 'records' or 'lua'", pattern(&o.rows))
+	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'connections', 'watch', 'records', 'tails', 'objects' or 'lua'", pattern(&o.rows))
 	flag.Func("systems", "`regexp` that selects systems by their column headings, such as '1 node'", pattern(&o.systems))
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
@@ -88,9 +88,22 @@ func main() {
 	}
 }
 
+// A part of the report is measured on servers of its own, before the others start.
+type part struct {
+	name    string // for -rows
+	measure func(*testbed, *report) error
+}
+
+var separateParts = []part{
+	{"records", (*testbed).measureRecords},
+	{"tails", (*testbed).measureTails},
+	{"objects", (*testbed).measureObjects},
+}
+
 func run(o options) (err error) {
-	trials, withRecords, withLua := o.selectTrials(), o.rows.MatchString("records"), o.rows.MatchString("lua")
-	if len(trials) == 0 && !withRecords && !withLua && !o.overload {
+	trials, withLua := o.selectTrials(), o.rows.MatchString("lua")
+	parts := slices.DeleteFunc(slices.Clone(separateParts), func(p part) bool { return !o.rows.MatchString(p.name) })
+	if len(trials) == 0 && len(parts) == 0 && !withLua && !o.overload {
 		return errors.New("-rows and -systems select nothing")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -108,11 +121,11 @@ func run(o options) (err error) {
 		return t.runOverload()
 	}
 	r := &report{options: o, host: describeHost(t.dir), samples: map[cell][]sample{}}
-	if withRecords {
-		if err := t.measureRecords(r); err != nil && !r.skip(err) {
-			return fmt.Errorf("records: %w", err)
+	for _, p := range parts {
+		if err := p.measure(t, r); err != nil && !r.skip(err) {
+			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		progress("measured the records")
+		progress("measured the " + p.name)
 	}
 	clusters, err := t.startClusters(r, trials, progress)
 	if err != nil {

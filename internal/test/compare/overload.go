@@ -100,7 +100,7 @@ type overloadBench struct {
 // runOverload measures the selected points, writes the report and checks the requirements.
 func (t *testbed) runOverload() error {
 	r := &overloadReport{options: t.options, host: describeHost(t.dir)}
-	node, addr, err := t.startSyncsh("work", 1, "fsync")
+	node, addr, err := t.startSyncsh("work", "work", 1, "fsync")
 	if err != nil {
 		return err
 	}

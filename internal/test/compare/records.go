@@ -45,6 +45,10 @@ type recordStore interface {
 	sum(ctx context.Context, first, end int) (int64, error)
 	// snapshot returns once a restart would have no log to replay.
 	snapshot(ctx context.Context) error
+	// backup returns once the server has saved a copy of its state.
+	backup(ctx context.Context) error
+	// another returns a client with a connection of its own.
+	another(ctx context.Context) (recordStore, error)
 	// reconnect fails while a restarted server is still loading.
 	reconnect(ctx context.Context) error
 	close()
@@ -55,6 +59,7 @@ type recordsServer struct {
 	system  system
 	records int
 	process *exec.Cmd
+	updates int       // acknowledged so far
 	updated time.Time // when the last update was acknowledged
 	result  recordsResult
 }
@@ -68,28 +73,37 @@ func (t *testbed) measureRecords(r *report) error {
 			return fmt.Errorf("%s: %w", d.title, err)
 		}
 	}
+	r.records = results
+	return t.addSingleVersions(r)
+}
+
+// addSingleVersions adds the versions of syncsh and Redis to the report.
+func (t *testbed) addSingleVersions(r *report) error {
 	version, err := t.syncshVersion()
+	r.versions = append(r.versions, version, t.redisVersion())
+	return err
+}
+
+// startRecords starts one syncsh node and Redis for a dataset. Their files are named after the purpose.
+func (t *testbed) startRecords(d *dataset, purpose string) ([]*recordsServer, error) {
+	conn, addr, err := t.startRedis("redis-" + purpose)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r.versions, r.records = append(r.versions, version, t.redisVersion()), results
-	return nil
+	redis := &recordsServer{recordStore: &redisRecords{d, conn, addr}, system: redis1, records: d.size(t.accounts), process: t.newest()}
+	node, addr, err := t.startSyncsh(purpose, d.object, 1, "fsync")
+	if err != nil {
+		return nil, err
+	}
+	syncsh := &recordsServer{recordStore: &syncshRecords{t, d.object, node, addr}, system: syncsh1, records: redis.records, process: t.newest()}
+	return []*recordsServer{syncsh, redis}, node.SetSetting(t.ctx, "state_bytes", 1e12)
 }
 
 // measureDataset fills one syncsh node and Redis with records, updates them, and restarts the
 // servers in turns.
 func (t *testbed) measureDataset(d *dataset) (map[system]recordsResult, error) {
-	conn, addr, err := t.startRedis("redis-" + d.object)
+	servers, err := t.startRecords(d, d.object)
 	if err != nil {
-		return nil, err
-	}
-	redis := &recordsServer{recordStore: &redisRecords{d, conn, addr}, system: redis1, records: d.size(t.accounts), process: t.newest()}
-	node, addr, err := t.startSyncsh(d.object, 1, "fsync")
-	if err != nil {
-		return nil, err
-	}
-	syncsh := &recordsServer{recordStore: &syncshRecords{t, d.object, node, addr}, system: syncsh1, records: redis.records, process: t.newest()}
-	if err := node.SetSetting(t.ctx, "state_bytes", 1e12); err != nil {
 		return nil, err
 	}
 	steps := []func(*recordsServer) error{t.fill, t.update, t.settle}
@@ -97,13 +111,17 @@ func (t *testbed) measureDataset(d *dataset) (map[system]recordsResult, error) {
 		steps = append(steps, t.restart)
 	}
 	for _, step := range append(steps, t.checkAndStop) {
-		for _, s := range []*recordsServer{syncsh, redis} {
+		for _, s := range servers {
 			if err := step(s); err != nil {
 				return nil, fmt.Errorf("%s: %w", s.system, err)
 			}
 		}
 	}
-	return map[system]recordsResult{syncsh1: syncsh.result, redis1: redis.result}, nil
+	results := map[system]recordsResult{}
+	for _, s := range servers {
+		results[s.system] = s.result
+	}
+	return results, nil
 }
 
 func (t *testbed) fill(s *recordsServer) (err error) {
@@ -134,6 +152,7 @@ func (t *testbed) update(s *recordsServer) (err error) {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
+	s.updates += t.accounts
 	s.updated = time.Now()
 	s.result.updating, err = residentMiB(s.process.Process.Pid, "VmHWM")
 	return err
@@ -175,7 +194,7 @@ func (t *testbed) restart(s *recordsServer) error {
 	return errors.Join(readErr, cpuErr, memoryErr)
 }
 
-// checkAndStop checks that every record and update has survived the restarts.
+// checkAndStop checks that every record and update has survived.
 func (t *testbed) checkAndStop(s *recordsServer) error {
 	defer kill(s.process)
 	defer s.close()
@@ -187,8 +206,8 @@ func (t *testbed) checkAndStop(s *recordsServer) error {
 		}
 		got += sum
 	}
-	if n := int64(s.records); got != n*baseCents+n*(n-1)/2+int64(t.accounts) {
-		return fmt.Errorf("%d records add up to %d after the restarts", n, got)
+	if n := int64(s.records); got != n*baseCents+n*(n-1)/2+int64(s.updates) {
+		return fmt.Errorf("%d records add up to %d after %d updates", n, got, s.updates)
 	}
 	return nil
 }
@@ -237,9 +256,15 @@ func (s *syncshRecords) reconnect(ctx context.Context) error {
 	return err
 }
 
+func (s *syncshRecords) another(ctx context.Context) (recordStore, error) {
+	other := *s
+	err := other.reconnect(ctx)
+	return &other, err
+}
+
 func (s *syncshRecords) close() { s.c.Close() }
 
-var redisRewriting = regexp.MustCompile(`aof_rewrite_(in_progress|scheduled):1`)
+var redisSaving = regexp.MustCompile(`(aof_rewrite_in_progress|aof_rewrite_scheduled|rdb_bgsave_in_progress):1`)
 
 type redisRecords struct {
 	data *dataset
@@ -261,19 +286,24 @@ func (s *redisRecords) sum(ctx context.Context, first, end int) (int64, error) {
 
 // snapshot rewrites the append-only file, which leaves an RDB snapshot and an empty log.
 func (s *redisRecords) snapshot(ctx context.Context) error {
-	if err := s.awaitRewrite(ctx); err != nil { // a rewrite that Redis started itself lacks the latest records
-		return err
-	}
-	if err := s.c.Do(ctx, s.c.B().Bgrewriteaof().Build()).Error(); err != nil {
-		return err
-	}
-	return s.awaitRewrite(ctx)
+	return s.inBackground(ctx, s.c.B().Bgrewriteaof().Build())
 }
 
-func (s *redisRecords) awaitRewrite(ctx context.Context) error {
+// inBackground runs a command for which Redis starts a child process, and waits for its end.
+func (s *redisRecords) inBackground(ctx context.Context, command rueidis.Completed) error {
+	if err := s.awaitChild(ctx); err != nil { // a rewrite that Redis started itself lacks the latest records
+		return err
+	}
+	if err := s.c.Do(ctx, command).Error(); err != nil {
+		return err
+	}
+	return s.awaitChild(ctx)
+}
+
+func (s *redisRecords) awaitChild(ctx context.Context) error {
 	for {
 		info, err := s.c.Do(ctx, s.c.B().Info().Section("persistence").Build()).ToString()
-		if err != nil || !redisRewriting.MatchString(info) {
+		if err != nil || !redisSaving.MatchString(info) {
 			return err
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -288,6 +318,12 @@ func (s *redisRecords) reconnect(ctx context.Context) (err error) {
 		s.close()
 	}
 	return err
+}
+
+func (s *redisRecords) another(ctx context.Context) (recordStore, error) {
+	other := *s
+	err := other.reconnect(ctx)
+	return &other, err
 }
 
 func (s *redisRecords) close() { s.c.Close() }

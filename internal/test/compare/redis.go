@@ -41,7 +41,7 @@ func (t *testbed) startRedis(name string) (c rueidis.Client, addr string, err er
 	}
 	host, port, _ := net.SplitHostPort(addrs[0])
 	err = t.start(name, t.command("redis-server", "--bind", host, "--port", port, "--dir", t.dir, "--loglevel", "warning",
-		"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--appenddirname", name))
+		"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--appenddirname", name, "--dbfilename", name+".rdb"))
 	if err != nil {
 		return nil, "", err
 	}

@@ -50,6 +50,8 @@ type report struct {
 	completed int // number of rounds that measured every row
 	extra     int // number of additional rounds of individual trials
 	records   map[*dataset]map[system]recordsResult
+	tails     map[system]tails
+	objects   []objectCost
 	samples   map[cell][]sample      // one sample per round
 	lua       map[string][]luaSample // by method, one per round
 }
@@ -126,6 +128,8 @@ func (r *report) markdown() string {
 	r.writeConnections(&b)
 	r.writeObservers(&b)
 	r.writeRecords(&b)
+	r.writeTails(&b)
+	r.writeObjects(&b)
 	r.writeLua(&b)
 	return b.String()
 }

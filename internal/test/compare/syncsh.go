@@ -42,7 +42,7 @@ func (t *testbed) syncshBank(s system, size int) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	leader, addr, err := t.startSyncsh("bank", size, "fsync")
+	leader, addr, err := t.startSyncsh("bank", "bank", size, "fsync")
 	if err != nil {
 		return nil, err
 	}
@@ -119,14 +119,14 @@ func mirrorCount(ctx context.Context, c *client.Client) (func() error, error) {
 }
 
 // startSyncsh starts a cluster, deploys the script named after the given object, and
-// connects to the leader.
-func (t *testbed) startSyncsh(object string, size int, durability string) (leader *client.Client, addr string, err error) {
+// connects to the leader. The nodes are named after the purpose.
+func (t *testbed) startSyncsh(purpose, object string, size int, durability string) (leader *client.Client, addr string, err error) {
 	addrs, err := t.freeAddrs(size)
 	if err != nil {
 		return nil, "", err
 	}
 	for i, addr := range addrs {
-		name := fmt.Sprintf("syncsh-%s-%d-of-%d", object, i+1, size)
+		name := fmt.Sprintf("syncsh-%s-%d-of-%d", purpose, i+1, size)
 		err := t.start(name, t.command(t.syncsh, "node", "--name", name, "--addr", addr, "--join", strings.Join(addrs, ","),
 			"--expect", strconv.Itoa(size), "--data", t.path(name), "--durability", durability, "--log-level", "warn", t.path(object+".lua")))
 		if err != nil {

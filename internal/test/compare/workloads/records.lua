@@ -1,4 +1,4 @@
---- Records of five fields, for the time of a restart and for memory.
+--- Records of five fields, for the time of a restart, for memory and for the slowest writes.
 local Records = object "records"
 
 function Records:init()
@@ -19,6 +19,10 @@ function Records.replicated:increment(i)
   local row = self.rows["acct" .. i]
   row.cents = row.cents + 1
 end
+
+--- Only fills the log.
+---@param text string
+function Records.replicated:ignore(text) end
 
 ---@param first number
 ---@param stop number
