@@ -15,6 +15,8 @@ export interface _CallOptions {
   /** The call as JSON. */
   line: string;
   timeout: number;
+  /** From _Nodes.begin(). It tells whom the call is for. */
+  began: number;
   /** The user that it acts for. */
   acting: string | undefined;
   /** Set if later calls of this caller, or with the same subject, must follow this one. */
@@ -28,7 +30,7 @@ export class _Call {
   readonly timeout: number;
   readonly acting: string | undefined;
   readonly caller: object | undefined;
-  readonly began = now();
+  readonly began: number;
   readonly deadline: number;
   /** Resolves when it has ended, and never rejects. */
   readonly answer: Promise<_Answer>;
@@ -42,13 +44,14 @@ export class _Call {
   #resolve!: (answer: _Answer) => void;
   #timer: ReturnType<typeof after>;
 
-  constructor({ object, line, timeout, acting, caller }: _CallOptions) {
+  constructor({ object, line, timeout, began, acting, caller }: _CallOptions) {
     this.object = object;
     this.line = line;
     this.timeout = timeout;
     this.acting = acting;
     this.caller = caller;
-    this.deadline = this.began + timeout;
+    this.began = began;
+    this.deadline = now() + timeout;
     this.answer = new Promise((resolve) => (this.#resolve = resolve));
     this.#timer = after(timeout, () => this.#expire());
   }

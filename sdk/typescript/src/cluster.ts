@@ -9,6 +9,7 @@ import { _sendRenewal } from "./renewal.js";
 import { type Status, _readStatus } from "./status.js";
 import { Store } from "./store.js";
 import { type _Records, _Streams } from "./streams.js";
+import type { _TokenSource } from "./tokens.js";
 import { type _Value, SyncshError, encode, returned } from "./values.js";
 import { type Change, type Emitted, updates, urlPath } from "./watch.js";
 
@@ -16,6 +17,28 @@ const _NAME = 256; // bytes in the name of a user to act for
 
 /** The keys of a path, and optionally a mirror's options. */
 type _MirrorPath = (string | number | boolean | Uint8Array | MirrorOptions)[];
+
+interface _ClusterOptions {
+  /** The deadline of a call in milliseconds, including its retries. Default: 10,000. */
+  timeout?: number | undefined;
+  /**
+   * For `syncsh gateway`: returns the visitor's JWT, or null if nobody is logged in. It is called for every call and
+   * request, so it should cache the token, and refresh it before it expires. If it throws, the request is retried.
+   */
+  token?: _TokenSource | undefined;
+}
+
+/** Returns a client's options, after checking them for callers without types. */
+function _clusterOptions(given: number | _ClusterOptions): _ClusterOptions & { timeout: number } {
+  const options = typeof given === "object" ? { ...given } : { timeout: given };
+  if (options.token !== undefined && typeof options.token !== "function") {
+    throw new globalThis.TypeError("the option token must be a function that returns the current token");
+  }
+  let { timeout } = options;
+  if (typeof timeout === "string" && timeout !== "") timeout = +timeout; // as from an environment variable
+  if (typeof timeout !== "number" || globalThis.Number.isNaN(timeout)) timeout = 10_000;
+  return { ...options, timeout };
+}
 
 /** Returns the line of an untyped call, after checking its arguments for callers without types. */
 function _callLine(object: string, method: string, args: _Value[]): _Value[] {
@@ -40,8 +63,8 @@ class _Shared {
   activity = new _Activity();
   caller: object | undefined; // stands for the code that is running now: its calls keep their order
 
-  constructor(target: string | undefined, timeout: number) {
-    this.nodes = new _Nodes(target);
+  constructor(target: string | undefined, timeout: number, token: _TokenSource | undefined) {
+    this.nodes = new _Nodes(target, timeout, token);
     this.streams = new _Streams(this.nodes, timeout);
     this.writes = new _Dispatcher(this.nodes, "write");
     this.queries = new _Dispatcher(this.nodes, "query");
@@ -68,15 +91,13 @@ export class Cluster {
 
   /**
    * @param target "host:port,host:port", the line that `syncsh user add` prints, for HTTPS, or the address of `syncsh
-   *   web`; by default SYNCSH_CONNECT. A browser gives the path at which its own server passes requests on, such as
-   *   "/syncsh".
-   * @param timeout the deadline of a call in milliseconds, including its retries
+   *   web`; by default SYNCSH_CONNECT. A page gives the path or URL of its gateway or proxy, such as "/syncsh".
+   * @param options `{ timeout, token }`, or only the timeout
    * @param _view only for actingAs()
    */
-  constructor(target?: string, timeout = 10_000, _view?: { shared: _Shared; acting: string }) {
-    if (typeof timeout === "string" && timeout !== "") timeout = +timeout; // as from an environment variable
-    if (typeof timeout !== "number" || globalThis.Number.isNaN(timeout)) timeout = 10_000;
-    this.#shared = _view?.shared ?? new _Shared(target, timeout);
+  constructor(target?: string, options: number | _ClusterOptions = {}, _view?: { shared: _Shared; acting: string }) {
+    const { timeout, token } = _clusterOptions(options);
+    this.#shared = _view?.shared ?? new _Shared(target, timeout, token);
     this.#timeout = timeout;
     this.#acting = _view?.acting;
     this.#activity = _view ? new _Activity() : this.#shared.activity;
@@ -196,7 +217,7 @@ export class Cluster {
   watch(object: string, ...path: _Value[]): AsyncGenerator<Change, void> {
     const request = this.#get(`watch/${urlPath(object, path)}?`);
     const stop = this.#newStream();
-    return updates(this.#shared.streams.follow(request, "", stop.signal), stop);
+    return updates(this.#shared.streams.follow(request, "", stop.signal), stop, this.#shared.nodes.visitor);
   }
 
   /**
@@ -221,7 +242,7 @@ export class Cluster {
     const first = (start ?? null) === null ? stream.next() : undefined;
     const ready = Promise.resolve(first).then(() => {});
     if (first) this.#shared.writes.barrier(ready);
-    return Object.assign(updates<Emitted>(stream, stop, first), { ready });
+    return Object.assign(updates<Emitted>(stream, stop, this.#shared.nodes.visitor, first), { ready });
   }
 
   /** Returns the health of the cluster, its leader and its nodes. It needs no quorum. */
@@ -288,7 +309,7 @@ export class Cluster {
   }
 
   #open<T>(source: _Source, { maxStaleness = 10_000 }: MirrorOptions = {}): Promise<Mirror<T>> {
-    const { streams, mirrors } = this.#shared;
+    const { nodes, streams, mirrors } = this.#shared;
     const limit = maxStaleness ?? Infinity;
     // The least limit is the time of two heartbeats.
     if (!(limit >= 200)) throw new globalThis.RangeError("maxStaleness must be at least 200 milliseconds, or null");
@@ -296,7 +317,7 @@ export class Cluster {
     const mirror = new Mirror<T>(streams, source, limit, stop);
     mirrors.add(mirror);
     stop.signal.addEventListener("abort", () => mirrors.delete(mirror));
-    return mirror._loaded(this.#timeout);
+    return mirror._loaded(this.#timeout, nodes.visitor);
   }
 
   async #run(
@@ -307,8 +328,8 @@ export class Cluster {
     timeout: number,
     caller?: object,
   ): Promise<_Value> {
-    const { mirrors, activity } = this.#shared;
-    const call = new _Call({ object, line: encode(line), timeout, acting: this.#acting, caller });
+    const { nodes, mirrors, activity } = this.#shared;
+    const call = new _Call({ object, line: encode(line), timeout, began: nodes.begin(), acting: this.#acting, caller });
     this.#shared.send(kind, call);
 
     activity.calls.add(call.answer);

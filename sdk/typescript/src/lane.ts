@@ -3,8 +3,8 @@ import { type _Call, type _Kind, isRetryable, sizeOf } from "./call.js";
 import type { _Attempt, _Nodes, _Request } from "./nodes.js";
 import type { _Pace } from "./pace.js";
 import { now, sleep } from "./time.js";
-import { type _Problem, type _Value, _TOO_LARGE, _UNAVAILABLE, decode, lost } from "./values.js";
-import { _otherVisitor } from "./visitor.js";
+import { type _Problem, _TOO_LARGE, _UNAVAILABLE, asProblem, decode } from "./values.js";
+import { _otherVisitor, _outdatedPage } from "./visitor.js";
 import { _warnOnce } from "./warnings.js";
 
 const _RENEWAL_PATIENCE = 30_000; // milliseconds; meanwhile, renewal.ts tries other nodes
@@ -136,6 +136,7 @@ export class _Lane {
     const deadline = Math.max(...notEnded(batch).map((call) => call.deadline));
     try {
       if (this.#needsSession()) await this.#openSession(patience, deadline);
+      if (this.#nodes.tokens) await this.#nodes.tokens.settled;
       this.#endOtherVisitors(batch);
       await this.#exchange(batch, patience, deadline, problems);
     } catch (e) {
@@ -158,7 +159,7 @@ export class _Lane {
     this.#sequence = 1;
   }
 
-  /** Ends the calls that began for another visitor than the current one. */
+  /** Ends the calls that began for another visitor than the current one, and the writes of an outdated page. */
   #endOtherVisitors(batch: _Call[]) {
     const { visitor } = this.#nodes;
     if (visitor.current === undefined) return;
@@ -167,7 +168,11 @@ export class _Lane {
       const owner = visitor.at(call.began);
       // If it is unknown for whom a call began, only a query may continue.
       const mayContinue = owner === undefined ? this.#kind === "query" : owner === visitor.current;
-      if (!mayContinue) call.fail(_otherVisitor(), { repeatable: false });
+      if (!mayContinue) {
+        call.fail(_otherVisitor(), { repeatable: false });
+      } else if (this.#kind === "write" && visitor.isOutdated && !call.mayHaveHappened) {
+        call.fail(_outdatedPage(), { repeatable: false });
+      }
     }
   }
 
@@ -232,11 +237,6 @@ async function readAnswers(response: AsyncGenerator<string, void>, batch: _Call[
       answer.warnings?.forEach(_warnOnce);
     }
   }
-}
-
-/** A request throws a problem. Anything else is the error from reading a malformed response. */
-function asProblem(thrown: _Value): _Problem {
-  return thrown.status ? thrown : lost(thrown);
 }
 
 function notEnded(calls: _Call[]): _Call[] {

@@ -3,7 +3,8 @@ import { type _Content, _Result } from "./content.js";
 import type { _Request } from "./nodes.js";
 import type { _Origin, _Streams } from "./streams.js";
 import { after, now, suspended, uptime } from "./time.js";
-import { type _Value, SyncshError } from "./values.js";
+import { type _Value, SyncshError, _isRefusal } from "./values.js";
+import type { _Visitor } from "./visitor.js";
 import { _warnOnce } from "./warnings.js";
 
 const _KEEPS_UP = 2000; // the greatest age of a mirror that gets its heartbeats
@@ -56,7 +57,7 @@ export interface _Source {
 
 /** A live local copy of an object's state, from Cluster.mirror(), or of a query's result, from Cluster.live(). */
 export class Mirror<T = _Value> {
-  /** @internal Whom a proxy has opened it for. */
+  /** @internal The visitor for whom it was opened. */
   _visitor: string | undefined;
   #name: string;
   #content: _Content;
@@ -74,6 +75,7 @@ export class Mirror<T = _Value> {
   #listeners = new globalThis.Set<() => void>();
   #waiters = new globalThis.Set<() => void>();
   #timer: ReturnType<typeof after> | undefined;
+  #hide = () => {}; // undoes _Visitor.show()
 
   /** @internal */
   constructor(streams: _Streams, { object, request, content }: _Source, limit: number, stop: AbortController) {
@@ -161,6 +163,7 @@ export class Mirror<T = _Value> {
   }
 
   close(): void {
+    this.#hide();
     this.#stop.abort();
   }
 
@@ -177,7 +180,7 @@ export class Mirror<T = _Value> {
   }
 
   /** @internal Resolves once it is loaded and current. A load may take any time while pages arrive. */
-  async _loaded(timeout: number): Promise<this> {
+  async _loaded(timeout: number, visitor: _Visitor): Promise<this> {
     while (!this.#isFresh()) {
       const rest = this.#loadingAt + timeout + 100 - now(); // the stream's own error comes first
       if (this.#error || rest <= 0) {
@@ -186,6 +189,7 @@ export class Mirror<T = _Value> {
       }
       await this.#progress(rest);
     }
+    this.#hide = visitor.show(this._visitor);
     return this;
   }
 
@@ -241,6 +245,7 @@ export class Mirror<T = _Value> {
   #end(error: SyncshError) {
     if (this.#error) return;
     this.#error = error;
+    if (!_isRefusal(error)) this.#hide(); // otherwise the page may still show the visitor who has left
     this.#stop.abort();
     this.#notify(true);
   }

@@ -1,8 +1,9 @@
 // The choice of a node, and HTTP requests to it.
 import { _Legacy, explainLegacy } from "./legacy.js";
 import { after, now, sleep } from "./time.js";
-import { type _Problem, type _Value, _UNAVAILABLE, lost, problemOf } from "./values.js";
-import { _Visitor } from "./visitor.js";
+import { type _Token, type _TokenSource, _Tokens } from "./tokens.js";
+import { type _Problem, type _Value, _UNAUTHORIZED, _UNAVAILABLE, _isRefusal, asProblem, problemOf } from "./values.js";
+import { _Visitor, _otherVisitor } from "./visitor.js";
 import { _warnOnce } from "./warnings.js";
 
 export const _TRY = 3000; // milliseconds for one node to respond
@@ -13,6 +14,7 @@ const _NEAR = 50; // a request that takes longer starts a search for a nearer no
 const _SEEK = 5000;
 const _SEEK_MAX = 300_000; // between two searches; it doubles
 export const _MISSES = 8; // attempts to reach a stream's node through a load balancer
+const _RENEWAL_MAX = 15_000; // between the renewals of a stream's lease, which also notice a logout
 
 export interface _Request {
   method: "GET" | "POST" | "DELETE";
@@ -22,7 +24,7 @@ export interface _Request {
   body?: string;
   /** The user that it acts for. */
   acting?: string | undefined;
-  /** Without `acting`: it fails unless a proxy makes it act for this visitor. */
+  /** Without `acting`: it fails unless it acts for this visitor. */
   expects?: string | undefined;
   /** It asks for events without their values, if the permissions allow no more. */
   signals?: boolean;
@@ -42,11 +44,14 @@ export interface _Attempt {
   stop?: AbortSignal | undefined;
   /** Its failure doesn't move other requests to the next node. */
   pinned?: boolean;
+  /** Receives the response's header Syncsh-Lease. */
+  onLease?: (header: string) => void;
 }
 
 /** The addresses of a cluster. Requests go to the first. */
 export class _Nodes {
   readonly visitor = new _Visitor();
+  readonly tokens: _Tokens | undefined;
   readonly legacy = new _Legacy();
   #nodes: string[];
   #login: Record<string, string> = {};
@@ -54,7 +59,8 @@ export class _Nodes {
   #seekAt = 0;
   #seekWait = _SEEK;
 
-  constructor(target?: string) {
+  constructor(target: string | undefined, timeout: number, token: _TokenSource | undefined) {
+    this.tokens = token && new _Tokens(token, this.visitor, timeout);
     target ??= (globalThis as _Value).process?.env.SYNCSH_CONNECT || "127.0.0.1:7400";
     const [, scheme, login, nodes] = /^(?:(syncsh|https?):\/\/)?(?:(.*)@)?(.*)$/.exec(target!.trim())!;
     if (login) this.#login = { Authorization: "Basic " + btoa(login) };
@@ -73,6 +79,11 @@ export class _Nodes {
 
   get count(): number {
     return this.#nodes.length;
+  }
+
+  /** Marks the start of a call or stream. Returns the time for which the visitor says whom it is for. */
+  begin(): number {
+    return this.tokens?.begin() ?? now();
   }
 
   /** Adds the addresses that are new, in the form host:port. */
@@ -150,7 +161,7 @@ export class _Nodes {
    * Yields a response as it arrives, in whole lines. Throws a _Problem, and further requests then go to the next node.
    */
   async *request(request: _Request, attempt: _Attempt): AsyncGenerator<string, void> {
-    const { method, body = null, acting, stream } = request;
+    const { acting, stream } = request;
     const { node, patience, stop } = attempt;
     const end = new AbortController();
     const decoder = new TextDecoder();
@@ -161,27 +172,26 @@ export class _Nodes {
       const timer = after(Math.min(ms, by - now()), () => end.abort(new Error("timed out")));
       return what.finally(() => clearTimeout(timer));
     };
-    // The node times out first, because it knows better what became of a call.
-    const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * ((attempt.due ?? by) - now()), 3_600_000), 1));
     let named = false;
     let renewLease = () => {};
     let problem: _Problem | undefined;
     let silence = patience + Math.min(patience / 4, 1000);
+    const send = (token?: _Token) =>
+      within(silence + (request.body?.length ?? 0) / SPEED, this.#fetch(request, attempt, token, end.signal));
     try {
-      // An older node would ignore the header and run the request as the login, but it rejects the parameter.
-      const url = `${node}/v1/${request.path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
-      const init = { method, headers: this.#headers(request), body, signal: end.signal };
-      const r = await within(silence + (body?.length ?? 0) / SPEED, fetch(url, init));
+      const r = await (this.tokens ? _sendWithToken(this.tokens, request, attempt, send) : send());
+      const lease = r.headers.get("Syncsh-Lease");
+      if (lease !== null) attempt.onLease?.(lease);
       const warning = r.headers.get("Syncsh-Warning"); // a batch repeats them in its lines
       if (warning && r.ok && !request.path.startsWith("calls")) _warnOnce(decodeURIComponent(warning));
       named = this.#noteVisitor(request, r, began);
       if (!r.ok) {
-        problem = this.#explained(request, problemOf(r.status, await within(silence, r.text())));
+        problem = this.#explained(request, r, problemOf(r.status, await within(silence, r.text())));
       } else if (stream) {
         by = Infinity;
         silence = r.headers.get("Preference-Applied")?.split(/, */).includes("heartbeat=1") ? SILENCE : SILENCE_OLD;
         this.visitor.abortOnChange(end);
-        renewLease = this.#leaseRenewal(r.headers.get("Syncsh-Lease"), acting, node, end);
+        renewLease = this.#leaseRenewal(lease, acting, node, end);
       } else if (now() - began > _NEAR) {
         this.#seekNearer();
       }
@@ -197,7 +207,7 @@ export class _Nodes {
       }
       if (rest && !stream) yield rest;
     } catch (e) {
-      problem = lost(e);
+      problem = asProblem(e);
     } finally {
       end.abort();
     }
@@ -214,15 +224,27 @@ export class _Nodes {
     return text;
   }
 
+  #fetch(request: _Request, attempt: _Attempt, token: _Token | undefined, signal: AbortSignal) {
+    const { method, path, body = null, acting } = request;
+    const { node, patience, by, due = by } = attempt;
+    // The node times out first, because it knows better what became of a call.
+    const timeout = Math.ceil(Math.max(Math.min(patience, 0.9 * (due - now()), 3_600_000), 1));
+    // An older node would ignore the header and run the request as the login, but it rejects the parameter.
+    const url = `${node}/v1/${path}${acting === undefined ? "" : "acting=true&"}timeout=${timeout}ms`;
+    return fetch(url, { method, headers: this.#headers(request, token), body, signal });
+  }
+
   /** Records whom a proxy has made a request act for. Returns whether the response says so. */
   #noteVisitor({ acting }: _Request, response: globalThis.Response, sent: number): boolean {
     const name = response.headers.get("Syncsh-As");
-    if (name !== null && acting === undefined) this.visitor.saw(decodeURIComponent(name), sent);
+    if (name !== null && acting === undefined && !this.tokens) this.visitor.saw(decodeURIComponent(name), sent);
     return name !== null;
   }
 
   /** Returns the problem that a node's refusal amounts to. */
-  #explained({ expects }: _Request, problem: _Problem): _Problem {
+  #explained({ expects }: _Request, response: globalThis.Response, problem: _Problem): _Problem {
+    // The token's key may be new, and the gateway has yet to fetch it.
+    if (problem.code === "login" && response.headers.has("Retry-After")) return { ...problem, status: _UNAVAILABLE };
     // The request was meant for the last visitor that we knew of. A retry decides whether it began for the new one.
     if (problem.code === "denied" && expects !== undefined && expects !== this.visitor.current) {
       return { ...problem, status: _UNAVAILABLE };
@@ -236,18 +258,19 @@ export class _Nodes {
    */
   #leaseRenewal(header: string | null, acting: string | undefined, node: string, end: AbortController): () => void {
     if (header === null) return () => {};
-    const [seconds, id] = header.split(" ");
-    const period = (Number(seconds) * 1000) / 3;
+    const [, id] = header.split(" ");
+    let period = _renewalPeriod(header);
+    const onLease = (renewed: string) => (period = _renewalPeriod(renewed)); // at a gateway, it follows the token
     const request: _Request = { method: "POST", path: `sync/${encodeURIComponent(id!)}?index=0&`, acting };
     let due = now() + period;
     const renew = async (): Promise<number> => {
       for (let misses = 0; misses < _MISSES && !end.signal.aborted; misses++) {
         const sent = now();
         try {
-          await this.text(request, { node, patience: _TRY, by: sent + _TRY, stop: end.signal, pinned: true });
+          await this.text(request, { node, patience: _TRY, by: sent + _TRY, stop: end.signal, pinned: true, onLease });
           return sent + period;
         } catch (e: _Value) {
-          if (e.status === 401 || e.status === 403) end.abort(new Error("the login has ended"));
+          if (_isRefusal(e)) end.abort(new Error("the login has ended"));
           if (e.status !== 404) break;
         }
       }
@@ -260,16 +283,43 @@ export class _Nodes {
     };
   }
 
-  #headers({ head, acting, expects, signals }: _Request): Record<string, string> {
+  #headers({ head, acting, expects, signals }: _Request, token: _Token | undefined): Record<string, string> {
     const headers: Record<string, string> = {
       ...this.#login,
       Prefer: `values=exact, heartbeat=1, order=any${signals ? ", signals" : ""}`,
       ...head,
     };
-    const user = acting ?? expects;
+    if (token) headers["Authorization"] = `Bearer ${token.text}`;
+    const user = acting ?? (this.tokens ? undefined : expects); // a token's subject is checked before it is sent
     if (acting !== undefined) headers["Syncsh-As"] = encodeURIComponent(acting);
     // A proxy replaces only Syncsh-As.
     if (user !== undefined) headers["If-Acting-For"] = encodeURIComponent(user) || '""';
     return headers;
   }
+}
+
+/** Returns the milliseconds after which to renew a lease, given its header. */
+function _renewalPeriod(header: string): number {
+  return Math.min((parseInt(header) * 1000) / 3, _RENEWAL_MAX);
+}
+
+/** Sends a request with the current token. If that has expired on its way, it repeats the request with the next. */
+async function _sendWithToken(
+  tokens: _Tokens,
+  { expects }: _Request,
+  { by }: _Attempt,
+  send: (token?: _Token) => Promise<globalThis.Response>,
+): Promise<globalThis.Response> {
+  const sendIfDue = (token: _Token | undefined) => {
+    // A retry decides whether the request began for the new visitor.
+    const changed = expects !== undefined && token?.subject !== undefined && token.subject !== expects;
+    if (changed) throw { ..._otherVisitor(), status: _UNAVAILABLE };
+    if (now() >= by) throw new Error("token() took too long");
+    return send(token);
+  };
+  const first = await tokens.get();
+  const response = await sendIfDue(first);
+  if (response.status !== _UNAUTHORIZED || !first) return response;
+  const next = await tokens.get();
+  return next?.text === first.text ? response : sendIfDue(next);
 }

@@ -1,7 +1,7 @@
 // Mirrors and live queries for components that are rendered on a server.
 import type { Mirror, _Snapshot } from "./mirror.js";
 import { sleep } from "./time.js";
-import { SyncshError } from "./values.js";
+import { SyncshError, _isRefusal } from "./values.js";
 import { type _Visitor, _otherVisitor } from "./visitor.js";
 
 // Milliseconds between attempts to open a mirror: during an outage, at most while the login is refused, and while
@@ -25,6 +25,7 @@ export class Store<T> {
   #mirror: Mirror<T> | undefined;
   #listeners = new globalThis.Set<() => void>();
   #stop = new AbortController();
+  #hide: (() => void) | undefined; // undoes _Visitor.show()
 
   /** @internal */
   constructor(initial: T, open: () => Promise<Mirror<T>>, visitor: _Visitor) {
@@ -40,6 +41,8 @@ export class Store<T> {
     return () => {
       if (!this.#listeners.delete(own) || this.#listeners.size > 0) return;
       this.#last = this.#initial; // the next subscriber may be another visitor's
+      this.#hide?.();
+      this.#hide = undefined;
       this.#stop.abort();
       this.#mirror?.close();
       this.#mirror = undefined;
@@ -67,8 +70,10 @@ export class Store<T> {
         [error, pause] = [new SyncshError(_otherVisitor()), _REOPEN_OTHER];
       } else {
         refusals = 0;
+        this.#hide ??= this.#visitor.show(owner);
         error = await this.#show(mirror);
         if (!_isRefusal(error)) return; // the mirror keeps its last value
+        mirror.close();
       }
       if (stop.aborted) return;
       this.#mirror = undefined;
@@ -95,9 +100,4 @@ export class Store<T> {
   #notify() {
     for (const listener of this.#listeners) queueMicrotask(() => this.#listeners.has(listener) && listener());
   }
-}
-
-/** Whether an error may pass once somebody logs in. */
-function _isRefusal(error: SyncshError): boolean {
-  return error.status === 401 || error.status === 403;
 }

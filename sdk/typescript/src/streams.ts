@@ -46,8 +46,9 @@ export class _Streams {
   ): AsyncGenerator<_Records, void> {
     let patience = this.#nodes.firstTry(this.#timeout);
     let by = now() + this.#timeout;
-    const { visitor } = this.#nodes;
-    const began = now();
+    const { visitor, tokens } = this.#nodes;
+    const began = this.#nodes.begin();
+    if (tokens) await tokens.settled;
     const follows = request.acting === undefined;
     let owner: string | undefined; // the visitor who has received records
     for (let outdated = 0; !stop.aborted; await sleep(Math.min(250, patience / 10), stop)) {

@@ -6,6 +6,8 @@ export type _Value = any;
 /* eslint-enable */
 
 // The HTTP statuses that the client acts on. Those from _UNAVAILABLE up mean that a retry may help.
+export const _UNAUTHORIZED = 401;
+const _FORBIDDEN = 403;
 const _REQUEST_TIMEOUT = 408;
 export const _TOO_LARGE = 413;
 const _TOO_MANY_REQUESTS = 429;
@@ -86,6 +88,16 @@ export function lost(why: _Value): _Problem {
     happened,
     status: _GATEWAY_TIMEOUT,
   };
+}
+
+/** Returns what was thrown if it is a problem. Anything else is an error of the connection, or a malformed response. */
+export function asProblem(thrown: _Value): _Problem {
+  return thrown.status ? thrown : lost(thrown);
+}
+
+/** Whether an error may pass once somebody logs in. */
+export function _isRefusal(error: { status: number }): boolean {
+  return error.status === _UNAUTHORIZED || error.status === _FORBIDDEN;
 }
 
 /** Returns a method's only value if `returns` is 1, and otherwise a list of at least so many. */

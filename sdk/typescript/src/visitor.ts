@@ -16,18 +16,41 @@ export function _otherVisitor(): _Problem {
   };
 }
 
+/** The error of a write from a page that shows only a previous visitor's data. */
+export function _outdatedPage(): _Problem {
+  const detail = "the page's subscriptions belong to another user than the one who is logged in now: close them first";
+  return { ..._otherVisitor(), detail };
+}
+
 /**
- * The names that a proxy has given this client's requests, as the responses report them. Without such a proxy there are
- * none.
+ * The names that a proxy has given this client's requests, as the responses report them, or the subjects of its tokens.
+ * A client with neither has none.
  */
 export class _Visitor {
   #history: { name: string; from: number }[] = []; // from: what began at this time or later is for that name
   #confirmedAt = -Infinity; // when the latest request with a known name was sent
   #failedAt = -Infinity;
   #dependents = new globalThis.Set<AbortController>();
+  #shown = new globalThis.Set<{ name: string }>(); // whom each subscription is for
 
   get current(): string | undefined {
     return this.#history.at(-1)?.name;
+  }
+
+  /** Whether all subscriptions are for previous visitors. The page's writes are then not meant for the current one. */
+  get isOutdated(): boolean {
+    for (const { name } of this.#shown) {
+      if (name === this.current) return false;
+    }
+    return this.#shown.size > 0;
+  }
+
+  /** Records that the page has a subscription for a visitor, until the returned function is called. */
+  show(name: string | undefined): () => void {
+    if (name === undefined) return () => {};
+    const subscription = { name };
+    this.#shown.add(subscription);
+    return () => void this.#shown.delete(subscription);
   }
 
   /** Aborts a controller when the current visitor is replaced. It is forgotten once it has aborted. */
@@ -46,13 +69,18 @@ export class _Visitor {
   saw(name: string, sent: number) {
     if (sent < this.#confirmedAt) return;
     this.#confirmedAt = sent;
-    const previous = this.current;
-    if (name === previous) return;
     // The request also speaks for the call that caused it, which began a little earlier. After a change, that requires
     // both no delay and no failure in between. For the first name either is enough, because nothing suggests a change.
     const prompt = sent - _PROMPT;
     const from =
-      previous === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
+      this.current === undefined ? Math.min(prompt, this.#failedAt) : Math.min(sent, Math.max(prompt, this.#failedAt));
+    this.became(name, from);
+  }
+
+  /** Records that what begins from a time on is for a visitor. */
+  became(name: string, from: number) {
+    const previous = this.current;
+    if (name === previous) return;
     this.#history = [...this.#history.slice(1 - _VISITORS_KEPT), { name, from }];
     if (previous === undefined) return;
     for (const controller of [...this.#dependents]) controller.abort(new Error("the user has changed"));

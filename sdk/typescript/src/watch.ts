@@ -1,6 +1,7 @@
 // Watches and subscriptions.
 import type { _Records } from "./streams.js";
 import { type _Value, encode } from "./values.js";
+import type { _Visitor } from "./visitor.js";
 
 /** An update of a watch. A "picture" is the whole value. `more` is set if the same call made further changes. */
 export interface Change {
@@ -33,13 +34,21 @@ export function urlPath(object: string, path: _Value[]): string {
 export function updates<T>(
   stream: AsyncGenerator<_Records, void>,
   stop: AbortController,
+  visitor: _Visitor,
   first?: Promise<_Value>,
 ): AsyncGenerator<T, void> {
+  let hide: (() => void) | undefined;
+  const shown = (step: _Records) => {
+    hide ??= visitor.show(step.visitor);
+    return step.records;
+  };
   const steps = (async function* () {
     try {
-      yield* (await first)?.value?.records ?? [];
-      for await (const { records } of stream) yield* records;
+      const ahead = (await first)?.value;
+      if (ahead) yield* shown(ahead);
+      for await (const step of stream) yield* shown(step);
     } finally {
+      hide?.();
       stop.abort();
     }
   })();

@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+const tokenSecret = "0123456789abcdef0123456789abcdef"
+
+// startGateway starts a gateway for the audience "notes". Without flags, it verifies tokens with tokenSecret.
+func startGateway(t testing.TB, connect string, flags ...string) *process {
+	if flags == nil {
+		file := filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(file, []byte(tokenSecret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		flags = []string{"--secret-file", file}
+	}
+	g := &process{addr: wiretest.Addrs(t, 1)[0]}
+	g.Name, g.Binary, g.Env = "gateway", binary, []string{"SYNCSH_CONNECT=" + connect}
+	g.Args = append([]string{"gateway", "--addr", g.addr, "--audience", "notes"}, flags...)
+	if err := g.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		g.Kill()
+		if t.Failed() || strings.Contains(g.Log(), "eyJ") {
+			t.Errorf("the gateway's log, which must have no token:\n%s", nodetest.Tail(g.Log(), 30))
+		}
+	})
+	g.AwaitLine(t, "msg=ready")
+	return g
+}
+
+// A TypeScript program changes its visitor at awkward times, behind a gateway and behind a proxy.
+func TestTypeScriptVisitors(t *testing.T) {
+	needClients(t)
+	c := newCluster(t, 1)
+	c.startAll()
+	c.syncsh("status", "--wait", "60s", "-c", c.connect())
+	c.syncsh("deploy", "testdata/gateway/notes.lua", "-c", c.connect())
+	g := startGateway(t, c.connect())
+	dir, command := c.writeTypeScript("visitors")
+	p := c.startProgram(dir, command, "GATEWAY=http://"+g.addr+"/syncsh", "NODE="+c.connect(), "SECRET="+tokenSecret)
+	if got := p.readLine(); got != "ok" {
+		t.Errorf("it printed %q", got)
+	}
+}

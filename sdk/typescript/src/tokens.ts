@@ -1,0 +1,89 @@
+// The bearer tokens that a page sends to a gateway.
+import { after, now } from "./time.js";
+import { type _Problem, type _Value, _UNAUTHORIZED, _UNAVAILABLE } from "./values.js";
+import type { _Visitor } from "./visitor.js";
+
+const _TICK = 0.001; // milliseconds between two requests for a token, at least: browsers have a coarse clock
+
+/** Returns the current JWT, or nothing if nobody is logged in. */
+export type _TokenSource = () => string | null | undefined | Promise<string | null | undefined>;
+
+export interface _Token {
+  text: string;
+  /** Undefined if it is malformed, and so will be refused. */
+  subject: string | undefined;
+}
+
+/**
+ * Gets tokens from the application, and reports their subjects as the visitors. It gets one whenever a call or stream
+ * begins, so it is certain whom that is for, and another for each request.
+ */
+export class _Tokens {
+  /** Resolves once the visitor is known for all that has begun. */
+  settled: Promise<unknown> = Promise.resolve();
+  #source: _TokenSource;
+  #visitor: _Visitor;
+  #timeout: number;
+  #askedAt = -Infinity;
+
+  constructor(source: _TokenSource, visitor: _Visitor, timeout: number) {
+    this.#source = source;
+    this.#visitor = visitor;
+    this.#timeout = timeout;
+  }
+
+  /** Finds out who is logged in now. Returns the time for which the visitor will record that. */
+  begin(): number {
+    this.get().catch(() => {}); // the request reports it
+    return this.#askedAt;
+  }
+
+  /** Returns the current token, if there is one. Rejects with a _Problem. */
+  get(): Promise<_Token | undefined> {
+    const askedAt = Math.max(now(), this.#askedAt + _TICK);
+    this.#askedAt = askedAt;
+    const answer = this.#ask();
+    // The answers may arrive in any order, but the visitor needs them in that of the requests.
+    const recorded = Promise.allSettled([this.settled, answer]).then(async () => {
+      const token = await answer;
+      if (token?.subject !== undefined) this.#visitor.became(token.subject, askedAt);
+      return token;
+    });
+    this.settled = recorded.catch(() => {});
+    return recorded;
+  }
+
+  async #ask(): Promise<_Token | undefined> {
+    const source = this.#source;
+    let timer: ReturnType<typeof after> | undefined;
+    const late = new Promise((_, fail) => (timer = after(this.#timeout, () => fail(new Error("timed out")))));
+    let text: unknown;
+    try {
+      text = await Promise.race([source(), late]);
+    } catch (e: _Value) {
+      throw _tokenProblem(`token() failed: ${e?.message ?? e}`, _UNAVAILABLE); // the provider may be down for a moment
+    } finally {
+      clearTimeout(timer);
+    }
+    if (!text) return undefined;
+    // fetch would quote an invalid header in its error.
+    if (typeof text !== "string" || !/^[!-~]+$/.test(text.trim())) {
+      throw _tokenProblem("token() must return a JWT as a string, or null", _UNAUTHORIZED);
+    }
+    return { text: text.trim(), subject: _subjectOf(text) };
+  }
+}
+
+function _tokenProblem(detail: string, status: number): _Problem {
+  return { code: "login", detail, happened: false, status };
+}
+
+/** Returns a token's subject. It is only compared with others, so it needs no verification, nor decoding as UTF-8. */
+function _subjectOf(token: string): string | undefined {
+  try {
+    const payload = token.split(".")[1]!.replaceAll("-", "+").replaceAll("_", "/");
+    return JSON.parse(atob(payload)).sub;
+  } catch {
+    return undefined;
+  }
+}
