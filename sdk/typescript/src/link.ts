@@ -1,11 +1,12 @@
 // One connection that carries many streams: docs/HTTP.md.
 import { type _Message, messagesOf } from "./messages.js";
 import { type _Attempt, type _Nodes, type _Request, _MISSES, _TRY } from "./nodes.js";
-import { now, uptime } from "./time.js";
+import { after, now, uptime } from "./time.js";
 import { type _Problem, decode, lost } from "./values.js";
 
 const _BACKLOG = 8 << 20; // characters that an item may have unread; it is then closed, and resumes once they are read
 const _TURNS = 32; // requests in flight that open or close items: each needs a connection meanwhile
+const _LINGER = 1000; // milliseconds for which a link waits for the retry of an item whose request got no response
 
 /** Why an item has ended. After "closed" it may reconnect; "unshared" means that it needs a connection of its own. */
 export type _Ending = "closed" | "unshared" | _Problem;
@@ -80,8 +81,14 @@ export class _Link {
     this.#items.set(number, item);
     item.ended.signal.addEventListener("abort", () => {
       const onNode = this.#items.delete(number) && item.began > 0;
-      if (this.#items.size === 0) this.#end("closed");
-      else if (onNode) void this.#close(number);
+      if (this.#items.size > 0) {
+        if (onNode) void this.#close(number);
+      } else if (unanswered(item.ending)) {
+        // A load balancer that takes turns could send each new link to a live node, and then its item to a dead one.
+        after(_LINGER, () => this.#items.size === 0 && this.#end("closed"));
+      } else {
+        this.#end("closed");
+      }
     });
     void this.#inTurn((id) => this.#start(id, number, item, request, attempt));
     return item;
@@ -221,6 +228,10 @@ export class _Link {
 /** Whether an item can't travel on the link: its request has reached another node, or its value is too large. */
 function unshareable(problem: _Problem): boolean {
   return problem.status === 421;
+}
+
+function unanswered(ending: _Ending | undefined): boolean {
+  return typeof ending === "object" && ending.code === "timeout";
 }
 
 /** Whether a request has reached a node that does not have the link. */
