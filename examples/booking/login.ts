@@ -24,6 +24,7 @@ async function serve(request: IncomingMessage, response: ServerResponse) {
   const token = /\bsession=([\w-]+)/.exec(request.headers.cookie ?? "")?.[1] ?? "", visitor = sessions.get(token);
   if (request.url === "/me") { // for the page, and for nginx
     if (visitor === undefined) return response.writeHead(401).end();
+    // The body is a Buffer, because a string would make Node.js encode the header twice.
     return response.writeHead(200, { "X-Visitor": Buffer.from(visitor).toString("latin1"), "Cache-Control": "no-store" }).end(Buffer.from(visitor));
   }
   if (request.method !== "POST" || request.headers["sec-fetch-site"] === "cross-site") return response.writeHead(403).end();

@@ -5,7 +5,7 @@ import { Cluster } from "syncsh";
 import { type Followed, useLive } from "syncsh/react";
 import { Booking } from "./objects.js";
 
-const booking = new Booking(new Cluster("/syncsh"));
+const cluster = new Cluster("/syncsh");
 
 function Site() {
   const [visitor, setVisitor] = useState<string>(); // "" for nobody
@@ -18,7 +18,7 @@ function Site() {
     <>
       <p><span id="visitor">{visitor}</span><button id="logout" onClick={logOut}>log out</button></p>
       {/* A subscription stays with its visitor, so the next one gets new components. */}
-      <Seats key={visitor} onLogin={load} />
+      <Seats key={visitor} visitor={visitor} onLogin={load} />
     </>
   );
 }
@@ -38,7 +38,9 @@ function Login({ onLogin }: { onLogin: () => void }) {
   );
 }
 
-function Seats({ onLogin }: { onLogin: () => void }) {
+function Seats({ visitor, onLogin }: { visitor: string; onLogin: () => void }) {
+  // All tabs share the cookie. This one acts only for the visitor whom it shows, whoever has logged in since.
+  const booking = new Booking(cluster.actingAs(`visitor:${visitor}`));
   const shows = useLive(booking, "shows"), mine = useLive(booking, "mine"), top = useLive(booking, "top");
   const [problem, setProblem] = useState("");
   const button = (label: string, call: () => Promise<unknown>) => (

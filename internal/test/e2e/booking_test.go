@@ -207,7 +207,10 @@ func TestBookingPage(t *testing.T) {
 		s.ann.awaitRows("mine", "Aida")
 		s.cat.awaitRows("mine", "Faust")
 	})
-	step(func(s site) { s.cat.awaitRows("top", "Aida: 2, Faust: 2") })
+	step(func(s site) {
+		s.cat.awaitRows("top", "Aida: 2, Faust: 2")
+		s.cat.await(0, `getComputedStyle(document.querySelector("main")).display`, "grid") // a style sheet needs its type
+	})
 
 	// Ann books during an outage. While that is retried, Bob logs in from the other tab.
 	step(func(s site) {

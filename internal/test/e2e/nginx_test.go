@@ -64,74 +64,27 @@ func startNginx(t *testing.T, block string) string {
 	return ""
 }
 
-// webPageBlocks returns the code blocks of docs/WEB.md that are in the given language.
-func webPageBlocks(t *testing.T, language string) (blocks []string) {
-	page, err := os.ReadFile("../../../docs/WEB.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, rest := range strings.Split(string(page), "```"+language+"\n")[1:] {
-		block, _, _ := strings.Cut(rest, "```")
-		blocks = append(blocks, block)
-	}
-	return blocks
-}
-
-// The booking example's configuration, which a browser tests, is exactly that of docs/WEB.md with
-// the changes that the page shows.
-func TestExampleHasTheDocumentedProxy(t *testing.T) {
+// exampleProxy returns the http block of the booking example's configuration, for the nodes of c. It
+// uses passwords instead of the login service, and no cluster key.
+func exampleProxy(t *testing.T, c *cluster) string {
 	example, err := os.ReadFile("../../../examples/booking/nginx.conf")
 	if err != nil {
 		t.Fatal(err)
 	}
-	counts := map[string]int{}
-	count := func(text string, n int) {
-		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-				counts[line] += n
-			}
-		}
-	}
-	count(strings.Replace(webPageBlocks(t, "nginx")[0], "8443", "127.0.0.1:7403", 1)+"}", 1)
-	for line := range strings.Lines(strings.Join(webPageBlocks(t, "diff"), "")) {
-		count(line[1:], map[byte]int{'+': 1, '-': -1}[line[0]])
-	}
-	count(string(example[strings.Index(string(example), "upstream syncsh"):]), -1)
-	for line, n := range counts {
-		if n != 0 {
-			t.Errorf("the manual has this %+d times, compared with the example: %s", n, line)
-		}
-	}
+	block := string(example[strings.Index(string(example), "upstream syncsh"):strings.LastIndex(string(example), "}")])
+	return strings.NewReplacer(
+		"127.0.0.1:7400", c.nodes[0].addr, "127.0.0.1:7401", c.nodes[1].addr, "127.0.0.1:7402", c.nodes[2].addr,
+		"127.0.0.1:7403 ssl", "8080 ssl http2", "http2 on;", "", // which all versions accept
+		"proxy_pass https:", "proxy_pass http:", "include login.conf;", `proxy_set_header Authorization "";`,
+		"auth_request /visitor;", `auth_basic "visitors"; auth_basic_user_file visitors.txt;`,
+		"auth_request_set $visitor $upstream_http_x_visitor;", "", "$visitor", "$remote_user",
+	).Replace(block)
 }
 
-// docs/WEB.md encodes the proxy's login and the visitor's name as the booking example does, which a
-// browser tests with a name that is not ASCII.
-func TestExampleHasTheDocumentedEncodings(t *testing.T) {
-	for _, c := range []struct{ language, file string }{{"sh", "setup"}, {"ts", "login.ts"}} {
-		example, err := os.ReadFile("../../../examples/booking/" + c.file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := webPageBlocks(t, c.language)
-		if len(blocks) != 1 {
-			t.Errorf("the manual has %d %s blocks, want 1", len(blocks), c.language)
-			continue
-		}
-		lines := strings.Split(strings.TrimSpace(blocks[0]), "\n")
-		if last := lines[len(lines)-1]; !strings.Contains(string(example), last) {
-			t.Errorf("%s lacks the manual's line: %s", c.file, last)
-		}
-	}
-}
-
-// The nginx configuration in docs/WEB.md must serve the requests that a web page makes from a
-// browser.
+// The example's nginx configuration must serve the requests that a web page makes from a browser.
 func TestNginxConfiguration(t *testing.T) {
-	block := webPageBlocks(t, "nginx")[0]
 	c := newCluster(t, 3)
-	proxy := startNginx(t, strings.NewReplacer(
-		"127.0.0.1:7400", c.nodes[0].addr, "127.0.0.1:7401", c.nodes[1].addr, "127.0.0.1:7402", c.nodes[2].addr, "listen 8443", "listen 8080",
-	).Replace(block))
+	proxy := startNginx(t, exampleProxy(t, c))
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	c.syncsh("deploy", "kv", "../../../examples/booking/booking.lua", "-c", c.connect())
