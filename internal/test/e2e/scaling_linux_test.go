@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -26,7 +29,35 @@ import (
 type scaledNode struct {
 	*process
 	b      *testing.B
-	client *client.Client
+	client *client.Client // nil if the process is a gateway
+}
+
+// request returns an HTTP request that acts for the given user, if there is one.
+func (n scaledNode) request(method, path, user, body string) *http.Request {
+	base, header := "http://"+n.addr, http.Header{}
+	switch {
+	case n.client == nil:
+		base += "/syncsh"
+		header.Set("Authorization", "Bearer "+signToken(n.b, user))
+	case user != "" && path != "/v1/stream": // a server opens that for nobody
+		header.Set("Syncsh-As", user)
+	}
+	r, _ := http.NewRequestWithContext(n.b.Context(), method, base+path, strings.NewReader(body)) // the URL is valid
+	r.Header = header
+	return r
+}
+
+// signToken returns a token for a gateway that has tokenSecret.
+func signToken(b *testing.B, user string) string {
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(tokenSecret)}, nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	token, err := jwt.Signed(signer).Claims(map[string]any{"aud": "notes", "sub": user, "exp": time.Now().Add(time.Hour).Unix()}).Serialize()
+	if err != nil {
+		b.Fatal(err)
+	}
+	return token
 }
 
 // startScaled starts a durable cluster, deploys the script, and returns the leader.
@@ -72,11 +103,7 @@ func (n scaledNode) deploy(script string) {
 
 // post sends an HTTP request that acts for the given user, if there is one.
 func (n scaledNode) post(path, user, body string) {
-	r, _ := http.NewRequest("POST", "http://"+n.addr+path, strings.NewReader(body)) // the URL is valid
-	if user != "" {
-		r.Header.Set("Syncsh-As", user)
-	}
-	res, err := http.DefaultClient.Do(r)
+	res, err := http.DefaultClient.Do(n.request("POST", path, user, body))
 	if err != nil {
 		n.b.Fatal(err)
 	}
@@ -118,9 +145,9 @@ function Hall.query:mine() return self.tickets[me()] end
 var sharedStreamID = regexp.MustCompile(`"stream":"([^"]+)"`)
 
 // visit subscribes to hall:all and hall:mine on one shared stream, as a page with the TypeScript
-// client does, and discards the results.
-func (n scaledNode) visit(user string) {
-	r, _ := http.NewRequestWithContext(n.b.Context(), "GET", "http://"+n.addr+"/v1/stream", nil) // the URL is valid
+// client does, and discards the results. It returns the id of the stream's lease, if that has one.
+func (n scaledNode) visit(user string) (lease string) {
+	r := n.request("GET", "/v1/stream", user, "")
 	r.Header.Set("Prefer", "heartbeat=1")
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
@@ -139,6 +166,8 @@ func (n scaledNode) visit(user string) {
 	for i, query := range []string{"all", "mine"} {
 		n.post(fmt.Sprintf("/v1/live/hall/%s?heartbeat=1s&stream=%s&item=%d", query, id[1], i+1), user, "[]")
 	}
+	_, lease, _ = strings.Cut(res.Header.Get("Syncsh-Lease"), " ")
+	return lease
 }
 
 // BenchmarkScalingVisitors measures what open pages cost one node.
@@ -167,6 +196,52 @@ func BenchmarkScalingVisitors(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkScalingGateway measures what the same pages cost one gateway and the node behind it. Like
+// the TypeScript client, each page renews its stream every 15 s.
+func BenchmarkScalingGateway(b *testing.B) {
+	const visitors, renewalPeriod = 5000, 15 * time.Second
+	n := startScaled(b, 1, 0, hallScript)
+	g := scaledNode{process: startGateway(b, n.addr), b: b}
+	emptyGateway, emptyNode := g.residentKiB(b), n.residentKiB(b)
+	var leases []string
+	for i := range visitors {
+		leases = append(leases, g.visit(fmt.Sprint("user", i)))
+	}
+
+	var gatewayMs float64
+	began := time.Now()
+	nodeMs := n.cpuMs(func() {
+		gatewayMs = g.cpuMs(func() {
+			for i, lease := range leases {
+				time.Sleep(time.Until(began.Add(renewalPeriod * time.Duration(i+1) / visitors)))
+				g.post("/v1/sync/"+lease+"?index=0", fmt.Sprint("user", i), "")
+			}
+		})
+	})
+	seconds := time.Since(began).Seconds()
+	b.ReportMetric(seconds, "seconds") // much more than 15 means that the host is too busy
+	b.ReportMetric(gatewayMs/seconds, "gateway-idle-cpu-ms/s")
+	b.ReportMetric(nodeMs/seconds, "node-idle-cpu-ms/s")
+	b.ReportMetric(float64(g.residentKiB(b)-emptyGateway)/visitors, "gateway-KiB/visitor")
+	b.ReportMetric(float64(n.residentKiB(b)-emptyNode)/visitors, "node-KiB/visitor")
+	if open := n.liveQueries(); open != 2*visitors {
+		b.Errorf("%d live queries are open, want %d", open, 2*visitors)
+	}
+}
+
+// liveQueries returns the number of the node's subscriptions to live queries.
+func (n scaledNode) liveQueries() (open int) {
+	res, err := http.DefaultClient.Do(n.request("GET", "/metrics", "", ""))
+	if err != nil {
+		n.b.Fatal(err)
+	}
+	defer res.Body.Close()
+	text, _ := io.ReadAll(res.Body) // after an error, the number is 0
+	_, value, _ := strings.Cut(string(text), "\nsyncsh_live_queries ")
+	fmt.Sscan(value, &open)
+	return open
 }
 
 // BenchmarkScalingSessions measures how much of the memory component sessions an idle session takes.
