@@ -1,6 +1,6 @@
 // The bearer tokens that a page sends to a gateway.
 import { after, now } from "./time.js";
-import { type _Problem, type _Value, _UNAUTHORIZED, _UNAVAILABLE } from "./values.js";
+import { type _Problem, _UNAUTHORIZED, _UNAVAILABLE } from "./values.js";
 import type { _Visitor } from "./visitor.js";
 
 const _TICK = 0.001; // milliseconds between two requests for a token, at least: browsers have a coarse clock
@@ -60,8 +60,9 @@ export class _Tokens {
     let text: unknown;
     try {
       text = await Promise.race([source(), late]);
-    } catch (e: _Value) {
-      throw _tokenProblem(`token() failed: ${e?.message ?? e}`, _UNAVAILABLE); // the provider may be down for a moment
+    } catch (e) {
+      // The provider may be down for a moment.
+      throw _tokenProblem(`token() failed: ${e instanceof Error ? e.message : e}`, _UNAVAILABLE);
     } finally {
       clearTimeout(timer);
     }
