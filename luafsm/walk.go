@@ -12,23 +12,26 @@ type Cell struct {
 	Value    lua.LValue // lua.LNil if the entry holds a table
 	TableKey lua.LValue // the key of the table that has the entry; lua.LNil for a field of the object
 	InList   bool       // the key is one of 1, 2, ... up to the table's length
+	Depth    int        // 0 for a field of the object
 }
 
-// Walk visits every entry of an object, at any depth. It visits none if there is no such object.
+// Walk visits every entry of an object, at any depth. An entry that holds a table follows that
+// table's entries. It visits none if there is no such object.
 func (v *Version) Walk(object string, visit func(Cell)) {
 	if root, ok := state.TableOf(objectIn(v, object)); ok {
-		v.walk(root, lua.LNil, visit)
+		v.walk(root, lua.LNil, 0, visit)
 	}
 }
 
-func (v *Version) walk(t *state.Table, tableKey lua.LValue, visit func(Cell)) {
+func (v *Version) walk(t *state.Table, tableKey lua.LValue, depth int, visit func(Cell)) {
 	length := lua.LNumber(t.Len(v.state))
 	t.Each(v.state, func(key, value lua.LValue) bool {
 		n, isNumber := key.(lua.LNumber)
-		cell := Cell{Key: key, Value: value, TableKey: tableKey, InList: isNumber && n >= 1 && n <= length && whole(float64(n))}
+		inList := isNumber && n >= 1 && n <= length && whole(float64(n))
+		cell := Cell{Key: key, Value: value, TableKey: tableKey, InList: inList, Depth: depth}
 		if inner, isTable := state.TableOf(value); isTable {
 			cell.Value = lua.LNil
-			v.walk(inner, key, visit)
+			v.walk(inner, key, depth+1, visit)
 		}
 		visit(cell)
 		return true

@@ -12,7 +12,8 @@ import (
 
 // This file decides whether a migration loses data. It does if it leaves fewer values, or removes
 // clearly more distinct values than it adds. The second test finds a loss that new defaults make up for
-// in number, but passes a conversion, which yields a new value for each old one.
+// in number, but passes a conversion, which yields a new value for each old one. New timestamps or an
+// index can outweigh lost rows in both, so it also does if it removes values and leaves fewer records.
 //
 // Only the states before and after the migration count. The replay is no witness: it may have run the
 // same migrate, or methods that share its mistake.
@@ -101,6 +102,30 @@ func (c *census) of(value lua.LValue) *occurrences {
 	return o
 }
 
+// records returns the number of an object's nested tables that have a named field.
+func (c *census) records(v *luafsm.Version, object string) (n int) {
+	hasField := map[int]bool{} // by depth, of the tables that are being walked
+	v.Walk(object, func(cell luafsm.Cell) {
+		if hasField[cell.Depth+1] {
+			hasField[cell.Depth+1] = false
+			n++
+		}
+		if c.words[cell.Key] {
+			hasField[cell.Depth] = true
+		}
+	})
+	return n
+}
+
+// fewerRecords reports whether the migration leaves fewer records.
+func (c *census) fewerRecords() bool {
+	balance := 0
+	for _, name := range c.objects {
+		balance += c.records(c.after, name) - c.records(c.before, name)
+	}
+	return balance < 0
+}
+
 // fewerValues reports whether the migration leaves fewer values, not counting those that become keys.
 func (c *census) fewerValues() bool {
 	balance := 0
@@ -165,11 +190,12 @@ func (c *census) removedFrom(object string) (n int) {
 // judge returns the objects that lose data, and the others in which new values
 // replace old ones. The replay's state only completes the losses' numbers.
 func (c *census) judge(replayed *luafsm.Version) (losses []Loss, converted []string) {
-	fewerValues, fewerDistinct := c.fewerValues(), c.fewerDistinct()
+	fewerValues := c.fewerValues()
+	removalsAreLost := c.fewerDistinct() || c.fewerRecords()
 	for _, name := range c.objects {
 		removed := c.removedFrom(name)
 		switch {
-		case fewerValues && c.shrinks[name] > 0, fewerDistinct && removed > 0:
+		case fewerValues && c.shrinks[name] > 0, removalsAreLost && removed > 0:
 			l := Loss{Object: name, Before: c.before.CountValues(name), After: c.after.CountValues(name), Replayed: replayed.CountValues(name)}
 			if l.After >= l.Before {
 				l.Dropped = max(removed, c.shrinks[name])

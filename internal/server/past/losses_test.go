@@ -65,6 +65,8 @@ func TestMigrationsThatLoseData(t *testing.T) {
 		"a field, while adding defaults": `each(self.people, function(p) p.name = nil end)` + addDefaults,
 		"a field, while adding an index": `self.by_code = {} each(self.orders, function(o) self.by_code[o.code] = o.buyer end) each(self.people, function(p) p.name = nil end)`,
 		"a field, while converting":      `each(self.people, function(p) p.name = nil end) each(self.orders, function(o) o.code = o.code:upper() end)`,
+		"rows, while stamping the rest":  `for i = 1, 20 do table.remove(self.orders) end each(self.orders, function(o) o.at = o.id + 0.1 end)`,
+		"rows, while adding an index":    `table.remove(self.orders) self.by = {} each(self.orders, function(o) self.by[o.code:upper()] = {o.id} end)`,
 		"rows, while moving the others":  `archive.tags = {unpack(self.tags, 1, 150)} self.tags = nil`,
 	} {
 		if g := rehearseMigration(t, body); len(g.Losses) != 1 || g.Losses[0].Object != "shop" {
@@ -93,6 +95,7 @@ func TestMigrationsThatLoseNothing(t *testing.T) {
 		"a list to a set":              {`local set = {} each(self.tags, function(tag) set[tag] = true end) self.tags = set`, false},
 		"a set to a list":              {`local list = {} each(self.likes, function(_, k) list[#list + 1] = k end) self.likes = list`, false},
 		"a set to a flag":              {`each(self.likes, function(_, k) self.people[k].liked = true end) self.likes = nil`, false},
+		"records to pairs":             {`self.pairs = {} each(self.orders, function(o, i) self.pairs[i] = {o.id, o.code, o.price, o.buyer} end) self.orders = nil`, false},
 		"euros to cents":               {`each(self.orders, function(o) o.price = o.price * 100 end)`, true},
 		"milliseconds to seconds":      {`each(self.prices, function(n, k) self.prices[k] = n / 1000 end)`, true},
 		"numbers to strings":           {`each(self.prices, function(n, k) self.prices[k] = tostring(n) end)`, true},
