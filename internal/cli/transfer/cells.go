@@ -36,13 +36,16 @@ type cellReader struct {
 	quoted  *quotedReader
 	// lenient accepts stray quotes in a file with quoted cells.
 	lenient bool
+	// verbatim is set if the user has named the quoting, and so vouches for the file's bytes.
+	verbatim bool
 }
 
 func newCellReader(file io.Reader, l *layout, quoting string) *cellReader {
+	verbatim := quoting != ""
 	if quoting == "" && !l.mayBeUnquoted() {
 		quoting = QuotingCSV
 	}
-	return &cellReader{in: bufio.NewReader(file), layout: l, quoting: quoting}
+	return &cellReader{in: bufio.NewReader(file), layout: l, quoting: quoting, verbatim: verbatim}
 }
 
 // skipTitles skips the lines above the header, whose quotes say nothing about the rows.
@@ -133,6 +136,7 @@ func (r *cellReader) startQuoted(line string) {
 	}
 	r.quoted = newQuotedReader(rest, r.layout, r.lines)
 	r.quoted.csv.LazyQuotes = r.lenient
+	r.quoted.keepsCR = r.verbatim
 }
 
 // inQuotes reports whether cell i of the latest row was in quotes.

@@ -217,7 +217,11 @@ func (f *csvFile) warnIfAltered(cells []string) {
 		f.options.warnOnce(diag.RowAltered, "line %d has %d cells, but the header has %d; an unquoted %q shifts the cells after it; later cases are not listed",
 			f.line, len(cells), len(f.header), f.delimiter)
 	}
-	if quoted := f.reader.quoted; quoted != nil && (quoted.lostCR || f.options.crLines && lineBreaks(cells) > 0) {
+	switch quoted := f.reader.quoted; {
+	case quoted == nil:
+	case quoted.lostCR:
+		f.options.warnOnce(diag.RowAltered, "a cell in line %d has a CRLF; since rows end with one too, all are imported as LF; pass --quoting csv to keep them", f.line)
+	case f.options.crLines && lineBreaks(cells) > 0:
 		f.options.warnOnce(diag.RowAltered, "line %d ends inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves a CR", f.line)
 	}
 	for i := range f.columns {

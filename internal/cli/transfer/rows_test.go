@@ -214,6 +214,21 @@ func TestEmptyCellsAsNil(t *testing.T) {
 	})
 }
 
+// A CRLF in a cell is data, unless the whole file may have been converted.
+func TestCarriageReturnsInCells(t *testing.T) {
+	const (
+		kept = `[{"a":"1\r\n2\n3","b":"\n\r\r\n"}]`
+		lost = `[{"a":"1\n2\n3","b":"\n\r\n"}]`
+		row  = "\"1\r\n2\n3\",\"\n\r\r\n\""
+	)
+	checkRows(t, []rowsCase{
+		{"a,b\n\n" + row + "\n", Options{}, kept},
+		{"a,b\r\n" + row + "\r\n", Options{}, lost},
+		{"a,b\r\n" + row, Options{}, lost},
+		{"a,b\r\n\r\n" + row + "\r\n", Options{Quoting: QuotingCSV}, kept},
+	})
+}
+
 func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 	checkNotes(t, Options{}, map[string]string{
 		"last, first;price, EUR\nLee, Ann;1,50\n":          "the delimiter is taken to be ',', but may be ';'",
