@@ -20,6 +20,8 @@ type Words struct {
 	// Instances holds the objects created with object("name", "prototype"), and Prototypes
 	// their prototypes.
 	Instances, Prototypes map[string]bool
+	// Computed is set if the script calls object with a name that is no literal.
+	Computed bool
 	// Methods is set if the script defines a replicated method or a query, at any depth.
 	Methods bool
 	// Inits is set if the script defines init on a variable that holds a result of object.
@@ -98,6 +100,7 @@ func (w *Words) note(node any) {
 			return
 		}
 		name, ok := node.Args[0].(*ast.StringExpr)
+		w.Computed = w.Computed || !ok
 		if prototype, isName := node.Args[len(node.Args)-1].(*ast.StringExpr); isName && len(node.Args) == 2 {
 			w.Prototypes[prototype.Value] = true
 			if ok {
