@@ -12,7 +12,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -199,5 +201,30 @@ func TestAbandonedJobIsNotAcknowledged(t *testing.T) {
 	b.run(`repeat sleep(0.01) until worker.done + worker.failed > 0`)
 	if left, err := direct.Get(t.Context(), "queue", "count"); left != int64(1) {
 		t.Errorf("got %v jobs (%v), want 1", left, err)
+	}
+}
+
+// unreachableCluster fails each request at its timeout, and adds up the timeouts.
+type unreachableCluster struct {
+	Cluster
+	total time.Duration
+}
+
+func (c *unreachableCluster) Do(_ wire.Op, _ wire.Mode, timeout time.Duration, _ []byte, done func(command.Result, error)) {
+	c.total += timeout
+	time.AfterFunc(timeout, func() { done(command.Result{}, &command.Error{Code: command.CodeNoLeader}) })
+}
+
+// A call in an outage looks its object up, and falls back to a stale read for that. The fallback
+// must not get a whole timeout of its own.
+func TestLookupInAnOutageTakesOneTimeout(t *testing.T) {
+	t.Parallel()
+	const timeout = 3 * time.Second
+	c, out := &unreachableCluster{}, shelltest.NewBuffer()
+	s := New(Config{Cluster: c, Out: out, Err: out, Timeout: timeout})
+	defer s.Close()
+	err := s.Input(t.Context(), "input", 1, "counter:inc()")
+	if !hasCode(err, command.CodeNoLeader) || c.total > timeout+staleTimeoutMin {
+		t.Errorf("got %v after timeouts of %v in all, want no_leader within %v", err, c.total, timeout+staleTimeoutMin)
 	}
 }
