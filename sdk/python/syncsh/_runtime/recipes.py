@@ -366,10 +366,13 @@ class _Jobs:
 
     def __next__(self) -> ReservedJob:
         self.close()
-        self._job = self._taker.take()
-        if self._job is None:
+        self._job = job = self._taker.take()
+        # An error that the wait has outlasted may keep this frame in a cycle. That must not delay __del__, or a job
+        # that is left without `with` would stay reserved.
+        del self
+        if job is None:
             raise builtins.StopIteration
-        return self._job
+        return job
 
     def __aiter__(self) -> _Jobs:
         return self
