@@ -13,7 +13,7 @@ import (
 var colours = []string{"#0072b2", "#d55e00", "#009e73"}
 
 // panels are the workloads that have a row for each number in inFlight.
-var panels = []workload{counter, transfer, halfReads, read}
+var panels = []workload{counter, read}
 
 // chart draws throughput against requests in flight as SVG, with one panel per workload on
 // a shared logarithmic axis. Each syncsh configuration is a solid line, and the system it
@@ -22,7 +22,7 @@ func (r *report) chart() string {
 	const (
 		width, height     = 900, 440
 		left, top, bottom = 80, 60, 330
-		panel, gap, inset = 185, 20, 22
+		panel, gap, inset = 380, 40, 40
 	)
 	low, high := math.Inf(1), math.Inf(-1) // the axis range, as exponents of ten
 	for c := range r.samples {

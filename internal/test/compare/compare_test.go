@@ -76,7 +76,7 @@ func TestVerifyDetectsOneLostWrite(t *testing.T) {
 		if err := c.openAccounts(t.Context(), accounts); err != nil {
 			t.Fatal(err)
 		}
-		for _, w := range panels {
+		for _, w := range []workload{counter, transfer, halfReads, read} {
 			s, err := goDriver(syncsh1, "", b).run(t.Context(), load{Workload: w, InFlight: 16, Seconds: 0.01, Accounts: accounts})
 			if err != nil {
 				t.Fatal(err)
@@ -112,9 +112,10 @@ func TestSelectTrials(t *testing.T) {
 		rows, systems string
 		want          []trial
 	}{
-		{"half.*/16$", "1 node", []trial{{{system: syncsh1, row: row{halfReads, 16}}, {system: redis1, row: row{halfReads, 16}}}}},
+		{"count.*/16$", "1 node", []trial{{{system: syncsh1, row: row{counter, 16}}, {system: redis1, row: row{counter, 16}}}}},
 		{"^read/1$", "Py", []trial{{{system: syncshPython, row: row{read, 1}}}}},
-		{"connections|watch", "", []trial{connectionsTrial, observersTrial}},
+		{"connections", "", []trial{connectionsTrial}},
+		{"transfer", "syncsh, 1", []trial{{unobserved, observed[0], observed[1]}}},
 		{"records", "", nil},
 	} {
 		o := options{rows: regexp.MustCompile(c.rows), systems: regexp.MustCompile(c.systems)}
@@ -125,7 +126,7 @@ func TestSelectTrials(t *testing.T) {
 }
 
 // A cell of the report is the measurement of one system under one workload. If a cell's results
-// vary too much after the regular rounds, it gets further, longer rounds until they are steady.
+// vary too much after the regular rounds, it gets further rounds until they are steady.
 // Cells that are already steady get no further rounds.
 func TestNoisyCellsGetMoreRounds(t *testing.T) {
 	calls := 0
@@ -148,7 +149,7 @@ func TestNoisyCellsGetMoreRounds(t *testing.T) {
 	if n := len(r.samples[steady]); n != 3 {
 		t.Errorf("the steady cell has %d rounds", n)
 	}
-	if got := r.samples[noisy]; len(got) <= 3 || got[3].Seconds != extraFactor*got[0].Seconds || r.noise(noisy) > noiseGoal {
+	if got := r.samples[noisy]; len(got) <= 3 || r.noise(noisy) > noiseGoal {
 		t.Errorf("the noisy cell has an error of %.2f after %v", r.noise(noisy), got)
 	}
 }
@@ -160,13 +161,13 @@ func TestRatiosAgreeWithTheFigures(t *testing.T) {
 		return each(ops, func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} })
 	}
 	r := &report{options: options{accounts: 100}, samples: map[cell][]sample{
-		{system: syncsh1, row: row{transfer, 16}}: rounds(2000, 4000, 1000),
-		{system: redis1, row: row{transfer, 16}}:  rounds(1000, 2000, 4000),
+		{system: syncsh1, row: row{counter, 16}}: rounds(2000, 4000, 1000),
+		{system: redis1, row: row{counter, 16}}:  rounds(1000, 2000, 4000),
 	}, lua: map[string][]luaSample{}}
 	for _, method := range luaMethods {
 		r.lua[method] = []luaSample{{0.00104, 0.00090}, {0.00104, 0.00102}}
 	}
-	for _, want := range []string{"| transfer | 16 | 2,330 (1.0) | 2,330 (1.0) |", "| transfer | 16 | 1.0 |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
+	for _, want := range []string{"| counter | 16 | 2,330 (1.0) | 2,330 (1.0) |", "| counter | 16 | 1.0 |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
 		if !strings.Contains(r.markdown(), want) {
 			t.Errorf("no %q in\n%s", want, r.markdown())
 		}
@@ -181,10 +182,10 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 	r.skip(missing("etcd", "build it"))
 	for s, ops := range map[system]int64{syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
 		for _, at := range rows {
-			r.samples[cell{system: s, row: at}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025}}
+			r.samples[cell{system: s, row: at}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025, CPU: 1.23456}}
 		}
 	}
-	for i, c := range slices.Concat(connectionsTrial, observersTrial) {
+	for i, c := range slices.Concat(connectionsTrial, observed) {
 		r.samples[c] = []sample{{Ops: 1000, Seconds: 1, P99: 0.00025, CPU: 0.01 * float64(i+1)}}
 	}
 	for _, file := range []string{page, readme} {
@@ -201,7 +202,7 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 			"| read | 1,024 | 1,000 (0.25) | 123,000 (0.25) | 2,000 (0.25) |",
 			"| read | 1,024 | 62 | **0.50** |",
 			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 20 | 2.0 |",
-			"| beside a mirror | 1,000 (0.25) | 60 | 1.5 |",
+			"| beside a mirror | 0.0081 | 5.0 |",
 		},
 		readme: {"| half transfers, half reads of a balance | 1,000 | 123,000 | 2,000 |"},
 	} {
@@ -264,6 +265,19 @@ func TestTablesOfTailsAndObjects(t *testing.T) {
 	} {
 		if !strings.Contains(r.markdown(), want) {
 			t.Errorf("no %q in\n%s", want, r.markdown())
+		}
+	}
+}
+
+func TestHeadlinesNameTheLosses(t *testing.T) {
+	r := &report{
+		options: options{accounts: 100},
+		tails:   map[system]tails{syncsh1: {noEvent: {5, 3}}, redis1: {noEvent: {1}, snapshotted: {20}}},
+		objects: []objectCost{{ours: 12, theirs: 4}, {ours: 18, theirs: 2}},
+	}
+	for _, want := range []string{"3.0 to 9.0 times", "slowest takes 5.0 ms against 20."} {
+		if !strings.Contains(r.headlines(), want) {
+			t.Errorf("no %q in\n%s", want, r.headlines())
 		}
 	}
 }

@@ -34,9 +34,9 @@ var readPercent = map[workload]int{halfReads: 50, mostReads: 90, read: 100}
 type setup string
 
 const (
-	ownConns   setup = "native protocol" // a connection for each request in flight
-	overHTTP   setup = "HTTP"            // likewise
-	alone      setup = "alone"           // like the zero value, but measured alternately with the next two
+	ownConns setup = "native protocol" // a connection for each request in flight
+	overHTTP setup = "HTTP"            // likewise
+
 	withWatch  setup = "beside a watch"
 	withMirror setup = "beside a mirror"
 )

@@ -111,8 +111,8 @@ func (r *report) markdown() string {
 		}
 	}
 	fmt.Fprintf(&b, "- Host: %s.\n- Versions: %s.\n", r.host, strings.Join(versions, ", "))
-	fmt.Fprintf(&b, "- Run: %s, %s accounts, %d × %v for each cell, and %d more rounds of %v for noisy ones.",
-		time.Now().Format(time.DateOnly), number(float64(r.accounts)), r.completed, r.duration, r.extra, extraFactor*r.duration)
+	fmt.Fprintf(&b, "- Run: %s, %s accounts, %d × %v for each cell, and %d more rounds for noisy ones.",
+		time.Now().Format(time.DateOnly), number(float64(r.accounts)), r.completed, r.duration, r.extra)
 	if noise := each(slices.Collect(maps.Keys(r.samples)), r.noise); len(noise) > 0 && r.completed > 1 {
 		fmt.Fprintf(&b, " A cell's standard error is typically %.0f %%, at most %.0f %%.", 100*median(noise), 100*slices.Max(noise))
 	}
@@ -220,11 +220,10 @@ func (r *report) writeConnections(b *strings.Builder) {
 }
 
 func (r *report) writeObservers(b *strings.Builder) {
-	base := observersTrial[0]
-	writeTable(b, fmt.Sprintf("Transfers with %s in flight on one syncsh node, while another client follows a value that they don't change:", thousands(base.inFlight)), 1,
-		[]string{"transfers", "per second (p99 in ms)", "server CPU per transfer, µs", "÷ alone"},
-		each(observersTrial, func(c cell) []string {
-			return []string{string(c.setup), r.rateAndLatency(c), r.figure(r.cpu, c), r.relative(r.cpu, c, base)}
+	writeTable(b, "The transfers on one syncsh node while another client follows a value that they don't change, relative to the first table:", 1,
+		[]string{"transfers", "per second", "server CPU per transfer"},
+		each(observed, func(c cell) []string {
+			return []string{string(c.setup), r.relative(r.rate, c, unobserved), r.relative(r.cpu, c, unobserved)}
 		}))
 }
 
@@ -273,7 +272,7 @@ func (r *report) writeLua(b *strings.Builder) {
 		append(lines, []string{"geometric mean", "", "", number(math.Exp(logSum / float64(len(luaMethods))))}))
 }
 
-// headlines returns the README's table.
+// headlines returns the README's figures.
 func (r *report) headlines() string {
 	columns := slices.DeleteFunc([]system{syncsh3, etcd3, syncsh1, redis1}, func(s system) bool { return !r.measured(s) })
 	line := func(label string, at row) []string {
@@ -288,7 +287,21 @@ func (r *report) headlines() string {
 			line("half transfers, half reads of a balance", row{halfReads, 1024}),
 			line("10 % transfers, 90 % reads", row{mostReads, 1024}),
 		})
+	r.writeLosses(&b)
 	return strings.TrimPrefix(b.String(), "\n")
+}
+
+// writeLosses sums up the comparisons with what Redis does natively.
+func (r *report) writeLosses(b *strings.Builder) {
+	if r.tails == nil || len(r.objects) == 0 {
+		return
+	}
+	ratios := each(r.objects, func(c objectCost) float64 { return ratio(c.ours, c.theirs) })
+	fmt.Fprintf(b, "\nRedis's own commands are cheaper: a call of a built-in object takes %s to %s times their CPU time.\n",
+		number(slices.Min(ratios)), number(slices.Max(ratios)))
+	ours, theirs := r.tails[syncsh1].sorted(events...), r.tails[redis1].sorted(events...)
+	fmt.Fprintf(b, "Under a steady load with snapshots and backups, a write's p99 is %s ms against Redis's %s, and the slowest takes %s ms against %s.\n",
+		number(p99(ours)), number(p99(theirs)), number(slices.Max(ours)), number(slices.Max(theirs)))
 }
 
 // write updates the page, the chart next to it and the README, if the options name them.

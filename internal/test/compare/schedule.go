@@ -11,12 +11,12 @@ import (
 )
 
 const (
+	// roundTime is how long one measurement lasts by default. A busy node writes a snapshot after
+	// applying calls for 6 s, so a shorter round would either have one or be faster than users find.
+	roundTime = 12 * time.Second
 	// noiseGoal is the standard error, as a fraction of a cell's rate, at which the cell
 	// gets no more rounds.
 	noiseGoal = 0.05
-	// extraFactor is how many times longer the additional rounds are than the
-	// initial ones.
-	extraFactor = 2
 )
 
 // A row is a line of the main tables.
@@ -27,7 +27,7 @@ type row struct {
 
 var (
 	inFlight = []int{1, 16, 1024}
-	rows     = slices.Concat(rowsOf(counter), rowsOf(transfer), rowsOf(halfReads), []row{{mostReads, 1024}}, rowsOf(read), []row{{localRead, 1}})
+	rows     = slices.Concat(rowsOf(counter), []row{{transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}}, rowsOf(read), []row{{localRead, 1}})
 )
 
 func rowsOf(w workload) []row { return each(inFlight, func(n int) row { return row{w, n} }) }
@@ -50,7 +50,10 @@ type trial []cell
 
 var (
 	connectionsTrial = trial{{syncsh1, ownConns, row{transfer, 50}}, {syncsh1, overHTTP, row{transfer, 50}}, {redis1, ownConns, row{transfer, 50}}}
-	observersTrial   = trial{{syncsh1, alone, row{transfer, 1024}}, {syncsh1, withWatch, row{transfer, 1024}}, {syncsh1, withMirror, row{transfer, 1024}}}
+
+	// The observed cells run in the trial of the unobserved one, which is in the main table.
+	unobserved = cell{system: syncsh1, row: row{transfer, 1024}}
+	observed   = []cell{{syncsh1, withWatch, unobserved.row}, {syncsh1, withMirror, unobserved.row}}
 )
 
 // selectTrials returns the trials that match -rows, with the cells that match -systems.
@@ -63,11 +66,15 @@ func (o options) selectTrials() (trials []trial) {
 	}
 	for _, at := range rows {
 		for pair := range slices.Chunk(systems, 2) {
-			add(at.String(), each(pair, func(s system) cell { return cell{system: s, row: at} }))
+			t := each(pair, func(s system) cell { return cell{system: s, row: at} })
+			if t[0] == unobserved {
+				t = append(t, observed...)
+			}
+			add(at.String(), t)
 		}
 	}
 	add("connections", connectionsTrial)
-	add("watch", observersTrial)
+
 	return trials
 }
 
@@ -87,7 +94,7 @@ func (s *schedule) run(ctx context.Context) error {
 	for took := time.Duration(0); s.completed == 0 || s.completed < s.rounds && time.Until(s.end) > took; {
 		began := time.Now()
 		for _, t := range s.trials {
-			if err := s.measure(ctx, t, s.duration); err != nil {
+			if err := s.measure(ctx, t); err != nil {
 				return err
 			}
 		}
@@ -102,11 +109,11 @@ func (s *schedule) run(ctx context.Context) error {
 	}
 	noise := func(t trial) float64 { return slices.Max(each(t, s.noise)) }
 	for len(s.trials) > 0 {
-		t, d := slices.MaxFunc(s.trials, func(a, b trial) int { return cmp.Compare(noise(a), noise(b)) }), extraFactor*s.duration
-		if noise(t) <= noiseGoal || time.Until(s.end) < time.Duration(len(t))*d {
+		t := slices.MaxFunc(s.trials, func(a, b trial) int { return cmp.Compare(noise(a), noise(b)) })
+		if noise(t) <= noiseGoal || time.Until(s.end) < time.Duration(len(t))*s.duration {
 			break
 		}
-		if err := s.measure(ctx, t, d); err != nil {
+		if err := s.measure(ctx, t); err != nil {
 			return err
 		}
 		s.extra++
@@ -116,7 +123,7 @@ func (s *schedule) run(ctx context.Context) error {
 
 // measure runs each cell of a trial once, in reverse order every other time. It skips systems
 // that are not installed.
-func (s *schedule) measure(ctx context.Context, t trial, d time.Duration) error {
+func (s *schedule) measure(ctx context.Context, t trial) error {
 	t = slices.Clone(t)
 	if len(s.samples[t[0]])%2 == 1 {
 		slices.Reverse(t)
@@ -127,8 +134,8 @@ func (s *schedule) measure(ctx context.Context, t trial, d time.Duration) error 
 			if i < 0 {
 				continue
 			}
-			awaitIdle(d)
-			got, err := c.measure(ctx, c.drivers[i], load{Workload: at.workload, InFlight: at.inFlight, Seconds: d.Seconds(), Accounts: s.accounts})
+			awaitIdle(s.duration)
+			got, err := c.measure(ctx, c.drivers[i], load{Workload: at.workload, InFlight: at.inFlight, Seconds: s.duration.Seconds(), Accounts: s.accounts})
 			if err != nil {
 				return fmt.Errorf("%v: %w", at, err)
 			}

@@ -30,7 +30,7 @@ func (t *testbed) syncshSingle() (*cluster, error) {
 	c.drivers = append(c.drivers,
 		connectionsDriver(syncsh1, ownConns, dialNative),
 		connectionsDriver(syncsh1, overHTTP, func() (bank, func(), error) { return dialHTTP(c.addr) }),
-		driver{syncsh1, alone, pipelined.run},
+
 		t.beside(pipelined, withWatch, c.addr, watchNobody),
 		t.beside(pipelined, withMirror, c.addr, mirrorCount),
 	)

@@ -179,6 +179,15 @@ func (s *redisRecords) backup(ctx context.Context) error {
 	return s.inBackground(ctx, s.c.B().Bgsave().Build())
 }
 
+// sorted returns the latencies during the given events.
+func (t tails) sorted(during ...event) []float64 {
+	all := slices.Concat(each(during, func(e event) []float64 { return t[e] })...)
+	slices.Sort(all)
+	return all
+}
+
+func p99(sorted []float64) float64 { return sorted[len(sorted)*99/100] }
+
 func (r *report) writeTails(b *strings.Builder) {
 	if r.tails == nil {
 		return
@@ -187,13 +196,12 @@ func (r *report) writeTails(b *strings.Builder) {
 		cells := []string{label}
 		var slowest []float64
 		for _, s := range []system{syncsh1, redis1} {
-			all := slices.Concat(each(during, func(e event) []float64 { return r.tails[s][e] })...)
+			all := r.tails[s].sorted(during...)
 			if len(all) == 0 {
 				return append(cells, "", "", "")
 			}
-			slices.Sort(all)
 			slowest = append(slowest, all[len(all)-1])
-			cells = append(cells, number(all[len(all)*99/100]), number(all[len(all)-1]))
+			cells = append(cells, number(p99(all)), number(all[len(all)-1]))
 		}
 		return append(cells, number(ratio(slowest[0], slowest[1])))
 	}
