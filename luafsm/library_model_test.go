@@ -451,6 +451,7 @@ func TestLeaderboardModel(t *testing.T) {
 		if got := show(r.query(command.AppendQuery(nil, "leaderboard", "top", args(100_000)))); got != formatList(want) {
 			t.Fatalf("step %d: the order of %d players differs", round, len(order))
 		}
+		r.expect("the leader", r.exec("return leaderboard.leader"), order[0])
 		for range 20 {
 			at := rng.Intn(len(order))
 			p := order[at]

@@ -22,6 +22,7 @@ function Leaderboard:init()
   self.count = 0
   self.root = {count = 0, at = {}}
   self.height = 0                            -- of the root above the leaves
+  self.leader = nil                          -- the player that is first
 end
 
 local function check_player(method, player)
@@ -137,20 +138,6 @@ local function delete(node, height, key)
   join(node, child_key, child)
 end
 
--- Version 1 had one level of blocks with up to 512 players. They become the leaves, and
--- each is split when it next gains a player.
-function Leaderboard:migrate()
-  for key, block in pairs(self.blocks) do
-    if block.count == 0 and key ~= last_key then
-      self.blocks[key] = nil
-    end
-  end
-  self.root = {count = self.count, at = self.blocks}
-  self.height = 1
-  self.blocks = nil
-  fit_root(self)
-end
-
 -- The player that is first.
 local function first(self)
   if self.count == 0 then
@@ -163,8 +150,32 @@ local function first(self)
   return found
 end
 
+-- Version 1 had one level of blocks with up to 512 players. They become the leaves, and
+-- each is split when it next gains a player.
+function Leaderboard:migrate()
+  for key, block in pairs(self.blocks) do
+    if block.count == 0 and key ~= last_key then
+      self.blocks[key] = nil
+    end
+  end
+  self.root = {count = self.count, at = self.blocks}
+  self.height = 1
+  self.blocks = nil
+  fit_root(self)
+  self.leader = first(self)
+end
+
+-- Updates self.leader, and announces a new one.
+local function update_leader(self)
+  local leader = first(self)
+  if leader and leader ~= self.leader then
+    emit("leader", leader, self.scores[leader])
+  end
+  self.leader = leader
+end
+
 local function store(self, method, player, score)
-  local before, leader = self.scores[player], first(self)
+  local before = self.scores[player]
   if before == nil and self.count >= players_most then
     error("leaderboard:" .. method .. ": there are " .. players_most .. " players already", 0)
   end
@@ -180,12 +191,8 @@ local function store(self, method, player, score)
   self.scores[player] = score
   insert(self.root, self.height, sortable(score) .. player, player)
   fit_root(self)
-  if leader and score < self.scores[leader] then -- another player has the lead, and keeps it
-    return
-  end
-  local now_first = first(self)
-  if now_first ~= leader then
-    emit("leader", now_first, self.scores[now_first])
+  if not self.leader or score >= self.scores[self.leader] then -- also if the player is the leader
+    update_leader(self)
   end
 end
 
@@ -235,7 +242,7 @@ end
 ---@return number? score
 function Leaderboard.replicated:remove(player)
   check_player("remove(player)", player)
-  local before, leader = self.scores[player], first(self)
+  local before = self.scores[player]
   if before == nil then
     return nil
   end
@@ -246,9 +253,8 @@ function Leaderboard.replicated:remove(player)
     self.fell[player] = nil
   end
   self.count = self.count - 1
-  if leader == player and self.count > 0 then
-    local now_first = first(self)
-    emit("leader", now_first, self.scores[now_first])
+  if player == self.leader then
+    update_leader(self)
   end
   return before
 end
@@ -329,7 +335,7 @@ function Leaderboard.query:top(limit, after_player, after_score)
     local score = after_score or cursor_score(self, after_player)
     check_score("top(limit, after_player, after_score)", "after_score", score)
     after_key = sortable(score) .. after_player
-  elseif after_score and self.count > 0 and not (type(after_score) == "number" and after_score > self.scores[first(self)]) then
+  elseif after_score and self.count > 0 and not (type(after_score) == "number" and after_score > self.scores[self.leader]) then
     error("leaderboard:top(limit, after_player, after_score): after_score requires after_player", 0)
   end
   local out = {}
