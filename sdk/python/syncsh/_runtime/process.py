@@ -36,7 +36,7 @@ def _uses_greenlets() -> bool:
 
 
 def _scheduler() -> tuple[int, int]:
-    """Identifies the threads that can wait for each other: those of a process, or the greenlets of one of its threads."""
+    """Identifies the threads that can wait for each other: those of a process, or the greenlets of one thread."""
     return os.getpid(), threading.get_native_id() if _uses_greenlets() else 0
 
 
