@@ -55,10 +55,11 @@ uninstall: ## remove what make install installed
 	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz share/doc/syncsh/THIRD_PARTY_LICENSES \
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
 
+# With -trimpath, the build cache also serves a fresh clone, such as pip makes.
 wheel: build ## write the Python package for this platform, with the binary, to dist/
 	@mkdir -p '$(WHEEL_DIR)' && rm -f '$(WHEEL_DIR)'/syncsh-*.whl
 	@SOURCE_DATE_EPOCH=$(WHEEL_TIME) \
-		$(GO) run ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh '$(WHEEL_DIR)'
+		$(GO) run -trimpath ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh '$(WHEEL_DIR)'
 	@ls '$(WHEEL_DIR)'/syncsh-*.whl
 
 npm: ## write the npm package to dist/ (needs npm)
