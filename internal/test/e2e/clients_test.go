@@ -17,12 +17,13 @@ import (
 
 // program is a process that uses a generated client.
 type program struct {
-	t    *testing.T
-	name string
-	in   io.WriteCloser
-	out  *bufio.Scanner
-	kill func() error
-	pid  int
+	t      *testing.T
+	name   string
+	in     io.WriteCloser
+	out    *bufio.Scanner
+	kill   func() error
+	signal func(os.Signal) error
+	pid    int
 }
 
 // startProgram starts a program, which is killed when the test ends.
@@ -46,7 +47,7 @@ func (c *cluster) startProgram(dir string, command []string, env ...string) *pro
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	return &program{c.t, command[0], in, bufio.NewScanner(out), cmd.Process.Kill, cmd.Process.Pid}
+	return &program{c.t, command[0], in, bufio.NewScanner(out), cmd.Process.Kill, cmd.Process.Signal, cmd.Process.Pid}
 }
 
 func (p *program) sendLine(line any) {

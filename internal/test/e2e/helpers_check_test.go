@@ -34,18 +34,29 @@ import (
 //	mirror pair UP DOWN           the driver read the counters from a mirror
 //	live pair UP DOWN             the driver read the counters from the live query probe:both
 //	changed pair UP               the callback of that live query was called
+//	watch pair UP                 a watch of the first counter has reported a value
+//	fresh HOW UP TIME             a read that must have everything acknowledged before TIME returned UP
+//	pinged - N                    a new subscription has received the event that followed it
 //	own-write counter N WRITTEN   counter:inc returned WRITTEN, and a mirror then showed N
 //	visit USER N                  a call of probe:visit on behalf of USER returned N
 //	visit-failed USER             such a call failed, but may have taken effect
 //	mine USER N NAME              USER's live query probe:mine then showed N visits by the user NAME
 //
+// Drivers and the test log these records about the Nth call of probe:write by a WRITER:
+//
+//	wrote WRITER N     it has returned a result
+//	refused WRITER N   it has failed, and reportedly had no effect
+//	unknown WRITER N   it has failed with an unknown outcome
+//
 // Drivers log these records about their own progress, where WHAT names an operation:
 //
-//	ready          the driver has subscribed to events
-//	took WHAT MS   a call or a wait has ended after MS milliseconds
-//	outage WHAT    the operation failed with a transient error
-//	error WHAT     the operation failed with any other error
-//	left - N       the driver is done, and N of its threads or tasks are still running
+//	ready               the driver has subscribed to events
+//	passed gate         it has acquired the lock "gate-NAME"
+//	cancelled LOCK MS   a hold of a new lock has ended after MS milliseconds, possibly by cancellation
+//	took WHAT MS        a call or a wait has ended after MS milliseconds
+//	outage WHAT         the operation failed with a transient error
+//	error WHAT          the operation failed with any other error
+//	left - N            the driver is done, and N of its threads or tasks are still running
 //
 // The test logs these records:
 //
@@ -53,6 +64,9 @@ import (
 //	emit - N         it has emitted the Nth "tick" event
 //	fault KIND MS    a fault has just ended, after MS milliseconds
 //	starved cpu MS   a driver has been waiting for a CPU for MS milliseconds
+//	checked WHAT     one of its own checks has passed once more
+//	ran WRITER N     at the end, the cluster has this call of probe:write; these records are in log order
+//	held LOCK        at the end, the lock is taken
 //	exit             a driver's process has ended
 //	left - N         N client connections are still open after the drivers have finished
 type record struct {
@@ -153,9 +167,9 @@ func (h *history) tenures() map[string][]*tenure {
 func (h *history) check() []violation {
 	h.violations = nil
 	faults := slices.Concat(h.recordsOf("fault", ""), h.recordsOf("starved", ""))
-	hadFault := func(kind, driver string, from, to time.Time) bool {
+	hadFault := func(kinds []string, driver string, from, to time.Time) bool {
 		return slices.ContainsFunc(faults, func(f record) bool {
-			return (kind == "" || f.subject == kind) && (f.driver == "test" || f.driver == driver) && f.startTime().Before(to) && f.at.After(from)
+			return (kinds == nil || slices.Contains(kinds, f.subject)) && (f.driver == "test" || f.driver == driver) && f.startTime().Before(to) && f.at.After(from)
 		})
 	}
 	tenures := h.tenures()
@@ -167,8 +181,13 @@ func (h *history) check() []violation {
 	}
 	for _, driver := range h.drivers {
 		h.checkEvents(driver)
+		h.checkWatch(driver)
 		h.checkProgress(driver, hadFault)
 	}
+	h.checkWrites()
+	h.checkFreshness()
+	h.checkCancelledHolds(hadFault)
+	h.checkLossAfterPause(tenures)
 	for _, driver := range h.mirrorDrivers {
 		h.checkMirrors(driver, hadFault)
 	}
@@ -186,15 +205,24 @@ func (h *history) check() []violation {
 	return h.violations
 }
 
-// A faultFinder reports whether a fault of the given kind affected a driver (a client program)
-// during a period. An empty kind matches any fault.
-type faultFinder func(kind, driver string, from, to time.Time) bool
+// A faultFinder reports whether a fault of one of the given kinds affected a driver (a client
+// program) during a period.
+type faultFinder func(kinds []string, driver string, from, to time.Time) bool
+
+// Kinds of faults, for a faultFinder.
+var (
+	anyFault   []string
+	pauses     = []string{"stall", "pause-clients"} // the driver did not run
+	revocation = []string{"permissions"}
+	// blackouts can keep a driver from making a call for longer than its timeout.
+	blackouts = []string{"outage", "freeze-all", "pause-clients", "permissions"}
+)
 
 func (h *history) checkHolders(lease string, tenures []*tenure, hadFault faultFinder) {
 	for i, t := range tenures {
 		if i+1 < len(tenures) {
 			next := tenures[i+1].enter
-			if t.end.kind == "" || t.end.at.After(next.at) && !hadFault("stall", t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
+			if t.end.kind == "" || t.end.at.After(next.at) && !hadFault(pauses, t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}
@@ -202,7 +230,7 @@ func (h *history) checkHolders(lease string, tenures []*tenure, hadFault faultFi
 		// fault that was active while the client held the lease, and no more than one TTL before
 		// the client lost it.
 		since := slices.MaxFunc([]time.Time{t.enter.at, t.end.at.Add(-helperTTL)}, time.Time.Compare)
-		if t.end.kind == "lost" && !hadFault("", t.enter.driver, since, t.end.at) {
+		if t.end.kind == "lost" && !hadFault(anyFault, t.enter.driver, since, t.end.at) {
 			h.report("healthy", t.enter.driver, "lost %s at %v, although there was no fault since %v", lease, t.end.at, since)
 		}
 	}
@@ -215,7 +243,7 @@ func (h *history) checkJob(put record, runs []*tenure, hadFault faultFinder) {
 	last, tries := &tenure{enter: put, end: record{kind: "fail"}}, 0
 	for _, run := range runs {
 		try, _ := strconv.Atoi(run.enter.text)
-		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && hadFault("", last.enter.driver, last.enter.at, run.enter.at)
+		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && hadFault(anyFault, last.enter.driver, last.enter.at, run.enter.at)
 		switch {
 		case last.end.kind == "finish" && !expired:
 			h.report("jobs", last.enter.driver, "finished %s at %v, and it ran again at %v although no reservation can have been lost", put.subject, last.end.at, run.enter.at)
@@ -254,7 +282,7 @@ func (h *history) checkCounterPair(kind, driver string, hadFault faultFinder) {
 			h.report(kind, driver, "saw half a call at %v: %d and %s", r.at, r.n, r.text)
 		case r.n < last:
 			h.report(kind, driver, "went back from %d to %d at %v", last, r.n, r.at)
-		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !hadFault("stall", driver, since, r.at):
+		case r.n < int64(len(emits)) && emits[r.n].at.Before(since) && !hadFault(pauses, driver, since, r.at):
 			h.report(kind, driver, "was not stale at %v, but lacked tick %d of %v", r.at, r.n+1, emits[r.n].at)
 		}
 		last = r.n
@@ -329,19 +357,24 @@ func (h *history) checkProgress(driver string, hadFault faultFinder) {
 	deadlines := map[string]time.Duration{"call": client.DefaultTimeout, "migrating": client.DefaultTimeout, "wait": time.Second + client.DefaultTimeout + helperTTL}
 	usual := map[string]time.Duration{"call": 0, "migrating": client.DefaultTimeout, "wait": time.Second}
 	for _, r := range h.recordsOf("took", driver) {
-		if took := r.at.Sub(r.startTime()); took > deadlines[r.subject]+slack {
+		if took := r.at.Sub(r.startTime()); took > deadlines[r.subject]+slack && !hadFault(pauses, driver, r.startTime(), r.at) {
 			h.report("deadline", driver, "a %s took %v until %v", r.subject, took, r.at)
-		} else if took > usual[r.subject]+slack && !hadFault("", driver, r.startTime(), r.at) {
+		} else if took > usual[r.subject]+slack && !hadFault(anyFault, driver, r.startTime(), r.at) {
 			h.report("healthy", driver, "a %s took %v until %v, although there was no fault", r.subject, took, r.at)
 		}
 	}
 	for _, r := range h.recordsOf("outage", driver) {
-		if !hadFault("", driver, r.at.Add(-deadlines["wait"]), r.at) {
+		if waitsThroughOutages(driver, r.subject) {
+			h.report("outlast", driver, "its %s gave up at %v: %s", r.subject, r.at, r.text)
+		}
+		if !hadFault(anyFault, driver, r.at.Add(-deadlines["wait"]), r.at) {
 			h.report("healthy", driver, "%s failed at %v, although there was no fault: %s", r.subject, r.at, r.text)
 		}
 	}
 	for _, r := range h.recordsOf("error", driver) {
-		h.report("error", driver, "%s failed at %v: %s", r.subject, r.at, r.text)
+		if !hadFault(revocation, driver, r.at.Add(-client.DefaultTimeout), r.at) {
+			h.report("error", driver, "%s failed at %v: %s", r.subject, r.at, r.text)
+		}
 	}
 	if len(h.recordsOf("left", driver)) == 0 {
 		h.report("deadline", driver, "did not stop")
@@ -404,6 +437,16 @@ a 3 mine a-a 1 a-a
 a 3 visit-failed a-b 0
 a 4 visit a-b 2
 a 4 mine a-b 2 a-b
+a 1.2 watch pair 1
+a 2.2 watch pair 2
+a 2.4 fresh query 1 1.9
+a 3 wrote a 1
+a 4 unknown a 2
+a 5 refused a 3
+a 6 wrote a 4
+test 30 ran a 1
+test 30 ran a 4
+a 10 cancelled new 50
 a 20 took call 10
 a 21 left - 0
 a 22 exit - 0`
@@ -440,6 +483,20 @@ a 22 exit - 0`
 		{"deadline", "call 10", "call 19000"},
 		{"deadline", "a 21 left - 0\n", ""},
 		{"error", "took call 10", "error consume 0"},
+		{"", "a 20 took call 10", "test 19 fault permissions 1000\na 20 error consume 0"},
+		{"watch", "a 1.2 watch pair 1", "a 1.1 watch pair 2\na 1.2 watch pair 1"},
+		{"watch", "a 2.2 watch pair 2\n", ""},
+		{"fresh", "query 1 1.9", "query 1 2.1"},
+		{"once", "test 30 ran a 1\n", ""},
+		{"once", "ran a 1", "ran a 1\ntest 30 ran a 1"},
+		{"once", "ran a 1", "ran a 1\ntest 30 ran a 3"},
+		{"", "ran a 1", "ran a 1\ntest 30 ran a 2"},
+		{"order", "a 3 wrote a 1", "go 3 unknown go 1\ngo 4 wrote go 2\ntest 30 ran go 2\ntest 30 ran go 1\na 3 wrote a 1"},
+		{"cancelled", "cancelled new 50", "cancelled new 50\ntest 30 held new 0"},
+		{"", "cancelled new 50", "cancelled new 50\ntest 30 held new 0\ntest 15 fault outage 5000"},
+		{"outlast", "a 20 took call 10", "a 5 outage worker 0"},
+		{"paused", "b 6 lost", "test 15 fault pause-clients 11000\nb 18 lost"},
+		{"", "b 6 lost", "test 15 fault pause-clients 11000\nb 15.1 lost"},
 		{"leak", "left - 0", "left - 1"},
 		{"leak", "\na 22 exit - 0", ""},
 	} {

@@ -26,24 +26,26 @@ const (
 
 // A proxy sits in front of a node and injects faults into the node's responses to clients. It
 // listens on the address that the node advertises, so clients can't bypass it. Traffic between
-// nodes is forwarded unchanged. Client connections have some added latency even when no fault is
+// nodes is forwarded unchanged, unless the node is isolated. Client connections have some added latency even when no fault is
 // active.
 type proxy struct {
 	node        string
+	encrypted   bool // clients look like nodes, so the proxy treats them as such
 	fault       atomic.Int32
+	isolated    atomic.Bool  // hold back the traffic on the connections that other nodes have dialed
 	clientConns atomic.Int64 // number of open client connections
 
 	mu     sync.Mutex
 	random *rand.Rand
 }
 
-func startProxy(t *testing.T, addr, node string, seed uint64) *proxy {
-	p := &proxy{node: node, random: rand.New(rand.NewPCG(seed, 0))}
+func startProxy(t *testing.T, addr, node string, seed uint64, encrypted bool) *proxy {
+	p := &proxy{node: node, encrypted: encrypted, random: rand.New(rand.NewPCG(seed, 0))}
 	tcp, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { tcp.Close(); p.set(passResponses) })
+	t.Cleanup(func() { tcp.Close(); p.set(passResponses); p.isolated.Store(false) })
 	udp, err := net.ListenPacket("udp", addr)
 	if err != nil {
 		t.Fatal(err)
@@ -86,14 +88,18 @@ func (p *proxy) serve(front net.Conn) {
 	requests := bufio.NewReader(front)
 	head, _ := requests.Peek(len(wire.AppendPreamble(nil, wire.RoleClient)))
 	role, err := wire.ReadPreamble(bytes.NewReader(head))
+	if p.encrypted || err == nil && role != wire.RoleClient {
+		go func() {
+			io.Copy(peerWriter{p, back}, requests)
+			back.Close()
+		}()
+		io.Copy(peerWriter{p, front}, back)
+		return
+	}
 	go func() {
 		io.Copy(back, requests)
 		back.Close()
 	}()
-	if err == nil && role != wire.RoleClient {
-		io.Copy(front, back)
-		return
-	}
 	p.clientConns.Add(1)
 	defer p.clientConns.Add(-1)
 	latency := time.Duration(p.intN(40)) * time.Millisecond
@@ -116,4 +122,17 @@ func (p *proxy) serve(front net.Conn) {
 		}
 		front.Write(b[:n])
 	}
+}
+
+// A peerWriter blocks while its proxy's node is isolated.
+type peerWriter struct {
+	proxy *proxy
+	to    io.Writer
+}
+
+func (w peerWriter) Write(b []byte) (int, error) {
+	for w.proxy.isolated.Load() {
+		time.Sleep(50 * time.Millisecond)
+	}
+	return w.to.Write(b)
 }

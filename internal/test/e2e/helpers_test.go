@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -27,6 +27,8 @@ import (
 var (
 	helpersRounds  = flag.Int("helpers", 0, "run TestHelpers with so many rounds of all faults, about 45 s each")
 	helpersSeed    = flag.Uint64("helpers.seed", 0, "seed of its faults and jobs; 0: a random one")
+	helpersSeeds   = flag.Uint64("helpers.seeds", 1, "run so many consecutive seeds side by side")
+	helpersLong    = flag.Bool("helpers.long", false, "add faults that outlast the clients' timeout, changes of permissions, and a restore")
 	helpersDrivers = flag.String("helpers.drivers", "lua1,lua2,go,python,asyncio,ts", "clients to run")
 	helpersClients = flag.String("helpers.clients", "", "take the clients from this commit")
 	helpersObjects = flag.String("helpers.objects", "", "take the built-in objects, and so the Lua helpers, from this commit")
@@ -38,6 +40,15 @@ const (
 	// (drivers).
 	shutdownStepTimeout = client.DefaultTimeout + 3*helperTTL
 )
+
+// pace returns the pause between two steps of a driver's loop, which the test's own loops follow too.
+// The long mode is slower, so that several seeds fit on a small host.
+func pace() time.Duration {
+	if *helpersLong {
+		return time.Second
+	}
+	return 200 * time.Millisecond
+}
 
 // liveDrivers names the client programs (drivers) that use live queries and make calls on behalf of
 // users.
@@ -63,43 +74,81 @@ var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 // replicated state). The drivers in liveDrivers also read the live query probe:both. On behalf of
 // each of the users NAME-a and NAME-b, they call probe:visit and read the live query probe:mine.
 //
+// Each driver also has work that it never restarts, and that must outlast every fault: it consumes
+// the queue "jobs_NAME", waits for the lock "gate-NAME" and watches a counter. And it makes numbered
+// writes, linearizable queries and new subscriptions, and cancels waits for locks.
+//
+// Meanwhile the test itself checks HTTP, the command line and deploys; see helpers_requests_test.go.
+// The long mode adds longer faults, and two more runs: one changes permissions, and one restores a backup.
+//
 // The seed determines the faults and the jobs, but not how the processes interleave.
 func TestHelpers(t *testing.T) {
 	if *helpersRounds == 0 {
 		t.Skip("takes a minute: make helpers")
 	}
 	needClients(t)
-	seed := cmp.Or(*helpersSeed, 1+rand.Uint64N(1e6))
-	t.Logf("again: make helpers HELPERS='-helpers %d -helpers.seed %d'", *helpersRounds, seed)
-	r := startHelperRun(t, seed)
-	go r.recordStalls(t.Context())
-	r.startDrivers(seed)
-
-	ctx, stopLoad := context.WithCancel(t.Context())
-	defer stopLoad()
-	var load sync.WaitGroup
-	load.Go(func() { r.runProbeLoop(ctx) })
-	load.Go(func() { r.produceJobs(ctx, rand.New(rand.NewPCG(seed, 1))) })
-	random := rand.New(rand.NewPCG(seed, 2))
-	for range *helpersRounds {
-		r.runFaultRound(random)
+	first := cmp.Or(*helpersSeed, 1+rand.Uint64N(1e6))
+	for seed := first; seed < first+*helpersSeeds; seed++ {
+		t.Logf("again: make helpers HELPERS='-helpers %d -helpers.long=%v -helpers.seed %d'", *helpersRounds, *helpersLong, seed)
+		t.Run(fmt.Sprintf("%d/faults", seed), func(t *testing.T) {
+			r := startHelperRun(t, seed, withoutLogins)
+			r.runRounds(func(random *rand.Rand) {
+				r.runFaultRound(random)
+				if *helpersLong {
+					r.runLongFaults(random)
+				}
+			})
+		})
+		if *helpersLong {
+			t.Run(fmt.Sprintf("%d/permissions", seed), func(t *testing.T) {
+				r := startHelperRun(t, seed, withLogins)
+				r.runRounds(r.runPermissionFaults)
+			})
+			t.Run(fmt.Sprintf("%d/restore", seed), func(t *testing.T) {
+				startHelperRun(t, seed, withoutLogins).restoreUnderDrivers()
+			})
+		}
 	}
+}
+
+// runRounds runs rounds of faults under load, stops the drivers and checks their history.
+func (r *helperRun) runRounds(round func(*rand.Rand)) {
+	stopTicks := inBackground(r.t, r.runProbeLoop)
+	stopLoad := inBackground(r.t, r.checkRequests, r.produceJobs)
+	r.awaitWorking("the start", recoveryTimeout)
+	time.Sleep(2 * pace()) // the drivers return to their gates
+	random := rand.New(rand.NewPCG(r.seed, 2))
+	for range *helpersRounds {
+		round(random)
+	}
+	r.awaitWorking("the last fault", recoveryTimeout)
 	stopLoad()
-	load.Wait()
+	stopTicks()
 	r.drainAndStopDrivers()
+	r.recordFinalState()
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history.checkAttemptNumbers = *helpersObjects == ""
-	t.Log(r.history.summary())
+	r.t.Log(r.history.summary())
 	shown := map[string]int{}
 	for _, v := range r.history.check() {
 		if shown[v.rule+v.driver]++; shown[v.rule+v.driver] <= 2 {
-			t.Errorf("%s: %s: %s", v.rule, v.driver, v.text)
+			r.t.Errorf("%s: %s: %s", v.rule, v.driver, v.text)
 		}
 	}
-	if t.Failed() {
-		t.Logf("the history is in %s", r.history.save(t))
+}
+
+// inBackground runs each task in a goroutine. stop cancels the tasks and waits for them.
+func inBackground(t *testing.T, tasks ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(func() { task(ctx) })
+	}
+	t.Cleanup(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }
 
@@ -107,39 +156,89 @@ func TestHelpers(t *testing.T) {
 // that use it.
 type helperRun struct {
 	*cluster
-	proxies      []*proxy
-	proxyAddrs   []string       // the proxies' addresses
+	seed       uint64
+	proxies    []*proxy
+	proxyAddrs []string // the proxies' addresses
+	// If the cluster has a key, these are its certificate file, and the secrets of the
+	// drivers' user "app" and of the test's user "root".
+	cert, appSecret, rootSecret string
+
 	directClient *client.Client // a client that bypasses the proxies
-	rowsVersion  int            // version of the object "rows"
-	workDir      string         // the working directory of the client programs
-	stdins       []io.Closer    // the standard input of each client program
+	// The calls of directClient must succeed, so they wait for this lock. A fault that outlasts
+	// their timeout holds it.
+	available sync.RWMutex
+
+	rowsVersion int          // version of the object "rows"
+	jobs        atomic.Int64 // the number of the last job
+	workDir     string       // the working directory of the client programs
+	programs    []*program   // the running drivers
 
 	mu      sync.Mutex
 	history history
 }
 
-func startHelperRun(t *testing.T, seed uint64) *helperRun {
-	r := &helperRun{cluster: newCluster(t, 3), proxyAddrs: wiretest.Addrs(t, 3)}
+const withLogins, withoutLogins = true, false
+
+// startHelperRun starts a cluster and its drivers. If the test fails, it saves their history.
+func startHelperRun(t *testing.T, seed uint64, logins bool) *helperRun {
+	r := &helperRun{cluster: newCluster(t, 3), seed: seed, proxyAddrs: wiretest.Addrs(t, 3)}
+	t.Cleanup(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if t.Failed() {
+			t.Logf("the history is in %s", r.history.save(t))
+		}
+	})
 	r.history.drivers = strings.Split(*helpersDrivers, ",")
-	behind := map[string]string{}
+	r.history.checkAttemptNumbers = *helpersObjects == ""
 	for i, p := range r.nodes {
 		p.Args = append(p.Args, "--advertise", r.proxyAddrs[i])
-		behind[r.proxyAddrs[i]] = p.addr
-		r.proxies = append(r.proxies, startProxy(t, r.proxyAddrs[i], p.addr, seed+uint64(i)))
+		r.proxies = append(r.proxies, startProxy(t, r.proxyAddrs[i], p.addr, seed+uint64(i), logins))
+	}
+	if logins {
+		r.requireLogins()
 	}
 	r.startAll()
 	r.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", r.connect())
 	_, r.cli = sourceAndBinary(t, *helpersObjects)
 	r.syncsh("deploy", "counter", "lock", "queue", "election", "testdata/clients/probe.lua", "-c", r.connect())
 	r.cli = ""
-	r.directClient = nodetest.Dial(t.Context(), t, client.Config{Addrs: r.proxyAddrs, Timeout: 2 * client.DefaultTimeout, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", behind[addr])
-	}})
-	t.Cleanup(func() { r.directClient.Close() })
+	r.dialDirectly()
+	if logins {
+		r.addUsers()
+	}
+	if *helpersLong {
+		r.must(r.directClient.SetSetting(t.Context(), "session_ttl", (2 * client.DefaultTimeout).Seconds())) // expires in a long fault
+	}
 	r.deployRows(false)
 	r.call("lock", "try_acquire", "taken", "test", 86400)
 	r.call("queue", "configure", map[string]int{"tries": 1000})
+	for _, name := range r.history.drivers {
+		r.must(r.directClient.Create(t.Context(), "jobs_"+name, "queue"))
+		r.call("jobs_"+name, "configure", map[string]int{"tries": 1000})
+		r.closeGate(name)
+	}
+	go r.recordStalls(t.Context())
+	began := time.Now()
+	r.startDrivers()
+	r.recordFault("start", began) // no probe has measured the cluster's health yet
 	return r
+}
+
+func (r *helperRun) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// dialDirectly sets r.directClient to a new client.
+func (r *helperRun) dialDirectly() {
+	c := nodetest.Dial(r.t.Context(), r.t, client.Config{Addrs: r.proxyAddrs, Timeout: 2 * client.DefaultTimeout, KeyFile: r.key, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", r.nodes[slices.Index(r.proxyAddrs, addr)].addr)
+	}})
+	r.t.Cleanup(func() { c.Close() })
+	r.directClient = c
 }
 
 // sourceAndBinary returns the source tree and the syncsh binary of a commit. If commit is empty, it
@@ -164,8 +263,10 @@ func runIn(t *testing.T, dir string, command ...string) {
 }
 
 func (r *helperRun) call(object, method string, args ...any) []any {
+	r.available.RLock()
+	defer r.available.RUnlock()
 	values, err := r.directClient.Call(r.t.Context(), object, method, args...)
-	if err != nil {
+	if err != nil && r.t.Context().Err() == nil {
 		r.t.Errorf("%s:%s: %v", object, method, err)
 	}
 	return values
@@ -181,18 +282,21 @@ func (r *helperRun) deployRows(failMigration bool) {
 	source := fmt.Sprintf(`local R = object("rows", {version = %d, stepwise = true})
 function R:migrate(from, cursor) if %v then assert(not cursor) return 1 end end
 function R.replicated:add() end`, r.rowsVersion, failMigration)
-	if _, _, err := r.directClient.Deploy(r.t.Context(), []client.Script{{Name: "rows.lua", Source: source}}); err != nil {
-		r.t.Fatal(err)
-	}
+	r.deploy("rows.lua", source)
 }
 
-func (r *helperRun) startDrivers(seed uint64) {
+func (r *helperRun) deploy(name, source string) {
+	_, _, err := r.directClient.Deploy(r.t.Context(), []client.Script{{Name: name, Source: source}})
+	r.must(err)
+}
+
+func (r *helperRun) startDrivers() {
 	tree, program := sourceAndBinary(r.t, *helpersClients)
 	r.cli = program
 	r.workDir, _ = r.writeClients("helpers")
 	r.cli = ""
 	copyFile(r.t, "testdata/clients/helpers.lua", filepath.Join(r.workDir, "helpers.lua"))
-	sources := []string{"helpers.go"}
+	sources := []string{"helpers.go", "helpers_steady.go"}
 	if _, err := os.Stat(filepath.Join(tree, "client/mirror.go")); err == nil {
 		sources = append(sources, "helpers_mirror.go")
 		r.history.mirrorDrivers = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return strings.HasPrefix(name, "lua") })
@@ -213,15 +317,26 @@ func (r *helperRun) startDrivers(seed uint64) {
 	}
 	for i, name := range r.history.drivers {
 		first := i % len(r.proxyAddrs)
+		target := r.target("app", r.appSecret, slices.Concat(r.proxyAddrs[first:], r.proxyAddrs[:first]))
 		p := r.startProgram(r.workDir, commands[strings.TrimRight(name, "12")], "NAME="+name, fmt.Sprint("TTL=", helperTTL.Seconds()),
-			fmt.Sprint("SEED=", seed+uint64(i)), "SYNCSH_CONNECT="+strings.Join(slices.Concat(r.proxyAddrs[first:], r.proxyAddrs[:first]), ","))
-		r.stdins = append(r.stdins, p.in)
+			fmt.Sprint("PACE=", pace().Seconds()), fmt.Sprint("SEED=", r.seed+uint64(i)),
+			"SYNCSH_CONNECT="+target, "NODE_EXTRA_CA_CERTS="+r.cert, "SSL_CERT_FILE="+r.cert)
+		r.programs = append(r.programs, p)
 		go r.readRecords(name, p.out)
 		go r.recordStarvation(r.t.Context(), name, p.pid)
+		r.await(name+" to start", func() bool { return r.hasRecord(name, "ready", 0) || r.hasRecord(name, "exit", 0) })
+		if r.hasRecord(name, "exit", 0) {
+			r.t.Fatalf("%s has failed to start", name)
+		}
 	}
-	for _, name := range r.history.drivers {
-		r.await(name+" to start", func() bool { return r.hasRecord(name, "ready", 0) })
+}
+
+// target returns a connection string. It has no login unless the cluster has a key.
+func (r *helperRun) target(user, secret string, addrs []string) string {
+	if r.key == "" {
+		return strings.Join(addrs, ",")
 	}
+	return fmt.Sprintf("syncsh://%s:%s@%s", user, secret, strings.Join(addrs, ","))
 }
 
 func (r *helperRun) readRecords(driver string, lines *bufio.Scanner) {
@@ -268,7 +383,7 @@ func pollUntil(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// runProbeLoop calls the Lua method probe:tick every 50 ms until ctx is canceled. Each call emits
+// runProbeLoop calls the Lua method probe:tick repeatedly until ctx is canceled. Each call emits
 // one event, which the client programs must receive. The method also competes for the two locks
 // that are named after each program, such as "long-python" and "brief-python": it briefly takes any
 // of them that has just become free.
@@ -281,7 +396,7 @@ func (r *helperRun) runProbeLoop(ctx context.Context) {
 	for _, name := range r.history.drivers {
 		locks = append(locks, "long-"+name, "brief-"+name)
 	}
-	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(pace() / 4) {
 		began := time.Now()
 		var n int64
 		var tokens map[string]int64
@@ -305,19 +420,39 @@ func (r *helperRun) runProbeLoop(ctx context.Context) {
 // produceJobs puts jobs into the queue until ctx is canceled. Some jobs take longer than their TTL,
 // and some fail on their first attempt. Others are so large that the cluster does not keep the
 // response that delivers them. A client that loses such a response can't get it back by retrying.
-func (r *helperRun) produceJobs(ctx context.Context, random *rand.Rand) {
-	for n := 1; ctx.Err() == nil; n++ {
-		job := map[string]any{"n": n, "seconds": 0.02, "fails": random.IntN(6) == 0}
+func (r *helperRun) produceJobs(ctx context.Context) {
+	random := rand.New(rand.NewPCG(r.seed, 1))
+	for ctx.Err() == nil {
+		job := map[string]any{"seconds": 0.02, "fails": random.IntN(6) == 0}
 		if random.IntN(20) == 0 {
 			job["seconds"] = 1.2 * helperTTL.Seconds()
 		}
 		if random.IntN(3) == 0 {
 			job["padding"] = strings.Repeat("x", 100_000)
 		}
-		r.addRecords(record{at: time.Now(), driver: "test", kind: "put", subject: fmt.Sprint("job-", n)})
-		r.call("queue", "put", job)
-		time.Sleep(time.Duration(random.IntN(400)) * time.Millisecond)
+		r.putJob("queue", job)
+		time.Sleep(time.Duration(random.Int64N(int64(2 * pace()))))
 	}
+}
+
+// putJob numbers a job and adds it to a queue. It returns the job's name in the records.
+func (r *helperRun) putJob(queue string, job map[string]any) (name string) {
+	job["n"] = r.jobs.Add(1)
+	name = fmt.Sprint("job-", job["n"])
+	r.addRecords(record{at: time.Now(), driver: "test", kind: "put", subject: name})
+	r.call(queue, "put", job)
+	return name
+}
+
+// occupyWorkers gives each driver's own queue a job that outlasts the TTL, with the given
+// probability. A fault that follows finds that worker busy, and the others idle.
+func (r *helperRun) occupyWorkers(random *rand.Rand, probability float64) {
+	for _, name := range r.history.drivers {
+		if random.Float64() < probability {
+			r.putJob("jobs_"+name, map[string]any{"seconds": 1.5 * helperTTL.Seconds(), "fails": false})
+		}
+	}
+	time.Sleep(helperTTL / 10)
 }
 
 // recordStalls records the periods in which the host was too busy to run this process. The checks
@@ -350,6 +485,20 @@ func (r *helperRun) recordStarvation(ctx context.Context, driver string, pid int
 	}
 }
 
+type namedFault struct {
+	name   string
+	inject func() // returns when the fault has ended
+}
+
+// pickVictim picks a random node to inject a fault into. The leader is more likely to be picked
+// than the other nodes.
+func (r *helperRun) pickVictim(random *rand.Rand) *process {
+	if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
+		return r.nodes[i]
+	}
+	return r.node(r.awaitHealthy(3).Leader)
+}
+
 // runFaultRound injects each fault once, in random order, with healthy periods in between.
 func (r *helperRun) runFaultRound(random *rand.Rand) {
 	randomDurationInTTLs := func(from, to float64) time.Duration {
@@ -362,33 +511,26 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 		}
 		time.Sleep(d)
 	}
-	// pickVictim picks a random node to inject a fault into. The leader is more likely to be picked
-	// than the other nodes.
-	pickVictim := func() *process {
-		if i := random.IntN(2 * len(r.nodes)); i < len(r.nodes)-1 {
-			return r.nodes[i]
-		}
-		return r.node(r.awaitHealthy(3).Leader)
-	}
-	faults := []struct {
-		name   string
-		inject func()
-	}{
+	faults := []namedFault{
 		{"short-delay", func() { injectResponseFault(r.proxies, delayResponses, randomDurationInTTLs(0.8, 0.9)) }},
-		{"long-delay", func() { injectResponseFault(r.proxies, delayResponses, randomDurationInTTLs(1.1, 1.3)) }},
+		{"long-delay", func() {
+			// The workers give up their jobs, but their renewals keep the reservations valid.
+			r.occupyWorkers(random, 1)
+			injectResponseFault(r.proxies, delayResponses, randomDurationInTTLs(1.1, 1.3))
+		}},
 		{"drop", func() {
 			injectResponseFault(r.proxies[random.IntN(3):][:1], dropResponses, randomDurationInTTLs(1, 1.3))
 		}},
 		{"cut", func() { injectResponseFault(r.proxies, truncateResponses, randomDurationInTTLs(0.8, 1)) }},
 		{"kill", func() {
-			p := pickVictim()
+			p := r.pickVictim(random)
 			p.Kill()
 			time.Sleep(randomDurationInTTLs(0.1, 0.5))
 			p.start(r.t)
 			r.awaitHealthy(3)
 		}},
 		{"pause", func() {
-			p := pickVictim()
+			p := r.pickVictim(random)
 			p.Signal(syscall.SIGSTOP)
 			time.Sleep(randomDurationInTTLs(0.5, 1.2))
 			p.Signal(syscall.SIGCONT)
@@ -416,7 +558,7 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 // report.
 func (r *helperRun) drainAndStopDrivers() {
 	var jobs, ticks any
-	pollUntil(shutdownStepTimeout, func() bool {
+	pollUntil(recoveryTimeout, func() bool {
 		jobs, _ = r.directClient.Get(r.t.Context(), "queue", "count")
 		return jobs == int64(0)
 	})
@@ -428,11 +570,18 @@ func (r *helperRun) drainAndStopDrivers() {
 		r.t.Fatal(err)
 	}
 	r.awaitRecord(r.history.drivers, "event", ticks.(int64))
+	r.awaitRecord(r.history.drivers, "watch", ticks.(int64))
 	r.awaitRecord(r.history.mirrorDrivers, "mirror", ticks.(int64))
 	r.awaitRecord(r.history.liveQueryDrivers, "live", ticks.(int64))
 	r.awaitRecord(r.history.liveQueryDrivers, "changed", ticks.(int64))
 	if err := os.WriteFile(filepath.Join(r.workDir, "stop"), nil, 0o600); err != nil {
 		r.t.Fatal(err)
+	}
+	for _, name := range r.history.drivers {
+		r.openGate(name)
+	}
+	if slices.Contains(r.history.drivers, "python") {
+		r.call("jobs_python", "put", map[string]any{"n": 0, "seconds": 0, "fails": false}) // wakes the worker's thread
 	}
 	r.awaitRecord(r.history.drivers, "left", 0)
 	var open int64
@@ -444,8 +593,8 @@ func (r *helperRun) drainAndStopDrivers() {
 		return open == 0
 	})
 	r.addRecords(record{at: time.Now(), driver: "test", kind: "left", n: open, text: "connections"})
-	for _, in := range r.stdins {
-		in.Close()
+	for _, p := range r.programs {
+		p.in.Close()
 	}
 	r.awaitRecord(r.history.drivers, "exit", 0)
 }

@@ -21,6 +21,7 @@ import (
 var (
 	name    = os.Getenv("NAME")
 	ttl, _  = time.ParseDuration(os.Getenv("TTL") + "s")
+	pace, _ = time.ParseDuration(os.Getenv("PACE") + "s")
 	seed, _ = strconv.ParseUint(os.Getenv("SEED"), 10, 64)
 	c       *client.Client
 	running sync.WaitGroup
@@ -32,8 +33,10 @@ var (
 )
 
 func record(kind, subject string, n any, text ...any) {
-	fmt.Printf("%.6f %s %s %d %q\n", float64(time.Now().UnixMicro())/1e6, kind, subject, n, fmt.Sprint(text...))
+	fmt.Printf("%.6f %s %s %d %q\n", unixSeconds(time.Now()), kind, subject, n, fmt.Sprint(text...))
 }
+
+func unixSeconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }
 
 func sleep(ctx context.Context, d time.Duration) {
 	select {
@@ -44,9 +47,11 @@ func sleep(ctx context.Context, d time.Duration) {
 
 func loop(what string, step func(random *rand.Rand) error) {
 	running.Go(func() {
-		for random := rand.New(rand.NewPCG(seed, uint64(len(what)))); ctx.Err() == nil; sleep(ctx, 200*time.Millisecond) {
+		for random := rand.New(rand.NewPCG(seed, uint64(len(what)))); ctx.Err() == nil; sleep(ctx, pace) {
 			switch err := step(random); {
 			case err == nil, errors.Is(err, context.Canceled), errors.Is(err, client.ErrLocked), errors.Is(err, client.ErrLost):
+			case strings.Contains(err.Error(), "belongs to cluster"):
+				record("error", what, 0, err)
 			case client.CodeOf(err) == client.CodeTimeout, client.CodeOf(err).String() == "stale", client.CodeOf(err).Repeatable():
 				record("outage", what, 0, err)
 			default:
@@ -93,26 +98,31 @@ func consume(random *rand.Rand) error {
 	return c.Consume(ctx, "queue", client.ConsumeOptions{TTL: ttl, Delay: 100 * time.Millisecond}, func(held context.Context, job client.Job) error {
 		busy.Store(true)
 		defer busy.Store(false)
-		var value struct {
-			N       int     `json:"n"`
-			Seconds float64 `json:"seconds"`
-			Fails   bool    `json:"fails"`
-		}
-		if err := job.Scan(&value); err != nil {
-			log.Fatal(err)
-		}
-		lease := fmt.Sprint("job-", value.N)
-		record("enter", lease, job.Receipt, job.Tries)
-		if sleep(held, time.Duration(value.Seconds*float64(time.Second))); context.Cause(held) == client.ErrLost {
-			record("lost", lease, job.Receipt)
-		}
-		if held.Err() != nil || value.Fails && job.Tries == 1 {
-			record("fail", lease, job.Receipt)
-			return errors.New("failed")
-		}
-		record("finish", lease, job.Receipt)
-		return nil
+		return process(held, job)
 	})
+}
+
+func process(held context.Context, job client.Job) error {
+	var value struct {
+		N       int     `json:"n"`
+		Seconds float64 `json:"seconds"`
+		Fails   bool    `json:"fails"`
+	}
+	if err := job.Scan(&value); err != nil {
+		log.Fatal(err)
+	}
+	lease := fmt.Sprint("job-", value.N)
+	record("enter", lease, job.Receipt, job.Tries)
+	if sleep(held, time.Duration(value.Seconds*float64(time.Second))); context.Cause(held) == client.ErrLost {
+		record("lost", lease, job.Receipt)
+		return nil // the job must be delivered again nevertheless
+	}
+	if held.Err() != nil || value.Fails && job.Tries == 1 {
+		record("fail", lease, job.Receipt)
+		return errors.New("failed")
+	}
+	record("finish", lease, job.Receipt)
+	return nil
 }
 
 func events() {
@@ -127,8 +137,11 @@ func events() {
 }
 
 func main() {
-	var err error
-	if c, err = client.Dial(ctx, client.Config{Addrs: strings.Split(os.Getenv("SYNCSH_CONNECT"), ",")}); err != nil {
+	target, err := client.ParseTarget(os.Getenv("SYNCSH_CONNECT"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	if c, err = client.Dial(ctx, client.Config{Addrs: target.Addrs, User: target.User, Secret: target.Secret}); err != nil {
 		log.Fatal(err)
 	}
 	startMirrors()
@@ -145,6 +158,7 @@ func main() {
 		return c.Hold(ctx, "lock", "taken", client.HoldOptions{TTL: ttl, Wait: time.Second}, nil)
 	})
 	loop("consume", consume)
+	startSteady()
 
 	for _, err := os.Stat("stop"); err != nil; _, err = os.Stat("stop") {
 		time.Sleep(100 * time.Millisecond)

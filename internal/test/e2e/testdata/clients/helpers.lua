@@ -1,5 +1,6 @@
 -- The Lua driver of TestHelpers. helpers_test.go describes the workload and the records.
 local name, ttl = os.getenv("NAME"), tonumber(os.getenv("TTL"))
+local pace = tonumber(os.getenv("PACE"))
 math.randomseed(tonumber(os.getenv("SEED")))
 
 local function record(kind, subject, n, text)
@@ -22,7 +23,7 @@ local function loop(what, step)
       if not ok then
         record(type(problem) == "table" and outages[problem.code] and "outage" or "error", what, 0, tostring(problem))
       end
-      sleep(0.2)
+      sleep(pace)
     end
     running = running - 1
   end)
@@ -59,8 +60,23 @@ local function holder(lease, seconds)
   end)
 end
 
-local events = watch({topic = "tick"}, function(n) record("event", "tick", n) end)
+local heard = now()
+local function on_tick(n)
+  heard = now()
+  record("event", "tick", n)
+end
+local events = watch({topic = "tick"}, on_tick)
 record("ready", "-", 0)
+
+-- A watch with a callback ends the script once an outage has lasted for the timeout of 10 s. So
+-- the driver stops it before, and resumes where it was.
+loop("events", function()
+  if now() - heard > 8 and events.index > 0 then
+    events:stop()
+    events = watch({topic = "tick", from = events.index}, on_tick)
+    heard = now()
+  end
+end)
 
 holder("shared", function() return math.random() / 5 end)
 holder("long-" .. name, function() return math.huge end)
@@ -69,28 +85,71 @@ timed("call", function() counter:inc() end)
 timed("migrating", function() rows:add() end)
 timed("wait", function() assert(not lock:hold("taken", name, ttl, nil, 1)) end)
 
+local function process(value, job)
+  local lease = "job-" .. value.n
+  record("enter", lease, job.receipt, job.tries)
+  local check
+  check = every(0.02, function()
+    if job.lost then
+      record("lost", lease, job.receipt)
+      check:stop()
+    end
+  end)
+  os.execute("sleep " .. value.seconds)
+  check:stop()
+  if job.lost then
+    record("lost", lease, job.receipt)
+    return                                   -- the job must be delivered again nevertheless
+  end
+  local fails = value.fails and job.tries == 1
+  record(fails and "fail" or "finish", lease, job.receipt)
+  assert(not fails)
+end
+
 loop("consume", function()
   local busy = false
   local worker = queue:run(function(value, job)
-    local lease = "job-" .. value.n
     busy = true
-    record("enter", lease, job.receipt, job.tries)
-    local check = every(0.02, function()
-      if job.lost then
-        record("lost", lease, job.receipt)
-      end
-    end)
-    os.execute("sleep " .. value.seconds)
-    check:stop()
+    local ok, problem = pcall(process, value, job)
     busy = false
-    local fails = value.fails and job.tries == 1
-    record(job.lost and "lost" or fails and "fail" or "finish", lease, job.receipt)
-    assert(not fails and not job.lost)
+    assert(ok, problem)
   end, ttl, 0.1)
   repeat
     sleep(math.random())
   until not busy
   worker:stop()
+end)
+
+local worker = _G["jobs_" .. name]:run(process, ttl, 0.1)
+
+loop("gate", function()
+  local held = lock:hold("gate-" .. name, name, ttl, nil, math.huge)
+  record("passed", "gate", 0)
+  held:release()
+end)
+
+loop("watch", function()
+  local ticks = watch({object = probe, path = {"pair", "up"}})
+  while not (stopped() or ticks.blind) do
+    ticks:wait(pace)
+    if ticks.value then
+      record("watch", "pair", ticks.value)
+    end
+    sleep(pace)
+  end
+  ticks:stop()
+end)
+
+loop("query", function()
+  local began = now()
+  record("fresh", "query", probe:both().up, string.format("%.6f", began))
+end)
+
+local writes = 0
+loop("write", function()
+  writes = writes + 1
+  local ok, problem = pcall(function() probe:write(name, writes) end)
+  record(ok and "wrote" or problem.code == "timeout" and "unknown" or "refused", name, writes)
 end)
 
 -- Every Lua driver runs under the same candidate name.
@@ -117,4 +176,5 @@ while running > 0 do
   sleep(0.1)
 end
 events:stop()
+worker:stop()
 record("left", "-", 0)                       -- a timer or watch that is left keeps the process alive

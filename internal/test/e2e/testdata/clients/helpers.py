@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import math
 import os
 import random
@@ -12,8 +13,11 @@ import time
 from syncsh import AsyncLock, AsyncQueue, Cluster, Lock, Queue, SyncshError
 
 NAME, TTL = os.environ["NAME"], float(os.environ["TTL"])
+PACE = float(os.environ["PACE"])
 random.seed(os.environ["SEED"])
 cluster = Cluster()
+numbers = itertools.count(1)
+PING = f"ping-{NAME}"
 USERS = f"{NAME}-a", f"{NAME}-b"
 HOLDERS = {
     "shared": lambda waited: random.random() / 5,
@@ -37,7 +41,7 @@ def reporting(what):
         yield
     except SyncshError as e:
         if e.code not in ("locked", "lock_lost") and what != "migrating":
-            record("outage" if e.status >= 503 or e.code == "stale" else "error", what, 0, e)
+            record("outage" if e.status >= 503 or e.code in ("stale", "session") else "error", what, 0, e)
     if what in ("call", "migrating", "wait"):
         record("took", what, (time.monotonic() - began) * 1000)
 
@@ -59,15 +63,20 @@ def working(job):
     record("enter", lease, job.receipt, job.tries)
     while time.monotonic() < by and not job.lost:
         yield 0.02
-    if job.lost or job.value["fails"] and job.tries == 1:
-        record("lost" if job.lost else "fail", lease, job.receipt)
+    if job.lost:
+        record("lost", lease, job.receipt)
+        return  # the job must be delivered again nevertheless
+    if job.value["fails"] and job.tries == 1:
+        record("fail", lease, job.receipt)
         raise ValueError
     record("finish", lease, job.receipt)
 
 
 def read_pair(mirror):
+    confirmed = time.time() - mirror.age
     pair = mirror.value
     record("mirror", "pair", pair["up"], pair["down"])
+    record("fresh", "mirror", pair["up"], confirmed)
 
 
 def read_live(both):
@@ -84,18 +93,30 @@ def visiting(user):
         raise
 
 
+@contextlib.contextmanager
+def writing():
+    """Yields the number of a write, and records its outcome."""
+    n = next(numbers)
+    try:
+        yield n
+    except SyncshError as e:
+        record("refused" if e.happened is False else "unknown", NAME, n, e)
+    else:
+        record("wrote", NAME, n)
+
+
 def read_visits(user, visits, mine):
     record("visit", user, visits)
     value = mine.value
     record("mine", user, value["visits"], value["user"])
 
 
-def with_threads(events, mirrors, live):
+def with_threads(events, ticks, mirrors, live):
     def loop(what, step):
         while not stopped():
             with reporting(what):
                 step(what)
-            time.sleep(0.2)
+            time.sleep(PACE)
 
     def hold(lease):
         began = time.monotonic()
@@ -108,11 +129,45 @@ def with_threads(events, mirrors, live):
         with Lock(cluster).hold("taken", ttl=TTL, wait=1):
             record("error", "wait", 0, "entered")
 
+    def process(job):
+        with contextlib.suppress(ValueError), job:
+            for pause in working(job):
+                time.sleep(pause)
+
     def consume(_):
         for job in Queue(cluster).consume(seconds=TTL, delay=0.1, timeout=1):
-            with contextlib.suppress(ValueError), job:
-                for pause in working(job):
-                    time.sleep(pause)
+            process(job)
+
+    def worker(_):
+        for job in Queue(cluster, f"jobs_{NAME}").consume(seconds=TTL, delay=0.1):
+            if stopped():  # a thread can't be cancelled, so the test adds a job to wake it
+                return  # without `with`, so the job's renewals must stop
+            process(job)
+
+    def gate(_):
+        with Lock(cluster).hold(f"gate-{NAME}", ttl=TTL):
+            record("passed", "gate", 0)
+
+    def query(_):
+        began = time.time()
+        record("fresh", "query", cluster.query("probe", "both")["up"], began)
+
+    def write(_):
+        with writing() as n:
+            cluster.call("probe", "write", NAME, n)
+
+    def ping(_):
+        n = next(numbers)
+        with contextlib.closing(cluster.events(PING)) as pings:
+            cluster.call("probe", "ping", PING, n)
+            time.sleep(1)
+            if any(event["values"][0] == n for event in pings):
+                record("pinged", "-", n)
+
+    def watch():
+        with reporting("watch"):
+            for change in ticks:
+                record("watch", "pair", change["value"])
 
     def own_write(_):
         written = cluster.call("counter", "inc")
@@ -131,27 +186,30 @@ def with_threads(events, mirrors, live):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.call("counter", "inc"), migrating=lambda _: cluster.call("rows", "add"))
+    steps.update(worker=worker, gate=gate, query=query, write=write, ping=ping)
     if mirrors:
         steps.update({"mirror": lambda _: read_pair(mirrors[0]), "own-write": own_write})
     if live:
         steps.update(dict.fromkeys(USERS, visit), live=lambda _: read_live(live["both"]))
-    threads = [threading.Thread(target=loop, args=step) for step in steps.items()] + [threading.Thread(target=follow)]
+    threads = [threading.Thread(target=loop, args=step) for step in steps.items()]
+    threads += [threading.Thread(target=follow), threading.Thread(target=watch)]
     for thread in threads:
         thread.start()
     while not stopped():
         time.sleep(0.1)
     events.close()
+    ticks.close()
     for thread in threads:
         thread.join()
     return []
 
 
-async def with_tasks(events, mirrors, live):
+async def with_tasks(events, ticks, mirrors, live):
     async def loop(what, step):
         while not stopped():
             with reporting(what):
                 await step(what)
-            await asyncio.sleep(0.2)
+            await asyncio.sleep(PACE)
 
     async def hold(lease):
         began = time.monotonic()
@@ -167,6 +225,17 @@ async def with_tasks(events, mirrors, live):
         async with AsyncLock(cluster).hold("taken", ttl=TTL, wait=1):
             record("error", "wait", 0, "entered")
 
+    async def process(job):
+        with contextlib.suppress(ValueError):
+            async with job:
+                for pause in working(job):
+                    await asyncio.sleep(pause)
+
+    async def cancel(task):
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+
     async def consume(_):
         busy = False
 
@@ -174,19 +243,65 @@ async def with_tasks(events, mirrors, live):
             nonlocal busy
             async for job in AsyncQueue(cluster).consume(seconds=TTL, delay=0.1):
                 busy = True
-                with contextlib.suppress(ValueError):
-                    async with job:
-                        for pause in working(job):
-                            await asyncio.sleep(pause)
+                await process(job)
                 busy = False
 
         task = asyncio.create_task(work())
         await asyncio.sleep(random.random())
         while busy and not task.done():
             await asyncio.sleep(0.05)
-        task.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            await task
+        await cancel(task)
+
+    async def worker(_):
+        async def work():
+            async for job in AsyncQueue(cluster, f"jobs_{NAME}").consume(seconds=TTL, delay=0.1):
+                await process(job)
+
+        task = asyncio.create_task(work())
+        while not stopped() and not task.done():
+            await asyncio.sleep(0.2)
+        await cancel(task)
+
+    async def gate(_):
+        async with AsyncLock(cluster).hold(f"gate-{NAME}", ttl=TTL):
+            record("passed", "gate", 0)
+
+    async def query(_):
+        began = time.time()
+        record("fresh", "query", (await cluster.aquery("probe", "both"))["up"], began)
+
+    async def write(_):
+        with writing() as n:
+            await cluster.acall("probe", "write", NAME, n)
+
+    async def ping(_):
+        n = next(numbers)
+        with contextlib.closing(cluster.events(PING)) as pings:
+            await pings.ready()
+            await cluster.acall("probe", "ping", PING, n)
+            await asyncio.sleep(1)
+            async for event in pings:
+                if event["values"][0] == n:
+                    record("pinged", "-", n)
+                    return
+
+    async def cancelled(_):
+        lease, began = f"cancelled-{NAME}{next(numbers)}", time.monotonic()
+
+        async def take():
+            async with AsyncLock(cluster).hold(lease, ttl=3600):
+                pass
+
+        task = asyncio.create_task(take())
+        await asyncio.sleep(random.random() / 10)
+        with contextlib.suppress(SyncshError):
+            await cancel(task)
+        record("cancelled", lease, (time.monotonic() - began) * 1000)
+
+    async def watch():
+        with reporting("watch"):
+            async for change in ticks:
+                record("watch", "pair", change["value"])
 
     async def mirror(_):
         read_pair(mirrors[0])
@@ -211,13 +326,15 @@ async def with_tasks(events, mirrors, live):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.acall("counter", "inc"), migrating=lambda _: cluster.acall("rows", "add"))
+    steps.update(worker=worker, gate=gate, query=query, write=write, ping=ping, cancelled=cancelled)
     if mirrors:
         steps.update({"mirror": mirror, "own-write": own_write})
     if live:
         steps.update(dict.fromkeys(USERS, visit), live=both)
-    following = asyncio.create_task(follow())
+    following = asyncio.gather(follow(), watch())
     await asyncio.gather(*(loop(*step) for step in steps.items()))
     events.close()
+    ticks.close()
     await following
     await asyncio.sleep(1)
     return list(asyncio.all_tasks() - {asyncio.current_task()})
@@ -233,8 +350,9 @@ def main():
             live["both"] = stack.enter_context(cluster.live("probe", "both", max_staleness=TTL / 2))
             live["both"].on_change(lambda pair: record("changed", "pair", pair["up"]))
         events = cluster.events("tick")
+        subscriptions = events, cluster.watch("probe", "pair", "up"), mirrors, live
         record("ready", "-", 0)
-        tasks = asyncio.run(with_tasks(events, mirrors, live)) if NAME == "asyncio" else with_threads(events, mirrors, live)
+        tasks = asyncio.run(with_tasks(*subscriptions)) if NAME == "asyncio" else with_threads(*subscriptions)
     if hasattr(cluster, "close"):  # earlier releases lack it, and mirrors
         cluster.close()
     by = time.monotonic() + TTL

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, Lock, Queue, SyncshError } from "./syncsh.js";
 
-const name = process.env["NAME"]!, ttl = Number(process.env["TTL"]);
+const name = process.env["NAME"]!, ttl = Number(process.env["TTL"]), pace = Number(process.env["PACE"]);
 const cluster = new Cluster(), lock = new Lock(cluster), queue = new Queue(cluster);
 let state = 1 + (Number(process.env["SEED"]) % 2147483646);
 
@@ -20,7 +20,7 @@ const stopped = () => existsSync("stop");
 
 function report(what: string, e: unknown): void {
   if (e instanceof SyncshError && (e.code === "locked" || e.code === "lock_lost" || what === "migrating")) return;
-  record(e instanceof SyncshError && (e.status >= 503 || e.code === "stale") ? "outage" : "error", what, 0, e);
+  record(e instanceof SyncshError && (e.status >= 503 || e.code === "stale" || e.code === "session") ? "outage" : "error", what, 0, e);
 }
 
 async function loop(what: string, step: () => Promise<unknown>): Promise<void> {
@@ -28,7 +28,7 @@ async function loop(what: string, step: () => Promise<unknown>): Promise<void> {
     const began = Date.now();
     await step().catch((e: unknown) => report(what, e));
     if (["call", "migrating", "wait"].includes(what)) record("took", what, Date.now() - began);
-    await sleep(200);
+    await sleep(pace * 1000);
   }
 }
 
@@ -52,19 +52,61 @@ function holder(lease: string, seconds: (waited: number) => number): Promise<voi
   });
 }
 
-function consume(): Promise<void> {
+function consume(queue: Queue, signal: AbortSignal): Promise<void> {
   return queue.consume(async (job) => {
     const value = job.value as { n: number; seconds: number; fails: boolean }, lease = `job-${value.n}`;
     await keep(lease, job.receipt, job.signal, value.seconds, job.tries);
-    const fails = job.signal.aborted || (value.fails && job.tries === 1);
+    if (job.signal.aborted) return; // the job must be delivered again nevertheless
+    const fails = value.fails && job.tries === 1;
     record(fails ? "fail" : "finish", lease, job.receipt);
     if (fails) throw new Error("failed");
-  }, { seconds: ttl, delay: 0.1, signal: AbortSignal.timeout(Math.round(random() * 1000)), onError: () => {} });
+  }, { seconds: ttl, delay: 0.1, signal, onError: () => {} });
+}
+
+/** Like loop, and numbers the steps from 1. */
+function counted(what: string, step: (n: number) => Promise<unknown>): Promise<void> {
+  let n = 0;
+  return loop(what, () => step(++n));
+}
+
+async function query(): Promise<void> {
+  const began = Date.now();
+  const { up } = (await cluster.query("probe", "both", [])) as { up: number };
+  record("fresh", "query", up, began / 1000);
+}
+
+async function write(n: number): Promise<void> {
+  try {
+    await cluster.call("probe", "write", [name, n]);
+    record("wrote", name, n);
+  } catch (e) {
+    record(e instanceof SyncshError && e.happened === false ? "refused" : "unknown", name, n, e);
+  }
+}
+
+async function ping(n: number): Promise<void> {
+  const pings = cluster.events(`ping-${name}`);
+  try {
+    await (pings as { ready?: Promise<unknown> }).ready;
+    await cluster.call("probe", "ping", [`ping-${name}`, n]);
+    await sleep(1000);
+    for await (const event of pings) {
+      if (event.values[0] === n) return record("pinged", "-", n);
+    }
+  } finally {
+    await pings.return();
+  }
+}
+
+async function cancelledHold(n: number): Promise<void> {
+  const began = Date.now(), lease = `cancelled-${name}${n}`, signal = AbortSignal.timeout(Math.round(random() * 100));
+  await lock.hold(lease, () => {}, { ttl: 3600, signal }).catch(() => {});
+  record("cancelled", lease, Date.now() - began);
 }
 
 // Earlier releases lack mirrors and events.ready.
 interface Mirroring {
-  mirror?<T>(object: string, field: string, options: { maxStaleness: number }): Promise<{ value: T; close(): unknown }>;
+  mirror?<T>(object: string, field: string, options: { maxStaleness: number }): Promise<{ value: T; age: number; close(): unknown }>;
 }
 const mirroring = cluster as unknown as Mirroring, options = { maxStaleness: ttl * 500 };
 const pair = await mirroring.mirror?.<{ up: number; down: number }>("probe", "pair", options);
@@ -104,17 +146,31 @@ const following = (async () => {
   for await (const event of events) record("event", "tick", event.values[0]);
 })().catch((e: unknown) => report("events", e));
 
+const ticks = cluster.watch("probe", "pair", "up");
+const watching = (async () => {
+  for await (const change of ticks) record("watch", "pair", change.value as number);
+})().catch((e: unknown) => report("watch", e));
+const stop = new AbortController();
+
 await Promise.all([
+  loop("stop", async () => {}).then(() => stop.abort()),
+  loop("worker", () => consume(new Queue(cluster, `jobs_${name}`), stop.signal)),
+  loop("gate", () => lock.hold(`gate-${name}`, () => record("passed", "gate", 0), { ttl })),
+  loop("query", query),
+  counted("write", write),
+  counted("ping", ping),
+  counted("cancelled", cancelledHold),
   holder("shared", () => random() / 5),
   holder(`long-${name}`, () => Infinity),
   holder(`brief-${name}`, (waited) => (waited > 1 ? ttl : 0)),
   loop("call", () => cluster.call("counter", "inc", [])),
   loop("migrating", () => cluster.call("rows", "add", [])),
   loop("wait", () => lock.hold("taken", () => record("error", "wait", 0, "entered"), { ttl, wait: 1 })),
-  loop("consume", consume),
+  loop("consume", () => consume(queue, AbortSignal.timeout(Math.round(random() * 1000)))),
   pair && loop("mirror", async () => {
-    const { up, down } = pair.value;
+    const confirmed = Date.now() - pair.age, { up, down } = pair.value;
     record("mirror", "pair", up, down);
+    record("fresh", "mirror", up, confirmed / 1000);
   }),
   count && loop("own-write", async () => {
     const written: unknown = await cluster.call("counter", "inc", []);
@@ -131,4 +187,6 @@ pair?.close();
 count?.close();
 await events.return();
 await following;
+await ticks.return();
+await watching;
 record("left", "-", 0); // a timer or request that is left keeps the process alive

@@ -5,6 +5,7 @@ package main
 import (
 	"log"
 	"math/rand/v2"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 )
@@ -21,10 +22,12 @@ func mirrors() {
 	}
 	pair, count := open("probe", "pair"), open("counter", "value")
 	loop("mirror", func(*rand.Rand) error {
+		confirmed := time.Now().Add(-pair.Age())
 		value, err := pair.Get(ctx)
 		if err == nil {
 			p := value.(map[string]any)
 			record("mirror", "pair", p["up"], p["down"])
+			record("fresh", "mirror", p["up"], unixSeconds(confirmed))
 		}
 		return err
 	})

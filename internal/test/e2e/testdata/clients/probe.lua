@@ -5,6 +5,8 @@ function Probe:init()
   self.pair = {up = 0, down = 0}             -- their sum is 0 between calls
   self.held = {}                             -- locks that were held at the last tick
   self.visits = {}                           -- user -> count
+  self.writes = {}                           -- "WRITER N" for each call of write, in log order
+  self.written = {}                          -- the same, as a set
 end
 
 --- Emits the next number, and briefly takes each lock that has become free.
@@ -44,4 +46,28 @@ end
 function Probe.query:mine()
   local _, user = caller()
   return {user = user, visits = self.visits[user] or 0}
+end
+
+--- Notes that a writer's Nth call has run.
+---@param writer string
+---@param n integer
+function Probe.replicated:write(writer, n)
+  local call = writer .. " " .. n
+  self.writes[#self.writes + 1] = call
+  self.written[call] = true
+end
+
+--- Returns whether a writer's Nth call has run, and whether its next one has.
+---@param writer string
+---@param n integer
+---@return boolean this
+---@return boolean next
+function Probe.query:has(writer, n)
+  return self.written[writer .. " " .. n] == true, self.written[writer .. " " .. n + 1] == true
+end
+
+---@param topic string
+---@param n integer
+function Probe.replicated:ping(topic, n)
+  emit(topic, n)
 end
