@@ -91,7 +91,7 @@ var deliberateBugs = []struct{ name, script, correctCode, buggyCode string }{
 	{"the dead stay in line", "lock.lua", "if waiter.gone > now() then", "if true then"},
 	{"two lead", "election.lua", "if office and office.leader ~= candidate then", "if false then"},
 	{"a job is not handed out again", "lib.jobs.lua", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds, ", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds * 1000, "},
-	{"a job is acknowledged by who had it before", "lib.jobs.lua", "return false\n    end\n    take_back(self, receipt)\n    self.count", "return true\n    end\n    take_back(self, receipt)\n    self.count"},
+	{"a job is acknowledged by who had it before", "lib.jobs.lua", "return false\n    end\n    withdraw(self, receipt)\n    self.count", "return true\n    end\n    withdraw(self, receipt)\n    self.count"},
 	{"a run is claimed by all", "scheduler.lua", "job.claimed = job.runs\n  if not job.spec", "if not job.spec"},
 }
 
