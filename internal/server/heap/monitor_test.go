@@ -160,3 +160,9 @@ func TestSampleShowsGaps(t *testing.T) {
 	}
 	runtime.KeepAlive(objects)
 }
+
+func TestSamplingAllocatesNothing(t *testing.T) {
+	if allocs := testing.AllocsPerRun(10, func() { read() }); allocs > 0 {
+		t.Errorf("a sample takes %v allocations", allocs)
+	}
+}

@@ -1,6 +1,9 @@
 package heap
 
-import "runtime/metrics"
+import (
+	"runtime/metrics"
+	"sync"
+)
 
 // A sample describes the memory of the process at one time, in bytes.
 type sample struct {
@@ -21,29 +24,31 @@ func (s sample) spans() int64 { return s.objects + s.gaps }
 // needed returns the memory that no collection could free.
 func (s sample) needed() int64 { return s.live + s.gaps + s.other }
 
+// reading holds the metrics that make up a sample. It is reused, because a process that allocated for
+// each sample might never count as quiet.
+var reading = struct {
+	sync.Mutex
+	metrics []metrics.Sample
+}{metrics: []metrics.Sample{
+	{Name: "/gc/heap/live:bytes"},
+	{Name: "/memory/classes/heap/objects:bytes"},
+	{Name: "/memory/classes/heap/unused:bytes"},
+	{Name: "/memory/classes/heap/free:bytes"},
+	{Name: "/memory/classes/heap/released:bytes"},
+	{Name: "/memory/classes/total:bytes"},
+	{Name: "/gc/heap/goal:bytes"},
+	{Name: "/gc/heap/allocs:bytes"},
+	{Name: "/gc/cycles/total:gc-cycles"},
+}}
+
 func read() (s sample) {
-	var mapped, released int64
-	fields := [...]struct {
-		name  string
-		value *int64
-	}{
-		{"/gc/heap/live:bytes", &s.live},
-		{"/memory/classes/heap/objects:bytes", &s.objects},
-		{"/memory/classes/heap/unused:bytes", &s.gaps},
-		{"/memory/classes/heap/free:bytes", &s.free},
-		{"/memory/classes/heap/released:bytes", &released},
-		{"/memory/classes/total:bytes", &mapped},
-		{"/gc/heap/goal:bytes", &s.goal},
-		{"/gc/heap/allocs:bytes", &s.allocated},
-		{"/gc/cycles/total:gc-cycles", &s.collections},
-	}
-	var samples [len(fields)]metrics.Sample
-	for i, f := range fields {
-		samples[i].Name = f.name
-	}
-	metrics.Read(samples[:])
-	for i, f := range fields {
-		*f.value = int64(min(samples[i].Value.Uint64(), 1<<62)) // without a collector, the goal is unbounded
+	reading.Lock()
+	defer reading.Unlock()
+	metrics.Read(reading.metrics)
+	var released, mapped int64
+	fields := [...]*int64{&s.live, &s.objects, &s.gaps, &s.free, &released, &mapped, &s.goal, &s.allocated, &s.collections}
+	for i, field := range fields {
+		*field = int64(min(reading.metrics[i].Value.Uint64(), 1<<62)) // without a collector, the goal is unbounded
 	}
 	s.other = mapped - released - s.free - s.spans()
 	return s

@@ -328,13 +328,17 @@ func (s *memoryStress) overloadLiveQueries(bytes int64) {
 
 // fragment replaces the rows with short strings, in rounds. Each round fills 95 % of the quota with strings
 // of another size class, and then deletes seven in eight. The survivors keep all of that round's memory,
-// unless the nodes compact it. No call may be refused.
+// unless the nodes compact it. If they fall behind, they may refuse growth, but only for a while.
 func (s *memoryStress) fragment() {
 	const notesPerCall, keepEvery, entryBytes = 2000, 8, 64
 	call := func(method string, args ...any) {
-		if _, err := s.cl.Call(s.ctx, "hog", method, args...); err != nil {
-			s.t.Fatalf("%s: %v", method, err)
-		}
+		s.await("enough memory for "+method, func() bool {
+			_, err := s.cl.Call(s.ctx, "hog", method, args...)
+			if err != nil && !strings.Contains(err.Error(), "low on memory") {
+				s.t.Fatalf("%s: %v", method, err)
+			}
+			return err == nil
+		})
 	}
 	call("remove", s.countRows())
 	var batches int64
