@@ -16,8 +16,8 @@ import (
 
 // checkRestore replays the log on a second state machine, which must produce the same results as
 // the original run. Between log entries, the check often replaces that state machine with one
-// restored from its snapshot, or sends it a dry run or an Explain query. None of these may affect
-// the results.
+// restored from its snapshot, sends it a dry run or an Explain query, or compacts it. None of these
+// may affect the results.
 func checkRestore(r *run) error {
 	m, random := newMachine(), r.random()
 	for _, e := range r.entries {
@@ -28,6 +28,8 @@ func checkRestore(r *run) error {
 			m.DryRun(r.entries[random.IntN(len(r.entries))].commands[0], e.head.Clock, nil)
 		case n == 4:
 			query(m, command.AppendExplain(nil, "accounts", "churn", must(client.EncodeArgs(8))))
+		case n > 8:
+			m.Compact(2000, 0)
 		}
 		if got := apply(m, e.Entry, nil); got != e.after {
 			return fmt.Errorf("entry %d to %d:\n got %#v\nwant %#v", e.First(), e.Index, got, e.after)
