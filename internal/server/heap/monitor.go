@@ -19,6 +19,9 @@ const (
 	quietInterval  = 3 * time.Second
 	quietIntervals = 20
 
+	// After a compaction, tidyThreshold does not apply for tidyPause times as long as that took. A load that
+	// comes in bursts would otherwise cause a compaction after each.
+	tidyPause = 100
 	// restMax is the longest pause after a compaction that has gained nothing.
 	restMax = time.Minute
 
@@ -38,9 +41,10 @@ const limitShare = 16
 var (
 	// Returning memory costs a collection.
 	releaseThreshold = threshold{32 << 20, 8}
-	// A compaction walks the state twice. That takes time from calls, unless the process is quiet.
-	busyThreshold  = threshold{32 << 20, 4}
-	quietThreshold = threshold{8 << 20, 16}
+	// A compaction walks the state twice.
+	compactThreshold = threshold{32 << 20, 4}
+	// A quiet process has the time to close smaller gaps.
+	tidyThreshold = threshold{8 << 20, 16}
 )
 
 // Pressure says how much of its limit a process needs, even after a collection.
@@ -78,6 +82,7 @@ type Monitor struct {
 	stuckGaps int64         // gaps that the last compaction could not close
 	rest      time.Duration // the pause after the last compaction; it doubles while they gain nothing
 	restUntil time.Time
+	tidyFrom  time.Time // see tidyPause
 }
 
 // NewOwner returns the Monitor for a node that owns its process, whose runtime should use at most limit
@@ -161,12 +166,13 @@ func (m *Monitor) collect(ctx context.Context) sample {
 
 // compactIfDue compacts the state if the heap has enough gaps that no earlier compaction has failed to close.
 func (m *Monitor) compactIfDue(ctx context.Context, before sample, quiet bool) {
-	wasted, worthwhile := before.gaps-m.stuckGaps, m.worthwhile(before, quietThreshold)
+	began := time.Now()
+	wasted, worthwhile := before.gaps-m.stuckGaps, m.worthwhile(before, compactThreshold)
 	if !quiet {
 		wasted = min(wasted, before.spans()-before.goal) // the load would grow the heap to its goal again
-		worthwhile = m.worthwhile(before, busyThreshold)
+	} else if began.After(m.tidyFrom) {
+		worthwhile = m.worthwhile(before, tidyThreshold)
 	}
-	began := time.Now()
 	if wasted <= worthwhile || began.Before(m.restUntil) {
 		return
 	}
@@ -176,6 +182,7 @@ func (m *Monitor) compactIfDue(ctx context.Context, before sample, quiet bool) {
 		return
 	}
 	took, after := time.Since(began), before
+	m.tidyFrom = time.Now().Add(tidyPause * took)
 	if moved {
 		after = m.collect(ctx)
 	}

@@ -121,6 +121,23 @@ func TestMonitorComesToRest(t *testing.T) {
 	}
 }
 
+// Each burst of calls leaves a few gaps. Closing them must take only a small share of the time.
+func TestBurstsCauseFewCompactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &fakeProcess{sample: sample{live: 200 * mib, objects: 200 * mib, goal: 260 * mib}}
+		go (&Monitor{read: p.read, release: p.release}).Run(t.Context(), p)
+		for range 60 {
+			p.do(func() { p.gaps, p.closable = 20*mib, 15*mib })
+			time.Sleep(10 * time.Second)
+		}
+		p.do(func() {
+			if p.compactions != 6 {
+				t.Errorf("got %d compactions of a second in ten minutes, want 6", p.compactions)
+			}
+		})
+	})
+}
+
 // Garbage and free spans cause no pressure. Memory that has been low stays so until a tenth is free again.
 func TestPressure(t *testing.T) {
 	p := &fakeProcess{sample: sample{objects: 2000 * mib, free: 500 * mib, gaps: 150 * mib, other: 50 * mib}}
