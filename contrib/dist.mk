@@ -63,7 +63,7 @@ wheel: build ## write the Python package for this platform, with the binary, to 
 	@ls '$(WHEEL_DIR)'/syncsh-*.whl
 
 npm: ## write the npm package to dist/ (needs npm)
-	@npm ls --prefix .ci >/dev/null 2>&1 || npm install --prefix .ci --no-package-lock --no-audit --no-fund --silent
+	@npm ls --prefix .ci >/dev/null 2>&1 || npm ci --prefix .ci --no-audit --no-fund --loglevel error
 	@rm -rf bin/npm dist/syncsh-*.tgz && mkdir -p dist
 	@$(GO) run ./contrib/npm $(PACKAGE_VERSION) bin/npm
 	@cp LICENSE bin/npm && ln -s ../../.ci/node_modules bin/npm

@@ -227,7 +227,7 @@ func requirePrograms(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("needs node, python3 and 'npm install --prefix .ci': no %s", filepath.Base(name))
+			t.Skipf("needs node, python3 and 'npm ci --prefix .ci': no %s", filepath.Base(name))
 		}
 	}
 }

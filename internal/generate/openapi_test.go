@@ -56,7 +56,7 @@ func TestOpenAPIIsValid(t *testing.T) {
 	}
 	node, err := exec.LookPath("node")
 	if _, found := os.Stat(filepath.Join(modules, "@seriousme")); err != nil || found != nil {
-		t.Skip("needs node and npm install --prefix .ci")
+		t.Skip("needs node and npm ci --prefix .ci")
 	}
 	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript})
 	text, err := OpenAPI(d.Objects, signature.Read(&d), "/", "test")

@@ -132,7 +132,7 @@ func (t *testbed) pythonGenerator(addr string) (generator, error) {
 // typeScriptGenerator compiles workloads/offer.ts.
 func (t *testbed) typeScriptGenerator(addr string) (generator, error) {
 	if t.version("node", "--version") == "" || t.version("tsc", "--version") == "" {
-		return nil, missing("TypeScript", "apt-get install nodejs npm; npm install --prefix .ci")
+		return nil, missing("TypeScript", "apt-get install nodejs npm; npm ci --prefix .ci")
 	}
 	if _, err := t.output(t.syncsh, "generate", "ts", "-c", addr, "-o", t.path("work_client.ts")); err != nil {
 		return nil, err

@@ -125,7 +125,7 @@ func needClients(t *testing.T) {
 	t.Helper()
 	for _, name := range []string{"node", "python3", filepath.Join(nodeModulesDir, nativeTSC)} {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("needs node, python3 and 'npm install --prefix .ci': no %s", filepath.Base(name))
+			t.Skipf("needs node, python3 and 'npm ci --prefix .ci': no %s", filepath.Base(name))
 		}
 	}
 }

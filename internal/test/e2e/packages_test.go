@@ -158,7 +158,7 @@ sys.meta_path.append(Finder)`
 func checkPageBundle(t *testing.T, dir string) {
 	esbuild, err := filepath.Abs(filepath.Join(nodeModulesDir, ".bin/esbuild"))
 	if err != nil || !exists(esbuild) {
-		t.Skip("needs 'npm install --prefix .ci': no esbuild")
+		t.Skip("needs 'npm ci --prefix .ci': no esbuild")
 	}
 	bundle := outputIn(t, dir, esbuild, "page.ts", "--bundle", "--minify", "--format=esm")
 	for part, text := range map[string]string{"LocalNode": "child_process", "the class Lock": "try_acquire", "the queue's helper": `"reserve"`} {

@@ -60,7 +60,7 @@ func TestClassify(t *testing.T) {
 		"no browser: apt-get install chromium":                   missingTool,
 		"needs nginx":                                            missingTool,
 		`exec: "dpkg-deb": executable file not found in $PATH`:   missingTool,
-		"needs node, python3 and 'npm install --prefix .ci'":     missingTool,
+		"needs node, python3 and 'npm ci --prefix .ci'":          missingTool,
 		"needs the released binaries: make upgrade":              ownTarget,
 		"run by make distcheck":                                  ownTarget,
 		"make unattended runs it":                                ownTarget,
