@@ -67,6 +67,7 @@ local function move(from, to, n)
   local players = 0
   for _ = 1, n do
     key, value = next(from.at)
+    ---@cast key -nil
     from.at[key] = nil
     local count = type(value) == "table" and value.count or 1
     if count > 0 then
