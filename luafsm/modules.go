@@ -29,14 +29,6 @@ var builtinModules = luastd.Modules(func(L *lua.LState) luastd.ModuleHost { retu
 // IsModule reports whether name is a built-in module.
 func IsModule(name string) bool { return builtinModules[name] != nil }
 
-// ModuleLacks reports whether module is built in, but has no field of the given name.
-//
-// Deprecated: It served a check that no longer exists.
-func ModuleLacks(module, field string) bool {
-	_, has := builtinModules[module][field]
-	return IsModule(module) && !has
-}
-
 // openModules creates the built-in modules. This cannot wait for the first call to require,
 // because a program's behaviour must not depend on the calls that it has already run.
 func (p *program) openModules() {

@@ -1,9 +1,6 @@
 package luafsm
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -52,19 +49,6 @@ func (o Outline) Created(object string) bool {
 	return o.roots.named(object) != nil && o.prog.defs[object] == nil
 }
 
-// Defined returns the sorted names of the objects that a script defines.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Defined(script string) (objects []string) {
-	for name, d := range o.prog.defs {
-		if d.script == script {
-			objects = append(objects, name)
-		}
-	}
-	slices.Sort(objects)
-	return objects
-}
-
 // Methods returns an object's methods and the script that defines them. The map is nil if
 // there is no such object, and empty if no script defines it any more.
 func (o Outline) Methods(object string) (methods map[string]command.MethodKind, script string) {
@@ -82,68 +66,6 @@ func (o Outline) Methods(object string) (methods map[string]command.MethodKind, 
 	return methods, script
 }
 
-// HasField reports whether an object has a top-level field in the machine's current state, which
-// lacks the changes of a trial.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) HasField(object, field string) bool {
-	found := o.roots.named(object)
-	return found != nil && found.table.GetString(nil, field) != lua.LNil
-}
-
-// Lacking returns the first instance of the named object for which HasField is false, or "".
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Lacking(name, field string) (lacking string) {
-	if len(o.instances) == 0 {
-		o.roots.each(func(instance *object) {
-			if d := o.prog.class(instance); d != nil && !instance.migrating {
-				o.instances[d.name] = append(o.instances[d.name], instance)
-			}
-		})
-	}
-	for _, instance := range o.instances[name] {
-		if (lacking == "" || instance.name < lacking) && instance.table.GetString(nil, field) == lua.LNil {
-			lacking = instance.name
-		}
-	}
-	return lacking
-}
-
-// Replaced returns the position of a definition's init or migrate that a later one has replaced. The
-// script is "" if there is none.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Replaced(definition, method string) (script string, line int) {
-	if d := o.prog.defs[definition]; d != nil && d.replaced[method] != nil {
-		return d.replaced[method].script, d.replaced[method].line
-	}
-	return "", 0
-}
-
-// Lacks reports whether there is a definition with this name, and it does not have the method,
-// which may be init or migrate.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Lacks(definition, method string) bool {
-	switch d := o.prog.defs[definition]; {
-	case d == nil:
-		return false
-	case method == "init" && d.init != nil, method == "migrate" && d.migrate != nil:
-		return false
-	default:
-		return d.methods[method] == nil
-	}
-}
-
-// LacksOption reports whether there is a definition with this name, and it was not given the option.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) LacksOption(definition, option string) bool {
-	d := o.prog.defs[definition]
-	return d != nil && !slices.Contains(d.options, option)
-}
-
 // Export returns the type of the value at a path in a module's table. The known result is false
 // if an __index function may supply the value, or if the path leads through a string or false.
 func (o Outline) Export(script string, path []string) (kind lua.LValueType, known bool) {
@@ -155,21 +77,6 @@ func (o Outline) Export(script string, path []string) (kind lua.LValueType, know
 		return lua.LTTable, true
 	}
 	return v.Type(), true
-}
-
-// Callable reports whether the value at a path in a module's table is known to be a function, or
-// a table with __call.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Callable(script string, path []string) bool {
-	v := o.export(script, path)
-	if v == nil {
-		return false
-	}
-	if t, ok := state.TableOf(v); ok {
-		return t.Metatable() != nil && t.Metatable().GetString(nil, "__call") != lua.LNil
-	}
-	return v.Type() == lua.LTFunction
 }
 
 // export returns the value at a path in a module's table, or Go's nil if it is unknown.
@@ -214,45 +121,6 @@ func inherited(t *state.Table, field string) lua.LValue {
 func (o Outline) Private(object, method string) bool {
 	m := o.method(object, method)
 	return m != nil && m.private()
-}
-
-// Position returns the script and line that define a method's function.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) Position(object, method string) (script string, line int) {
-	if m := o.method(object, method); m != nil {
-		return m.script, m.line
-	}
-	return "", 0
-}
-
-// A MethodSite is the place at which the function of a definition's method is written.
-type MethodSite struct {
-	Definition, Name string
-	Kind             command.MethodKind // Local for init and migrate
-	Script           string
-	Line             int
-}
-
-// AddedByModules returns the methods, including init and migrate, whose functions are not in the
-// script that defines their object.
-//
-// Deprecated: It served a check that no longer exists.
-func (o Outline) AddedByModules() (sites []MethodSite) {
-	for _, name := range slices.Sorted(maps.Keys(o.prog.defs)) {
-		d := o.prog.defs[name]
-		for _, m := range slices.Concat(d.order, []*method{d.init, d.migrate}) {
-			if m == nil || m.script == d.script {
-				continue
-			}
-			site := MethodSite{name, m.name, m.kind, m.script, m.line}
-			if m == d.init || m == d.migrate {
-				site.Kind = kindLocal
-			}
-			sites = append(sites, site)
-		}
-	}
-	return sites
 }
 
 // Required returns the number of arguments that a method's annotations require.
