@@ -29,7 +29,7 @@ func newRig(t testing.TB) *rig {
 
 // newRigV1 returns a rig at machine version 1. The machine version selects which release's
 // behaviour the state machine follows, so that old logs replay unchanged. Version 1 has all the
-// legacy behaviours in quirks.go.
+// legacy behaviours in machine_quirks.go.
 func newRigV1(t testing.TB) *rig {
 	return &rig{t: t, m: New(Options{}), clock: 1_000_000, seed: 7}
 }

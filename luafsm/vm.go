@@ -11,8 +11,8 @@ import (
 // vm is the interpreter from machine version 3 on. It runs luacode's bytecode on a stack
 // that holds numbers unboxed, and accesses package state's tables directly.
 //
-// This file implements the stack and calls. vmcode.go decodes functions, vmloop.go executes
-// them, vmops.go has the instructions' slow paths, and vmframes.go inspects the call stack.
+// This file implements the stack and calls. vm_code.go decodes functions, vm_loop.go executes
+// them, vm_ops.go has the instructions' slow paths, and vm_frames.go inspects the call stack.
 //
 // Only one goroutine may use a vm. No result or charge may depend on its caches: each fast
 // path charges the same as the slow path, and falls back to it to raise errors. A fast path

@@ -14,7 +14,7 @@ import (
 var formats = []struct{ row, file, constant string }{
 	{"batch", "internal/command/command.go", "batchVersion"},
 	{"configuration", "raft/membership.go", "configurationVersion"},
-	{"machine", "luafsm/upgrade.go", "MachineVersion"},
+	{"machine", "luafsm/machine_upgrade.go", "MachineVersion"},
 	{"dump", "luafsm/state/dump.go", "dumpVersion"},
 	{"data directory", "persist/identity.go", "directoryVersion"},
 	{"segments and snapshots", "persist/segment.go", "formatVersion"},

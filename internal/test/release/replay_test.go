@@ -106,7 +106,7 @@ func TestReplay(t *testing.T) {
 		for _, got := range [][]string{whole, tail} {
 			for i, line := range want[len(want)-len(got):] {
 				if got[i] != line {
-					t.Fatalf("index, digest, steps, bytes, results:\n got %swant %sa change to an old machine version needs a quirk in luafsm/quirks.go", got[i], line)
+					t.Fatalf("index, digest, steps, bytes, results:\n got %swant %sa change to an old machine version needs a quirk in luafsm/machine_quirks.go", got[i], line)
 				}
 			}
 		}

@@ -45,7 +45,7 @@ type migration struct {
 	from, steps int64
 	cursor      string // msgpack; empty before the first step and after the last
 	err         string
-	waits       string     // what blocked the last attempt at a step; see waits.go
+	waits       string     // what blocked the last attempt at a step; see timer_waits.go
 	givenUp     lua.LValue // the reason that the last step returned, if any; see keyGivenUp
 }
 

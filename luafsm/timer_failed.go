@@ -11,7 +11,7 @@ import (
 
 // A timer whose call fails moves to one of two sections, keyed by its id:
 //
-//   - A timer is parked if its method is missing or its call was blocked (see waits.go). It
+//   - A timer is parked if its method is missing or its call was blocked (see timer_waits.go). It
 //     still counts as a timer, is never evicted, and is retried automatically.
 //   - Any other timer is marked as failed until an operator retries or discards it.
 //

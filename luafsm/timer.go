@@ -195,7 +195,7 @@ func (m *Machine) tick(b []byte) []byte {
 }
 
 // fire removes a timer and calls its method, unless the object has since been dropped or
-// recreated. See failedtimers.go for timers that fail.
+// recreated. See timer_failed.go for timers that fail.
 func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if ceiling := m.ceiling(); ceiling > 0 { // the call may reuse the quota that the timer occupied
 		m.current.fired = ceiling + rearmBytes

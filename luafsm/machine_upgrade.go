@@ -10,7 +10,7 @@ import (
 
 // The machine version is part of the state. Every machine starts at firstVersion, whatever
 // its build supports, and an Upgrade command raises the version at the same index on all
-// replicas. New behaviour applies only from the version that introduced it; see quirks.go.
+// replicas. New behaviour applies only from the version that introduced it; see machine_quirks.go.
 
 // MachineVersion is the highest machine version that this build supports. Different
 // versions may give different results for the same entry.

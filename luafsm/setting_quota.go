@@ -12,7 +12,7 @@ import (
 )
 
 // The quota limits the data that scripts store: objects and timers. Events, sessions and
-// scripts have their own limits (quotashares.go) and do not count, since deleting data would
+// scripts have their own limits (setting_quota_shares.go) and do not count, since deleting data would
 // not free them.
 //
 // The quota is the state_bytes setting or, if that is 0, a default that the leader derives

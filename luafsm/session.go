@@ -17,7 +17,7 @@ import (
 //
 // The sessions section maps numeric ids (see command.SessionID) to sessions. It also holds
 // an LRU index, which maps timeKey(last use, id) to true. The time is the log clock in
-// seconds, so a busy session is reindexed once a second. eviction.go has further
+// seconds, so a busy session is reindexed once a second. session_eviction.go has further
 // indexes, by user.
 //
 // A session is a Lua sequence of three numbers followed by a ring of results, indexed by
@@ -300,7 +300,7 @@ func (s *session) keptResult(serial uint64) (text string, ok bool) {
 
 // remember finishes a session's command: it renews the session, drops acknowledged results
 // and keeps the result of a first attempt. The writes are usually batched with those of the
-// session's following commands; see streak.go.
+// session's following commands; see session_streak.go.
 //
 // The update is atomic with the command, because an entry is applied as a whole. The
 // session still exists: only an Open could have evicted it, and an Open never runs in a

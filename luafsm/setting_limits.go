@@ -14,7 +14,7 @@ import (
 // limits holds the settings. They are replicated because scripts can observe them: every
 // replica must have the same values at the same index.
 type limits struct {
-	version int // machine version in effect; see quirks.go
+	version int // machine version in effect; see machine_quirks.go
 
 	instructions int // budget of a call, in VM instructions and charged steps
 	deploySteps  int // budget of a deploy: load, init and migrate together
@@ -30,7 +30,7 @@ type limits struct {
 
 	autopilot, voters, deadAfter int // see Autopilot
 
-	stateBytes, derivedQuota, defaultQuota, heldQuota int64 // see quota.go
+	stateBytes, derivedQuota, defaultQuota, heldQuota int64 // see setting_quota.go
 }
 
 // A setting describes one field of limits.
@@ -44,7 +44,7 @@ type setting struct {
 }
 
 // settings lists the settings, sorted by name. An unknown name, or a value that is not an
-// integer in range, is a bad_argument. state_bytes is in quota.go. With little memory,
+// integer in range, is a bad_argument. state_bytes is in setting_quota.go. With little memory,
 // defaultOf lowers the defaults of call_bytes and message_bytes.
 var settings = []setting{
 	{"autopilot", 1, 0, 1, func(l *limits) *int { return &l.autopilot }, quirkFewerSettings,

@@ -39,8 +39,8 @@ type exec struct {
 	credit   int               // bytes that a query may still borrow through lend
 	lend     func(n int) error // see Querier.Lend
 	remedy   string            // advice to add to an "instruction limit reached" error
-	stepping string            // the object whose migration step is running; see stepwise.go
-	blocker  string            // what blocked the failed call; see waits.go
+	stepping string            // the object whose migration step is running; see deploy_stepwise.go
+	blocker  string            // what blocked the failed call; see timer_waits.go
 	withheld int               // steps of the budget that lie outside the current portion
 	// preparation is not nil while a deploy runs init and migrate.
 	preparation *preparation
