@@ -144,11 +144,13 @@ func (c *compactor) keepUp(a *replica.Applier, took time.Duration) {
 }
 
 // step continues the compaction. It waits for snapshots and paginated reads whose versions would keep too
-// much, or keep the originals. Only if memory is low does it evict those reads.
+// much, or keep the originals. Only if memory is low does it evict those reads. A snapshot can't be evicted,
+// and exceeding the limit would stop the applier until it is written.
 func (c *compactor) step(a *replica.Applier) {
 	n, current := c.n, c.current
 	low := heap.Pressure(c.pressure.Load()) == heap.Low
-	if !low && a.Retained() > n.retained.Limit()/2 {
+	mayEvict := low && !n.pins.dumping()
+	if !mayEvict && a.Retained() > n.retained.Limit()/2 {
 		c.due = time.After(compactionPoll)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/heap"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -135,4 +137,51 @@ func TestLowMemoryStopsGrowth(t *testing.T) {
 	if hasAlarm() {
 		t.Error("the follower still has the alarm")
 	}
+}
+
+// A slow snapshot keeps the originals of all that has moved. Calls continue meanwhile, even if memory is low.
+func TestCompactionWaitsForASnapshot(t *testing.T) {
+	t.Parallel()
+	memory := new(fakeHeap)
+	var n *Node
+	var snapshotDue atomic.Bool
+	written := make(chan struct{})
+	startSnapshot := func(*replica.Work) {
+		if !snapshotDue.Swap(false) {
+			return
+		}
+		version := n.pins.applier.Publish()
+		n.pins.dump.index = n.pins.applier.State().Index
+		n.pins.dump.done = make(chan struct{})
+		done := n.pins.dump.done
+		go func() {
+			<-written
+			version.Release()
+			close(done)
+		}()
+	}
+	n = startNode(t, Config{Name: "n1", Single: true, Memory: 64 << 20, Heap: memory, onWork: startSnapshot})
+	t.Cleanup(n.Kill)
+	finishSnapshot := sync.OnceFunc(func() { close(written) })
+	defer finishSnapshot()
+	awaitQuota(t, n)
+	cl := dial(t, n)
+	defer cl.Close()
+	deployNamed(t, cl, "rows.lua", rowsScript)
+	for i := range 3000 {
+		_, err := cl.Call(t.Context(), "rows", "put", i, strings.Repeat("x", 4000))
+		mustSucceed(t, err)
+	}
+	snapshotDue.Store(true)
+	_, err := cl.Call(t.Context(), "rows", "put", "a", nil)
+	mustSucceed(t, err)
+
+	memory.pressure.Store(int32(heap.Low))
+	awaitCondition(t, "low memory", func() bool { return n.compactor.pressure.Load() == int32(heap.Low) })
+	moved := moveEverything(t, n)
+	time.Sleep(5 * compactionPoll)
+	_, err = cl.Call(t.Context(), "rows", "put", "b", nil)
+	mustSucceed(t, err)
+	finishSnapshot()
+	awaitCompaction(t, moved)
 }

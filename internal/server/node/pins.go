@@ -125,6 +125,16 @@ func (n *Node) boundVersions(a *replica.Applier) {
 	}
 }
 
+// dumping reports whether a snapshot is being written.
+func (ps *pins) dumping() bool {
+	select {
+	case <-ps.dump.done:
+		return false
+	default:
+		return ps.dump.done != nil
+	}
+}
+
 // awaitDump waits for the latest snapshot to finish. It returns false if there is none.
 func (n *Node) awaitDump() bool {
 	done := n.pins.dump.done
