@@ -2,6 +2,9 @@
 // snapshots. All I/O goes through the FS interface, so that a simulator can tear writes,
 // lose unsynced data, fill the disk and flip bits.
 //
+// It is part of the engine. Applications use [github.com/syncsh/syncsh] and
+// [github.com/syncsh/syncsh/client] instead.
+//
 // # Guarantees
 //
 // Once Sync has returned nil, Load either recovers the data byte for byte after a crash, or

@@ -3,6 +3,9 @@
 // each Output: save, send, apply. The package uses no goroutine, clock, random source, file
 // or socket, so the same code runs in a real node and in the simulator.
 //
+// It is part of the engine. Applications use [github.com/syncsh/syncsh] and
+// [github.com/syncsh/syncsh/client] instead.
+//
 // The protocol follows Diego Ongaro's dissertation "Consensus: Bridging Theory and
 // Practice" (2014). In comments, § refers to its sections, and "scenario" to the numbered
 // scenarios in docs/EVIDENCE.md.
