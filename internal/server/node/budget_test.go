@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -229,4 +230,28 @@ type discardCounter struct{ atomic.Int64 }
 func (d *discardCounter) Write(line []byte) (int, error) {
 	d.Add(int64(strings.Count(string(line), "discarding the state")))
 	return len(line), nil
+}
+
+// A restarted node replays states that were nearly full, which is no reason for an alarm.
+func TestReplayRaisesNoQuotaAlarm(t *testing.T) {
+	t.Parallel()
+	n, cl := startTallyNode(t, Config{Data: t.TempDir()})
+	deployNamed(t, cl, "rows.lua", rows)
+	mustSucceed(t, cl.SetSetting(t.Context(), "state_bytes", 1_100_000))
+	fillRows(t, cl, 10)
+	awaitAlarm(t, cl, wire.AlarmStateQuota, true)
+	mustSucceed(t, cl.SetSetting(t.Context(), "state_bytes", 10_000_000))
+	cl.Close()
+	stop(t, n)
+
+	var log logLines
+	cfg := n.cfg
+	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	cfg.onWork = func(*replica.Work) { time.Sleep(100 * time.Millisecond) }
+	n = startNode(t, cfg)
+	t.Cleanup(n.Kill)
+	await(t, n)
+	if strings.Contains(log.String(), wire.AlarmStateQuota) {
+		t.Errorf("the replay has raised the alarm:\n%s", log.String())
+	}
 }

@@ -66,6 +66,9 @@ func (l *loop) usage() *wire.Usage {
 
 // nearQuota returns the text of the state_quota alarm, or "" if there is enough room.
 func (l *loop) nearQuota() string {
+	if !l.caughtUp() {
+		return "" // a state that is being replayed may have shrunk since
+	}
 	u := l.replica.Applied().Usage
 	if u.Quota == 0 || u.Bytes*100 < u.Quota*quotaAlarmPercent {
 		return ""
