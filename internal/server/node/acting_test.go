@@ -75,3 +75,25 @@ function W.query:query() return (select(2, caller())) end`)
 		}
 	}
 }
+
+// A worker that may use only a queue's methods tries to watch its state. That is nothing to warn about.
+func TestProbingWatchIsNotLogged(t *testing.T) {
+	t.Parallel()
+	var log logLines
+	n := startNode(t, Config{Name: "n1", Single: true, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	t.Cleanup(n.Kill)
+	await(t, n)
+	cl := dial(t, n)
+	defer cl.Close()
+	_, err := cl.AddUser(t.Context(), "worker", "call:queue.*")
+	mustSucceed(t, err)
+	for _, object := range []string{"queue", "ledger"} {
+		_, err := n.Watch(n.users()["worker"], wire.Watch{Object: object}, patience, func() {})
+		if client.CodeOf(err) != client.CodeDenied {
+			t.Errorf("a watch of %s: got %v, want denied", object, err)
+		}
+	}
+	if got := strings.Count(log.String(), "op=watch outcome=denied"); got != 1 {
+		t.Errorf("got %d lines about a denied watch, want one for the ledger", got)
+	}
+}

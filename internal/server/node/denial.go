@@ -18,6 +18,7 @@ type denial struct {
 	name   string
 	acting string
 	need   access.Need
+	watch  bool   // the request opens a watch
 	attrs  []any  // describe the request in the log
 	names  []byte // see callNames; nil if the request is not a call
 }
@@ -54,8 +55,17 @@ func (d *denial) decide(id uint64) {
 	if u.Rights.Allow(d.need) {
 		lacks = "as"
 	}
-	d.node.log.Warn("refused", append(d.attrs, "outcome", command.CodeDenied.String(), "needs", lacks)...)
+	if !d.isProbe(u) {
+		d.node.log.Warn("refused", append(d.attrs, "outcome", command.CodeDenied.String(), "needs", lacks)...)
+	}
 	d.respond(id, err.(*command.Error).Result())
+}
+
+// isProbe reports whether the request is a watch of an object whose methods the user may use. The clients'
+// helpers try that while they wait for a job or a lock, and manage without it.
+func (d *denial) isProbe(u access.User) bool {
+	ofState := d.watch && d.need.Object != "" && d.need.Method == ""
+	return ofState && u.Rights.Sees(d.need.Object) && !u.Rights.Reads(d.need.Object)
 }
 
 // respond sends an error, and counts it if the request is a call. The connection doesn't, because it

@@ -68,6 +68,7 @@ func (c *clientConn) admit(req *wire.Request) (from replica.Replier, submit bool
 // to a stale read, which must not depend on other nodes, and if no user may make the request.
 func (c *clientConn) deny(req *wire.Request, need access.Need) (from replica.Replier, submit bool) {
 	d := &denial{node: c.node, to: c, login: c.login, name: c.user.Name, acting: req.As, need: need, attrs: c.auditAttrs(req)}
+	d.watch = req.Op == wire.OpWatch
 	if names := callNames(req); len(names) <= callNamesMax {
 		d.names = bytes.Clone(names) // names aliases the connection's read buffer
 	}

@@ -32,7 +32,7 @@ func (n *Node) Watch(user access.User, spec wire.Watch, timeout time.Duration, i
 func (n *Node) denyWatch(user access.User, req *wire.Request, need access.Need) error {
 	response := make(errorReplier, 1)
 	d := &denial{
-		node: n, to: response, login: user.Login(), name: user.Name, acting: user.Acting, need: need,
+		node: n, to: response, login: user.Login(), name: user.Name, acting: user.Acting, need: need, watch: true,
 		attrs: append(appendSender(nil, user.Name, user.Acting), "op", req.Op.String()),
 	}
 	if taken, _ := n.inbox.addRequests([]request{{d, confirmation(req)}}, &ownInputs{}); taken == 0 {
