@@ -107,7 +107,7 @@ func TestBootstrapWaits(t *testing.T) {
 		seen  []Member
 		words string
 	}{
-		{"does not found", newMember(1, 0), []Member{newMember(2, 2)}, "no cluster to join (nodes seen: n2); to bootstrap a cluster, set --expect "},
+		{"does not found", newMember(1, 0), []Member{newMember(2, 2)}, "no cluster to join (nodes seen: n2); check the join addresses or, to bootstrap a new cluster, set --expect "},
 		{"nobody", newMember(1, 0), nil, "seen: none"},
 		{"observer", with(newMember(1, 2), func(m *Member) { m.Meta.Observer = true }), []Member{newMember(2, 2), newMember(3, 2)}, "no cluster to join (nodes seen: n2 n3)"},
 		{"another expect", newMember(1, 2), []Member{newMember(2, 3)}, "found 1: n1"},
