@@ -35,7 +35,8 @@ On a non-loopback address, the gateway needs a login that may neither deploy nor
 administer. It tests that at the start, which the node logs as a refused check.
 
 It responds to /livez and /readyz. On SIGTERM or SIGINT it ends the streams, waits
-for the calls in flight and exits with 0. It exits if the cluster is replaced.`,
+for the calls in flight and exits with 0. It also exits if it logs in to a cluster that
+has replaced its own. While its login is refused, /readyz fails.`,
 		Example: `  syncsh gateway --addr :8080 --issuer https://id.example.com --audience notes --files public
   syncsh gateway --secret-file token.secret --audience notes --allow-origin https://app.example.com`,
 		Args: cobra.NoArgs,
