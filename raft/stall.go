@@ -9,9 +9,10 @@ package raft
 const (
 	// A leader that stepped down because of a stall probably has the longest log, so it could win
 	// the next election and stall again. For deferTimeouts election timeouts, it therefore campaigns
-	// deferByTimeouts later than the others.
+	// deferByTimeouts later than the others. Their timeouts may be much longer, since each member
+	// measures its own round trips.
 	deferTimeouts   = 100
-	deferByTimeouts = 3
+	deferByTimeouts = 6
 )
 
 // stall records the connections to a follower that were lost with entries outstanding.

@@ -31,8 +31,12 @@ func TestStalledLeaderStepsDown(t *testing.T) {
 		if old.State() != Leader {
 			t.Fatalf("seed %d: the leader stepped down before it tried new connections", seed)
 		}
+		for _, follower := range w.members[1:] { // the stall has inflated their measurements
+			follower.r.SetRoundTrip(old.ElectionTicks() * 2 / 3)
+			follower.r.resetTimer()
+		}
 		loseFollowers(w, 2, 3)
-		w.runTicks(4 * old.ElectionTicks())
+		w.runTicks(8 * old.ElectionTicks())
 		if l := w.leader(); l == nil || l.id == 1 {
 			t.Fatalf("seed %d: the leader is %+v, want member 2 or 3", seed, l)
 		}
@@ -48,7 +52,7 @@ func TestStalledLeaderIsElectedIfNeeded(t *testing.T) {
 	loseFollowers(w, 2, 3)
 	loseFollowers(w, 2, 3)
 	w.drops = nil
-	w.runTicks(6 * old.ElectionTicks())
+	w.runTicks((deferByTimeouts + 3) * old.ElectionTicks())
 	if old.State() != Leader || old.Term() == term || old.Commit() != old.log.last() {
 		t.Errorf("member 1 is %+v, want it to lead a later term and commit its log", old.Status())
 	}
