@@ -145,7 +145,7 @@ func (c *Catalog) Object(name string) (command.Object, bool) {
 	return *o, true
 }
 
-// About returns a description in which FindObject or FindMethod can look up the object.
+// About returns a description in which FindObjectAs or FindMethod can look up the object.
 func (c *Catalog) About(name string) *command.Description {
 	c.mu.Lock()
 	defer c.mu.Unlock()

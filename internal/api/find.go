@@ -7,13 +7,8 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// FindObject looks up an object. If there is none, the error suggests an alternative.
-func FindObject(d *command.Description, name string) (command.Object, error) {
-	return FindObjectAs("", d, name)
-}
-
-// FindObjectAs is FindObject for a description that was read by a user, or with the cluster key
-// if user is "".
+// FindObjectAs looks up an object in a description that was read by a user, or with the cluster key
+// if user is "". If there is none, the error suggests an alternative.
 func FindObjectAs(user string, d *command.Description, name string) (command.Object, error) {
 	o, ok := d.Object(name)
 	if !ok {

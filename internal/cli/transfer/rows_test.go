@@ -78,7 +78,7 @@ func TestRows(t *testing.T) {
 	annotated := func(key string) Options {
 		scripts := []command.Script{{Source: "---@class Row\n---@field n integer\n---@field ok? boolean\n---@field tags? string[]"}}
 		m := command.Method{Params: []string{"id", "row"}, Doc: "@param id " + key + "\n@param row Row"}
-		return Options{Key: "id", Params: signature.Of(m).Params, Declared: signature.ReadTypes(scripts)}
+		return Options{Key: "id", Params: signature.Of(m).Params, Declared: signature.Read(&command.Description{Scripts: scripts}).Types}
 	}
 	number := Options{Types: map[string]string{"n": "number"}}
 	checkRows(t, []rowsCase{
@@ -192,7 +192,7 @@ func TestEmptyCellsAsNil(t *testing.T) {
 	escaped.Quoting = QuotingBackslash
 	typed.Types = map[string]string{"s": typeString}
 	aliased := withParams("row {s: Text, n: Count}")
-	aliased.Declared = signature.ReadTypes([]command.Script{{Source: "---@alias Text string?\n---@alias Count integer|nil"}})
+	aliased.Declared = signature.Read(&command.Description{Scripts: []command.Script{{Source: "---@alias Text string?\n---@alias Count integer|nil"}}}).Types
 	required := withParams("row {s: string}")
 	required.NullIsEmpty = true
 	const (

@@ -16,7 +16,7 @@ func TestManyClasses(t *testing.T) {
 	for i := range 10_000 {
 		fmt.Fprintf(&b, "---@class C%d: C%d\n---@field f%d any\n\n", i, i+1, i)
 	}
-	types := ReadTypes([]command.Script{{Source: b.String()}})
+	types := readTypes([]command.Script{{Source: b.String()}})
 	fields := 0
 	for _, class := range types {
 		fields += len(class.Fields)

@@ -90,12 +90,6 @@ func Text(doc string) string {
 	return text
 }
 
-// IsPrivate reports whether a doc comment has a @private annotation.
-func IsPrivate(doc string) bool {
-	annotations, _ := parseDoc(doc)
-	return slices.ContainsFunc(annotations, func(a annotation) bool { return a.tag == "private" })
-}
-
 // parseDoc separates a doc comment, without its dashes, into annotations and text.
 func parseDoc(doc string) (annotations []annotation, text string) {
 	if !strings.Contains(doc, "@") {

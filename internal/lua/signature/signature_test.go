@@ -72,7 +72,7 @@ func TestText(t *testing.T) {
 }
 
 func TestTypes(t *testing.T) {
-	types := ReadTypes([]command.Script{{Source: `require "more"
+	types := readTypes([]command.Script{{Source: `require "more"
 ---@class Job: Thing, Missing
 ---@field id integer its number
 ---@field private owner? string
@@ -147,7 +147,7 @@ func FuzzParse(f *testing.F) {
 		}
 		scripts := []command.Script{{Source: "---" + strings.ReplaceAll(line, "\n", "\n--") + "\nf()"}}
 		method := Method{Line: strings.Count(line, "\n") + 2, Params: []string{"x"}, Kind: command.Replicated, Strict: true}
-		ReadTypes(scripts)
+		readTypes(scripts)
 		Check(scripts, []Method{method})
 		if strict, err := ReadStrict(scripts); err == nil {
 			strict.Contract(method, Place{Line: 1})
@@ -185,9 +185,9 @@ func TestSignatures(t *testing.T) {
 // way regardless of Go's map order.
 func TestCyclicClassesAreDeterministic(t *testing.T) {
 	scripts := []command.Script{{Source: "---@class X\n---@field x number\n\n---@class A: B, X\n---@field a number\n\n---@class B: A\n---@field b number\n"}}
-	first := ReadTypes(scripts)
+	first := readTypes(scripts)
 	for range 200 {
-		if types := ReadTypes(scripts); !reflect.DeepEqual(types, first) {
+		if types := readTypes(scripts); !reflect.DeepEqual(types, first) {
 			t.Fatalf("read as %v, then as %v", first, types)
 		}
 	}
@@ -236,4 +236,8 @@ func TestScopes(t *testing.T) {
 	if got := fmt.Sprint(Check(d.Scripts, nil)); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+}
+
+func readTypes(scripts []command.Script) Types {
+	return Read(&command.Description{Scripts: scripts}).Types
 }
