@@ -56,7 +56,10 @@ function consume(queue: Queue, signal: AbortSignal): Promise<void> {
   return queue.consume(async (job) => {
     const value = job.value as { n: number; seconds: number; fails: boolean }, lease = `job-${value.n}`;
     await keep(lease, job.receipt, job.signal, value.seconds, job.tries);
-    if (job.signal.aborted) return; // the job must be delivered again nevertheless
+    if (job.signal.aborted) {
+      record("lost", lease, job.receipt); // after a pause, reading job.signal may be what notices it
+      return; // the job must be delivered again nevertheless
+    }
     const fails = value.fails && job.tries === 1;
     record(fails ? "fail" : "finish", lease, job.receipt);
     if (fails) throw new Error("failed");
