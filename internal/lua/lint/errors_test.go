@@ -156,7 +156,7 @@ func TestLinesThatRunAreAccepted(t *testing.T) {
 		if r := runUnchecked(scripts[0]); r.Code != command.CodeOK {
 			t.Errorf("%s\nthe example fails: %s", line, r.Message)
 		}
-		if errors, warnings := Check(scripts, nil), warnings(scripts, noObject, scriptCache{}); len(errors)+len(warnings) > 0 {
+		if errors, warnings := Check(scripts, nil), Warnings(scripts); len(errors)+len(warnings) > 0 {
 			t.Errorf("%s\ngot %v %v, want nothing", line, errors, warnings)
 		}
 	}
@@ -174,7 +174,7 @@ func TestUnknownNameThatIsOnlyRead(t *testing.T) {
 		if errors := Check(scripts, nil); len(errors) > 0 {
 			t.Errorf("%s: got the errors %v", line, errors)
 		}
-		if got := strings.Join(diag.Messages(warnings(scripts, noObject, scriptCache{})), "\n"); got != want {
+		if got := strings.Join(diag.Messages(Warnings(scripts)), "\n"); got != want {
 			t.Errorf("%s\n got %s\nwant %s", line, got, want)
 		}
 	}

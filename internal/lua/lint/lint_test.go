@@ -308,7 +308,7 @@ local T = object "t"
 function T.replicated:add(n, ...) return n end
 `}, {Name: "u.lua", Source: "---@class Thing"}}
 	var got []string
-	for _, f := range warnings(scripts, noObject, scriptCache{}) {
+	for _, f := range Warnings(scripts) {
 		got = append(got, f.Message())
 	}
 	want := "t.lua:4:13: unknown type 'numbr' [bad-annotation]\nt.lua:5:11: the method has no parameter 'm' [bad-annotation]"
