@@ -84,7 +84,7 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 func TestTrivialRunsFail(t *testing.T) {
 	disableFaults := func(p *profile) {
 		p.CrashEvery, p.CutEvery, p.PauseEvery, p.JumpEvery, p.DiskEvery, p.FullEvery, p.DamageEvery, p.RivalEvery, p.TrapEvery = 0, 0, 0, 0, 0, 0, 0, 0, 0
-		p.DeposeEvery, p.EchoSnapshots = 0, 0
+		p.DeposeEvery, p.RollbackEvery, p.EchoSnapshots = 0, 0, 0
 		p.Drop, p.Double, p.Slow, p.VoteCrash, p.CutSnapshots, p.Stall, p.SaveCrash = 0, 0, 0, 0, 0, 0, 0
 	}
 	dropAllMessages := func(p *profile) { p.Drop = 1 } // no peer message is delivered
