@@ -32,6 +32,14 @@ const (
 	tightCompactionPercent = 800
 	// compactionTurnMax bounds the time for which a compaction keeps the next entry waiting.
 	compactionTurnMax = 250 * time.Millisecond
+
+	// An applier that is catching up measures the pressure after each catchUpSlice of work. While memory is tight,
+	// it pauses whenever the node needs another 1/catchUpShare of its limit. A pause ends once the monitor
+	// has requested no compaction for catchUpCalm, or after catchUpPauseMax.
+	catchUpSlice    = 2 * time.Millisecond
+	catchUpShare    = 16
+	catchUpCalm     = 250 * time.Millisecond
+	catchUpPauseMax = 3 * time.Second
 )
 
 // atOnce is always ready to receive from.
@@ -47,10 +55,14 @@ type compactor struct {
 	n        *Node
 	requests chan *compaction
 	pressure atomic.Int32 // a heap.Pressure, as of the last tick
+	caughtUp atomic.Bool  // as of the last tick
 
 	// Owned by the applier goroutine:
 	current *compaction      // nil unless one has started
 	due     <-chan time.Time // when an idle applier takes the next step; nil without a compaction
+
+	unmeasured  time.Duration // work since the applier last measured the pressure
+	neededAfter int64         // the memory that the node needed after its last pause
 }
 
 type compaction struct {
@@ -97,6 +109,7 @@ func (l *loop) lowMemory() string {
 	}
 	pressure, needed, limit := l.cfg.Heap.Pressure()
 	l.compactor.pressure.Store(int32(pressure))
+	l.compactor.caughtUp.Store(l.caughtUp())
 	l.replica.SetLowMemory(pressure == heap.Low)
 	if pressure != heap.Low {
 		return ""
@@ -124,6 +137,9 @@ func (c *compactor) idle(a *replica.Applier) {
 
 // keepUp gives the compaction its turn after other work that took the given time.
 func (c *compactor) keepUp(a *replica.Applier, took time.Duration) {
+	if c.needsPause(took) {
+		c.pause(a)
+	}
 	if c.due != atOnce {
 		return
 	}
@@ -141,6 +157,47 @@ func (c *compactor) keepUp(a *replica.Applier, took time.Duration) {
 		c.step(a)
 		current.owed -= time.Since(began)
 	}
+}
+
+// needsPause reports whether the applier is about to outrun the compactions, after work that took the given time. That
+// happens when it catches up: committed entries arrive at full speed, and no hold can refuse them.
+func (c *compactor) needsPause(took time.Duration) bool {
+	if c.n.cfg.Heap == nil || c.caughtUp.Load() {
+		return false
+	}
+	c.unmeasured += took
+	if c.unmeasured < catchUpSlice {
+		return false
+	}
+	c.unmeasured = 0
+	pressure, needed, limit := c.n.cfg.Heap.Pressure()
+	c.neededAfter = min(c.neededAfter, needed)
+	return pressure >= heap.Tight && needed > c.neededAfter+limit/catchUpShare
+}
+
+// pause does nothing but compact, until the monitor asks for no more.
+func (c *compactor) pause(a *replica.Applier) {
+	c.n.stale.forgetHeld() // that version would keep the originals
+	end := time.After(catchUpPauseMax)
+	for paused := true; paused; {
+		var calm <-chan time.Time
+		if c.current == nil {
+			calm = time.After(catchUpCalm)
+		}
+		select {
+		case request := <-c.requests:
+			c.start(request)
+		case <-c.due:
+			c.idle(a)
+		case <-calm:
+			paused = false
+		case <-end:
+			paused = false
+		case <-c.n.ctx.Done():
+			return
+		}
+	}
+	_, c.neededAfter, _ = c.n.cfg.Heap.Pressure()
 }
 
 // step continues the compaction. It waits for snapshots and paginated reads whose versions would keep too

@@ -198,6 +198,13 @@ func (s *staleReads) forgetIdle() {
 	s.setIdle(nil)
 }
 
+// forgetHeld releases s.version. Stale reads then wait for the applier's next work.
+func (s *staleReads) forgetHeld() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.release()
+}
+
 // current retains and returns s.idle, which may be nil.
 func (s *staleReads) current() *luafsm.Version {
 	s.mu.Lock()

@@ -236,7 +236,19 @@ func TestMemory(t *testing.T) {
 		})
 	}
 	phase("live", func() { s.overloadLiveQueries(overloadFactor * s.limits["watches"]) })
-	phase("fragmentation", func() { s.fragment() })
+	phase("fragmentation", func() {
+		restarted := s.follower()
+		restart := func(args []string) {
+			restarted.Kill()
+			restarted.Args = args
+			restarted.Start()
+			s.awaitHealthy(3)
+		}
+		usual := restarted.Args
+		restart(slices.Concat(usual, []string{"--snapshot-entries", "1000000"}))
+		s.fragment()
+		restart(usual) // it replays those calls at full speed, and can't refuse any
+	})
 	phase("together", func() {
 		lagging := s.follower()
 		awaitInstall := s.expectSnapshotInstall(lagging)
