@@ -136,6 +136,7 @@ type Service struct {
 	done chan struct{}
 
 	ready     chan struct{}
+	readyOnce sync.Once
 	deployed  chan struct{} // closed once the deploy has succeeded or failed
 	deployErr error
 
