@@ -22,7 +22,10 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// After a shutdown, memberlist's last probe of a stopped node still waits for its timeout.
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+}
 
 func luaFiles(files ...string) fstest.MapFS {
 	fs := fstest.MapFS{}
