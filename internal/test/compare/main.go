@@ -29,7 +29,7 @@ var workloadFiles embed.FS
 const (
 	// grace is how long a run may exceed its time limit before it is abandoned, in case a
 	// server stops responding.
-	grace = 10 * time.Minute
+	grace = 30 * time.Minute
 	// timeout bounds a request or a server's start. It is generous because a failed request
 	// has an unknown outcome and therefore ends the run.
 	timeout = time.Minute
