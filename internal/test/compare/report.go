@@ -297,7 +297,7 @@ func (r *report) writeLosses(b *strings.Builder) {
 		return
 	}
 	ratios := each(r.objects, func(c objectCost) float64 { return ratio(c.ours, c.theirs) })
-	fmt.Fprintf(b, "\nRedis's own commands are cheaper: a call of a built-in object takes %s to %s times their CPU time.\n",
+	fmt.Fprintf(b, "\nRedis's own commands are mostly cheaper: a call of a built-in object takes %s to %s times their CPU time.\n",
 		number(slices.Min(ratios)), number(slices.Max(ratios)))
 	ours, theirs := r.tails[syncsh1].sorted(events...), r.tails[redis1].sorted(events...)
 	fmt.Fprintf(b, "Under a steady load with snapshots and backups, a write's p99 is %s ms against Redis's %s, and the slowest takes %s ms against %s.\n",
