@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
 // A comment is a "-- syncsh: ignore" in a Lua source.
@@ -22,13 +24,9 @@ func (all comments) cover(d Diagnostic) bool {
 	})
 }
 
-var (
-	// lexeme matches the opening of a long string or comment, a line comment, or a quoted string.
-	lexeme = regexp.MustCompile(`(?s)(?:--)?\[(=*)\[|--[^\r\n]*|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'`)
-	// directive matches a request to ignore codes. A reason may follow in parentheses, or after
-	// another "--".
-	directive = regexp.MustCompile(`--\s*syncsh:\s*ignore\b((?:[\s,]+\w[\w-]*)*)`)
-)
+// directive matches a request to ignore codes. A reason may follow in parentheses, or after
+// another "--".
+var directive = regexp.MustCompile(`--\s*syncsh:\s*ignore\b((?:[\s,]+\w[\w-]*)*)`)
 
 // readComments finds the comments that silence diagnostics. One that is alone on the first line
 // applies to the whole file, and any other to its line. A #! line doesn't count as the first.
@@ -42,9 +40,12 @@ func readComments(source string) (found comments) {
 		source, firstLine = "--"+source, 2
 	}
 	line, counted := 1, 0
-	for start, end := range Lexemes(source) {
-		m := directive.FindStringSubmatch(source[start:end])
-		if source[start] != '-' || m == nil {
+	for start, token := range luatoken.All(source) {
+		if token.Kind != luatoken.Comment {
+			continue
+		}
+		m := directive.FindStringSubmatch(token.Text)
+		if m == nil {
 			continue
 		}
 		line, counted = line+strings.Count(source[counted:start], "\n"), start
@@ -56,28 +57,4 @@ func readComments(source string) (found comments) {
 		found = append(found, c)
 	}
 	return found
-}
-
-// Lexemes returns an iterator over the start and end offsets of the line comments and quoted
-// strings in a Lua source. It skips long strings and long comments.
-func Lexemes(source string) func(yield func(start, end int) bool) {
-	return func(yield func(start, end int) bool) {
-		for at := 0; ; {
-			m := lexeme.FindStringSubmatchIndex(source[at:])
-			if m == nil {
-				return
-			}
-			start, end := at+m[0], at+m[1]
-			if isLong := m[2] >= 0; isLong {
-				length := strings.Index(source[end:], "]"+source[at+m[2]:at+m[3]]+"]")
-				if length < 0 {
-					return
-				}
-				end += length
-			} else if !yield(start, end) {
-				return
-			}
-			at = end
-		}
-	}
 }

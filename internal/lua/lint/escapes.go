@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
 var escape = regexp.MustCompile(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
@@ -31,11 +32,11 @@ func EscapesIn(source string) (out []diag.Diagnostic) {
 		return nil
 	}
 	text := strings.TrimPrefix(source, "\ufeff")
-	for start, end := range diag.Lexemes(text) {
-		if isComment := text[start] == '-'; isComment {
+	for start, token := range luatoken.All(text) {
+		if token.Kind != luatoken.String {
 			continue
 		}
-		for _, m := range escape.FindAllStringIndex(text[start:end], -1) {
+		for _, m := range escape.FindAllStringIndex(token.Text, -1) {
 			before, found := text[:start+m[0]], text[start+m[0]:start+m[1]]
 			if advice := escapeAdvice(found); advice != "" && len(out) < findingsMax {
 				d := diag.New(diag.UnknownEscape, `Lua 5.1 has no %s escape and reads "%s" as "%s"; %s`, found[:2], found, found[1:], advice)
