@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"compress/gzip"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/syncsh/syncsh/internal/secure"
 )
+
+const acceptGzip = "Accept-Encoding: gzip"
 
 func (s *fileServer) get(path string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, path, nil)
@@ -61,7 +64,7 @@ func TestFilesAreCompressed(t *testing.T) {
 	writeFile(t, filepath.Join(s.dir, "app.js"), text)
 	writeFile(t, filepath.Join(s.dir, "photo.png"), text)
 	const accept = "Accept-Encoding: gzip, deflate, br, zstd"
-	for range compressorsMax + 1 {
+	for range 2 {
 		w := s.get("/app.js", accept)
 		if w.Header().Get("Content-Encoding") != "gzip" || w.Header().Get("Vary") != "Accept-Encoding" {
 			t.Fatalf("got the headers %v, want gzip and Vary", w.Header())
@@ -80,10 +83,57 @@ func TestFilesAreCompressed(t *testing.T) {
 	photo := s.get("/photo.png", accept)
 	expectPlain("image", photo, text)
 	expectPlain("resumed image", s.get("/photo.png", "Range: bytes=7-", "If-Range: "+photo.Header().Get("ETag")), text[7:])
-	for range compressorsMax {
-		s.compressors <- struct{}{}
+	for header, want := range map[string]string{
+		"gzip;q=0": "", "br, gzip ; q=0.000": "", "identity": "", "notgzip": "", "br;q=1, GZIP;q=0.5": "gzip",
+	} {
+		if got := s.get("/app.js", "Accept-Encoding: "+header).Header().Get("Content-Encoding"); got != want {
+			t.Errorf("%s: got the encoding %q, want %q", header, got, want)
+		}
 	}
-	expectPlain("all compressors busy", s.get("/app.js", accept), text)
+	s.gzipped = newGzipCache(0)
+	expectPlain("no room", s.get("/app.js", accept), text)
+}
+
+// A download continues exactly if its first part has the same version and encoding as the rest.
+func TestTextDownloadResumes(t *testing.T) {
+	s := newFileServer(t.TempDir())
+	text := strings.Repeat("tea,3\n", 1000)
+	file := writeFile(t, filepath.Join(s.dir, "sales.json"), text)
+	expect := func(name, tag string, status int, want string) {
+		w := s.get("/sales.json", acceptGzip, "Range: bytes=7-", "If-Range: "+tag)
+		if w.Code != status || w.Body.String() != want {
+			t.Errorf("%s: got %d %.20q, want %d %.20q", name, w.Code, w.Body, status, want)
+		}
+	}
+	plain := s.get("/sales.json").Header().Get("ETag")
+	expect("plain", plain, 206, text[7:])
+	expect("compressed", s.get("/sales.json", acceptGzip).Header().Get("ETag"), 200, text)
+	writeFile(t, file, strings.ToUpper(text))
+	expect("changed", plain, 200, strings.ToUpper(text))
+}
+
+// BenchmarkFiles compares the cost of serving a script of 1 MB as it is, compressed, and not at all.
+func BenchmarkFiles(b *testing.B) {
+	s := newFileServer(b.TempDir())
+	var script []byte
+	for i := 0; len(script) < 1e6; i++ {
+		script = fmt.Appendf(script, "export const a%x = %d;\n", i*7919, i*i)
+	}
+	if err := os.WriteFile(filepath.Join(s.dir, "app.js"), script, 0o600); err != nil {
+		b.Fatal(err)
+	}
+	time.Sleep(settleTime)
+	for name, header := range map[string]string{
+		"plain":     "Accept-Encoding: identity",
+		"gzip":      acceptGzip,
+		"unchanged": "If-None-Match: " + s.get("/app.js").Header().Get("ETag"),
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				s.get("/app.js", header)
+			}
+		})
+	}
 }
 
 func TestExportedRoutes(t *testing.T) {
