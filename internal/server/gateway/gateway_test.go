@@ -87,7 +87,11 @@ func newSite(t *testing.T, conf Config) *site {
 	if conf.Claim == "" {
 		conf.Prefix, conf.Claim = "visitor:", "sub"
 	}
-	g, l := must(New(t.Context(), conf)), must(net.Listen("tcp", "127.0.0.1:0"))
+	g, err := New(t.Context(), conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	ctx, stop := context.WithCancel(t.Context())
 	s.url, s.stop = "http://"+l.Addr().String(), stop
 	go func() { s.stopped <- g.Serve(ctx, l, c) }()
@@ -321,6 +325,32 @@ func TestFiles(t *testing.T) {
 		s.expect(200, "^this is index.html$", "GET "+route, "", "Accept: text/html")
 	}
 	s.expect(405, "", "POST /", "")
+}
+
+// A cache may store only files, and must validate those.
+func TestOnlyFilesMayBeStored(t *testing.T) {
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, "help", indexFile), "help")
+	s := newSecretSite(t, Config{Files: dir, Origins: []string{"*"}})
+	s.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	expect := func(want string, status int, route string, headers ...string) {
+		if got := s.expect(status, "", route, "", headers...).Get("Cache-Control"); got != want {
+			t.Errorf("%d for %s: got Cache-Control %q, want %s", status, route, got, want)
+		}
+	}
+	expect("no-store", 200, mine, as("ann", time.Hour))
+	expect("no-store", 401, mine, as("ann", -time.Hour))
+	expect("no-store", 401, mine)
+	expect("no-store", 204, "OPTIONS /syncsh/v1/calls", "Origin: https://app.example.com", "Access-Control-Request-Method: POST")
+	expect("no-store", 200, "GET /readyz")
+	expect("no-store", 404, "GET /missing")
+	expect("no-store", 302, "GET /help")
+	expect("no-store", 405, "POST /help/")
+	expect("no-store", 412, "GET /help/", `If-Match: "other"`)
+	expect("no-store", 416, "GET /help/", "Range: bytes=99-")
+	expect("no-cache", 200, "GET /help/")
+	expect("no-cache", 206, "GET /help/", "Range: bytes=1-")
+	expect("no-cache", 304, "GET /help/", "If-None-Match: *")
 }
 
 // The gateway speaks HTTP/2 with its certificate, and adopts one that was changed.
