@@ -20,3 +20,15 @@ func TestPlainKeysURL(t *testing.T) {
 		}
 	}
 }
+
+func TestPublicPatterns(t *testing.T) {
+	for query, valid := range map[string]bool{
+		"shop.front": true, "shop_*.front": true, "*.front": true,
+		"shop.*": false, "shop_*": false, "*_shop.front": false, "shop**.front": false, ".front": false,
+	} {
+		conf := Config{SecretFile: "secret", Audience: "notes", Claim: "sub", Prefix: "visitor:", Public: []string{query}}
+		if err := conf.check(); (err == nil) != valid {
+			t.Errorf("%s: got the error %v, want valid to be %v", query, err, valid)
+		}
+	}
+}
