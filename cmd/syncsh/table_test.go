@@ -44,6 +44,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh load":             "0 1 2 3 4 5 130 json",
 	"syncsh init":             "0 2 json",
 	"syncsh inspect":          "0 1 2 json",
+	"syncsh cert":             "0 2 json",
 	"syncsh keygen":           "0 2 json",
 	"syncsh log":              "2",
 	"syncsh log cat":          "0 1 2 json",
