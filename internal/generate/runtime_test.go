@@ -833,16 +833,7 @@ def together(*calls, object="o"):  # in one batch
 // TestRuntimes checks how the generated TypeScript and Python clients handle nodes that are down,
 // slow or behind a proxy.
 func TestRuntimes(t *testing.T) {
-	requirePrograms(t, "node", "python3", tsc)
-	dir := t.TempDir()
-	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules + " waiting recipes"), "syncsh.py": joinPython(pythonModules + " waiter recipes"), "package.json": `{"type":"module"}`} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, err := exec.Command("node", tsc, "--skipLibCheck", "--target", "es2022", "--module", "es2022", filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	dir := writeRuntimes(t)
 	for _, c := range runtimeCases {
 		for command, program := range map[string]string{"node": c.ts, "python3": c.py} {
 			if program == "" {
@@ -851,18 +842,45 @@ func TestRuntimes(t *testing.T) {
 			t.Run(c.name+"/"+command, func(t *testing.T) {
 				t.Parallel()
 				_, connect := startMockNodes(t, c.serve)
-				args := []string{"--input-type=module", "-e", tsHead + program + tsFoot}
-				if command == "python3" {
-					args = []string{"-B", "-c", pyHead + program + pyFoot}
-				}
-				ctx, cancel := context.WithTimeout(t.Context(), wiretest.Patience)
-				defer cancel()
-				cmd := exec.CommandContext(ctx, command, args...)
-				cmd.Dir, cmd.Env = dir, append(os.Environ(), "SYNCSH_CONNECT="+connect)
-				if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != c.want {
-					t.Errorf("%v; it prints\n%swant\n%s", err, out, c.want)
+				if out := runClient(t, dir, command, program, "SYNCSH_CONNECT="+connect); out != c.want {
+					t.Errorf("it prints\n%s\nwant\n%s", out, c.want)
 				}
 			})
 		}
 	}
+}
+
+// writeRuntimes returns a directory with both clients, for runClient.
+func writeRuntimes(t *testing.T) (dir string) {
+	const esbuild = "../../.ci/node_modules/.bin/esbuild"
+	requirePrograms(t, "node", "python3", esbuild)
+	dir = t.TempDir()
+	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules + " waiting recipes"), "syncsh.py": joinPython(pythonModules + " waiter recipes"), "package.json": `{"type":"module"}`} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.Command(esbuild, "--target=es2022", "--outdir="+dir, filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return dir
+}
+
+// runClient runs a program with the command node or python3, and returns its output.
+func runClient(t *testing.T, dir, command, program string, env ...string) string {
+	t.Helper()
+	args := []string{"--input-type=module", "-e", tsHead + program + tsFoot}
+	if command == "python3" {
+		args = []string{"-c", pyHead + program + pyFoot}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), wiretest.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command, args...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return strings.TrimSpace(string(out))
 }
