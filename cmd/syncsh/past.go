@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/server/memory"
 	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -53,12 +55,17 @@ type asked struct {
 	bar *tty.Bar
 }
 
+// spareMemory makes a command that holds a whole state collect its garbage as early as a node does. It
+// may share a memory limit with a node, of which the runtime knows nothing.
+var spareMemory = sync.OnceFunc(func() { memory.TuneCollector() })
+
 // with opens the history, calls the run function, and prints any caveats about the result.
 // It fails if a replay did not match a snapshot.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *asked) error) error {
 	if f.data == "" {
 		return usage("--data is required: specify a node's data directory")
 	}
+	spareMemory()
 	return repl.Interruptible(ctx, func(ctx context.Context) error {
 		p, err := openPast(f.data, newBar(f.json))
 		if err != nil {
@@ -106,10 +113,14 @@ func (p *asked) printDoubts(policy diag.Policy) {
 	p.Doubts = nil
 }
 
-// verifiedAt returns the state at index, and whether a snapshot confirms it.
+// verifiedAt returns the state at index, and whether a snapshot confirms it. The check comes first, so
+// that only one state is in memory at a time.
 func (p *asked) verifiedAt(ctx context.Context, index uint64) (m *luafsm.Machine, verified bool, err error) {
-	if m, err = p.At(ctx, index); err == nil {
-		verified, err = p.Check(ctx, index)
+	if verified, err = p.Check(ctx, index); err != nil {
+		return nil, false, err
+	}
+	if m, err = p.At(ctx, index); err != nil { // the check has probably warned of the same cause
+		p.Doubts = slices.DeleteFunc(p.Doubts, func(d diag.Diagnostic) bool { return strings.Contains(d.Text, err.Error()) })
 	}
 	return m, verified, err
 }
