@@ -13,8 +13,8 @@ import (
 // Every SYNCSH_* variable that the files in contrib set must correspond to a flag of syncsh node,
 // and its value must be valid for that flag.
 func TestContrib(t *testing.T) {
-	assignment := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s,"}]*)`)
-	for _, file := range []string{"systemd/syncsh.service", "docker/Dockerfile", "docker/compose.yaml", "kubernetes/syncsh.yaml", "README.md"} {
+	assignment := regexp.MustCompile(`\bSYNCSH_([A-Z_]+)(?:: ?|=|, value: |\n)"?([^\s"}]*[^\s,"}]|)`)
+	for _, file := range []string{"systemd/syncsh.service", "systemd/node.env", "docker/Dockerfile", "docker/compose.yaml", "kubernetes/syncsh.yaml", "README.md"} {
 		text, err := os.ReadFile("../../contrib/" + file)
 		if err != nil {
 			t.Fatal(err)
@@ -22,6 +22,12 @@ func TestContrib(t *testing.T) {
 		found := assignment.FindAllStringSubmatch(string(text), -1)
 		for _, m := range found {
 			name := strings.ToLower(strings.ReplaceAll(m[1], "_", "-"))
+			if name == "connect" || name == "ca-file" { // these are for clients
+				continue
+			}
+			if _, err := parseHistory(m[2]); name == "history" && err != nil {
+				t.Errorf("%s: %v", file, err)
+			}
 			if err := newNode().Flags().Set(name, m[2]); err != nil && m[2] != "" {
 				t.Errorf("%s: %s: %v", file, m[0], err)
 			}
