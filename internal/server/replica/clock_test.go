@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/wire"
@@ -110,6 +111,62 @@ func TestCallsWaitForTheJump(t *testing.T) {
 			t.Errorf("%s: the log clock advanced by %d ms, %d calls wait", name, got, o.r.admission.queued.count)
 		}
 	}
+}
+
+// An operator removes a voter while the new leader still waits for clock reports. The entry that
+// lowers the number of voters is stamped before the jump. That must not release the waiting call,
+// which might take a lock.
+func TestMembershipChangeBeforeTheJump(t *testing.T) {
+	const lagMs = 1200
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	o.callTimestamp()
+	o.becomeFollower()
+	o.now += lagMs
+	o.winElectionWithoutClock()
+	o.ackAll(2)
+	o.r.applied.Autopilot.Voters = 3
+	o.call(1)
+	o.r.Submit(o, wire.Request{ID: 2, Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{3})})
+	o.deliverClockReport(2, o.now)
+
+	var lags []int64
+	for _, e := range o.r.raft.Behind(o.r.emitted) {
+		if ms, ok := timestampOf(e); ok {
+			lags = append(lags, o.now-ms)
+		}
+	}
+	if want := []int64{lagMs, 0}; !slices.Equal(lags, want) {
+		t.Errorf("the timestamps of the change and the call lag by %v ms, want %v", lags, want)
+	}
+}
+
+// The log clock may jump until a majority has confirmed the leader's clock, even after calls have
+// been stamped. From then on it only slews.
+func TestJumpsEndOnceTheClockIsConfirmed(t *testing.T) {
+	const lagMs = 5000
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	o.callTimestamp()
+	o.becomeFollower()
+	o.now += lagMs
+	o.winElectionWithoutClock()
+	o.ackAll(2)
+	wantLag := func(when string, want int64) {
+		t.Helper()
+		if got := o.now - o.callTimestamp(); got != want {
+			t.Errorf("%s: the log clock lags by %d ms, want %d", when, got, want)
+		}
+	}
+	o.deliverClockReport(2, o.now-lagMs)
+	wantLag("with one clock against another", lagMs)
+	o.deliverClockReport(3, o.now)
+	wantLag("once the third voter has reported", 0)
+
+	o.now += lagMs
+	o.r.SetClocks(o.now, o.r.mono)
+	o.deliverClockReport(3, o.now)
+	wantLag("after a later step of two clocks", lagMs)
 }
 
 func TestAlarmForALogClockThatIsAhead(t *testing.T) {

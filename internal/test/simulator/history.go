@@ -170,7 +170,7 @@ func (s stamp) after(m *member) (least, most int64) {
 
 // stamps checks that the timestamps of a leader's batches advance with elapsed time, even
 // if its wall clock jumps. The timestamps may also jump forward to catch up with those of
-// the previous leader.
+// the previous leader, and until the leader's clock has settled.
 func (h *history) stamps(m *member, s *raft.Save) {
 	for _, e := range s.Entries {
 		if e.Kind != raft.EntryBatch || e.Term != m.Term() || m.State() != raft.Leader {
@@ -187,7 +187,11 @@ func (h *history) stamps(m *member, s *raft.Save) {
 			h.w.fail(clockSteady, "%v gives entry %d the clock %d, between %d and %d were right", m, e.Index, head.Clock, least, most)
 		}
 		h.w.vouchedFor(m, head.Clock)
-		m.stamped = stamp{e.Term, head.Clock, m.mono, m.ClockSettled()}
+		m.stamped = stamp{e.Term, head.Clock, m.mono, m.settledIn == e.Term}
+	}
+	// Only later outputs count as settled. An entry of this one may be older than the jump.
+	if m.IsLeader() && m.ClockSettled() {
+		m.settledIn = m.Term()
 	}
 }
 

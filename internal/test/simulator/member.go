@@ -68,8 +68,9 @@ type running struct {
 	votedIn  raft.Term // the last term in which the member began to save a vote
 	transfer transfer
 
-	mono    uint64 // last monotonic clock reading; batches may still be timestamped with it after a save
-	stamped stamp  // the last batch timestamp that the member issued as leader
+	mono      uint64    // last monotonic clock reading; batches may still be timestamped with it after a save
+	stamped   stamp     // the last batch timestamp that the member issued as leader
+	settledIn raft.Term // the last term in which the member led, with a log clock that could no longer jump
 
 	commit raft.Index // the commit index as last seen by history.check
 	agreed raft.Index
