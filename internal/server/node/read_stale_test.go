@@ -133,7 +133,7 @@ func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
 	watching := []replica.Work{{Kind: replica.WorkRead, Queries: []replica.Query{{Ticket: replica.Ticket{To: &watch.Watch{}}}}}}
 	bypasses := func(works []replica.Work) bool {
 		before := n.readers.queued
-		n.dispatch(works)
+		n.queueWork(works)
 		return n.readers.queued > before
 	}
 	finish := func() { n.serveStale(a, n.works.take(nil)) }
@@ -148,7 +148,7 @@ func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
 		t.Error("a watch bypassed the applier, which must register it")
 	}
 	finish()
-	n.dispatch([]replica.Work{{Kind: replica.WorkApply}})
+	n.queueWork([]replica.Work{{Kind: replica.WorkApply}})
 	if bypasses(read) {
 		t.Error("a read overtook an entry that the applier had not begun")
 	}

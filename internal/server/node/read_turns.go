@@ -1,0 +1,212 @@
+package node
+
+import (
+	"time"
+
+	"github.com/syncsh/syncsh/internal/server/replica"
+)
+
+// Clients take turns at the readers, so one that sends thousands of expensive queries delays only
+// itself. A gateway or an application's server is one client that acts for many users. They take
+// turns in the same way, but within their client's turns, so more users win it no more time.
+
+const (
+	// readsTurnMax and readsTurn bound one client's turn.
+	readsTurnMax = 64
+	readsTurn    = 5 * time.Millisecond
+	// readsTurnBytes bounds the results of a turn for users, and the output that may be unsent when
+	// the next one begins.
+	readsTurnBytes = 64 << 10
+	// pausePerByte limits the wait for that. It leaves queries 500 kB/s of a connection that is
+	// saturated with other output.
+	pausePerByte = 2 * time.Microsecond
+	// spareReadsMax bounds the queue elements that are kept for reuse, to 200 kB.
+	spareReadsMax = 2048
+)
+
+// A readSender is a client, together with the user that it acts for, if any.
+type readSender struct {
+	client replica.Replier
+	acting string
+}
+
+func senderOf(q *replica.Query) readSender { return readSender{q.Ticket.To, q.As} }
+
+// clientReads holds one client's queries, until their turn has ended.
+type clientReads struct {
+	from  replica.Replier
+	users []*userReads // in turn order; none is empty
+}
+
+// userReads lists one sender's queries, oldest first.
+type userReads struct {
+	sender      readSender
+	first, last *queuedRead
+}
+
+type queuedRead struct {
+	read
+	next *queuedRead
+}
+
+// readTurns decides in which order queries run. A turn consists of begin, end and requeue.
+type readTurns struct {
+	clients map[replica.Replier]*clientReads
+	users   map[readSender]*userReads
+	waiting []*clientReads // in turn order, except those between begin and requeue
+	queued  int
+	latest  *userReads // saves a lookup for each query of a burst; may be nil
+
+	spare  *queuedRead
+	spares int
+}
+
+func newReadTurns() readTurns {
+	return readTurns{clients: map[replica.Replier]*clientReads{}, users: map[readSender]*userReads{}}
+}
+
+func (ts *readTurns) add(d read) {
+	if sender := senderOf(&d.query); ts.latest == nil || ts.latest.sender != sender {
+		ts.latest = ts.queueOf(sender)
+	}
+	e := ts.spare
+	if e == nil {
+		e = new(queuedRead)
+	} else {
+		ts.spare = e.next
+		ts.spares--
+	}
+	*e = queuedRead{read: d}
+	u := ts.latest
+	if u.first == nil {
+		u.first = e
+	} else {
+		u.last.next = e
+	}
+	u.last = e
+	ts.queued++
+}
+
+// queueOf returns a sender's queue, which it creates if necessary.
+func (ts *readTurns) queueOf(sender readSender) *userReads {
+	if u := ts.users[sender]; u != nil {
+		return u
+	}
+	c := ts.clients[sender.client]
+	if c == nil {
+		c = &clientReads{from: sender.client}
+		ts.clients[c.from] = c
+		ts.waiting = append(ts.waiting, c)
+	}
+	u := &userReads{sender: sender}
+	ts.users[sender] = u
+	c.users = append(c.users, u)
+	return u
+}
+
+// begin starts the turn of the first waiting client, and appends the queries that it may run to turn.
+// They may be of several users, whose responses then share one write.
+func (ts *readTurns) begin(turn []read) (*clientReads, []read) {
+	c := shift(&ts.waiting)
+	for _, u := range c.users {
+		for e := u.first; e != nil; e = e.next {
+			if len(turn) == readsTurnMax {
+				return c, turn
+			}
+			turn = append(turn, e.read)
+		}
+	}
+	return c, turn
+}
+
+// end removes the queries that have run, which lead those from begin. Their users go last.
+func (ts *readTurns) end(c *clientReads, done []read) {
+	for len(done) > 0 {
+		u := shift(&c.users)
+		for len(done) > 0 && done[0].query.As == u.sender.acting {
+			ts.removeFirst(u)
+			done = done[1:]
+		}
+		if u.first != nil {
+			c.users = append(c.users, u)
+		} else {
+			delete(ts.users, u.sender)
+			ts.latest = nil
+		}
+	}
+}
+
+func (ts *readTurns) removeFirst(u *userReads) {
+	e := u.first
+	u.first = e.next
+	ts.queued--
+	if ts.spares < spareReadsMax {
+		*e = queuedRead{next: ts.spare}
+		ts.spare = e
+		ts.spares++
+	}
+}
+
+// requeue lets a client wait for its next turn, and reports whether it needs one.
+func (ts *readTurns) requeue(c *clientReads) bool {
+	if len(c.users) == 0 {
+		delete(ts.clients, c.from)
+		return false
+	}
+	ts.waiting = append(ts.waiting, c)
+	return true
+}
+
+// shift removes and returns the first element of a queue.
+func shift[T any](queue *[]*T) *T {
+	q := *queue
+	first := q[0]
+	q[0] = nil
+	if len(q) == 1 {
+		*queue = q[:0] // the next element then needs no allocation
+	} else {
+		*queue = q[1:]
+	}
+	return first
+}
+
+// pause delays a client's next turn, for at most the given time, until its output has been sent. A
+// connection delivers in order, so if one user's large results piled up there, the others would wait
+// for all of them in spite of their turns.
+func (r *readers) pause(c *clientReads, conn *clientConn, most time.Duration) {
+	defer r.resume(c)
+	limit := time.After(most)
+	tick := time.Tick(TickInterval)
+	for conn.hasBacklog() {
+		select {
+		case <-conn.readsDrained:
+		case <-tick:
+			if r.needsRoom(c) {
+				return
+			}
+		case <-limit:
+			return
+		case <-conn.ctx.Done():
+			return
+		}
+	}
+}
+
+// needsRoom reports whether a paused client's queries hold memory that the node is short of.
+func (r *readers) needsRoom(c *clientReads) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, u := range c.users {
+		if r.node.pins.isOutdated(u.first.version.Index()) {
+			return true
+		}
+	}
+	return r.queued > readsQueuedMax/2 || r.bytes.Load() > int64(r.node.budget.Queue()/2)
+}
+
+// hasBacklog reports whether more than one turn's results are waiting to be sent.
+func (c *clientConn) hasBacklog() bool {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	return c.out.waiting() > readsTurnBytes
+}
