@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const ann, bob = "Visitor: ann", "Visitor: bob"
@@ -173,12 +175,16 @@ func TestVisitorsShareOfResponses(t *testing.T) {
 		}
 		eventually(t, "her share is full", func() bool { return hers.isFull(unreadBytes) })
 		s.expect(503, "/response was dropped", large, "", ann)
-		s.expect(409, "/the call happened", "POST /v1/call/big/make", "[100000]", ann)
 		s.expect(200, "/values", "POST /v1/call/counter/inc", "", ann)
 		if held := g.server.answers.held.Load(); held > 2*(room+size) {
 			t.Errorf("she holds %d bytes, but had room for %d", held, room)
 		}
+		// A call can't be repeated, so it keeps its result while half of the gateway's budget is free.
+		s.expect(200, "/values", "POST /v1/call/big/make", "[100000]", ann)
+		g.server.answers.held.Add(ownBytesMax / 2)
+		s.expect(409, "/the call happened", "POST /v1/call/big/make", "[100000]", ann)
 		s.expect(200, "/values", large, "", bob)
+		g.server.answers.held.Add(-ownBytesMax / 2)
 
 		cancel()
 		close(resume)
@@ -268,24 +274,17 @@ func TestStrangersShare(t *testing.T) {
 	awaitNoVisitors(t, g)
 }
 
-// A burst of queries waits at the gateway, where it delays neither writes nor other visitors.
-func TestVisitorsShareOfQueries(t *testing.T) {
-	s, g := newGatewaySite(t)
-	const get = "GET /v1/call/counter/get"
-	s.expect(200, "/values", get, "", ann)
-	for sender, sh := range map[string]*share{ann: g.shareOf("ann"), "Visitor: ": g.strangers} {
-		for range cap(sh.queries) {
-			sh.queries <- struct{}{}
-		}
-		s.expect(503, "/waited for earlier ones", get+"?timeout=50ms", "", sender)
-		s.expect(200, "/values", "POST /v1/call/counter/inc", "", ann)
-		s.expect(200, "/values", get, "", bob)
-
-		sh.endQuery()
-		_, text := s.ask("POST /v1/calls", strings.Repeat(`["counter","get"]`+"\n", 100), sender)
-		if got := strings.Count(text, `{"values"`); got != 100 {
-			t.Errorf("%s: %d of 100 queries have succeeded", sender, got)
-		}
+// A call may end after its visitor has disconnected. Nobody is left to release its result, which
+// therefore must not be charged.
+func TestResultOfAbandonedRequest(t *testing.T) {
+	rs := results{answers: answers{held: node.NewHolder(ownBytesMax), share: new(share)}}
+	result := client.Result{Values: make([]byte, 100)}
+	if _, err := rs.keep(&job{op: wire.OpPropose}, result, nil); err != nil || rs.answers.held.Load() != 100 {
+		t.Fatalf("during the request: %d bytes are charged, want 100; error %v", rs.answers.held.Load(), err)
 	}
-	awaitNoVisitors(t, g)
+	rs.close()
+	rs.keep(&job{op: wire.OpPropose}, result, nil)
+	if held := rs.answers.held.Load(); held != 0 || !rs.answers.share.isIdle() {
+		t.Errorf("after the request: the gateway holds %d bytes and the visitor %v, want nothing", held, rs.answers.share.used)
+	}
 }
