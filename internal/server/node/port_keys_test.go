@@ -381,8 +381,9 @@ func TestCopyDoesNotStart(t *testing.T) {
 		// other nodes must then refuse the copy's hello when it connects to them.
 		hello := wire.PeerHello{Versions: wire.Spoken(), Cluster: nodes[0].Cluster(), From: nodes[1].id, To: nodes[0].id, Name: "n2", Addr: copied.Addr, Run: 1}
 		// The first refusal raises no alarm, because that hello may come from a process that has since
-		// exited. The second refusal must raise one.
+		// exited. A later refusal must raise one.
 		for attempt := range 2 {
+			time.Sleep(duplicateAlarmAfter)
 			if _, refusal := nodes[0].checkHello(hello); refusal.Reason != wire.RefusedDuplicate || !strings.Contains(refusal.Text, want) {
 				t.Errorf("%+v", refusal)
 			}
