@@ -150,7 +150,7 @@ func (d *Dir) WriteNote(name string, b []byte) error {
 		err = d.fs.SyncDir(d.path)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", name, spaceError(err))
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (n *Node) RememberedBackup() (location string, err error) {
 // logs a failure.
 func (n *Node) RememberBackup(location string) {
 	n.inbox.do(func(l *loop) { // only the loop knows that the directory is still ours
-		if err := l.dir.WriteNote(backupFile, []byte(encodeBackupNote(location))); err != nil {
+		if err := l.ownDir().WriteNote(backupFile, []byte(encodeBackupNote(location))); err != nil {
 			l.log.Warn("could not record the newest backup, so its loss during a restart may go unnoticed", "err", err)
 		}
 	})

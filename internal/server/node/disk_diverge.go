@@ -63,7 +63,7 @@ func (l *loop) recordDivergence() {
 	if !changed && !retry {
 		return
 	}
-	err := l.dir.RecordDivergence(r.latest)
+	err := l.ownDir().RecordDivergence(r.latest)
 	if r.pending = err != nil; r.pending && changed {
 		l.log.Warn("could not record the divergence; until a retry succeeds, 'syncsh at' may trust a wrong snapshot", "from", r.latest.From, "to", r.latest.To, "err", err)
 	}

@@ -190,6 +190,68 @@ func TestFullDiskAlone(t *testing.T) {
 	}
 }
 
+// A node in async mode restarts on a full disk after a clean stop. It syncs every call until it has
+// room for the file that would reveal a host crash.
+func TestAsyncRestartOnAFullDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		space := newFillableFS()
+		disk := &watchedDisk{FS: space}
+		cfg := Config{Name: "solo", Single: true, Data: t.TempDir(), Durability: "async", FS: disk}
+		first := startNode(t, cfg)
+		await(t, first)
+		deploy(t, dial(t, first))
+		stop(t, first)
+
+		space.full.Store(true)
+		second := startNode(t, cfg)
+		await(t, second)
+		n := watchedNode{second, disk, dial(t, second)}
+		callWaitsForSync := func() bool {
+			time.Sleep(3 * time.Second)
+			const calls = 10
+			before := disk.synced.Load()
+			for range calls {
+				n.inc(t)
+			}
+			return disk.synced.Load()-before >= calls
+		}
+		if !callWaitsForSync() {
+			t.Error("without the marker, calls are acknowledged before they are synced")
+		}
+		space.full.Store(false)
+		if waits, marker := callWaitsForSync(), readAsyncMarker(cfg.Data); waits || marker == "" {
+			t.Errorf("with space again, the marker is %q, and calls wait for a sync: %v", marker, waits)
+		}
+	})
+}
+
+// The alarm of a snapshot that failed on a full disk ends with its cause, even if no call follows.
+func TestFailedSnapshotIsRetried(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		disk := newFillableFS()
+		n := startNode(t, Config{Name: "solo", Single: true, Data: t.TempDir(), FS: disk, Logger: slog.New(slog.DiscardHandler)})
+		await(t, n)
+		cl := dial(t, n)
+		deploy(t, cl)
+		for _, when := range []string{"with new entries", "without new entries"} {
+			disk.full.Store(true)
+			short, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := cl.Snapshot(short)
+			cancel()
+			if err == nil {
+				t.Fatalf("%s: a snapshot was written to a full disk", when)
+			}
+			disk.full.Store(false)
+			time.Sleep(61 * time.Second)
+			var status wire.NodeStatus
+			n.addAlarms(&status)
+			if len(status.Alarms) > 0 {
+				t.Errorf("%s: a minute later, the alarms are %+v", when, status.Alarms)
+			}
+		}
+	})
+}
+
 // fillableCluster is a cluster of three nodes, on each of which a test can simulate a full disk.
 type fillableCluster struct {
 	nodes   []*Node

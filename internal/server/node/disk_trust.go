@@ -47,19 +47,28 @@ func (n *Node) distrust(rec *persist.Recovered) bool {
 // markTrusted writes the current boot id to asyncFile, or removes the file if the node is
 // not in async mode. It must not be called while the log may be incomplete, because the
 // next restart must still find the old boot id.
-func (n *Node) markTrusted() error {
-	if n.cfg.Durability != "async" {
-		return n.unmark()
+//
+// Without the file, a host crash would lose entries unnoticed. So if the disk has no room for it,
+// the node syncs every write until a retry succeeds.
+func (l *loop) markTrusted() error {
+	if l.cfg.Durability != "async" {
+		return l.unmark()
 	}
 	now := bootID() + "\n"
-	if was, err := n.dir.ReadNote(asyncFile); err == nil && string(was) == now {
-		return nil // avoid writing, so that the node can start on a full disk
+	if was, err := l.dir.ReadNote(asyncFile); err == nil && string(was) == now && !l.unmarked {
+		return nil
 	}
-	return n.dir.WriteNote(asyncFile, []byte(now))
+	err := l.ownDir().WriteNote(asyncFile, []byte(now))
+	l.unmarked = errors.Is(err, persist.ErrNoSpace)
+	l.store.ForceSync(l.unmarked)
+	if l.unmarked {
+		return nil
+	}
+	return err
 }
 
 // unmark removes asyncFile. The whole log must be on disk.
-func (n *Node) unmark() error { return n.dir.RemoveNote(asyncFile) }
+func (l *loop) unmark() error { return l.ownDir().RemoveNote(asyncFile) }
 
 // recordLoss stores that the leader has found entries missing from the log. The leader forgets the
 // node's acknowledgements once the node responds, so it could not say so again after a restart.
@@ -68,18 +77,21 @@ func (l *loop) recordLoss() {
 		return
 	}
 	l.distrusted = true
-	if err := l.dir.WriteNote(asyncFile, []byte(entriesLost)); err != nil {
+	if err := l.ownDir().WriteNote(asyncFile, []byte(entriesLost)); err != nil {
 		l.log.Error("could not record that the log lacks acknowledged entries; don't restart this node until it has caught up", "err", err)
 	}
 }
 
 // watchTrust marks the log as trusted once the leader has resent any missing entries.
 func (l *loop) watchTrust() error {
+	if l.unmarked && !l.distrusted && l.replica.Full() == nil && l.ticks%spaceTicks == 0 {
+		return l.markTrusted()
+	}
 	if !l.distrusted || l.replica.Status().Untrusted {
 		return nil
 	}
 	if l.replica.Full() != nil {
-		return nil // entries may still be unwritten, or the disk may have no room for asyncFile
+		return nil // entries may still be unwritten
 	}
 	l.distrusted = false
 	if err := l.store.Sync(); err != nil {

@@ -15,16 +15,16 @@
 //		// wait for inputs or the next tick
 //		d.SetClocks(wall, monotonic) // after the inputs arrived
 //		d.Step(...), d.Submit(...), d.Done(...), d.Tick() ...
-//		for out, err := d.Next(); out != nil; out, err = d.Next() {
+//		for out := d.Next(); out != nil; out = d.Next() {
 //			// give out.Work to the applier
-//			if !out.Save.Empty() {
-//				err = d.Saved(out.Save.LSN, store.Save(out.Save))
-//			}
+//		}
+//		if w := d.BeginWrite(); w != nil {
+//			// run w.Do() beside the loop; d.EndWrite(w) is then an input
 //		}
 //	}
 //
-// A Driver is not safe for concurrent use. The host must write saves in order, but may keep
-// running while it writes. It must pass Work to the Applier in order, on any goroutine, and
+// A Driver is not safe for concurrent use. The host keeps running during a Write, but its ticks
+// wait. It must pass Work to the Applier in order, on any goroutine, and
 // return the Applier's reports through Replica.Done. Because the order is preserved, a read
 // queued after an entry sees that entry, and nothing waits for an applied index.
 //

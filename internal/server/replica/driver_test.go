@@ -21,6 +21,7 @@ type voter struct {
 	store            *Store
 	driver           *Driver
 	voteTerms        []raft.Term // the term of each vote that was sent
+	acks             []ack       // the acknowledgements that were sent
 	heartbeatReplies int         // the number of heartbeat responses that were sent
 }
 
@@ -51,6 +52,9 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 	if m.Raft != nil && m.Raft.Kind == raft.MsgVoteReply && !m.Raft.Reject {
 		v.voteTerms = append(v.voteTerms, m.Raft.Term)
 	}
+	if m.Raft != nil && m.Raft.Kind == raft.MsgAppendReply && !m.Raft.Reject {
+		v.acks = append(v.acks, ack{m.Raft.LogIndex, m.Raft.Term})
+	}
 	if m.Raft != nil && m.Raft.Kind == raft.MsgHeartbeatReply {
 		v.heartbeatReplies++
 	}
@@ -62,8 +66,7 @@ func (v *voter) send(_ raft.ID, m wire.PeerMessage) bool {
 func (v *voter) nextSave() raft.Save {
 	v.t.Helper()
 	for {
-		out, err := v.driver.Next()
-		v.must(err)
+		out := v.driver.Next()
 		if out == nil || !out.Save.Empty() {
 			if out == nil {
 				return raft.Save{}
@@ -73,16 +76,35 @@ func (v *voter) nextSave() raft.Save {
 	}
 }
 
-// requestVote delivers a vote request from member 2. It checks that the member grants the vote, and
-// returns the pending disk write that records the vote.
-func (v *voter) requestVote(term raft.Term) raft.Save {
+// requestVote delivers a vote request from member 2. It checks that the member grants the vote.
+func (v *voter) requestVote(term raft.Term) {
 	v.t.Helper()
 	v.must(v.driver.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgVote, From: 2, To: 1, Term: term, LogIndex: 3, LogTerm: 1}}, nil))
 	save := v.nextSave()
 	if save.HardState == nil || save.HardState.Vote != 2 || save.HardState.Term != term {
 		v.t.Fatalf("asked for a vote in term %d, it saves %+v", term, save.HardState)
 	}
-	return save
+}
+
+// finish executes and ends a write, and returns its error.
+func (v *voter) finish(w *Write) error {
+	v.t.Helper()
+	w.Do()
+	v.must(v.driver.EndWrite(w))
+	return w.Err
+}
+
+// nextWritten returns a driver's next output, after writing what that output has to save.
+func nextWritten(t testing.TB, d *Driver) *Output {
+	t.Helper()
+	out := d.Next()
+	if w := d.BeginWrite(); w != nil {
+		w.Do()
+		if err := d.EndWrite(w); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return out
 }
 
 func (v *voter) want(when string, votes ...raft.Term) {
@@ -96,14 +118,16 @@ func (v *voter) want(when string, votes ...raft.Term) {
 // vote in a crash could vote for another candidate in the same term.
 func TestVoteIsSentWhenDurable(t *testing.T) {
 	v := newVoter(t)
-	first, second := v.requestVote(2), v.requestVote(3)
+	v.requestVote(2)
+	first := v.driver.BeginWrite()
+	v.requestVote(3)
 	v.nextSave()
 	v.want("before a write")
-	v.must(v.driver.Saved(first.LSN, v.store.Save(first)))
+	v.must(v.finish(first))
 	v.want("behind the first write", 2)
 	v.nextSave()
 	v.want("behind the first write and another turn", 2)
-	v.must(v.driver.Saved(second.LSN, v.store.Save(second)))
+	v.must(v.finish(v.driver.BeginWrite()))
 	v.want("behind both", 2, 3)
 }
 
@@ -114,10 +138,9 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	v.disk.SetSpace(0)
 	term, full := raft.Term(2), error(nil)
 	for ; full == nil; term++ {
-		save := v.requestVote(term)
+		v.requestVote(term)
 		was := len(v.voteTerms)
-		full = v.store.Save(save)
-		v.must(v.driver.Saved(save.LSN, full))
+		full = v.finish(v.driver.BeginWrite())
 		if left := len(v.voteTerms) > was; left != (full == nil) {
 			t.Fatalf("term %d: the vote left: %v; the write: %v", term, left, full)
 		}
@@ -136,8 +159,8 @@ func TestFullDiskHoldsBackVotes(t *testing.T) {
 	if fmt.Sprint(v.voteTerms) != left {
 		t.Fatalf("a vote of long ago leaves: %v, before %v", v.voteTerms, left)
 	}
-	last := v.requestVote(term)
-	v.must(v.driver.Saved(last.LSN, v.store.Save(last)))
+	v.requestVote(term)
+	v.must(v.finish(v.driver.BeginWrite()))
 	if v.voteTerms[len(v.voteTerms)-1] != term {
 		t.Fatalf("no vote in term %d: %v", term, v.voteTerms)
 	}
@@ -152,9 +175,8 @@ func TestFullDiskDropsDependentMessages(t *testing.T) {
 	term := raft.Term(1)
 	for full := error(nil); full == nil; {
 		term++
-		save := v.requestVote(term)
-		full = v.store.Save(save)
-		v.must(v.driver.Saved(save.LSN, full))
+		v.requestVote(term)
+		full = v.finish(v.driver.BeginWrite())
 	}
 	heartbeat := func() {
 		v.must(v.driver.Step(wire.PeerMessage{From: 2, Raft: &raft.Message{Kind: raft.MsgHeartbeat, From: 2, To: 1, Term: term, Round: 1}}, nil))

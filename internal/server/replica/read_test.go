@@ -301,11 +301,9 @@ func TestDroppedReadIsRetriedOnNextTick(t *testing.T) {
 			}
 			o.lastQueryID++
 			o.r.Submit(o, wire.Request{ID: o.lastQueryID, Op: wire.OpQuery, Mode: mode, TimeoutMs: 5000})
-			for n := 0; ; n++ {
-				if out, err := o.r.Next(); err != nil || n == 100 {
-					t.Fatalf("%s, %v: the turn goes on after %d outputs: %v", name, mode, n, err)
-				} else if out == nil {
-					break
+			for n := 0; o.r.Next() != nil; n++ {
+				if n == 100 {
+					t.Fatalf("%s, %v: the turn goes on after %d outputs", name, mode, n)
 				}
 			}
 			c.confirmReads(o) // completes the reads in flight, which makes room for the retry

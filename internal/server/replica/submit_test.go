@@ -97,13 +97,7 @@ func (o *testReplica) send(to raft.ID, m wire.PeerMessage) bool {
 // appends the work items for the applier to o.works.
 func (o *testReplica) processOutput() {
 	o.t.Helper()
-	for out, err := o.r.Next(); out != nil; out, err = o.r.Next() {
-		if err == nil && !out.Save.Empty() {
-			err = o.r.Saved(out.Save.LSN, o.store.Save(out.Save))
-		}
-		if err != nil {
-			o.t.Fatal(err)
-		}
+	for out := nextWritten(o.t, o.r); out != nil; out = nextWritten(o.t, o.r) {
 		o.works = append(o.works, out.Work...)
 	}
 }

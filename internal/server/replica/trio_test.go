@@ -261,16 +261,10 @@ func (m *member) run() (moved bool) {
 	if m.down {
 		return false
 	}
-	for out, err := m.r.Next(); out != nil; out, err = m.r.Next() {
+	for out := nextWritten(m.c.t, m.r); out != nil; out = nextWritten(m.c.t, m.r) {
 		moved = true
-		if err == nil && !out.Save.Empty() {
-			err = m.r.Saved(out.Save.LSN, m.store.Save(out.Save))
-		}
-		if err == nil && !m.c.forgedMessages {
-			err = out.Unstored
-		}
-		if err != nil {
-			m.c.t.Fatal(err)
+		if out.Unstored != nil && !m.c.forgedMessages {
+			m.c.t.Fatal(out.Unstored)
 		}
 		if m.alarms += len(out.Alarms); m.alarms > 0 && !m.c.forgedMessages {
 			m.c.t.Fatal(out.Alarms)

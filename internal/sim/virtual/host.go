@@ -16,7 +16,7 @@ type Task uint8
 const (
 	Tick  Task = iota + 1 // the interval until the next tick
 	Turn                  // the delay between waking the event loop and running it
-	Save                  // writing and syncing Process.Saves[0]
+	Save                  // executing Process.Write
 	Apply                 // the delay until the applier runs
 	Read                  // executing queries
 	Dump                  // writing a snapshot
@@ -59,7 +59,4 @@ type Config struct {
 	Machine    luafsm.Options
 	Print      func(object, text string) // receives what queries print; Machine.Print does so for log entries
 	Replica    replica.Config
-	// Overlap lets the loop continue while the disk is writing, since Raft allows several
-	// Saves to be in flight (§10.2.1).
-	Overlap bool
 }

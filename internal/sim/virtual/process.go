@@ -32,21 +32,20 @@ var ErrAlarm = errors.New("alarm")
 type Process struct {
 	*replica.Driver
 	Applier  *replica.Applier
-	Saves    []raft.Save   // writes in flight, oldest first
-	PausedTo time.Duration // the process is paused until this time
+	Saves    []raft.Save    // saves that are not yet written, oldest first
+	Write    *replica.Write // the write in progress, or nil
+	PausedTo time.Duration  // the process is paused until this time
 
 	time    *Time
 	host    Host
 	dir     *persist.Dir
 	store   *replica.Store
 	querier *luafsm.Querier
-	overlap bool
 	ended   bool
 
 	inputs   []func() // inputs for the loop's next turn
-	ticked   bool     // a tick is pending; missed ticks coalesce, as with a time.Ticker
+	ticksDue int      // they wait for the write in progress, and then count as one
 	woken    bool     // a turn of the loop is scheduled
-	writing  bool     // the disk is writing Saves[0]
 	works    []replica.Work
 	applying bool
 }
@@ -58,7 +57,7 @@ func Start(t *Time, host Host, c Config) (*Process, *persist.Recovered, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p := &Process{time: t, host: host, dir: dir, store: replica.NewStore(dir, c.Durability, c.Machine), querier: luafsm.NewQuerier(), overlap: c.Overlap}
+	p := &Process{time: t, host: host, dir: dir, store: replica.NewStore(dir, c.Durability, c.Machine), querier: luafsm.NewQuerier()}
 	p.querier.Print = c.Print
 	if dir.Identity().NodeID == 0 {
 		if err := dir.SetIdentity(persist.Identity{NodeID: c.Identity.NodeID, Name: c.Identity.Name}); err != nil {
@@ -149,7 +148,7 @@ func (p *Process) Lose(id raft.ID) { p.Input(func() { p.LostPeer(id) }) }
 
 func (p *Process) tickLater() {
 	p.After(p.host.Takes(Tick), func() {
-		p.ticked = true
+		p.ticksDue++
 		p.wake()
 		p.tickLater()
 	})
@@ -158,33 +157,36 @@ func (p *Process) tickLater() {
 // Idle reports whether the process has no input, write or work pending.
 func (p *Process) Idle() bool { return len(p.inputs)+len(p.Saves)+len(p.works) == 0 }
 
-// busy reports whether the loop is waiting for the disk.
-func (p *Process) busy() bool { return len(p.Saves) > 0 && !p.overlap }
+// busy reports whether the loop is waiting for a stalled disk.
+func (p *Process) busy() bool { return p.Writing() && p.ticksDue >= replica.StallTicks }
 
 // wake schedules a turn of the loop, unless it is waiting for the disk.
 func (p *Process) wake() {
 	if !p.woken && !p.busy() {
 		p.woken = true
-		p.After(p.host.Takes(Turn), p.loop)
+		p.After(p.host.Takes(Turn), func() {
+			p.woken = false
+			p.loop()
+		})
 	}
 }
 
 // loop runs one turn of the node's event loop: it feeds inputs to the replica and executes
 // its outputs.
 func (p *Process) loop() {
-	p.woken = false
 	if p.busy() {
-		return // the loop is woken again when the write completes
+		return // the loop runs again when the write completes
 	}
 	p.SetClocks(p.host.Clocks())
-	inputs, ticked := p.inputs, p.ticked
-	p.inputs, p.ticked = nil, false
+	inputs := p.inputs
+	p.inputs = nil
 	for _, do := range inputs {
 		if do(); p.ended {
 			return
 		}
 	}
-	if ticked {
+	if p.ticksDue > 0 && !p.Writing() {
+		p.ticksDue = 0
 		if err := p.Tick(); err != nil {
 			p.host.Fails(err)
 			return
@@ -195,20 +197,16 @@ func (p *Process) loop() {
 }
 
 // carryOut executes the replica's outputs, like the method of the same name in
-// internal/server/node. Instead of blocking on the disk, it returns and is called again
-// when the write completes.
+// internal/server/node.
 func (p *Process) carryOut() {
-	for turns := 0; !p.ended && !p.busy(); turns++ {
+	for turns := 0; !p.ended; turns++ {
 		if turns > turnsMax {
 			panic("virtual: the replica never stops producing output")
 		}
-		out, err := p.Next()
-		if err != nil {
-			p.host.Fails(err)
-			return
-		}
+		out := p.Next()
 		if out == nil {
-			break
+			p.write()
+			return
 		}
 		if p.host.Output(out); p.ended {
 			return
@@ -221,34 +219,30 @@ func (p *Process) carryOut() {
 		p.applyLater()
 		if !out.Save.Empty() {
 			p.Saves = append(p.Saves, out.Save)
-			p.write()
 		}
-	}
-	if len(p.inputs) > 0 || p.ticked {
-		p.wake()
 	}
 }
 
 func (p *Process) write() {
-	if !p.writing && len(p.Saves) > 0 {
-		p.writing = true
+	if w := p.BeginWrite(); w != nil {
+		p.Write = w
 		p.After(p.host.Takes(Save), p.written)
 	}
 }
 
 func (p *Process) written() {
-	s := p.Saves[0]
-	p.Saves, p.writing = p.Saves[1:], false
-	err := p.store.Save(s)
-	p.host.Wrote(&s, err)
-	if err := p.Saved(s.LSN, err); err != nil {
+	w := p.Write
+	p.Write = nil
+	p.Saves = p.Saves[len(w.Saves):]
+	w.Do()
+	for i := range w.Saves {
+		p.host.Wrote(&w.Saves[i], w.Err)
+	}
+	if err := p.EndWrite(w); err != nil {
 		p.host.Fails(err)
 		return
 	}
-	p.carryOut()
-	if !p.ended {
-		p.write()
-	}
+	p.loop()
 }
 
 // send implements replica.Send. It reads snapshot chunks outside the loop.

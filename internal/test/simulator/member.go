@@ -68,7 +68,7 @@ type running struct {
 	votedIn  raft.Term // the last term in which the member began to save a vote
 	transfer transfer
 
-	mono      uint64    // last monotonic clock reading; batches may still be timestamped with it after a save
+	mono      uint64    // last monotonic clock reading
 	stamped   stamp     // the last batch timestamp that the member issued as leader
 	settledIn raft.Term // the last term in which the member led, with a log clock that could no longer jump
 
@@ -127,7 +127,6 @@ func (m *member) boot() error {
 		Options:    persist.Options{FS: m.disk, Sync: true, SegmentBytes: w.profile.Segment},
 		Identity:   persist.Identity{NodeID: m.id, Name: m.name, Cluster: clusterID},
 		Durability: w.profile.durability(),
-		Overlap:    w.profile.Overlap,
 		Replica: replica.Config{
 			Self: raft.Member{ID: m.id, Role: m.role, Name: m.host, Addr: m.host},
 			Raft: w.profile.Raft, Seed: w.rng.Uint64(),
@@ -232,9 +231,11 @@ func (m *member) Fails(err error) {
 // if the write saves a vote, because such writes are rare.
 func (m *member) maybeCrashWithin(wait time.Duration) {
 	p := m.w.profile.SaveCrash
-	if hs := m.Saves[0].HardState; hs != nil && hs.Vote != 0 && hs.Term != m.votedIn {
-		m.votedIn = hs.Term
-		p = m.w.profile.VoteCrash
+	for _, save := range m.Write.Saves {
+		if hs := save.HardState; hs != nil && hs.Vote != 0 && hs.Term != m.votedIn {
+			m.votedIn = hs.Term
+			p = m.w.profile.VoteCrash
+		}
 	}
 	if m.w.chance(p/float64(m.w.calm)) && m.mayLosePower() {
 		m.After(m.w.between(0, wait), func() {
