@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
 // completeMax bounds the number of completions that the Tab key offers.
@@ -28,7 +29,18 @@ func (c *Console) candidates(before string) (word string, out []string) {
 	if trimmed := strings.TrimLeft(before, " "); len(c.pending) == 0 && strings.HasPrefix(trimmed, ".") {
 		return c.dotCandidates(trimmed)
 	}
-	return shell.Completer{Session: c.Session, Cluster: c.node}.Candidates(before)
+	return shell.Completer{Session: c.Session, Cluster: c.node}.Candidates(c.openText() + before)
+}
+
+// openText returns the string or long comment that the pending lines leave open, or "".
+func (c *Console) openText() (text string) {
+	for _, token := range luatoken.All(strings.Join(c.pending, "\n") + "\n") {
+		text = ""
+		if token.Open {
+			text = token.Text
+		}
+	}
+	return text
 }
 
 func (c *Console) dotCandidates(text string) (word string, out []string) {
@@ -56,7 +68,7 @@ func (c *Console) dotCandidates(text string) (word string, out []string) {
 	case "FILE":
 		files, _ := filepath.Glob(arg + "*")
 		return arg, files
-	case "CALL", "EXPR", "[PERIOD] EXPR":
+	case "CALL", "EXPR", "EXPR [FIELD...]", "[PERIOD] EXPR":
 		return c.candidates("return " + arg)
 	}
 	return arg, nil

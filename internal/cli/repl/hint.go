@@ -20,14 +20,15 @@ func (t *terminal) Paint(line []rune, pos int) []rune {
 		line = line[:len(line)-1]
 	}
 	out := t.cells.shown(line)
-	if t.colours && !strings.HasPrefix(strings.TrimSpace(out), ".") {
-		out = shell.Highlight(out, func(name string) bool { _, ok := t.console.Session.Object(name); return ok })
+	open, _ := t.open.Load().(string)
+	if t.colours && (open != "" || !strings.HasPrefix(strings.TrimSpace(out), ".")) {
+		out = shell.HighlightAfter(open, out, func(name string) bool { _, ok := t.console.Session.Object(name); return ok })
 	}
 	out = strings.ReplaceAll(out, "\n", "\r\n")
 	if end { // a submitted line keeps its colours but has no hint
 		return []rune(out + "\n")
 	}
-	hint := hintFor(t.console.Session.Description(), t.console.dots, t.cells.text(line[:pos]))
+	hint := hintFor(t.console.Session.Description(), t.console.dots, open+t.cells.text(line[:pos]))
 	width := screenWidth()
 	column := tty.Width(t.promptText()) + len(line)
 	// Omit the hint if the line ends in the last column, because terminals disagree on
@@ -51,7 +52,7 @@ func hintFor(d *command.Description, dots []DotCommand, before string) string {
 		if !ok {
 			return ""
 		}
-		if strings.HasSuffix(c.Args, "CALL") || strings.HasSuffix(c.Args, "EXPR") {
+		if strings.HasSuffix(c.Args, "CALL") || strings.Contains(c.Args, "EXPR") {
 			if hint := hintFor(d, nil, arg); hint != "" {
 				return hint
 			}

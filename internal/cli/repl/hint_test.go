@@ -3,7 +3,9 @@ package repl
 import (
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 func TestHint(t *testing.T) {
@@ -26,6 +28,19 @@ func TestHint(t *testing.T) {
 	} {
 		if got := hintFor(&d, dotCommands, in); got != want {
 			t.Errorf("%q: got %q, want %q", in, got, want)
+		}
+	}
+}
+
+func TestColoursContinueOnTheNextLine(t *testing.T) {
+	for earlier, want := range map[string]string{
+		"x = [=[ ]]": tty.Paint(shell.ColourString, "a ]=]") + " b",
+		"f( --[=[":   tty.Paint(shell.ColourComment, "a ]=]") + " b",
+		"f( -- [=[":  "a ]=] b",
+	} {
+		c := Console{pending: []string{earlier}}
+		if got := shell.HighlightAfter(c.openText(), "a ]=] b", nil); got != want {
+			t.Errorf("after %q: got %q, want %q", earlier, got, want)
 		}
 	}
 }

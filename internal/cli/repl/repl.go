@@ -86,6 +86,7 @@ type terminal struct {
 	question atomic.Pointer[string] // replaces the prompt while the REPL asks for confirmation
 	indent   atomic.Int32           // the automatic indentation of the current line, in spaces
 	editing  atomic.Bool            // the line was ended by editKey
+	open     atomic.Value           // the console's openText, for Paint
 
 	display  *os.File // shows the prompt: standard output, unless only standard error is a terminal
 	screen   screen
@@ -290,6 +291,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			t.forget()
 		}
 		t.rl.SetPrompt(t.promptText())
+		t.open.Store(t.console.openText())
 		line, err := t.readInput(indentation(t.console.pending))
 		interrupted(interrupts) // an interrupt from before Enter must not cancel this input
 		switch ended := t.ended.Load(); {

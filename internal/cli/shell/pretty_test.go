@@ -108,6 +108,8 @@ func TestHighlight(t *testing.T) {
 	for in, want := range map[string]string{
 		`counter:inc(5)`:        `<34>counter<0>:inc(<36>5<0>)`,
 		`local x = "a\"b" -- c`: `<35>local<0> x = <32>"a\"b"<0> <90>-- c<0>`,
+		`--[[ if ]] if`:         `<90>--[[ if ]]<0> <35>if<0>`,
+		`[=[ ]] -- ]=] .. 1`:    `<32>[=[ ]] -- ]=]<0> .. <36>1<0>`,
 		`x = 'open`:             `x = <32>'open<0>`,
 		`return nil, 1e-5, [[`:  `<35>return<0> <36>nil<0>, <36>1e-5<0>, <32>[[<0>`,
 		`größe = 0x1F..x2`:      `größe = <36>0x1F..x2<0>`,
