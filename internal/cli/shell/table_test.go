@@ -29,6 +29,32 @@ func TestTableFitsTheTerminal(t *testing.T) {
 	}
 }
 
+func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
+	s, _, input := inventorySession(t, false, &Pretty{Width: func() int { return 24 }})
+	input(`r = {{a = 1, b = 2, ["c d"] = 3, 4}}`)
+	const key = "parcel-00000000000000000001"
+	for _, c := range []struct{ src, want string }{
+		{`{parcel0000000001 = {a = "waits", b = "x"}}`, "KEY               a\nparcel0000000001  waits\n(1 row, 2 of 3 columns; .page shows more)"},
+		{`{["` + key + `"] = {a = 1}} a`, "KEY                          a\n" + key + "  1\n(1 row)"},
+		{`r b a`, "KEY  b  a\n  1  2  1\n(1 row)"},
+		{`nil or r b, absent -- why`, "KEY  b  absent\n  1  2\n(1 row)"},
+		{`r KEY "c d" 1`, "KEY  c d  1\n  1    3  4\n(1 row)"},
+	} {
+		err := s.Table(t.Context(), "input", 1, c.src)
+		if got := input(""); err != nil || got != c.want {
+			t.Errorf("%s: got the error %v and\n%s\nwant\n%s", c.src, err, got, c.want)
+		}
+	}
+	if all, err := s.Results(t.Context()); err != nil || !strings.HasPrefix(all, "KEY  c d  1\n") {
+		t.Errorf(".all: got %q and the error %v, want the chosen columns", all, err)
+	}
+	s.JSON.Store(true)
+	err := s.Table(t.Context(), "input", 1, "r b")
+	if got := input(""); err != nil || got != `[{"b":2}]` {
+		t.Errorf("JSON: got %s and the error %v, want only the field b", got, err)
+	}
+}
+
 func TestTableReadsWhatItShows(t *testing.T) {
 	s, cluster, input := inventorySession(t, false, &Pretty{Width: func() int { return 60 }})
 	cluster.responseBytes.Store(0)
