@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -18,13 +19,13 @@ func expectQuiet(t *testing.T, where string, own []command.Script) {
 	t.Helper()
 	all := scripts.WithCron(own)
 	for _, s := range scripts.All() {
-		w, _ := WordsOf(s.Source)
+		w, _ := lint.WordsOf(s.Source)
 		isUsed := func(user command.Script) bool {
-			words, _ := WordsOf(user.Source)
+			words, _ := lint.WordsOf(user.Source)
 			return countIn(words.Names, w.Objects)+countIn(words.Prototypes, w.Objects) > 0
 		}
 		isDefined := func(user command.Script) bool {
-			words, _ := WordsOf(user.Source)
+			words, _ := lint.WordsOf(user.Source)
 			return user.Name == s.Name || countIn(words.Objects, w.Objects) > 0
 		}
 		if slices.ContainsFunc(own, isUsed) && !slices.ContainsFunc(own, isDefined) {
@@ -80,11 +81,11 @@ func TestManualIsQuiet(t *testing.T) {
 		var own []command.Script
 		for _, m := range snippet.FindAllStringSubmatch(string(text), -1) {
 			s := command.Script{Name: filepath.Base(m[2]), Source: m[1]}
-			if onPurpose := s.Name == "wrong.lua" || s.Name == "bad.lua"; onPurpose || namedAsSpec(s.Name) || !DefinesObjects(s.Source) && !OnlyModule(s) {
+			if onPurpose := s.Name == "wrong.lua" || s.Name == "bad.lua"; onPurpose || lint.NamedAsSpec(s.Name) || !lint.DefinesObjects(s.Source) && !OnlyModule(s) {
 				continue
 			}
 			own = append(slices.DeleteFunc(own, func(earlier command.Script) bool { return earlier.Name == s.Name }), s)
-			if DefinesObjects(s.Source) {
+			if lint.DefinesObjects(s.Source) {
 				expectQuiet(t, filepath.Base(page), own)
 				checked++
 			}

@@ -18,26 +18,23 @@ type ArgumentError struct{ Text string }
 
 func (e *ArgumentError) Error() string { return e.Text }
 
-// ReadScripts reads script files and names each script after its file. If a file does not
-// exist, a name such as queue refers to the built-in queue.lua. Required modules are
-// appended.
-func ReadScripts(files []string) ([]command.Script, error) { return readScripts(files, nil) }
+// ReadScripts reads script files and names each script after its file. A name such as queue
+// refers to the built-in queue.lua, if IsBuiltIn says so. Required modules are appended.
+func ReadScripts(files []string) ([]command.Script, error) {
+	c, err := collect(files, nil)
+	if err != nil {
+		return nil, err
+	}
+	return c.scripts, nil
+}
 
-// readScripts is like ReadScripts, but also matches modules against deployed names.
-func readScripts(files, deployed []string) ([]command.Script, error) {
+// collect is like ReadScripts, but also matches modules against deployed names.
+func collect(files, deployed []string) (*collection, error) {
 	out := make([]command.Script, 0, len(files))
 	for _, f := range files {
-		source, err := os.ReadFile(f)
-		read := command.Script{Name: filepath.Base(f), Source: string(source)}
-		if errors.Is(err, os.ErrNotExist) {
-			s, ok := scripts.Get(f + ".lua")
-			if !ok {
-				return nil, &ArgumentError{err.Error() + suggestScript(f)}
-			}
-			read, err = s, nil
-		}
+		read, err := readScript(f)
 		if err != nil {
-			return nil, &ArgumentError{err.Error()}
+			return nil, err
 		}
 		out = append(out, read)
 	}
@@ -47,13 +44,31 @@ func readScripts(files, deployed []string) ([]command.Script, error) {
 			return nil, &ArgumentError{fmt.Sprintf("two scripts are named %s", read.Name)}
 		}
 	}
+	c := &collection{scripts: out}
 	for i, dir := range dirs {
-		var err error
-		if out, err = WithModules(out, out[i], dir); err != nil {
+		if filepath.Base(files[i]) == packageFile && !strings.HasSuffix("."+out[i].Name, "."+packageFile) {
+			c.packages = append(c.packages, out[i].Name)
+		}
+		if err := c.addModules(out[i], dir); err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	return c, c.addPackages()
+}
+
+func readScript(file string) (command.Script, error) {
+	if IsBuiltIn(".", file) {
+		s, _ := scripts.Get(file + ".lua")
+		return s, nil
+	}
+	source, err := os.ReadFile(file)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return command.Script{}, &ArgumentError{err.Error() + suggestScript(file)}
+	case err != nil:
+		return command.Script{}, &ArgumentError{err.Error()}
+	}
+	return command.Script{Name: filepath.Base(file), Source: string(source)}, nil
 }
 
 func ScriptNames(scripts []command.Script) []string {

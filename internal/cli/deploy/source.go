@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 // ScriptOf returns the script that defines the named object. If name is empty, it returns
@@ -46,7 +47,7 @@ func MethodScript(d *command.Description, name string) (command.Script, error) {
 		return ScriptOf(d, o.Prototype)
 	}
 	for _, sc := range d.Scripts { // a user who may not see the prototype still gets its script
-		if w, _ := WordsOf(sc.Source); w.Objects[o.Prototype] {
+		if w, _ := lint.WordsOf(sc.Source); w.Objects[o.Prototype] {
 			return sc, nil
 		}
 	}
@@ -78,7 +79,7 @@ func SourceOf(d *command.Description, name string) (string, error) {
 
 // lastLine returns the last line of the function definition that begins on line.
 func lastLine(sc command.Script, line int) int {
-	stmts, err := parse.Parse(strings.NewReader(PlainSource(sc.Source)), sc.Name)
+	stmts, err := parse.Parse(strings.NewReader(lint.PlainSource(sc.Source)), sc.Name)
 	if err != nil {
 		return line // the script was deployed by a release with different syntax rules
 	}

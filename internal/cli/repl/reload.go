@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 // reloadPeriod is how often script files are checked for changes. A change is deployed only
@@ -30,7 +31,7 @@ type reloader struct {
 	mu    sync.Mutex
 	paths []string // files and directories
 
-	deployed []command.Script // the files' contents at the last successful reload
+	deployed []command.Script // the files' contents at the last successful reload; written under mu
 	saved    map[string]int64 // their modification times then, by script name
 }
 
@@ -53,7 +54,7 @@ func (r *reloader) add(file string) {
 func (r *reloader) files() ([]string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return deploy.Expand(r.paths)
+	return deploy.Expand(r.paths, r.deployed...)
 }
 
 // fileOf returns the absolute path of the file that is watched for a script.
@@ -97,7 +98,8 @@ func (r *reloader) run(ctx context.Context) {
 			return nil
 		}
 		if err == nil {
-			err = r.reload(ctx, scripts, saved)
+			files, _ := r.files() // read has just listed them
+			err = deploy.WithFileNames(r.reload(ctx, scripts, saved), files)
 		}
 		if code := client.CodeOf(err); ctx.Err() != nil || code == client.CodeNoLeader || code == client.CodeTimeout {
 			return nil // the next poll retries the reload
@@ -134,14 +136,16 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 		}
 	}
 	if err == nil {
+		r.mu.Lock()
 		r.deployed, r.saved = scripts, saved
+		r.mu.Unlock()
 	}
 	return err
 }
 
 // lacksObjects reports whether the cluster lacks an object that s defines.
 func lacksObjects(d *command.Description, s command.Script) bool {
-	words, _ := deploy.WordsOf(s.Source) // a deployed script has no syntax error
+	words, _ := lint.WordsOf(s.Source) // a deployed script has no syntax error
 	maps.Copy(words.Objects, words.Instances)
 	for name := range words.Objects {
 		if _, ok := d.Object(name); !ok {

@@ -1,4 +1,4 @@
-package deploy
+package lint
 
 import (
 	"reflect"
@@ -6,10 +6,9 @@ import (
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
-	"github.com/yuin/gopher-lua/parse"
+	luaparse "github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 // Words holds the identifiers that a script mentions.
@@ -40,11 +39,16 @@ func newWords() Words {
 // WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
 func WordsOf(source string) (Words, error) {
 	w := newWords()
-	stmts, err := parse.Parse(strings.NewReader(PlainSource(source)), "script")
+	stmts, err := statements(source)
 	if err == nil {
 		w.visit(reflect.ValueOf(stmts))
 	}
 	return w, err
+}
+
+// statements parses any Lua file, without the limits of a deployed script.
+func statements(source string) ([]ast.Stmt, error) {
+	return luaparse.Parse(strings.NewReader(PlainSource(source)), "script")
 }
 
 // PlainSource strips a script's byte order mark and comments out its #! line.
@@ -153,17 +157,22 @@ func DefinesObjects(source string) bool {
 	if err != nil { // guess from the text; the deploy will report the syntax error
 		return methodDefinition.MatchString(source)
 	}
+	return w.defineObjects(source)
+}
+
+// defineObjects is DefinesObjects for a source whose words are known.
+func (w *Words) defineObjects(source string) bool {
 	if len(w.Objects) > 0 {
 		return true
 	}
 	// A script may compute the names, but so may client code that looks up objects.
-	return w.Calls["object"] && w.Methods && !lint.IsModule(command.Script{Source: source})
+	return w.Calls["object"] && w.Methods && !IsModule(command.Script{Source: source})
 }
 
-// OnlyInstances reports whether a script consists of calls such as object("hits", "counter"). Client
+// onlyInstances reports whether a script consists of calls such as object("hits", "counter"). Client
 // scripts create instances too, but those do something else as well.
-func OnlyInstances(source string) bool {
-	stmts, _ := parse.Parse(strings.NewReader(PlainSource(source)), "script")
+func onlyInstances(source string) bool {
+	stmts, _ := statements(source)
 	for _, s := range stmts {
 		var value ast.Expr
 		if call, ok := s.(*ast.FuncCallStmt); ok {
