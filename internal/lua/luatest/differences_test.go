@@ -197,6 +197,11 @@ var differences = []difference{
 		},
 	},
 	{
+		description: "A deployed module gets no `...`: write `require(\"tax.core\")`, not `require(... .. \".core\")`",
+		reason:      "a deploy finds modules by their literal names",
+		scope:       inMethods,
+	},
+	{
 		description: "Globals can't be assigned, and `check` reports unknown names",
 		reason:      "only `self` is replicated",
 		scope:       inMethods,
