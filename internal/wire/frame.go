@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/syncsh/syncsh/internal/codec"
 )
@@ -21,10 +22,11 @@ const (
 	// FrameHeadBytes is the size of the length prefix of a frame.
 	FrameHeadBytes = 4
 
-	// A Reader starts with small chunks, so that idle connections use little memory. Each
-	// new chunk is twice as large, so that busy connections rarely allocate.
+	// A Reader uses small chunks, so that idle connections use little memory. After a read of
+	// burstBytes it takes a large one, so that busy connections rarely allocate.
 	chunkBytesMin = 4 << 10
 	chunkBytesMax = 64 << 10
+	burstBytes    = chunkBytesMin / 8
 )
 
 var (
@@ -87,15 +89,17 @@ type Reader struct {
 	chunk    []byte // chunk[start:end] has been read but not yet returned
 	start    int
 	end      int
-	next     int   // size of the next chunk
-	err      error // read error, deferred until the buffered bytes are consumed
+	large    bool                 // chunk is, or is a part of, a large one
+	busy     bool                 // the last read returned at least burstBytes
+	head     [FrameHeadBytes]byte // see awaitFrame
+	err      error                // read error, deferred until the buffered bytes are consumed
 	hold     func(n, whole int) error
 	held     int // buffer size last reported to the SetHold callback
 }
 
 // NewReader returns a Reader of frames whose bodies have at most maxFrame bytes.
 func NewReader(r io.Reader, maxFrame int) *Reader {
-	return &Reader{r: r, maxFrame: maxFrame, next: chunkBytesMin}
+	return &Reader{r: r, maxFrame: maxFrame}
 }
 
 // SetMax changes the frame size limit. Connections use a low limit during the handshake.
@@ -190,6 +194,36 @@ func (r *Reader) fill(need int) error {
 	if err := r.room(need); err != nil {
 		return err
 	}
+	if r.large && r.start == r.end {
+		return r.awaitFrame()
+	}
+	before := r.end
+	err := r.read()
+	r.busy = r.end-before >= burstBytes
+	return err
+}
+
+// unusedChunks holds the unused ends of large chunks, as *[]byte.
+var unusedChunks sync.Pool
+
+// awaitFrame reads the first bytes of a frame. That may take forever, so meanwhile other Readers
+// may use the rest of the large chunk, or the garbage collector may free it.
+func (r *Reader) awaitFrame() error {
+	unused := r.chunk[r.end:]
+	unusedChunks.Put(&unused)
+	r.chunk, r.start, r.end = r.head[:], 0, 0
+	r.large = false
+	err := r.read()
+	if chunk, ok := unusedChunks.Get().(*[]byte); ok {
+		copy(*chunk, r.head[:r.end])
+		r.chunk = *chunk
+		r.large = true
+	}
+	return err
+}
+
+// read reads into the free part of the chunk.
+func (r *Reader) read() error {
 	n, err := r.r.Read(r.chunk[r.end:])
 	if n < 0 || n > len(r.chunk)-r.end {
 		return fmt.Errorf("wire: Read returned %d for a buffer of %d bytes", n, len(r.chunk)-r.end)
@@ -209,12 +243,14 @@ func (r *Reader) fill(need int) error {
 func (r *Reader) room(need int) error {
 	have := r.end - r.start
 	free := len(r.chunk) - r.end
-	fits := need-have <= free && (have > 0 || free >= len(r.chunk)/8)
+	size := chunkBytesMin
+	if r.busy {
+		size = chunkBytesMax
+	}
+	fits := need-have <= free && (have > 0 || free >= size/8)
 	if free > 0 && (fits || r.start == 0) {
 		return nil
 	}
-	size := r.next
-	r.next = min(2*r.next, chunkBytesMax)
 	if need > size {
 		// Grow to at most twice the bytes received, so that a bogus length prefix cannot
 		// force a large allocation.
@@ -226,5 +262,6 @@ func (r *Reader) room(need int) error {
 	chunk := make([]byte, size)
 	copy(chunk, r.chunk[r.start:r.end])
 	r.chunk, r.start, r.end = chunk, 0, have
+	r.large = size > chunkBytesMin
 	return nil
 }

@@ -102,7 +102,7 @@ func (c *Collector) End(call *Call, result []byte, now time.Duration) {
 
 // Disconnect records the end of a connection, which interrupts its open calls.
 func (c *Collector) Disconnect(open InFlight) {
-	if slices.ContainsFunc(open, func(call Call) bool { return call.used() }) {
+	if open != (InFlight{}) {
 		c.interrupted.Add(1)
 	}
 }

@@ -162,9 +162,6 @@ func TestOpenCalls(t *testing.T) {
 	for id := range uint64(n) {
 		c.Begin(open, c.Arrive(nil, callRequest(id, "o", "m"), 0))
 	}
-	if len(*open) > timedMax {
-		t.Fatalf("%d calls are timed at once", len(*open))
-	}
 	for i := range uint64(n) {
 		id := i * 577 % n // visits every id once, out of order, because 577 and n are coprime
 		if call, ok := open.Take(id); ok {

@@ -1,6 +1,7 @@
 package callstats
 
 import (
+	"sync"
 	"time"
 )
 
@@ -17,29 +18,54 @@ type Call struct {
 	acting string
 }
 
-// InFlight holds a connection's open calls, indexed by request id modulo timedMax.
-// Clients reuse ids, which keeps the slice short.
-type InFlight []Call
+// InFlight holds a connection's open calls, indexed by request id modulo timedMax. It has only
+// the pages that are in use, so an idle connection keeps none.
+type InFlight [timedMax / pageCalls]*page
+
+const pageCalls = 32
+
+type page struct {
+	calls [pageCalls]Call
+	used  int
+}
+
+var emptyPages = sync.Pool{New: func() any { return new(page) }}
+
+// slotOf returns where a call is stored.
+func slotOf(id uint64) (pageIndex, callIndex uint64) {
+	return id % timedMax / pageCalls, id % pageCalls
+}
 
 // put adds a call if its slot is free, and reports whether it did.
 func (o *InFlight) put(call Call) bool {
-	i := int(call.id % timedMax)
-	for len(*o) <= i {
-		*o = append(*o, Call{})
+	at, i := slotOf(call.id)
+	if o[at] == nil {
+		o[at] = emptyPages.Get().(*page)
 	}
-	if (*o)[i].used() {
+	p := o[at]
+	if p.calls[i].used() {
 		return false
 	}
-	(*o)[i] = call
+	p.calls[i] = call
+	p.used++
 	return true
 }
 
 // Take removes and returns the call with the given id, if there is one.
-func (o InFlight) Take(id uint64) (call Call, ok bool) {
-	if i := int(id % timedMax); i < len(o) && o[i].id == id {
-		call, o[i] = o[i], call
+func (o *InFlight) Take(id uint64) (call Call, ok bool) {
+	at, i := slotOf(id)
+	p := o[at]
+	if p == nil || p.calls[i].id != id || !p.calls[i].used() {
+		return Call{}, false
 	}
-	return call, call.used()
+	call = p.calls[i]
+	p.calls[i] = Call{}
+	p.used--
+	if p.used == 0 {
+		o[at] = nil
+		emptyPages.Put(p)
+	}
+	return call, true
 }
 
 func (c *Call) used() bool { return c.count != nil || c.names != "" }

@@ -250,6 +250,7 @@ func TestMemory(t *testing.T) {
 		})
 	}
 	phase("live", func() { s.overloadLiveQueries(overloadFactor * s.limits["watches"]) })
+	phase("idle", func() { s.fillWithIdleClients() })
 	phase("fragmentation", func() {
 		restarted := s.follower()
 		restart := func(args []string) {
@@ -361,6 +362,34 @@ func (s *memoryStress) overloadLiveQueries(bytes int64) {
 	s.samplePeaks()
 	if refused.Load() == 0 {
 		s.t.Error("no live query was refused for lack of memory")
+	}
+}
+
+// fillWithIdleClients takes most of the leader's connections. Each sends one burst of queries, reads
+// the responses, and then stays open.
+func (s *memoryStress) fillWithIdleClients() {
+	const queries = 1000
+	var burst []byte
+	query := command.AppendQuery(nil, "hog", "size", codec.AppendString(codec.AppendArrayLen(nil, 1), strings.Repeat("i", 50)))
+	for id := range uint64(queries) {
+		frame, mark := wire.BeginFrame(burst)
+		burst = wire.EndFrame(wire.AppendRequest(frame, wire.Request{ID: id, Op: wire.OpQuery, Payload: query}), mark)
+	}
+	addr := s.leader().addr
+	clients := s.limits["connections"] / (32 << 10) * 5 / 6
+	var served atomic.Int64
+	s.runConcurrently(4, clients, func(int64) {
+		c := s.dialNative(addr)
+		c.Write(burst)
+		for range queries {
+			if _, err := c.frames.Next(); err != nil {
+				return
+			}
+		}
+		served.Add(1)
+	})
+	if served.Load() != clients {
+		s.t.Errorf("%d of %d clients got their responses", served.Load(), clients)
 	}
 }
 
