@@ -20,7 +20,7 @@ func (m *Machine) likelyKeys(keys *[state.PrefetchMax][]byte) (n int) {
 		if err != nil {
 			break
 		}
-		_, cmd = command.DecodeBy(cmd)
+		cmd = command.WithoutBy(cmd)
 		d := codec.NewDecoder(cmd)
 		if h, err := command.DecodeHead(&d); err != nil || h.Kind != command.Call {
 			continue

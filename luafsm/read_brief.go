@@ -29,7 +29,7 @@ func (m *Machine) Brief(e raft.Entry) bool {
 		if err != nil {
 			return false
 		}
-		_, cmd = command.DecodeBy(cmd)
+		cmd = command.WithoutBy(cmd)
 		d := codec.NewDecoder(cmd)
 		switch h, _ := command.DecodeHead(&d); h.Kind {
 		case command.Call, command.Tick, command.Open:

@@ -99,7 +99,7 @@ func (r *Replica) costOf(cmd []byte) (client uint64, c *cost) {
 // classify returns a command's client and the bytes that name its object and method. For
 // commands other than calls, both names are the command's kind.
 func classify(cmd []byte) (client uint64, target, method []byte) {
-	_, cmd = command.DecodeBy(cmd)
+	cmd = command.WithoutBy(cmd)
 	kind := cmd[min(len(cmd), 1):min(len(cmd), 2)]
 	d := codec.NewDecoder(cmd)
 	h, err := command.DecodeHead(&d)
