@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -59,7 +60,7 @@ func TestLibrary(t *testing.T) {
 	}
 	files := load(t, library)
 	for _, s := range scripts.All() {
-		name := strings.TrimSuffix(s.Name, ".lua") + endings[0]
+		name := strings.TrimSuffix(s.Name, ".lua") + lint.SpecEndings[0]
 		if !slices.ContainsFunc(files, func(f *File) bool { return filepath.Base(f.Path) == name }) {
 			t.Errorf("%s has no spec", s.Name)
 		}
@@ -99,7 +100,7 @@ const grants = "lock.owner, lock.token, lock.expires"
 
 func TestSpecsFindBugs(t *testing.T) {
 	for _, b := range effort.Sample(deliberateBugs, 8, 1) {
-		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+endings[0]))
+		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+lint.SpecEndings[0]))
 		insertBug(t, files[0], b.script, b.correctCode, b.buggyCode)
 		if r, _ := defaultConfig(1).run(t, files); r.Passed {
 			t.Errorf("%s: the spec does not find it", b.name)
