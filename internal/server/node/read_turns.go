@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/socket"
 )
 
 // Clients take turns at the readers, so one that sends thousands of expensive queries delays only
@@ -12,7 +13,7 @@ import (
 
 const (
 	// readsTurnMax and readsTurn bound one client's turn.
-	readsTurnMax = 64
+	readsTurnMax = 256
 	readsTurn    = 5 * time.Millisecond
 	// readsTurnBytes bounds the results of a turn for users, and the output that may be unsent when
 	// the next one begins.
@@ -202,6 +203,15 @@ func (r *readers) needsRoom(c *clientReads) bool {
 		}
 	}
 	return r.queued > readsQueuedMax/2 || r.bytes.Load() > int64(r.node.budget.Queue()/2)
+}
+
+// noteActing keeps the output of a connection that acts for users out of the kernel's buffer, where
+// hasBacklog would miss it.
+func (c *clientConn) noteActing() {
+	if !c.hasActed {
+		c.hasActed = true
+		socket.LimitUnsent(c.socket, readsTurnBytes)
+	}
 }
 
 // hasBacklog reports whether more than one turn's results are waiting to be sent.
