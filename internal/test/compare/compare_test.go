@@ -176,7 +176,7 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 	page, readme := filepath.Join(dir, "page.md"), filepath.Join(dir, "readme.md")
 	r := &report{options: options{accounts: 100, page: page, readme: readme}, samples: map[cell][]sample{}}
 	r.skip(missing("etcd", "build it"))
-	for s, ops := range map[system]int64{syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
+	for s, ops := range map[system]int64{syncshDeployed: 500, syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
 		for _, at := range rows {
 			r.samples[cell{system: s, row: at}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025, CPU: 1.23456}}
 		}
@@ -195,12 +195,13 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 	for file, lines := range map[string][]string{
 		page: {
 			"- etcd skipped",
+			"| read | 1,024 | 3 | 500 (0.25) |  |  |",
 			"| read | 1,024 | 1,000 (0.25) | 123,000 (0.25) | 2,000 (0.25) |",
 			"| read | 1,024 | 62 | **0.50** |",
 			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 20 | 2.0 |",
 			"| beside a mirror | 0.0081 | 5.0 |",
 		},
-		readme: {"| half transfers, half reads of a balance | 1,000 | 123,000 | 2,000 |"},
+		readme: {"| only reads, 1,024 in flight | 500 | 123,000 | 2,000 |"},
 	} {
 		data, _ := os.ReadFile(file)
 		text := string(data)
@@ -275,8 +276,7 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 		"3.0 to 9.0 times",
 		"1.5 times the rate of Tarantool 2.6.0",
 		"0.50 times its CPU time and 2.5 times its memory",
-		"| nothing else running | 5.0 (5.0) | 1.0 (1.0) |",
-		"| at worst | 9.0 (9.0), during a backup | 20 (20), during a snapshot |",
+		"slowest write takes 9.0 ms, and that of Redis 20 ms",
 	} {
 		if !strings.Contains(r.headlines(), want) {
 			t.Errorf("no %q in\n%s", want, r.headlines())

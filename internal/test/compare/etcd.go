@@ -4,8 +4,13 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,55 +19,113 @@ import (
 )
 
 func (t *testbed) etcdCluster() (*cluster, error) {
+	c, _, err := t.startEtcd(t.plainSite(), etcd3)
+	return c, err
+}
+
+// startEtcd starts three members with the accounts, and a driver at their leader.
+func (t *testbed) startEtcd(at site, s system) (*cluster, etcd.Config, error) {
 	version := t.version(t.etcd, "--version")
 	if version == "" {
-		return nil, missing("etcd", "make compare builds it")
+		return nil, etcd.Config{}, missing("etcd", "make compare builds it")
 	}
-	addrs, err := t.freeAddrs(6)
+	config, err := t.startEtcdMembers(at)
 	if err != nil {
-		return nil, err
+		return nil, config, err
 	}
-	clients, peers := addrs[:3], addrs[3:]
+	leader, err := t.etcdLeader(config)
+	if err != nil {
+		return nil, config, err
+	}
+	b, err := dialEtcd(config, leader)
+	if err != nil {
+		return nil, config, err
+	}
+	c := &cluster{name: string(s), version: "etcd " + version, addr: leader, ledger: b, drivers: []driver{goDriver(s, "", b)}}
+	return c, config, c.openAccounts(t.ctx, t.accounts)
+}
+
+// startEtcdMembers starts the processes, and returns the configuration of a client for all of them.
+func (t *testbed) startEtcdMembers(at site) (etcd.Config, error) {
+	addrs, err := t.freeAddrs(9)
+	if err != nil {
+		return etcd.Config{}, err
+	}
+	clients, peers, webs := addrs[:3], addrs[3:6], addrs[6:]
+	config := etcd.Config{Endpoints: clients, Logger: zap.NewNop()}
+	args := []string{"--log-level", "error", "--max-txn-ops", strconv.Itoa(batchSize),
+		"--election-timeout", "5000"} // the load can starve heartbeats on a small host
+	scheme := "http"
+	if at.secured {
+		cert, key, err := t.makeCertificate()
+		if err != nil {
+			return config, err
+		}
+		config.TLS, err = trusting(cert)
+		if err != nil {
+			return config, err
+		}
+		scheme = "https"
+		args = append(args, "--cert-file", cert, "--key-file", key, "--peer-auto-tls")
+	}
 	var members []string
 	for i, peer := range peers {
-		members = append(members, fmt.Sprintf("etcd-%d=http://%s", i+1, peer))
+		members = append(members, fmt.Sprintf("etcd-%s-%d=%[1]s://%[3]s", scheme, i+1, peer))
 	}
 	for i, member := range members {
 		name, peerURL, _ := strings.Cut(member, "=")
-		clientURL := "http://" + clients[i]
-		err := t.start(name, t.command(t.etcd, "--name", name, "--data-dir", t.path(name), "--log-level", "error",
+		clientURL := scheme + "://" + clients[i]
+		own := []string{"--name", name, "--data-dir", filepath.Join(at.dir, name),
 			"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
-			"--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL, "--initial-cluster", strings.Join(members, ","),
-			"--max-txn-ops", strconv.Itoa(batchSize),
-			"--election-timeout", "5000")) // the load can starve heartbeats on a small host
-		if err != nil {
-			return nil, err
+			// Otherwise gRPC over TLS goes through Go's HTTP server, which is slower.
+			"--listen-client-http-urls", scheme + "://" + webs[i],
+			"--listen-peer-urls", peerURL, "--initial-advertise-peer-urls", peerURL, "--initial-cluster", strings.Join(members, ",")}
+		if err := t.start(name, at.command(t.etcd, slices.Concat(args, own)...)); err != nil {
+			return config, err
 		}
 	}
-	all, err := etcd.New(etcd.Config{Endpoints: clients, Logger: zap.NewNop()})
+	return config, nil
+}
+
+// trusting returns the configuration of a client that trusts the certificate in a file.
+func trusting(file string) (*tls.Config, error) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(text)
+	return &tls.Config{RootCAs: roots}, nil
+}
+
+// etcdLeader waits for a leader, and returns its address.
+func (t *testbed) etcdLeader(config etcd.Config) (leader string, _ error) {
+	all, err := etcd.New(config)
+	if err != nil {
+		return "", err
+	}
 	defer all.Close()
-	var b etcdBank
 	err = t.await("etcd", func(ctx context.Context) error {
-		for _, addr := range clients {
+		for _, addr := range config.Endpoints {
 			s, err := all.Status(ctx, addr)
 			if err != nil {
 				return err
 			}
 			if s.Leader == s.Header.MemberId {
-				b.c, err = etcd.New(etcd.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
-				return err
+				leader = addr
+				return nil
 			}
 		}
 		return errors.New("no leader")
 	})
-	if err != nil {
-		return nil, err
-	}
-	c := &cluster{name: string(etcd3), version: "etcd " + version, ledger: b, drivers: []driver{goDriver(etcd3, "", b)}}
-	return c, c.openAccounts(t.ctx, t.accounts)
+	return leader, err
+}
+
+// dialEtcd returns a client of one member.
+func dialEtcd(config etcd.Config, addr string) (etcdBank, error) {
+	config.Endpoints = []string{addr}
+	c, err := etcd.New(config)
+	return etcdBank{c}, err
 }
 
 type etcdBank struct{ c *etcd.Client }
@@ -138,7 +201,7 @@ func (b etcdBank) balance(ctx context.Context, account string) (int64, error) {
 type etcdAccount struct{ balance, revision int64 }
 
 // get reads accounts in one request. It uses etcd's serializable mode, which saves a quorum
-// round. That is safe because the client talks to the leader, and a transfer's transaction
+// round. That is safe because an audit talks to the leader, and a transfer's transaction
 // fails if the read was stale.
 func (b etcdBank) get(ctx context.Context, names ...string) ([]etcdAccount, error) {
 	gets := make([]etcd.Op, len(names))

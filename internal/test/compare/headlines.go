@@ -13,47 +13,40 @@ import (
 func (r *report) headlines() string {
 	var b strings.Builder
 	r.writeHeadlineRates(&b)
-	r.writeHeadlineTails(&b)
 	b.WriteString("\n")
+	r.writeHeadlineTails(&b)
 	r.writeHeadlineRatios(&b)
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
 func (r *report) writeHeadlineRates(b *strings.Builder) {
-	columns := slices.DeleteFunc([]system{syncsh3, etcd3, syncsh1, redis1}, func(s system) bool { return !r.measured(s) })
-	line := func(label string, at row) []string {
-		return append([]string{label}, each(columns, func(s system) string { return r.figure(r.rate, cell{system: s, row: at}) })...)
+	single := cell{row: row{counter, 1}}
+	columns := slices.DeleteFunc([]system{syncshDeployed, etcdDeployed, syncsh1, redis1}, func(s system) bool { return r.samples[single.of(s)] == nil })
+	line := func(label string, at cell) []string {
+		return append([]string{label}, each(columns, func(s system) string { return r.figure(r.rate, at.of(s)) })...)
 	}
-	writeTable(b, fmt.Sprintf("With durable writes, and all servers and one Go client sharing %d cores, in operations per second:", runtime.NumCPU()), 1,
+	caption := fmt.Sprintf("Operations per second, with durable writes and %s accounts. *As deployed* means three nodes with encryption, clients at\n"+
+		"every node, and a simulated disk delay of %d ms for each sync. The single nodes have a local disk and no encryption.\n"+
+		"All servers and their Go clients share %d cores.", number(float64(r.accounts)), syncDelay.Milliseconds(), runtime.NumCPU())
+	writeTable(b, caption, 1,
 		append([]string{"workload"}, each(columns, func(s system) string { return string(s) })...), [][]string{
-			line("counter, one request at a time", row{counter, 1}),
-			line(fmt.Sprintf("transfers among %s accounts, 1,024 in flight", number(float64(r.accounts))), row{transfer, 1024}),
-			line("half transfers, half reads of a balance", row{halfReads, 1024}),
-			line("10 % transfers, 90 % reads", row{mostReads, 1024}),
+			line("counter, one request at a time", single),
+			line("transfers from 50 clients", cell{setup: ownConns, row: row{transfer, 50}}),
+			line("transfers, 1,024 in flight", cell{row: row{transfer, 1024}}),
+			line("90 % reads, 1,024 in flight", cell{row: row{mostReads, 1024}}),
+			line("only reads, 1,024 in flight", cell{row: row{read, 1024}}),
 		})
 }
 
-// writeHeadlineTails quotes each system's quiet row and its worst one. A percentile of all rows
-// together would depend on how long each event happened to last.
+// writeHeadlineTails quotes each system's slowest write. A percentile of all rows together would
+// depend on how long each event happened to last.
 func (r *report) writeHeadlineTails(b *strings.Builder) {
 	if r.tails == nil {
 		return
 	}
-	figures := func(latencies []float64) string {
-		return fmt.Sprintf("%s (%s)", number(p99(latencies)), number(slices.Max(latencies)))
-	}
-	worst := func(t tails) string {
-		if t.worst() == noEvent {
-			return "the same"
-		}
-		return fmt.Sprintf("%s, during %s", figures(t[t.worst()]), t.worst())
-	}
-	ours, theirs := r.tails[syncsh1], r.tails[redis1]
-	writeTable(b, "The p99 of a write's latency under a steady load, and the slowest write, in milliseconds:", 1,
-		[]string{"when", string(syncsh1), string(redis1)}, [][]string{
-			{"nothing else running", figures(ours[noEvent]), figures(theirs[noEvent])},
-			{"at worst", worst(ours), worst(theirs)},
-		})
+	slowest := func(s system) string { return number(slices.Max(r.tails[s][r.tails[s].worst()])) }
+	fmt.Fprintf(b, "- Under a steady load with snapshots and backups, one node's slowest write takes %s ms, and that of Redis %s ms.\n",
+		slowest(syncsh1), slowest(redis1))
 }
 
 // writeHeadlineRatios sums up each of the other tables in an item of a list.

@@ -55,6 +55,12 @@ func (o options) publishedOnly() bool { return o.rows.String() == "" }
 
 func main() {
 	log.SetFlags(0)
+	if len(os.Args) > 2 && os.Args[1] == slowDiskCommand {
+		if err := runOnSlowDisk(os.Args[2:]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	all := regexp.MustCompile("")
 	o := options{rows: all, systems: all}
 	pattern := func(into **regexp.Regexp) func(string) error {
@@ -69,7 +75,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", ".", "directory on the disk to measure, for temporary data")
 	flag.StringVar(&o.page, "page", "", "Markdown file to update; the chart is written next to it")
 	flag.StringVar(&o.readme, "readme", "", "Markdown file to update with the headline figures")
-	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'connections', 'orders', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
+	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'deployed', 'connections', 'orders', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
 	flag.Func("systems", "`regexp` that selects systems by their column headings, such as '1 node'", pattern(&o.systems))
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
@@ -167,6 +173,8 @@ func (t *testbed) startClusters(r *report, trials []trial, progress func(string)
 		{needs(syncsh1), t.syncshSingle},
 		{needs(redis1), t.redisSingle},
 		{needs(pySyncObj3), t.pySyncObjCluster},
+		{needs(syncshDeployed), t.syncshAsDeployed},
+		{needs(etcdDeployed), t.etcdAsDeployed},
 	} {
 		if !kind.needed {
 			continue

@@ -121,6 +121,7 @@ func (r *report) markdown() string {
 	for _, line := range r.skipped {
 		fmt.Fprintf(&b, "- %s.\n", line)
 	}
+	r.writeDeployed(&b)
 	if r.page != "" {
 		fmt.Fprintf(&b, "\n![Operations per second by workload and system](%s)\n", chartFile)
 	}
@@ -199,7 +200,7 @@ func printed(v float64) float64 {
 
 func (r *report) writeRates(b *strings.Builder) {
 	columns := slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !r.measured(s) })
-	writeGrid(b, "Operations per second, with the 99th percentile of latency in milliseconds:",
+	writeGrid(b, "On the host's own disk, without encryption. Operations per second, with the 99th percentile of latency in milliseconds:",
 		each(columns, func(s system) string { return string(s) }),
 		func(i int, at row) string { return r.rateAndLatency(cell{system: columns[i], row: at}) })
 }

@@ -29,7 +29,7 @@ var (
 	inFlight = []int{1, 16, 1024}
 	rows     = slices.Concat(rowsOf(counter), []row{{transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}}, rowsOf(read), []row{{localRead, 1}})
 
-	publishedRows = []row{{counter, 1}, {transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}, {read, 1}}
+	publishedRows = []row{{counter, 1}, {transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}, {read, 1024}, {read, 1}}
 )
 
 func rowsOf(w workload) []row { return each(inFlight, func(n int) row { return row{w, n} }) }
@@ -79,7 +79,9 @@ func (o options) selectTrials() (trials []trial) {
 		}
 	}
 	add("connections", connectionsTrial)
-
+	for _, c := range deployedLoads {
+		add("deployed", trial{c.of(syncshDeployed), c.of(etcdDeployed)})
+	}
 	return trials
 }
 

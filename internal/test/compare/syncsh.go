@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -139,22 +141,7 @@ func mirrorCount(ctx context.Context, c *client.Client) (func() error, error) {
 // startSyncsh starts a cluster, deploys the script named after the given object, and
 // connects to the leader. The nodes are named after the purpose.
 func (t *testbed) startSyncsh(purpose, object string, size int, durability string) (leader *client.Client, addr string, err error) {
-	addrs, err := t.freeAddrs(size)
-	if err != nil {
-		return nil, "", err
-	}
-	for i, addr := range addrs {
-		name := fmt.Sprintf("syncsh-%s-%d-of-%d", purpose, i+1, size)
-		err := t.start(name, t.command(t.syncsh, "node", "--name", name, "--addr", addr, "--join", strings.Join(addrs, ","),
-			"--expect", strconv.Itoa(size), "--data", t.path(name), "--durability", durability, "--log-level", "warn", t.path(object+".lua")))
-		if err != nil {
-			return nil, "", err
-		}
-	}
-	err = t.await("syncsh", func(ctx context.Context) (err error) {
-		addr, err = syncshLeader(ctx, addrs, object)
-		return err
-	})
+	_, addr, err = t.startSyncshAt(t.plainSite(), purpose, object, size, durability)
 	if err != nil {
 		return nil, "", err
 	}
@@ -162,9 +149,39 @@ func (t *testbed) startSyncsh(purpose, object string, size int, durability strin
 	return leader, addr, err
 }
 
+// startSyncshAt is like startSyncsh, but returns the configuration of an administrator's client.
+func (t *testbed) startSyncshAt(at site, purpose, object string, size int, durability string) (config client.Config, leader string, err error) {
+	config.Timeout = timeout
+	config.Addrs, err = t.freeAddrs(size)
+	if err != nil {
+		return config, "", err
+	}
+	args := []string{"node", t.path(object + ".lua"), "--join", strings.Join(config.Addrs, ","),
+		"--expect", strconv.Itoa(size), "--durability", durability, "--log-level", "warn"}
+	if at.secured {
+		config.KeyFile = t.path(purpose + ".key")
+		if _, err := t.output(t.syncsh, "keygen", config.KeyFile); err != nil {
+			return config, "", err
+		}
+		args = append(args, "--key-file", config.KeyFile)
+	}
+	for i, addr := range config.Addrs {
+		name := fmt.Sprintf("syncsh-%s-%d-of-%d", purpose, i+1, size)
+		own := []string{"--name", name, "--addr", addr, "--data", filepath.Join(at.dir, name)}
+		if err := t.start(name, at.command(t.syncsh, slices.Concat(args, own)...)); err != nil {
+			return config, "", err
+		}
+	}
+	err = t.await("syncsh", func(ctx context.Context) (err error) {
+		leader, err = syncshLeader(ctx, config, object)
+		return err
+	})
+	return config, leader, err
+}
+
 // syncshLeader returns the leader's address once the given object is deployed.
-func syncshLeader(ctx context.Context, addrs []string, object string) (string, error) {
-	c, err := client.Dial(ctx, client.Config{Addrs: addrs})
+func syncshLeader(ctx context.Context, config client.Config, object string) (string, error) {
+	c, err := client.Dial(ctx, config)
 	if err != nil {
 		return "", err
 	}

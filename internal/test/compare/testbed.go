@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log"
@@ -22,10 +23,11 @@ import (
 // testbed owns the temporary directory and the child processes of a run.
 type testbed struct {
 	options
-	ctx      context.Context
-	dir      string
-	children []*exec.Cmd
-	addrs    map[string]bool // addresses that have already been allocated
+	ctx       context.Context
+	dir       string
+	memoryDir string // for the data on simulated disks
+	children  []*exec.Cmd
+	addrs     map[string]bool // addresses that have already been allocated
 }
 
 func newTestbed(ctx context.Context, o options) (*testbed, error) {
@@ -41,7 +43,8 @@ func newTestbed(ctx context.Context, o options) (*testbed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &testbed{options: o, ctx: ctx, dir: dir, addrs: map[string]bool{}}, os.CopyFS(dir, files)
+	memoryDir := filepath.Join("/dev/shm", filepath.Base(dir))
+	return &testbed{options: o, ctx: ctx, dir: dir, memoryDir: memoryDir, addrs: map[string]bool{}}, os.CopyFS(dir, files)
 }
 
 // close kills the children and deletes their data. After a failure it prints the end of their logs.
@@ -57,7 +60,7 @@ func (t *testbed) close(failed bool) {
 			}
 		}
 	}
-	if err := os.RemoveAll(t.dir); err != nil {
+	if err := errors.Join(os.RemoveAll(t.dir), os.RemoveAll(t.memoryDir)); err != nil {
 		log.Print(err)
 	}
 }
