@@ -222,7 +222,7 @@ func TestFailedSyncStopsTheNode(t *testing.T) {
 		nodes[1].inc(t)
 		select {
 		case <-leader.Done():
-		case <-time.After(2 * slowSync):
+		case <-time.After(slowSync + time.Millisecond):
 			t.Fatal("the node still runs")
 		}
 		if !errors.Is(leader.Err(), persist.ErrDead) {

@@ -128,6 +128,7 @@ func TestMembershipChangeBeforeTheJump(t *testing.T) {
 	o.r.applied.Autopilot.Voters = 3
 	o.call(1)
 	o.r.Submit(o, wire.Request{ID: 2, Op: wire.OpMember, Payload: wire.AppendMemberChange(nil, nil, []raft.ID{3})})
+	o.processOutput()
 	o.deliverClockReport(2, o.now)
 
 	var lags []int64
