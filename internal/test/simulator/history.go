@@ -190,7 +190,7 @@ func (h *history) stamps(m *member, s *raft.Save) {
 		m.stamped = stamp{e.Term, head.Clock, m.mono, m.settledIn == e.Term}
 	}
 	// Only later outputs count as settled. An entry of this one may be older than the jump.
-	if m.IsLeader() && m.ClockSettled() {
+	if m.State() == raft.Leader && m.ClockSettled() {
 		m.settledIn = m.Term()
 	}
 }

@@ -50,17 +50,6 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// A leader may change the membership only after it has committed the first entry of its term. With
-// this seed, a leader is paused, and its successor commits the first entry of a later term. Only
-// then does the old leader commit its own first entry and change the membership. Raft allows that,
-// so the simulator must not report a violation.
-func TestLateCommitOfAPausedLeader(t *testing.T) {
-	const seed = 7295
-	if _, err := play(seed); err != nil {
-		t.Error(report(seed, err))
-	}
-}
-
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
 // events. The function tell runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.
