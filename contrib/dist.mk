@@ -62,11 +62,17 @@ wheel: build ## write the Python package for this platform, with the binary, to 
 		$(GO) run ./contrib/wheel $(PACKAGE_VERSION) $$($(GO) env GOOS)_$$($(GO) env GOARCH) bin/syncsh '$(WHEEL_DIR)'
 	@ls '$(WHEEL_DIR)'/syncsh-*.whl
 
-npm: ## write the npm package to dist/ (needs npm)
-	@npm ls --prefix .ci >/dev/null 2>&1 || npm ci --prefix .ci --no-audit --no-fund --loglevel error
+# The tests' lock file pins the compiler. npm installs only the part of it that contrib/npm/package.json needs.
+NPM_TOOLS := bin/npm-tools
+$(NPM_TOOLS)/installed: contrib/npm/package.json .ci/package-lock.json
+	@rm -rf $(NPM_TOOLS) && mkdir -p $(NPM_TOOLS) && cp $^ $(NPM_TOOLS)
+	@cd $(NPM_TOOLS) && npm install --prefer-offline --no-audit --no-fund --loglevel error
+	@touch $@
+
+npm: $(NPM_TOOLS)/installed ## write the npm package to dist/ (needs npm)
 	@rm -rf bin/npm dist/syncsh-*.tgz && mkdir -p dist
 	@$(GO) run ./contrib/npm $(PACKAGE_VERSION) bin/npm
-	@cp LICENSE bin/npm && ln -s ../../.ci/node_modules bin/npm
+	@cp LICENSE bin/npm && ln -s ../../$(NPM_TOOLS)/node_modules bin/npm
 	@cd bin/npm && node_modules/.bin/tsc && node_modules/.bin/tsc -p tsconfig.cjs.json
 	@cd bin/npm && npm pack --silent >/dev/null && cp syncsh-*.tgz ../../dist
 	@ls dist/syncsh-*.tgz
