@@ -12,7 +12,7 @@ import (
 // Schema is a JSON Schema in the dialect of OpenAPI 3.1.
 type Schema map[string]any
 
-// components holds the built-in schemas. Their names can't collide with a class or alias. A
+// components holds the built-in schemas. No class or alias can have exactly these names. A
 // value that JSON can't represent is written as an object with a single key.
 var components = map[string]Schema{
 	"number": {"description": "A number. NaN and infinities are encoded as an object.", "anyOf": []Schema{
