@@ -131,6 +131,25 @@ except SyncshError as e:
 		want: "queue: the state quota is full; waiting for room to reserve a job\nbudget: a text",
 	},
 	{
+		name: "a proxy's 404 ends only a stream that has not begun",
+		ts: `console.log(await cluster.events("t", 0).next().catch((e) => e.code));
+const events = cluster.events("t", 0);
+console.log((await events.next()).value.values[0])`,
+		py: `print(pool.submit(next, cluster.events("t", 0)).exception().code)
+print(next(cluster.events("t", 0))["values"][0])`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+			switch c.executed.Add(1) {
+			case 1, 3, 4:
+				http.NotFound(w, r)
+			case 2:
+				io.WriteString(w, "id: 0\n\n")
+			default:
+				c.sendEvent(w, r, "resumed")
+			}
+		},
+		want: "not_found\nresumed",
+	},
+	{
 		name: "a line separator in an event",
 		ts:   `console.log((await cluster.events("t").next()).value.values[0])`,
 		py:   `print(next(cluster.events("t"))["values"][0])`,

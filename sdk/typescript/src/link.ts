@@ -56,6 +56,7 @@ export class _Link {
   #nodes: _Nodes;
   #id: Promise<string>; // resolves only if the stream opens
   #items = new Map<number, _Item>();
+  #anonymous = false; // it was opened without a token
   #lastNumber = 0;
   #closing = new Map<number, AbortController>(); // items that the node is being asked to close
   #freeTurns = _TURNS;
@@ -67,8 +68,9 @@ export class _Link {
   constructor(nodes: _Nodes, { node, patience, by }: _Attempt) {
     this.node = node;
     this.#nodes = nodes;
+    const onSend = (token: unknown) => (this.#anonymous = !token);
     this.#id = new Promise((opened) => {
-      void this.#receive({ node, patience, by, stop: this.ended.signal, pinned: true }, opened).then((why) =>
+      void this.#receive({ node, patience, by, stop: this.ended.signal, pinned: true, onSend }, opened).then((why) =>
         this.#end(why),
       );
     });
@@ -113,7 +115,7 @@ export class _Link {
     let why: _Ending = "closed";
     try {
       for await (const messages of messagesOf(
-        this.#nodes.request({ method: "GET", path: "stream?", stream: true }, attempt),
+        this.#nodes.request({ method: "GET", path: "stream?", stream: true, mayBePublic: true }, attempt),
       )) {
         for (const message of messages) {
           if (id !== undefined) this.#deliver(message);
@@ -166,7 +168,7 @@ export class _Link {
       if (!item.ending) this.suspect = false;
     } catch (e) {
       const problem = e as _Problem;
-      if (problem.status >= 503) this.#suspectNode();
+      if (problem.status >= 503 && problem.code !== "login") this.#suspectNode();
       if (problem.happened === false) this.#items.delete(number); // there is nothing to close
       item.end(unshareable(problem) ? "unshared" : problem);
     }
@@ -184,7 +186,8 @@ export class _Link {
   }
 
   #send(request: _Request, stop: AbortSignal): Promise<string> {
-    return this.#nodes.text(request, { node: this.node, patience: _TRY, by: now() + _TRY, stop, pinned: true });
+    const attempt: _Attempt = { node: this.node, patience: _TRY, by: now() + _TRY, stop, pinned: true };
+    return this.#nodes.text({ ...request, mayBePublic: this.#anonymous }, attempt);
   }
 
   /** Repeats a request while it reaches other nodes than the link's. */

@@ -8,12 +8,15 @@ export type _Value = any;
 // The HTTP statuses that the client acts on. Those from _UNAVAILABLE up mean that a retry may help.
 export const _UNAUTHORIZED = 401;
 const _FORBIDDEN = 403;
+export const _NOT_FOUND = 404;
 const _REQUEST_TIMEOUT = 408;
 export const _TOO_LARGE = 413;
 const _TOO_MANY_REQUESTS = 429;
 const _SERVER_ERROR = 500;
 export const _UNAVAILABLE = 503;
 const _GATEWAY_TIMEOUT = 504;
+
+const _FROM_PROXY = "a proxy responded with status";
 
 /** The error from a failed call. */
 export class SyncshError extends Error {
@@ -66,7 +69,7 @@ export function problemOf(status: number, text: string): _Problem {
   } catch {
     // not JSON
   }
-  let detail = `a proxy responded with status ${status}`;
+  let detail = `${_FROM_PROXY} ${status}`;
   if (status >= _SERVER_ERROR || status === _REQUEST_TIMEOUT) {
     return { code: "timeout", detail, happened: null, status: _GATEWAY_TIMEOUT };
   }
@@ -93,6 +96,11 @@ export function lost(why: _Value): _Problem {
 /** Returns what was thrown if it is a problem. Anything else is an error of the connection, or a malformed response. */
 export function asProblem(thrown: _Value): _Problem {
   return thrown.status ? thrown : lost(thrown);
+}
+
+/** Whether a proxy has no route to a node. Some have none while its container restarts. */
+export function _isUnrouted(problem: _Problem): boolean {
+  return problem.detail === `${_FROM_PROXY} ${_NOT_FOUND}`;
 }
 
 /** Whether an error may pass once somebody logs in. */

@@ -1,6 +1,6 @@
 // Watches and subscriptions.
 import type { _Records } from "./streams.js";
-import { type _Value, encode } from "./values.js";
+import { type _Value, SyncshError, encode } from "./values.js";
 import type { _Visitor } from "./visitor.js";
 
 /** An update of a watch. A "picture" is the whole value. `more` is set if the same call made further changes. */
@@ -38,10 +38,14 @@ export function updates<T>(
   first?: Promise<_Value>,
 ): AsyncGenerator<T, void> {
   let hide: (() => void) | undefined;
-  const shown = (step: _Records) => {
+  function* shown(step: _Records) {
     hide ??= visitor.show(step.visitor);
-    return step.records;
-  };
+    for (const record of step.records) {
+      const ended = visitor.endOf(step.login); // the record may have waited for a slow reader
+      if (ended) throw new SyncshError(ended);
+      yield record;
+    }
+  }
   const steps = (async function* () {
     try {
       const ahead = (await first)?.value;

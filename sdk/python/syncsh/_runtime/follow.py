@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from .link import _TRY, _Link, _Nodes, _Request
 from .process import _now
-from .values import SyncshError, _decode
+from .values import SyncshError, _decode, _is_unrouted
 
 _Message = dict[str, str]  # its fields: event, id and data
 _Records = list[dict[str, Any]]
@@ -47,6 +47,7 @@ class _Follower:
         self.by = math.inf  # the deadline for the first message
         self.patience = nodes._first_try(nodes.timeout)
         self._nodes, self._request, self._begun = nodes, request, begun
+        self._routed = False  # a message has arrived, so a proxy does pass this request
 
     def request(self) -> _Request:
         if self.last is None:
@@ -60,7 +61,11 @@ class _Follower:
             records += _decode(message["data"]) if "data" in message else []
             self.last = message.get("id", self.last)
         self.by, self.patience = math.inf, _TRY
+        self._routed = True
         return records
+
+    def _may_pass(self, error: SyncshError) -> bool:
+        return error.status >= 503 or self._routed and _is_unrouted(error)
 
     def follow(
         self, reconnect: typing.Callable[[], bool] = lambda: False, share: typing.Callable[[], bool] = lambda: False
@@ -88,7 +93,7 @@ class _Follower:
                         raise SyncshError(
                             e.code, f"{what} require a newer version of syncsh: upgrade the nodes", False, 404
                         ) from None
-                elif not link.stopped and (e.status < 503 or _now() + self.patience / 10 > self.by):
+                elif not link.stopped and (not self._may_pass(e) or _now() + self.patience / 10 > self.by):
                     raise
             finally:
                 link.close()

@@ -13,6 +13,7 @@ from typing import Any
 from .notices import _warn_once
 
 # The HTTP statuses that the client acts on. Those from _UNAVAILABLE up mean that a retry may help.
+_NOT_FOUND = 404
 _REQUEST_TIMEOUT = 408
 _CONFLICT = 409
 _TOO_LARGE = 413
@@ -20,6 +21,8 @@ _TOO_MANY_REQUESTS = 429
 _SERVER_ERROR = 500
 _UNAVAILABLE = 503
 _GATEWAY_TIMEOUT = 504
+
+_FROM_PROXY = "a proxy responded with status"
 
 
 class SyncshError(Exception):
@@ -76,11 +79,16 @@ def _copy_error(error: SyncshError, **changes: Any) -> SyncshError:
     return SyncshError(**{**vars(error), **changes})
 
 
+def _is_unrouted(error: SyncshError) -> bool:
+    """Whether a proxy has no route to a node. Some have none while its container restarts."""
+    return error.detail == f"{_FROM_PROXY} {_NOT_FOUND}"
+
+
 def _problem(status: int, text: bytes) -> SyncshError:
     """Returns the error in a response, which may come from a proxy instead of a node."""
     with contextlib.suppress(ValueError, TypeError):
         return SyncshError(**_decode(text.decode()))
-    detail = f"a proxy responded with status {status}"
+    detail = f"{_FROM_PROXY} {status}"
     if status >= _SERVER_ERROR or status == _REQUEST_TIMEOUT:
         return SyncshError("timeout", detail, happened=None, status=_GATEWAY_TIMEOUT)
     if status == _TOO_MANY_REQUESTS:

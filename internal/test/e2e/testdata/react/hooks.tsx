@@ -46,13 +46,17 @@ async function run() {
   await kv.set("a", "pink");
   await shows("1: pink pink 0 pink pink not_found");
 
-  // A query that is not found is never retried, so each request for it is a new subscription.
-  const subscriptions = () => requests.filter((request) => request.includes("/absent")).length, before = subscriptions();
+  let subscriptions = 0;
+  const { store } = Cluster.prototype;
+  Cluster.prototype.store = function (this: Cluster, ...args: Parameters<typeof store>) {
+    subscriptions++;
+    return store.apply(this, args);
+  } as typeof store;
   root.render(page("a", 2));
   await shows("2: pink pink 0 pink pink not_found");
+  if (subscriptions > 0) throw new Error("equal arguments have subscribed anew");
   root.render(page("b", 3));
   await shows("3: blue blue 0 blue blue not_found");
-  if (subscriptions() > before + 1) throw new Error("equal arguments have subscribed anew"); // StrictMode's second one may be late
   root.unmount();
 }
 
