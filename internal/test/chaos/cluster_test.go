@@ -187,24 +187,12 @@ func (c *cluster) withKey(args ...string) []string {
 func (c *cluster) stopAll() {
 	for _, n := range c.nodes {
 		n.Kill()
-		if err := n.Crash(); err != nil {
-			c.t.Error(err)
-		}
 	}
 	c.links.close()
 	for _, p := range c.violations {
 		c.t.Error(p)
 	}
-	for _, n := range c.nodes {
-		if log := n.Log(); strings.Contains(log, "panic:") || strings.Contains(log, "fatal error:") || strings.Contains(log, "DATA RACE") {
-			c.t.Errorf("%s panicked, or has a data race:\n%s", n.Name, log)
-		}
-	}
-	if c.t.Failed() {
-		for _, n := range c.nodes {
-			c.t.Logf("log of %s:\n%s", n.Name, nodetest.Tail(n.Log(), 40))
-		}
-	}
+	nodetest.Finish(c.t, c.nodes...) // last, so that a violation prints the logs too
 }
 
 // recordViolation records a violated guarantee. The test continues, and fails at its end.

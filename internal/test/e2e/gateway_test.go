@@ -29,8 +29,8 @@ func startGateway(t testing.TB, connect string, flags ...string) *process {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		g.Kill()
-		if t.Failed() || strings.Contains(g.Log(), "eyJ") {
+		nodetest.Finish(t, g)
+		if strings.Contains(g.Log(), "eyJ") {
 			t.Errorf("the gateway's log, which must have no token:\n%s", nodetest.Tail(g.Log(), 30))
 		}
 	})
