@@ -3,15 +3,18 @@
 package e2e
 
 import (
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// TestReadme runs the commands in README.md exactly as written.
+// TestReadme runs the commands in README.md exactly as written. make test stops before Python.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 10 || nodes != 4) {
+	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 25 || nodes != effort.Pick(5, 8, 8)) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
@@ -90,9 +93,12 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestLoadPage follows the three recipes in docs/LOAD.md, one of which moves a tenant. The
+// TestLoadPage follows the three recipes in docs/LOAD.md, while other calls arrive. The
 // page waits for the second cluster's node itself, so that node is not counted.
 func TestLoadPage(t *testing.T) {
+	if _, err := exec.LookPath("jq"); err != nil {
+		t.Skip("docs/LOAD.md needs jq")
+	}
 	t.Parallel()
 	if steps, nodes := runDocument(t, "docs/LOAD.md"); !t.Failed() && (steps < 30 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
