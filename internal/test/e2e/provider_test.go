@@ -226,7 +226,7 @@ func TestGatewayWithBetterAuth(t *testing.T) {
 }
 
 // The development loop of docs/WEB.md: a page has a visitor without a login, and shows the effect of
-// a saved script.
+// a saved script. A second page is a stranger's.
 func TestDevelopmentLoop(t *testing.T) {
 	dir := newPageProject(t)
 	t.Parallel()
@@ -257,4 +257,12 @@ func TestDevelopmentLoop(t *testing.T) {
 	ann.await(0, `document.querySelector("ul").innerText`, "buy tea")
 	p.shell.run(`sed -i 's/return self.by_user.me... or {}/return {me(), self.by_user[me()][1]}/' notes.lua`, nil)
 	ann.await(0, `document.querySelector("ul").innerText`, "visitor:ann\nbuy tea")
+
+	_, port, _ = strings.Cut(p.addrs[2], ":")
+	p.shell.run("VISITOR= node_modules/.bin/vite --bypass-lock --host 127.0.0.1 --port "+port+" >stranger.log 2>&1 </dev/null &", nil)
+	p.shell.run("until grep -qs Local stranger.log; do sleep 0.1; done", nil)
+	stranger := &visitor{t: t, name: "a stranger", tabs: []*chromium.Tab{browser.NewTab(browser.NewProfile())}}
+	stranger.tabs[0].Must("Page.navigate", map[string]any{"url": "http://" + p.addrs[2]}, nil)
+	stranger.await(0, `document.querySelector("h1").innerText`, "Welcome")
+	stranger.await(0, `document.forms[0].innerText.includes("log in first")`, true)
 }
