@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -46,7 +45,7 @@ func startKubernetes(t *testing.T) *kube {
 		t.Cleanup(func() { p.Kill() })
 	}
 	api, etcd := "https://"+addrs[0], "http://"+addrs[1]
-	commandOutput(t, k.dir, nil, "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=test -addext subjectAltName=IP:127.0.0.1")...)
+	commandOutput(t, k.dir, nil, binary, "cert", "127.0.0.1")
 	noError(t, os.WriteFile(k.dir+"/tokens", []byte(apiToken+",admin,1,system:masters\n"), 0o600))
 	noError(t, os.WriteFile(k.dir+"/config", fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": %q}}],
@@ -122,7 +121,7 @@ func (k *kube) checkRolloutBlocked(wantProgress string, isStuck func() bool) {
 }
 
 func TestPlatformKubernetes(t *testing.T) {
-	requirePlatformRun(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl", "chroot", "weed")
+	requirePlatformRun(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "chroot", "weed")
 	const backups, allReady = "s3://" + s3test.Bucket + "/shop", "True True True"
 	aws := s3test.Start(t)
 	k := startKubernetes(t)
@@ -191,10 +190,7 @@ func TestPlatformKubernetes(t *testing.T) {
 
 	k.syncsh("backup", backups)
 	lost := k.status().Cluster
-	_, steps, _ := strings.Cut(mustReadFile(t, filepath.Join(sourceRoot, "contrib/README.md")), "### Restore on Kubernetes")
-	_, steps, _ = strings.Cut(steps, "\n\n    ")
-	steps, _, _ = strings.Cut(steps, "\n\n")
-	k.sh(steps)
+	k.sh(recipe(t, "Restore on Kubernetes", "restore.yaml"))
 	if works("the README's restore"); k.status().Cluster == lost {
 		t.Error("the old cluster is still running")
 	}

@@ -1,0 +1,164 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// recipe returns the first block of commands in a section of contrib/README.md that contains text.
+func recipe(t *testing.T, heading, text string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(mustReadFile(t, sourceRoot+"/contrib/README.md"), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for block := range strings.SplitSeq("\n"+section, "\n\n") {
+		if strings.HasPrefix(block, "    ") && strings.Contains(block, text) {
+			return strings.ReplaceAll("\n"+block, "\n    ", "\n") + "\n"
+		}
+	}
+	t.Fatalf("the section %q has no commands with %q", heading, text)
+	return ""
+}
+
+// TestPlatformGuest follows the recipes of contrib/README.md, with the packages of make dist.
+func TestPlatformGuest(t *testing.T) {
+	requirePlatformRun(t, "chroot", "mmdebstrap", "mkfs.ext4", "qemu-system-x86_64", "docker-compose")
+	g := startGuest(t)
+	g.put(t, artifact(t, "syncsh_*_amd64.deb"), "syncsh.deb")
+	g.put(t, artifact(t, "syncsh-*-manylinux*x86_64.whl"), "syncsh.whl")
+	g.put(t, artifact(t, "syncsh-*.tgz"), "syncsh.tgz")
+	// make distcheck tests pip and npm, so the clients are only unpacked.
+	g.run(t, `sudo apt install -y /share/syncsh.deb
+		sudo python3 -m zipfile -e /share/syncsh.whl /usr/lib/python3/dist-packages
+		sudo python3 -m compileall -q /usr/lib/python3/dist-packages/syncsh
+		mkdir -p node_modules/syncsh
+		tar -xzf /share/syncsh.tgz --strip-components=1 -C node_modules/syncsh`)
+
+	t.Run("Compose", func(t *testing.T) { testComposeRecipe(t, g) })
+	t.Run("systemd", func(t *testing.T) { testSystemdRecipe(t, g) })
+}
+
+// otherHosts starts n2 and n3 with the configuration of n1, but outside its unit.
+const otherHosts = `for i in 2 3; do
+	sudo systemd-run --unit n$i --uid syncsh -p StateDirectory=n$i -p EnvironmentFile=/etc/syncsh/node.env \
+		env -u SYNCSH_BACKUP_TO syncsh node --name n$i --addr 10.0.0.$i:7400 --data /var/lib/n$i --key-file /etc/syncsh/cluster.key
+done`
+
+// printLimits prints the quota, and the age and size of the first node's history, from a status in JSON.
+const (
+	printLimits = `python3 -c '
+import json, sys
+node = json.load(sys.stdin)["nodes"][0]
+print(node["memory"][0]["limit"] >> 20, "MiB", node["history_seconds"] // 86400, "d", node["history_bytes"] // 10**9, "GB")'`
+	shippedLimits = "256 MiB 7 d 2 GB"
+)
+
+func testSystemdRecipe(t *testing.T, g *guest) {
+	const admin = "export SYNCSH_KEY_FILE=cluster.key SYNCSH_CONNECT=10.0.0.1:7400\n"
+	g.run(t, "for i in 1 2 3; do sudo ip address add 10.0.0.$i/32 dev lo; done")
+	g.run(t, recipe(t, "systemd", "keygen")+recipe(t, "systemd", "systemctl enable")+otherHosts)
+	g.expect(t, "the first call", recipe(t, "systemd", "user add"), "1")
+
+	// Only n1 has a destination, so a backup shows that the sandbox can write there.
+	g.expect(t, "a backup outlasts the service", admin+`
+		sudo timeout 120 sh -c 'until ls /mnt/backups/syncsh/*.snap; do sleep 2; done'
+		sudo systemctl stop syncsh
+		sudo syncsh verify /mnt/backups/syncsh
+		sudo systemctl start syncsh
+		syncsh call counter inc`, "2")
+	g.expect(t, "the limits", admin+"syncsh status --wait 2m --json | "+printLimits, shippedLimits)
+	g.expect(t, "removal stops the node, and keeps its data and key", `sudo apt remove -y syncsh
+		sudo sh -c 'ls /etc/syncsh/cluster.key /var/lib/syncsh/*.wal'
+		systemctl show --value -p ActiveState syncsh`, "inactive")
+}
+
+// prepareCompose gives the guest what it can't download: Compose, the result of the Dockerfile's
+// build stage, and an application's image.
+func prepareCompose(t *testing.T, g *guest) {
+	compose, err := exec.LookPath("docker-compose")
+	noError(t, err)
+	g.put(t, compose, "docker-compose")
+	_, lastStage, _ := strings.Cut(mustReadFile(t, sourceRoot+"/contrib/docker/Dockerfile"), "FROM scratch")
+	noError(t, os.WriteFile(g.share+"/Dockerfile", []byte("FROM scratch AS build\nCOPY stage /\nFROM scratch"+lastStage), 0o644))
+	for _, name := range []string{"compose.yaml", "Dockerfile.dockerignore"} {
+		g.put(t, sourceRoot+"/contrib/docker/"+name, name)
+	}
+	g.run(t, `sudo install -D -t /usr/libexec/docker/cli-plugins /share/docker-compose
+		install -D -t src/contrib/docker /share/Dockerfile* /share/compose.yaml
+		install -D -t src/stage/out/bin /usr/bin/syncsh
+		install -D -t src/stage/out/licenses /usr/share/doc/syncsh/THIRD_PARTY_LICENSES
+		install -D -t src/stage/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt
+		mkdir -m 700 src/stage/out/data
+
+		libraries=$(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_ssl.* | grep -o '/lib[^ ]* ' | sort -u)
+		tar -ch /usr/bin/python3 /usr/lib/python3.* /usr/lib/python3/dist-packages/syncsh $libraries |
+			docker import -c 'CMD ["/usr/bin/python3", "-c", "from syncsh import *; print(Counter(Cluster()).inc())"]' - shop`)
+}
+
+// inCompose returns to the directory and the login with which the recipe for Compose ended.
+const inCompose = "cd src/contrib/docker\nlogin=$(cat ~/login)\n"
+
+func testComposeRecipe(t *testing.T, g *guest) {
+	prepareCompose(t, g)
+	g.run(t, "cd src"+recipe(t, "Docker", "docker build")+recipe(t, "Docker", "compose up")+`echo "$login" >~/login`)
+	hostCalls := recipe(t, "Docker", "node -e")
+	g.expect(t, "a call from a container", inCompose+recipe(t, "Docker", "docker run"), "1")
+	g.expect(t, "calls from the host", inCompose+hostCalls, "2\n3")
+	g.expect(t, "the limits", inCompose+"docker compose exec n1 syncsh status --json | "+printLimits, shippedLimits)
+
+	g.expect(t, "calls after the leader is killed", inCompose+`
+		docker compose exec n1 syncsh transfer n1 || true # it may lead already
+		docker compose kill n1`+hostCalls, "4\n5")
+	g.expect(t, "the health check fails without a quorum", inCompose+`
+		docker compose kill n2
+		timeout 120 sh -c 'until docker ps --filter health=unhealthy | grep n3; do sleep 5; done'
+		docker compose start
+		docker compose exec n1 syncsh status --wait 2m`+hostCalls, "6\n7")
+
+	// Two backups would discard the old state if the node kept no history.
+	g.expect(t, "putting an object back", inCompose+`
+		admin() { sudo syncsh "$@" --key-file cluster.key -c 127.0.0.1:7400; }
+		sleep 2
+		before=$(date -u +%FT%TZ)
+		sleep 2
+		admin call counter inc 1000
+		admin deploy kv
+		for i in 1 2; do
+			admin eval 'for i = 1, 20 do kv:set("page", ("x"):rep(60000)) end'
+			admin backup ~/$i.snap
+		done`+strings.Replace(recipe(t, "Docker", "--at 14:04"), "14:04", "$before", 1)+hostCalls, "8\n9")
+
+	checkPowerCut(t, g)
+	g.run(t, inCompose+"docker compose down")
+}
+
+// checkPowerCut cuts the power while an application increments the counter. The containers must
+// come back by themselves, with every call that was acknowledged.
+func checkPowerCut(t *testing.T, g *guest) {
+	const calls = 100
+	// sync saves the keys and images, which a real host would have written long before.
+	g.start(t, inCompose+`sync
+		SYNCSH_CONNECT=${login%@*}@127.0.0.1:7400 SYNCSH_CA_FILE=tls.crt python3 -u -c '
+from syncsh import Cluster, Counter
+counter = Counter(Cluster())
+while True:
+    print(counter.inc())'`)
+	g.await(t, func() bool { return strings.Count(g.read("stdout"), "\n") >= calls })
+	g.cutPower(t)
+	results := strings.Fields(g.read("stdout"))
+	acknowledged, err := strconv.Atoi(results[len(results)-1])
+	noError(t, err)
+
+	got := g.run(t, inCompose+`
+		sudo syncsh status --wait 5m --tolerates 1 --key-file cluster.key -c 127.0.0.1:7400 >&2
+		docker compose exec n1 syncsh call counter get`)
+	if got != fmt.Sprint(acknowledged) && got != fmt.Sprint(acknowledged+1) { // one call may have been in flight
+		t.Fatalf("after the power cut the counter is %s, but %d was acknowledged", got, acknowledged)
+	}
+	t.Logf("ok: after a power cut the counter is %s, and %d was acknowledged", got, acknowledged)
+}
