@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -19,5 +20,29 @@ func TestPageRecovers(t *testing.T) {
 	p := c.startProgram(dir, command, "GATEWAY=http://"+g.addr+"/syncsh", "NODE="+c.connect(), "SECRET="+tokenSecret)
 	if got := p.readLine(); got != "ok" {
 		t.Errorf("it printed %q", got)
+	}
+}
+
+// The token() of docs/WEB.md asks the provider six times a minute, whatever that responds.
+func TestGuideSparesTheProvider(t *testing.T) {
+	needClients(t)
+	_, code, _ := strings.Cut(mustReadFile(t, sourceRoot+"/docs/WEB.md"), "// token.js\n")
+	code, _, _ = strings.Cut(code, "```")
+	got := commandOutput(t, ".", nil, "node", "--input-type=module", "-e", code+`
+for (const status of [200, 401, 429]) {
+  let requests = 0, last;
+  globalThis.fetch = async () => {
+    requests++;
+    return new Response('{"token": "jwt"}', { status });
+  };
+  forgetToken();
+  for (let ms = 0; ms < 60_000; ms += 250) {
+    Date.now = () => ms;
+    last = await token().catch(() => "error");
+  }
+  console.log(requests + " " + last);
+}`)
+	if want := "6 jwt\n6 null\n6 error"; strings.TrimSpace(got) != want {
+		t.Errorf("got the requests and answers\n%s\nwant\n%s", got, want)
 	}
 }
