@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
@@ -25,10 +26,11 @@ func TestOpenAPINamesGiveWayToClasses(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := f.Description()
+	quiz := slices.DeleteFunc(slices.Clone(d.Objects), func(o command.Object) bool { return o.Name != "quiz" })
 
 	type generator func([]command.Object, *signature.Signatures, string, string) ([]byte, error)
 	for form, generate := range map[string]generator{"full": OpenAPI, "plain": PlainOpenAPI} {
-		text, err := generate(d.Objects, signature.Read(&d), "/", "test")
+		text, err := generate(quiz, signature.Read(&d), "/", "test")
 		var doc document
 		if err == nil {
 			err = json.Unmarshal(text, &doc)
