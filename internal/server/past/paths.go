@@ -2,6 +2,8 @@ package past
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
@@ -19,9 +21,13 @@ func (p *Past) findPaths(ctx context.Context, scripts []command.Script, d *Diffe
 	if err != nil {
 		return err
 	}
+	undeployed := is.Publish()
+	defer undeployed.Release()
 	if err := deployNow(is, scripts); err != nil {
 		return err
 	}
+	deployed := is.Publish()
+	defer deployed.Release()
 	err = p.files.Entries(raft.Index(d.Index-1), func(e raft.Entry, _ bool) error {
 		is.Apply(only(e, raft.Index(d.Index)), &luafsm.Results{Each: nothing})
 		return errEnough
@@ -32,6 +38,15 @@ func (p *Past) findPaths(ctx context.Context, scripts []command.Script, d *Diffe
 	before, after := was.Publish(), is.Publish()
 	defer before.Release()
 	defer after.Release()
-	d.Paths, d.PathsLeftOut, err = luafsm.Compare(before, after, nil)
+	// The deploy may create or migrate objects that the call does not use.
+	objects := map[string]bool{}
+	for _, name := range slices.Concat(before.Objects(), after.Objects()) {
+		objects[name] = undeployed.HasValue(name, nil) == deployed.HasValue(name, nil)
+	}
+	for _, name := range luafsm.Migrated(undeployed, deployed) {
+		objects[name] = false
+	}
+	maps.DeleteFunc(objects, func(_ string, compared bool) bool { return !compared })
+	d.Paths, d.PathsLeftOut, err = luafsm.Compare(before, after, slices.Sorted(maps.Keys(objects)))
 	return err
 }

@@ -19,8 +19,18 @@ type tally struct {
 	machine  *luafsm.Machine // replays the original calls
 	methods  map[string]*Method
 	skipped  map[string]skipReason // the methods with an untried call, by definition:method
-	latest   sample
+	edited   map[string]bool       // see editedScripts
+	latest   sample                // of the compared calls if Migrates is set, and otherwise for retrySkipped
+	earlier  earlier
 	outdated outdatedCounter
+}
+
+// newTally returns a tally for the calls that m is about to replay. final is the setup after them.
+func newTally(r *Rehearsal, m *luafsm.Machine, final luafsm.Setup) *tally {
+	return &tally{
+		Rehearsal: r, machine: m, methods: map[string]*Method{}, skipped: map[string]skipReason{}, latest: sample{},
+		outdated: outdatedCounter{Outdated: &r.Outdated, final: final},
+	}
 }
 
 // A skipReason says why a call was not tried. A method has the greatest reason of its calls.
@@ -43,10 +53,15 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 		}
 	case now == nil || postponed(*now) || postponed(was) || tooEarly(t.machine, &t.Deployed, *now, was):
 		reason := obstructed
-		if now == nil && !t.Migrates {
+		if t.Migrates && (t.earlier.current || index <= uint64(t.earlier.skipTo)) || !t.Migrates && !t.machine.Fits() {
 			reason = predates
 		}
 		t.skip(c, reason)
+		if now == nil && !t.Migrates && len(t.outdated.replaced) > 1 && t.callsEdited(c) {
+			t.latest.add(&Method{Name: c.Object + ":" + c.Method, definition: t.definition(c.Object)}, c, index, was, was)
+		}
+	case t.irrelevant(c, *now, was):
+		t.skip(c, predates)
 	default:
 		method := methodOf(t.methods, c)
 		if c.Kind == command.Call && method.definition == "" {
