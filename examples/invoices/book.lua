@@ -5,10 +5,12 @@ function Book:init()
   self.invoices = {}
 end
 
-function Book:migrate()
-  for _, inv in pairs(self.invoices) do
-    inv.status = inv.paid and "paid" or "open"
-    inv.paid = nil
+function Book:migrate(from)
+  if from < 2 then -- a later version must not run this again
+    for _, inv in pairs(self.invoices) do
+      inv.status = inv.paid and "paid" or "open"
+      inv.paid = nil
+    end
   end
 end
 

@@ -8,12 +8,14 @@ function Accounts:init()
 end
 
 -- Not idempotent, and need not be: each step runs once, even across a failover.
-function Accounts:migrate(_, cursor)
-  local done = 0
-  for id, account in table.range(self.by_id, {from = cursor}) do
-    if done == BATCH then return id end
-    account.balance, account.currency, account.cents = account.cents, "EUR", nil
-    done = done + 1
+function Accounts:migrate(from, cursor)
+  if from < 2 then
+    local done = 0
+    for id, account in table.range(self.by_id, {from = cursor}) do
+      if done == BATCH then return id end
+      account.balance, account.currency, account.cents = account.cents, "EUR", nil
+      done = done + 1
+    end
   end
 end
 
