@@ -223,6 +223,12 @@ func TestDocs(t *testing.T) {
 			t.Errorf("%s\n%s", text, block[1])
 		}
 	}
+	// The example of t:deploy is on the page about migrations, which TestMigrationsPage runs.
+	migrations, err := os.ReadFile("../../../docs/MIGRATIONS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all += string(migrations)
 	methods := new(testRun).methods()
 	maps.Copy(methods, new(program).methods())
 	for m := range methods {

@@ -93,6 +93,14 @@ func TestHistory(t *testing.T) {
 	}
 }
 
+// TestMigrationsPage follows docs/MIGRATIONS.md, which finds a mistake in three ways.
+func TestMigrationsPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/MIGRATIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
 // TestLoadPage follows the three recipes in docs/LOAD.md, while other calls arrive. The
 // page waits for the second cluster's node itself, so that node is not counted.
 func TestLoadPage(t *testing.T) {
