@@ -23,10 +23,10 @@ func TestPageRecovers(t *testing.T) {
 	}
 }
 
-// The token() of docs/WEB.md asks the provider six times a minute, whatever that responds.
+// The token() of docs/WEB.md asks the provider twice a minute, whatever that responds.
 func TestGuideSparesTheProvider(t *testing.T) {
 	needClients(t)
-	_, code, _ := strings.Cut(mustReadFile(t, sourceRoot+"/docs/WEB.md"), "// token.js\n")
+	_, code, _ := strings.Cut(mustReadFile(t, "../../../docs/WEB.md"), "// token.js\n")
 	code, _, _ = strings.Cut(code, "```")
 	got := commandOutput(t, ".", nil, "node", "--input-type=module", "-e", code+`
 for (const status of [200, 401, 429]) {
@@ -42,7 +42,7 @@ for (const status of [200, 401, 429]) {
   }
   console.log(requests + " " + last);
 }`)
-	if want := "6 jwt\n6 null\n6 error"; strings.TrimSpace(got) != want {
+	if want := "2 jwt\n2 null\n2 error"; strings.TrimSpace(got) != want {
 		t.Errorf("got the requests and answers\n%s\nwant\n%s", got, want)
 	}
 }
