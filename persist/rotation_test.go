@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// One Sync writes to two segments. Only the header of the second shows that the end of the first was
+// One Sync covers writes to two segments. Only the header of the second shows that the end of the first was
 // durable. Without that, corruption there would pass for a torn write, and Load would drop
 // acknowledged entries.
 func TestCorruptionBeforeRotationIsNoTornWrite(t *testing.T) {
@@ -16,6 +16,7 @@ func TestCorruptionBeforeRotationIsNoTornWrite(t *testing.T) {
 	d, _ := mustOpen(t, o)
 	size := int(o.SegmentBytes / 2)
 	must(t, d.Append(raft.Save{HardState: &raft.HardState{Term: 1}, Entries: []raft.Entry{entry(1, 1, size)}}))
+	must(t, d.Flush())
 	must(t, d.Append(save(entry(2, 1, size))))
 	must(t, d.Sync())
 	m.Crash(1)
