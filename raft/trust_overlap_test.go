@@ -1,0 +1,33 @@
+package raft
+
+import "testing"
+
+// The other voters commit each entry before an untrusted follower has written the one before it. The
+// follower must regain its vote all the same, but only once its goal is on disk.
+func TestSlowFollowerRegainsTrust(t *testing.T) {
+	first := Bootstrap(Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Voter}, {ID: 3, Role: Voter}}})
+	r, err := New(Config{ID: 1, ElectionTicks: 30, HeartbeatTicks: 5},
+		Initial{HardState: HardState{Term: first.Term, Commit: first.Index}, Entries: []Entry{first}, Untrusted: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const goal = 3
+	previous := first
+	var saves []Save
+	for index := Index(2); index <= goal+1; index++ {
+		e := Entry{Index: index, Term: 2, Span: 1, Kind: EntryNoop}
+		err := r.Step(Message{Kind: MsgAppend, From: 2, To: 1, Term: 2, Stream: 1,
+			LogIndex: previous.Index, LogTerm: previous.Term, Entries: []Entry{e}, Commit: max(index, goal)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		saves = append(saves, r.Output().Save)
+		previous = e
+	}
+	for _, save := range saves {
+		r.Stored(save.LSN)
+		if durable := save.Entries[0].Index; r.Untrusted() != (durable < goal) {
+			t.Errorf("with index %d on disk and the goal %d, Untrusted is %v", durable, goal, r.Untrusted())
+		}
+	}
+}
