@@ -15,10 +15,14 @@
 // A Client is safe for concurrent use. It keeps one connection to any node, which forwards
 // calls to the leader. If the connection is lost or the node has no leader, the client
 // moves to another configured or discovered address. It prefers a nearby node: unless the
-// first address connects within 50 ms, all are dialed and the fastest wins. After falling
-// back to a distant node, the client returns to a closer one in Config.Addrs once that is
-// available again. Mirrors and live queries go to a random nearby node of Config.Addrs, unless
-// the first address is a loopback address or [Client.Use] has chosen a node.
+// first address connects within 50 ms, all are dialed and the fastest wins. A node that has
+// recently failed to serve is used only if no other connects soon. After falling back to a
+// distant node, the client returns to a closer one in Config.Addrs once that is ready again.
+// Mirrors and live queries go to a random nearby node of Config.Addrs, unless the first address
+// is a loopback address or [Client.Use] has chosen a node.
+//
+// The client requests the members' addresses every 10 s, so it follows a cluster whose hosts are
+// replaced one by one.
 //
 // # Retries and errors
 //

@@ -36,9 +36,6 @@ func (c *Client) checkCluster(k *conn) error {
 // learnOwn records the members' addresses, and forgets those of nodes that have left. The caller
 // holds c.mu.
 func (c *Client) learnOwn(members []Member) {
-	if len(members) == 0 { // the node has yet to join
-		return
-	}
 	own := map[string]string{}
 	for _, m := range members {
 		own[m.Addr] = m.Name

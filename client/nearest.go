@@ -39,20 +39,40 @@ func (c *Client) seekNearer() {
 	c.nearerWait = min(2*c.nearerWait, nearerMax)
 	c.nearerAt = c.now() + int64(jitter(c.nearerWait))
 	c.running.Go(func() {
-		k, err := c.connect(c.ctx, addrs)
-		if err != nil {
+		k := c.connectWithin(cur.connectTime/2, addrs)
+		if k == nil {
 			return
 		}
-		better := 2*k.connectTime < cur.connectTime && c.serves(k)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if !better || c.closed || c.cur != cur || c.nearerAt == 0 {
+		if c.closed || c.cur != cur || c.nearerAt == 0 {
 			k.nc.Close()
 			return
 		}
 		c.use(k)
 		c.learn(k)
 	})
+}
+
+// connectWithin returns a connection to a node that serves and takes less than the limit to connect,
+// or nil. It modifies addrs.
+func (c *Client) connectWithin(limit time.Duration, addrs []string) *conn {
+	for len(addrs) > 0 {
+		k, err := c.connect(c.ctx, addrs)
+		if err != nil {
+			return nil
+		}
+		if k.connectTime >= limit {
+			k.nc.Close()
+			return nil
+		}
+		if c.serves(k) {
+			return k
+		}
+		k.nc.Close()
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == k.addr })
+	}
+	return nil
 }
 
 // serves reports whether k's node can serve calls. k must not be in use yet.
