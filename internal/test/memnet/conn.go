@@ -30,7 +30,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case c.closed:
 			return 0, c.failure("read", net.ErrClosed)
 		case s.packet.To.frozen:
-			s.wait(time.Time{})
+			s.packet.To.thawed.Wait()
 		case isPast(c.readDeadline):
 			return 0, c.failure("read", os.ErrDeadlineExceeded)
 		case s.aborted:
@@ -99,6 +99,7 @@ func (c *conn) Close() error {
 		return c.failure("close", net.ErrClosed)
 	}
 	c.closed = true
+	c.in.packet.To.thawed.Broadcast() // ends a Read on a frozen host
 	c.in.abandon()
 	c.out.ended = true
 	c.out.transmit()
