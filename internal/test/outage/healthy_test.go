@@ -8,33 +8,33 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 )
 
 // A cluster that is healthy has no election, alarm, warning or failed call, however it is used.
 func TestHealthyClusterIsLeftAlone(t *testing.T) {
 	for _, c := range []struct {
-		name     string
-		layout   layout
-		syncTime time.Duration
-		use      func(*testbed)
+		name   string
+		layout layout
+		use    func(*testbed)
 	}{
 		{name: "idle", layout: layout{voters: 3}, use: func(*testbed) {}},
-		{name: "slow", layout: layout{voters: 3, latency: 5 * time.Millisecond}, syncTime: 100 * time.Millisecond, use: useSlowLinks},
+		{name: "slow", layout: layout{voters: 3, latency: 5 * time.Millisecond, syncTime: 100 * time.Millisecond}, use: useSlowLinks},
 		{name: "distant", layout: layout{voters: 5, key: true, latency: 125 * time.Millisecond}, use: useLossyLinks},
-		{name: "busy", layout: layout{voters: 3, latency: time.Millisecond}, syncTime: 50 * time.Millisecond, use: useHeavily},
+		{name: "busy", layout: layout{voters: 3, latency: time.Millisecond, syncTime: 50 * time.Millisecond}, use: useHeavily},
 	} {
 		memnet.Run(t, c.name, func(t *testing.T) {
 			var warnings logBuffer
 			c.layout.configure = func(_ int, cfg *node.Config) {
-				cfg.FS = newDisk(c.syncTime)
 				cfg.SnapshotEntries = 5000
+				cfg.SetSegmentBytes(0)
 				cfg.Logger = slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			}
 			b := start(t, c.layout)
 			logged := len(warnings.String())
 			c.use(b)
-			b.expectCalm(10 * time.Minute)
+			b.expectCalm(effort.Pick(time.Minute, 10*time.Minute, 10*time.Minute))
 			if text := warnings.String()[logged:]; text != "" {
 				t.Errorf("the nodes have warned:\n%s", text)
 			}

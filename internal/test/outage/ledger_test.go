@@ -2,6 +2,7 @@ package outage
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -20,9 +21,11 @@ const (
 )
 
 const ledgerScript = `local Ledger = object "ledger"
-function Ledger:init() self.ids = {} end
+function Ledger:init() self.ids, self.count = {}, 0 end
 function Ledger.replicated:add(id, padding)
   self.ids[#self.ids + 1] = id
+  self.count = #self.ids
+  emit("added", self.count)
   return #self.ids
 end
 function Ledger.query:size() return #self.ids end
@@ -36,10 +39,11 @@ type ledger struct {
 	stop   context.CancelFunc
 	probes sync.WaitGroup
 
-	mu        sync.Mutex
-	lastID    int64
-	positions map[int64]int64 // of the acknowledged calls, by id
-	failures  []error
+	mu           sync.Mutex
+	lastID       int64
+	positions    map[int64]int64 // of the acknowledged calls, by id
+	acknowledged int64           // the highest of those positions
+	failures     []error
 }
 
 func newLedger(t *testing.T, c *client.Client) *ledger {
@@ -50,21 +54,27 @@ func newLedger(t *testing.T, c *client.Client) *ledger {
 	return l
 }
 
-// A probe keeps making a call and a linearizable read, and notes when both last succeeded.
+// A probe keeps using the ledger, and notes when it last succeeded.
 type probe struct {
 	ledger *ledger
+	kind   string
 	// The ledger's mutex guards these.
 	servedAt time.Time
 	longest  time.Duration // between two successes
+	lastErr  error
 }
 
-// startProbe starts a probe whose calls have about the given size.
+// startProbe starts a probe that makes a call of about the given size, and then a linearizable read.
 func (l *ledger) startProbe(c *client.Client, bytes int, pause time.Duration) *probe {
-	p := &probe{ledger: l, servedAt: time.Now()}
 	padding := strings.Repeat("x", bytes)
+	return l.repeat("caller", pause, func() error { return l.callAndRead(c, padding) })
+}
+
+func (l *ledger) repeat(kind string, pause time.Duration, attempt func() error) *probe {
+	p := &probe{ledger: l, kind: kind, servedAt: time.Now()}
 	l.probes.Go(func() {
 		for l.ctx.Err() == nil {
-			p.record(l.callAndRead(c, padding))
+			p.record(attempt())
 			time.Sleep(pause)
 		}
 	})
@@ -84,6 +94,15 @@ func (l *ledger) callAndRead(c *client.Client, padding string) error {
 	position := added[0].(int64)
 	l.mu.Lock()
 	l.positions[id] = position
+	l.acknowledged = max(l.acknowledged, position)
+	l.mu.Unlock()
+	return l.read(c)
+}
+
+// read makes a query, which must see every call that has been acknowledged to any client.
+func (l *ledger) read(c *client.Client) error {
+	l.mu.Lock()
+	position := l.acknowledged
 	l.mu.Unlock()
 
 	size, err := c.Query(l.ctx, "ledger", "size")
@@ -101,6 +120,7 @@ func (p *probe) record(err error) {
 		p.longest = max(p.longest, time.Since(p.servedAt))
 		p.servedAt = time.Now()
 	} else if l.ctx.Err() == nil {
+		p.lastErr = err
 		l.failures = append(l.failures, err)
 	}
 }
@@ -115,13 +135,18 @@ func (l *ledger) unserved(probes ...*probe) (longest time.Duration) {
 	return longest
 }
 
-// longestWait is like unserved, but includes the past.
-func (l *ledger) longestWait(probes ...*probe) time.Duration {
-	longest := l.unserved(probes...)
+// checkWaits fails the test if a probe has ever been without a success for longer than the limit. It
+// returns the longest wait.
+func (l *ledger) checkWaits(limit time.Duration, probes ...*probe) (longest time.Duration) {
+	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range probes {
-		longest = max(longest, p.longest)
+	for i, p := range probes {
+		wait := max(p.longest, time.Since(p.servedAt))
+		if wait > limit {
+			l.t.Errorf("probe %d, a %s, was not served for %v; the limit is %v; its last error: %v", i, p.kind, wait, limit, p.lastErr)
+		}
+		longest = max(longest, wait)
 	}
 	return longest
 }
@@ -129,11 +154,17 @@ func (l *ledger) longestWait(probes ...*probe) time.Duration {
 // awaitService fails the test unless each probe succeeds within the limit, counted from now.
 func (l *ledger) awaitService(limit time.Duration, probes ...*probe) {
 	l.t.Helper()
-	for began := time.Now(); l.unserved(probes...) >= time.Since(began); time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > limit {
-			l.t.Fatalf("a client was not served within %v of the repair", limit)
+	began := time.Now()
+	within(l.t, limit, func() error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for i, p := range probes {
+			if !p.servedAt.After(began) {
+				return fmt.Errorf("probe %d, a %s, is not served; its last error: %v", i, p.kind, p.lastErr)
+			}
 		}
-	}
+		return nil
+	})
 }
 
 // check stops the probes. The cluster must have each acknowledged call where it said, and no call twice.

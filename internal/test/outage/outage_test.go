@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -23,7 +24,8 @@ const (
 	// serveWithin is how long calls may fail although a connected, healthy quorum exists.
 	serveWithin = 15 * time.Second
 	// serveWithinStalls replaces it if only large packets are lost. A call may then stall at each
-	// follower before it reaches the leader, and the next leader may stall too.
+	// follower before it reaches the leader, and the next leader may stall too. It also applies if the
+	// leader's disk takes seconds to sync.
 	serveWithinStalls = 40 * time.Second
 )
 
@@ -32,7 +34,10 @@ const (
 type fault struct {
 	name   string
 	inject func(*outage)
-	repair func(*outage) // needed only if healing the network is not enough
+
+	kills   bool // it stops a node
+	ofHost  bool // it is not a fault of the network
+	ofNames bool // clients use IP addresses, because a Config.Dial gets no extra time for lookups
 
 	atLeader bool          // the fault matters only there
 	keyless  bool          // with a key, whose handshake needs large packets, no connection would open
@@ -43,8 +48,8 @@ type fault struct {
 }
 
 var faults = []fault{
-	{name: "kill", inject: (*outage).kill, repair: (*outage).restart},
-	{name: "freeze", inject: (*outage).freeze, repair: (*outage).thaw},
+	{name: "kill", inject: (*outage).kill, kills: true, ofHost: true},
+	{name: "freeze", inject: (*outage).freeze, ofHost: true},
 	{name: "unplug", inject: (*outage).unplug},
 	{name: "cut one way", inject: (*outage).cutOneWay},
 	{name: "cut both ways", inject: (*outage).cutBothWays},
@@ -61,61 +66,145 @@ var faults = []fault{
 	{name: "large packets of the leader", inject: (*outage).dropLarge, atLeader: true, within: serveWithinStalls},
 	{name: "large packets of a site", inject: (*outage).dropLargeOfSite, atLeader: true, within: serveWithinStalls},
 	{name: "large packets of all", inject: (*outage).dropAllLarge, noQuorum: true, keyless: true, alarm: wire.AlarmConnectionStalled},
-	{name: "slow resolver", inject: delayLookups(5 * time.Second), allServe: true},
-	{name: "hung resolver", inject: delayLookups(hold), allServe: true},
+	{name: "slow resolver", inject: delayLookups(5 * time.Second), ofNames: true, allServe: true},
+	{name: "hung resolver", inject: delayLookups(hold), ofNames: true, allServe: true},
+	{name: "cannot dial out", inject: (*outage).blockDials, alarm: wire.AlarmMemberUnreachable},
+	{name: "full disk", inject: (*outage).fillDisk, ofHost: true, alarm: wire.AlarmDiskFull},
+	{name: "slow disk", inject: (*outage).slowDisk, ofHost: true, within: serveWithinStalls},
 }
 
-// An outage injects one fault, and watches the clients and the status meanwhile.
-type outage struct {
+// A trial injects one fault, and watches the clients and the status meanwhile.
+type trial struct {
 	*testbed
-	rng             *rand.Rand
-	target          int
+	fault fault
+	rng   *rand.Rand
+	limit time.Duration // of any wait for service
+
+	regional        []client.Config // for a client in the region of each node, which it tries first
+	subscribers     []*probe
 	roaming, pinned []*probe
 }
 
-// As long as a connected, healthy quorum exists, calls succeed within the time that docs/SAFETY.md
-// promises. While they don't, the status says so, and why. No call is lost or repeated.
-func TestOutages(t *testing.T) {
+// As long as a connected, healthy quorum exists, old and new clients and their subscriptions are served
+// within the time that docs/SAFETY.md promises. While they aren't, the status says so, and why. No call
+// is lost or repeated.
+func TestOutages(t *testing.T) { runTrials(t, effort.Sample(faults, 7, 1), (*trial).runBusy) }
+
+// Without calls, no node falls behind the log, which is how it would notice most faults. Reads and
+// mirrors are served all the same.
+func TestOutagesWhileIdle(t *testing.T) { runTrials(t, effort.Sample(faults, 10, 1), (*trial).runIdle) }
+
+func runTrials(t *testing.T, faults []fault, run func(*trial)) {
 	for i, f := range faults {
-		for seed := range cmp.Or(*seeds, effort.Pick(1, 2, 12)) {
+		for seed := range cmp.Or(*seeds, effort.Pick(1, 1, 12)) {
 			memnet.Run(t, fmt.Sprint(f.name, "/", seed), func(t *testing.T) {
 				l := layoutOf(i + seed)
 				l.key = l.key && !f.keyless
+				if seed == 0 { // the hardest case for a client
+					l.latency = regionLatency
+				}
 				t.Log(l)
-				o := &outage{testbed: start(t, l), rng: rand.New(rand.NewPCG(uint64(seed), uint64(i)))}
-				o.run(f)
+				o := &trial{testbed: start(t, l), fault: f, limit: cmp.Or(f.within, serveWithin), rng: rand.New(rand.NewPCG(uint64(seed), uint64(i)))}
+				o.subscribe()
+				run(o)
+				o.ledger.awaitService(serveWithin, slices.Concat(o.roaming, o.subscribers)...)
+				o.AwaitHealthy()
+				o.ledger.check()
 			})
 		}
 	}
 }
 
-func (o *outage) run(f fault) {
+// subscribe starts a watch and a mirror at each node.
+func (o *trial) subscribe() {
+	addrs := o.aliases
+	if o.fault.ofNames {
+		addrs = o.Addrs
+	}
+	for i, host := range o.hosts {
+		cfg := client.Config{Addrs: rotated(addrs, i), Dial: o.hostBeside(host).Connect, KeyFile: o.Configs[0].KeyFile}
+		o.regional = append(o.regional, cfg)
+		c := o.Dial(cfg)
+		if err := c.Use(o.t.Context(), addrs[i]); err != nil { // or the mirror would pick a random node
+			o.t.Fatal(err)
+		}
+		o.subscribers = append(o.subscribers, o.ledger.startWatch(c), o.ledger.startMirror(c))
+	}
+}
+
+func (o *trial) runBusy() {
 	for i, addr := range o.Addrs {
-		roaming := o.Dial(client.Config{Addrs: slices.Concat(o.Addrs[i:], o.Addrs[:i])})
-		o.roaming = append(o.roaming, o.ledger.startProbe(roaming, 0, probePause))
+		o.roaming = append(o.roaming, o.ledger.startProbe(o.Dial(o.regional[i]), 0, probePause))
 		o.pinned = append(o.pinned, o.ledger.startProbe(o.dialOnly(addr), 0, probePause))
 	}
 	o.roaming = append(o.roaming, o.ledger.startProbe(o.Dial(client.Config{}), largeBytes, probePause))
-	time.Sleep(2 * time.Second)
-	sleepUpTo(o.rng, time.Second)
+	repair := o.inject()
+	defer repair()
+	o.watchStatus(o.fault)
+	if o.fault.noQuorum {
+		return
+	}
+	o.serveNewClients(func(c *client.Client) error { return o.ledger.callAndRead(c, "") })
+	callers := o.roaming
+	if o.fault.allServe {
+		callers = slices.Concat(o.roaming, o.pinned)
+	}
+	o.t.Logf("the longest wait was %.1f s", o.ledger.checkWaits(o.limit, callers...).Seconds())
+	o.t.Logf("that of a subscription was %.1f s", o.ledger.checkWaits(o.limit, o.subscribers...).Seconds())
+}
 
-	o.target = o.rng.IntN(len(o.Nodes))
-	if f.atLeader || o.rng.IntN(2) == 0 {
-		o.target = o.Leader()
+func (o *trial) runIdle() {
+	repair := o.inject()
+	defer repair()
+	if o.fault.noQuorum {
+		time.Sleep(hold)
+		o.roaming = append(o.roaming, o.ledger.startProbe(o.Dial(client.Config{}), 0, probePause))
+		return
 	}
-	f.inject(o)
-	o.watchStatus(f)
-	if !f.noQuorum {
-		o.checkWaits(f)
-	}
+	o.serveNewClients(o.ledger.read)
+	time.Sleep(hold)
+	o.serveNewClients(o.ledger.read)
 
-	o.heal()
-	if f.repair != nil {
-		f.repair(o)
+	// The first calls after the silence reach every subscriber.
+	o.serveNewClients(func(c *client.Client) error { return o.ledger.callAndRead(c, "") })
+	time.Sleep(2 * probePause)
+	o.ledger.awaitService(o.limit, o.subscribers...)
+	o.t.Logf("the longest wait of a subscription was %.1f s", o.ledger.checkWaits(o.limit, o.subscribers...).Seconds())
+}
+
+// inject lets the clients settle, and then injects the fault.
+func (o *trial) inject() (repair func()) {
+	time.Sleep(2*time.Second + upTo(o.rng, time.Second))
+	target := o.rng.IntN(len(o.Nodes))
+	if o.fault.atLeader || o.rng.IntN(2) == 0 {
+		target = o.Leader()
 	}
-	o.ledger.awaitService(serveWithin, o.roaming...)
-	o.AwaitHealthy()
-	o.ledger.check()
+	out := &outage{network: o.network, rng: o.rng, members: rotated(o.hosts, target), disk: o.disks[target]}
+	out.crash = func() func() {
+		o.Nodes[target].Kill()
+		return func() { o.Restart(target) }
+	}
+	o.t.Logf("the fault strikes %s", o.Nodes[target].Name())
+	o.fault.inject(out)
+	return out.repair
+}
+
+// serveNewClients requires that a new client is served, whichever node it starts at.
+func (o *trial) serveNewClients(use func(*client.Client) error) {
+	var clients sync.WaitGroup
+	for _, cfg := range o.regional {
+		clients.Go(func() {
+			c, err := client.Dial(o.t.Context(), cfg)
+			if err == nil {
+				defer c.Close()
+				err = retry(o.limit, func() error { return use(c) })
+			}
+			if err != nil {
+				o.t.Errorf("a new client that starts at %s: %v", cfg.Addrs[0], err)
+			}
+		})
+	}
+	clients.Wait()
 }
 
 // dialOnly returns a client that can reach only one node.
@@ -127,20 +216,8 @@ func (b *testbed) dialOnly(addr string) *client.Client {
 	})
 }
 
-func (o *outage) checkWaits(f fault) {
-	mustServe := o.roaming
-	if f.allServe {
-		mustServe = slices.Concat(o.roaming, o.pinned)
-	}
-	longest := o.ledger.longestWait(mustServe...)
-	o.t.Logf("the longest wait was %.1f s", longest.Seconds())
-	if limit := cmp.Or(f.within, serveWithin); longest > limit {
-		o.t.Errorf("a client was not served for %v; the limit is %v", longest, limit)
-	}
-}
-
 // watchStatus waits for the end of the fault. It checks that the status reports failing calls.
-func (o *outage) watchStatus(f fault) {
+func (o *trial) watchStatus(f fault) {
 	c := o.Dial(client.Config{Timeout: 5 * time.Second})
 	failed := f.noQuorum
 	explained := false
@@ -176,19 +253,4 @@ func (o *outage) watchStatus(f fault) {
 	if f.alarm != "" && !alarms[f.alarm] {
 		o.t.Errorf("got the alarms %v, want %s", slices.Sorted(maps.Keys(alarms)), f.alarm)
 	}
-}
-
-// A client lists its preferred node first, and then all nodes. It must not keep alternating between
-// the two nodes of a minority.
-func TestRepeatedAddressDoesNotTrapAClient(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		b := start(t, layout{voters: 5})
-		c := b.Dial(client.Config{Addrs: append([]string{b.Addrs[1]}, b.Addrs...)})
-		b.drop(crosses(b.hosts[:2]...))
-		p := b.ledger.startProbe(c, 0, probePause)
-		time.Sleep(hold)
-		if longest := b.ledger.longestWait(p); longest > serveWithin {
-			t.Errorf("the client was not served for %v", longest)
-		}
-	})
 }

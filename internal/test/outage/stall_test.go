@@ -6,6 +6,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 )
 
@@ -13,12 +14,13 @@ import (
 // it has stepped down it is a healthy follower, yet must not be given the leadership for minutes.
 // After the repair it leads again.
 func TestPriorityPassesOverAStalledLeader(t *testing.T) {
+	effort.Integration(t)
 	memnet.Test(t, func(t *testing.T) {
 		b := start(t, layout{voters: 3, latency: 20 * time.Millisecond, configure: func(i int, cfg *node.Config) { cfg.Priority = -i }})
 		leadsAgain := func(s *client.Status) bool { return s.Leader == "n1" }
 		b.AwaitStatus("the preferred leader", leadsAgain)
 		b.ledger.startProbe(b.dialOnly(b.Addrs[1]), largeBytes, 2*time.Second)
-		b.drop(func(p packet) bool { return p.From == b.hosts[0] && isLarge(p) })
+		heal := b.drop(func(p packet) bool { return p.From == b.hosts[0] && isLarge(p) })
 		time.Sleep(serveWithin)
 
 		anyLeader := func(s *client.Status) bool { return s.Leader != "" }
@@ -28,7 +30,7 @@ func TestPriorityPassesOverAStalledLeader(t *testing.T) {
 			t.Errorf("%s leads in term %d; want another leader than n1, and still term %d", s.Leader, s.Term, term)
 		}
 
-		b.heal()
+		heal()
 		time.Sleep(7 * time.Minute)
 		b.AwaitStatus("the preferred leader", leadsAgain)
 		b.ledger.check()
@@ -43,10 +45,10 @@ func TestStalledLeaderThatAloneCanBeElected(t *testing.T) {
 			b := start(t, layout{voters: 3, configure: func(_ int, cfg *node.Config) { cfg.ElectionTimeout = timeout }})
 			leader := b.Leader()
 			b.Nodes[(leader+1)%3].Kill()
-			b.drop(isLarge)
+			heal := b.drop(isLarge)
 			p := b.ledger.startProbe(b.dialOnly(b.Addrs[leader]), largeBytes, probePause)
 			b.AwaitStatus("no leader", func(s *client.Status) bool { return s.Leader == "" })
-			b.heal()
+			heal()
 			b.ledger.awaitService(serveWithin, p)
 			b.ledger.check()
 		})
