@@ -92,3 +92,13 @@ func (t *tally) findings() (differs, fails bool) {
 	}
 	return differs || fails, fails
 }
+
+// confirmLosses takes the evidence for g's losses from a replay that included the earlier calls. Even
+// if those calls write other values today, they show that the new methods keep the rows.
+func (g *Migration) confirmLosses(whole *Migration) {
+	for i, loss := range g.Losses {
+		if slices.ContainsFunc(whole.Losses, func(l Loss) bool { return l.Witnessed && l.Object == loss.Object }) {
+			g.Losses[i].Witnessed = true
+		}
+	}
+}
