@@ -83,7 +83,7 @@ func replay(t *testing.T, log *persist.Past, m *luafsm.Machine) (trace []string)
 
 // Each past release recorded the state digest, execution cost and results of every entry in its
 // log. Replaying that log with the current code must reproduce them. The test replays once from the
-// start of the log, and once from the release's snapshot.
+// start of the log, and once from each of the release's last two snapshots.
 func TestReplay(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		log := must(persist.OpenPast(unpack(t, fixtures), nil))
@@ -94,16 +94,20 @@ func TestReplay(t *testing.T) {
 			}
 			return
 		}
-		snapshot := must(log.OpenSnapshot(log.Snapshots[len(log.Snapshots)-1]))
-		defer snapshot.Close()
-		tail := replay(t, log, must(luafsm.Restore(snapshot, luafsm.Options{})))
+		replays := [][]string{whole}
+		for _, meta := range log.Snapshots[max(len(log.Snapshots)-2, 0):] {
+			snapshot := must(log.OpenSnapshot(meta))
+			defer snapshot.Close()
+			replays = append(replays, replay(t, log, must(luafsm.Restore(snapshot, luafsm.Options{}))))
+		}
+		tail := replays[1]
 
 		want := strings.SplitAfter(string(must(os.ReadFile(filepath.Join(fixtures, "trace")))), "\n")
 		want = want[:len(want)-1]
 		if len(whole) != len(want) || len(tail) < 100 {
 			t.Fatalf("%d entries, %d of them after the snapshot; the trace has %d", len(whole), len(tail), len(want))
 		}
-		for _, got := range [][]string{whole, tail} {
+		for _, got := range replays {
 			for i, line := range want[len(want)-len(got):] {
 				if got[i] != line {
 					t.Fatalf("index, digest, steps, bytes, results:\n got %swant %sa change to an old machine version needs a quirk in luafsm/machine_quirks.go", got[i], line)
