@@ -38,7 +38,7 @@ func startNginx(t *testing.T, block string) string {
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	writeCertificate(t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "cert-key.pem"))
+	writeCertificate(t, filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
 	if err := os.WriteFile(filepath.Join(dir, "visitors.txt"), []byte("ann:{PLAIN}secret\na%6en:{PLAIN}secret\nann :{PLAIN}secret\njörg|7:{PLAIN}secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
