@@ -61,7 +61,7 @@ func startKubernetes(t *testing.T) *kube {
 	start("etcd --data-dir DIR/etcd --unsafe-no-fsync --listen-client-urls " + etcd + " --advertise-client-urls " + etcd + " --listen-peer-urls http://" + addrs[2])
 	start("kube-apiserver --etcd-servers " + etcd + " --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none --secure-port " + port(0) +
 		" --tls-cert-file DIR/tls.crt --tls-private-key-file DIR/tls.key --token-auth-file DIR/tokens --service-cluster-ip-range 10.96.0.0/24" +
-		" --service-account-issuer " + api + " --service-account-key-file DIR/tls.key --service-account-signing-key-file DIR/tls.key" +
+		" --service-account-issuer " + api + " --service-account-key-file DIR/tls.crt --service-account-signing-key-file DIR/tls.key" +
 		" --disable-admission-plugins ServiceAccount,StorageObjectInUseProtection")
 	k.await("the API server", func() bool { return k.kubelet.request("GET", "", "", new(pod)) == nil })
 	start("kube-controller-manager --kubeconfig DIR/config --controllers statefulset,disruption,job,garbagecollector --leader-elect=false --secure-port 0")
