@@ -163,7 +163,8 @@ func upgradeUnderLoad(t *testing.T, released string) {
 	for i, p := range c.nodes {
 		c.awaitTallyIncrease(500)
 		s := c.awaitHealthy(3)
-		if old := len(c.nodes) - i; s.Machine != before || i > 0 && len(s.UpgradeHeldBy) != old {
+		heldBack := i > 0 && before < luafsm.MachineVersion
+		if old := len(c.nodes) - i; s.Machine != before || heldBack && len(s.UpgradeHeldBy) != old {
 			t.Errorf("with %d old nodes: machine version %d, held back by %v", old, s.Machine, s.UpgradeHeldBy)
 		}
 		// While the cluster has mixed versions, make calls first with an upgraded node as the
