@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,10 +25,30 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
+// heapPerConnection returns by how much each call of connect grows the heap. It is the median of
+// several rounds, because what the connections share grows only in a few, but at unpredictable times.
+func heapPerConnection(connect func()) int64 {
+	const rounds, connections = 7, 4
+	var growth []int64
+	before := liveHeap()
+	for range rounds {
+		for range connections {
+			connect()
+		}
+		after := liveHeap()
+		growth = append(growth, (after-before)/connections)
+		before = after
+	}
+	slices.Sort(growth)
+	return growth[rounds/2]
+}
+
 // A connection that is idle after a burst keeps no more than the budget counts for it, in each
 // protocol, at a node and at a server that relays, as a gateway does.
 func TestIdleConnectionsKeepNoBuffers(t *testing.T) {
-	const connections, budgeted = 20, 32 << 10
+	const budgeted = 32 << 10
+	// A node has a reader for each CPU, and each builds a large Lua state for its first query.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	s := newRelaySite(t)
 	if _, err := s.member.Call(t.Context(), "kv", "set", "text", strings.Repeat("x", 30_000)); err != nil {
 		t.Fatal(err)
@@ -55,14 +76,7 @@ func TestIdleConnectionsKeepNoBuffers(t *testing.T) {
 				t.Fatalf("%s: %v", c.name, err)
 			}
 		}
-		for range connections / 4 { // grows what the connections share
-			connect()
-		}
-		before := liveHeap()
-		for range connections {
-			connect()
-		}
-		each := (liveHeap() - before) / connections
+		each := heapPerConnection(connect)
 		t.Logf("%s: %d bytes", c.name, each)
 		if each > budgeted {
 			t.Errorf("after %s, a connection keeps %d bytes, want at most %d", c.name, each, budgeted)
