@@ -85,11 +85,11 @@ func prepareCompose(t *testing.T, g *guest) {
 	g.put(t, compose, "docker-compose")
 	_, lastStage, _ := strings.Cut(mustReadFile(t, sourceRoot+"/contrib/docker/Dockerfile"), "FROM scratch")
 	noError(t, os.WriteFile(g.share+"/Dockerfile", []byte("FROM scratch AS build\nCOPY stage /\nFROM scratch"+lastStage), 0o644))
-	for _, name := range []string{"compose.yaml", "Dockerfile.dockerignore"} {
-		g.put(t, sourceRoot+"/contrib/docker/"+name, name)
-	}
+	g.put(t, sourceRoot+"/contrib/docker/compose.yaml", "compose.yaml")
+	g.put(t, sourceRoot+"/.dockerignore", ".dockerignore")
 	g.run(t, `sudo install -D -t /usr/libexec/docker/cli-plugins /share/docker-compose
-		install -D -t src/contrib/docker /share/Dockerfile* /share/compose.yaml
+		install -D -t src/contrib/docker /share/Dockerfile /share/compose.yaml
+		install -t src /share/.dockerignore
 		install -D -t src/stage/out/bin /usr/bin/syncsh
 		install -D -t src/stage/out/licenses /usr/share/doc/syncsh/THIRD_PARTY_LICENSES
 		install -D -t src/stage/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt
