@@ -183,6 +183,27 @@ func TestRefusalNamesTheQuota(t *testing.T) {
 	})
 }
 
+// The object fits until migrate grows it. The quotas that the dry run and the load advise are enough.
+func TestGrowthNamesTheQuota(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, ctx := newSite(t, 1), t.Context()
+		l := must(s.take(s.addShop(), "acme"))
+		s.propose(command.AppendDropAll(nil, l.Plan.Names()))
+		s.propose(command.AppendExec(nil, "counter.filler = ('x'):rep(900000)", nil))
+		s.define("shop", "version = 2", "self.more = ('x'):rep(1500000)")
+		for _, attempt := range []func() (Outcome, error){
+			func() (Outcome, error) { return l.DryRun(ctx, s.admin, "") },
+			func() (Outcome, error) { return l.Run(ctx, s.admin) },
+		} {
+			s.set("state_bytes", 1_000_000)
+			_, err := attempt()
+			s.followAdvice(err)
+			must(l.Run(ctx, s.admin))
+			s.propose(command.AppendDropAll(nil, l.Plan.Names()))
+		}
+	})
+}
+
 // The room of a replaced object counts for the one that migrate grows.
 func TestGrowthOfReplacedObjects(t *testing.T) {
 	l := Load{Plan: command.LoadPlan{Objects: []command.LoadObject{{Name: "acme"}}}}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
@@ -18,6 +20,9 @@ const (
 	raiseAdvice = "delete data or raise the setting state_bytes"
 	dropAdvice  = ", or first drop the objects to be replaced"
 )
+
+// outgrown matches the end of the error for a migrate that exceeds the quota, which is fixed too.
+var outgrown = regexp.MustCompile(`the state would grow to (\d+) bytes, the limit is \d+; ` + raiseAdvice + `$`)
 
 // usageOf returns the size and quota of the cluster's state, or nil if they are unknown.
 func usageOf(ctx context.Context, c *client.Client) *wire.Usage {
@@ -46,6 +51,23 @@ func explainQuota(ctx context.Context, c *client.Client, err error) error {
 		used := max(usage.Quota-free, usage.Bytes) // the state may exceed the quota
 		explained.Message = problem + adviseQuota(used+needed)
 	}
+	return &explained
+}
+
+// explainGrowth names the quota that a load needs if migrate has outgrown the present one. The error's
+// size omits the given bytes.
+func explainGrowth(err error, omitted int64) error {
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || refused.Code != client.CodeBudget {
+		return err
+	}
+	match := outgrown.FindStringSubmatch(refused.Message)
+	if match == nil {
+		return err
+	}
+	size, _ := strconv.ParseInt(match[1], 10, 64)
+	explained := *refused
+	explained.Message = strings.TrimSuffix(refused.Message, raiseAdvice) + adviseQuota(size+omitted)
 	return &explained
 }
 
