@@ -108,6 +108,9 @@ func (p *Past) checkLogReachesSnapshot() {
 	}
 }
 
+// Cluster returns the id of the node's cluster.
+func (p *Past) Cluster() string { return p.files.Identity.Cluster }
+
 // Last returns the last index in the log and the highest index known to be committed. The
 // commit index may lag, because a node saves it only along with later entries.
 func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
