@@ -58,7 +58,9 @@ func (w *timed) times(r *command.Result) (t command.Times, ok bool) {
 		return t, false
 	default:
 		t.Queue, t.Replicate = w.taken.Sub(w.came).Microseconds(), decided.Sub(w.taken).Microseconds()
-		t.Fsync, t.Apply = time.Duration(w.node.saveTook.Load()).Microseconds(), now.Sub(decided).Microseconds()
+		t.Apply = now.Sub(decided).Microseconds()
+		// The followers can commit the entry while this node's own write is still in progress.
+		t.Fsync = min(time.Duration(w.node.saveTook.Load()).Microseconds(), t.Replicate)
 	}
 	return t, true
 }

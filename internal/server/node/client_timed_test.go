@@ -7,6 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -49,7 +50,7 @@ func TestCallTimings(t *testing.T) {
 			switch {
 			case x.Replicate <= 0 || x.Fsync <= 0 || x.Queue < 0 || x.Apply < 0:
 				t.Errorf("%s: %+v: the log takes time", n.Name(), x)
-			case x.Fsync > x.Replicate+took || x.Total() > took:
+			case x.Fsync > x.Replicate || x.Total() > took:
 				t.Errorf("%s: %+v, all within %d", n.Name(), x, took)
 			case (x.Forward > 0) != (st.Role != "leader"):
 				t.Errorf("%s, which is a %s: %+v", n.Name(), st.Role, x)
@@ -68,4 +69,19 @@ func TestCallTimings(t *testing.T) {
 	if leaders != 1 || followers != 2 {
 		t.Skipf("the leader changed: %d leaders, %d followers", leaders, followers)
 	}
+}
+
+// The followers commit a call before the leader's slow disk has it. Its write then counts only as
+// far as the call has waited.
+func TestTimingsOfALeaderWithASlowDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		leader := startWatched(t, "fsync")[0]
+		leader.disk.delay.Store(int64(slowSync))
+		leader.inc(t)
+		time.Sleep(2 * slowSync)
+		if x := timedCall(t, leader.client).Times; x == nil || x.Fsync > x.Replicate {
+			t.Errorf("got the times %+v, want Fsync within Replicate", x)
+		}
+		leader.disk.delay.Store(0)
+	})
 }
