@@ -25,10 +25,11 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// heapPerConnection returns by how much each call of connect grows the heap. It is the median of
-// several rounds, because what the connections share grows only in a few, but at unpredictable times.
+// heapPerConnection returns by how much each call of connect grows the heap. It is the least of
+// several rounds: what a connection keeps shows in all of them, whereas what the connections share,
+// such as a read buffer that is in use, comes and goes.
 func heapPerConnection(connect func()) int64 {
-	const rounds, connections = 7, 4
+	const rounds, connections = 4, 10
 	var growth []int64
 	before := liveHeap()
 	for range rounds {
@@ -39,8 +40,7 @@ func heapPerConnection(connect func()) int64 {
 		growth = append(growth, (after-before)/connections)
 		before = after
 	}
-	slices.Sort(growth)
-	return growth[rounds/2]
+	return slices.Min(growth)
 }
 
 // A connection that is idle after a burst keeps no more than the budget counts for it, in each
