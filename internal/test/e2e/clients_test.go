@@ -30,7 +30,8 @@ type program struct {
 func (c *cluster) startProgram(dir string, command []string, env ...string) *program {
 	c.t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	cmd.Dir, cmd.Stderr = dir, c.t.Output()
+	cmd.WaitDelay = time.Second // a child of the program may keep its standard error open
 	cmd.Env = append(os.Environ(), append(env, "PYTHONDONTWRITEBYTECODE=1")...)
 	in, err := cmd.StdinPipe()
 	if err != nil {
