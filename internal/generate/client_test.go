@@ -69,7 +69,7 @@ func TestClients(t *testing.T) {
 	// A generated client contains fixed runtime code and a class for each object. To check that a
 	// class name never clashes with a name in the runtime code, add an object named after every
 	// capitalized word in the Python and TypeScript runtime code.
-	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" waiter recipes")+joinTypeScript(typescriptModules+" waiting recipes"), -1)
+	words := regexp.MustCompile(`\b[A-Z][A-Za-z0-9]*\b`).FindAllString(joinPython(pythonModules+" "+python.helpers)+joinTypeScript(typescriptModules+" "+typescript.helpers), -1)
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(words))) {
 		d.Objects = append(d.Objects, command.Object{Name: word})
 	}

@@ -36,7 +36,7 @@ func TestSupportIsComplete(t *testing.T) {
 		classes := l.classes(d.Objects, signature.Read(&d), Package{}).text()
 		code := regexp.MustCompile(test.docs+`|"[^"\n]*"|\.\w+`).ReplaceAllString(classes, "")
 		var global []string
-		for _, m := range regexp.MustCompile(test.defined).FindAllStringSubmatch(l.join(l.modules+" "+l.waiting+" recipes"), -1) {
+		for _, m := range regexp.MustCompile(test.defined).FindAllStringSubmatch(l.join(l.modules+" "+l.helpers), -1) {
 			// Other names in lower case are also those of parameters and methods.
 			if m[1] != strings.ToLower(m[1]) || m[1][0] == '_' {
 				global = append(global, m[1])

@@ -874,7 +874,7 @@ func writeRuntimes(t *testing.T) (dir string) {
 	const esbuild = "../../.ci/node_modules/.bin/esbuild"
 	requirePrograms(t, "node", "python3", esbuild)
 	dir = t.TempDir()
-	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules + " waiting recipes"), "syncsh.py": joinPython(pythonModules + " waiter recipes"), "package.json": `{"type":"module"}`} {
+	for name, text := range map[string]string{"syncsh.ts": joinTypeScript(typescriptModules + " " + typescript.helpers), "syncsh.py": joinPython(pythonModules + " " + python.helpers), "package.json": `{"type":"module"}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -5,10 +5,12 @@ import type { _Value } from "./values.js";
 
 export type { Cluster } from "./cluster.js";
 export type { Mirror, MirrorOptions } from "./mirror.js";
-export type { ConsumeOptions, HeldLock, HoldOptions, ReservedJob } from "./recipes.js";
+export type { HeldLock, HoldOptions } from "./locks.js";
+export type { ConsumeOptions, ReservedJob } from "./queues.js";
 
 export { _liveOptions } from "./mirror.js";
-export { consumeQueue, holdLock } from "./recipes.js";
+export { holdLock } from "./locks.js";
+export { consumeQueue } from "./queues.js";
 export { requireVersion } from "./version.js";
 
 // The names of these types in files that 0.5 generated.

@@ -3,8 +3,9 @@
 from .cluster import Cluster
 from .live import LiveQuery
 from .localnode import LocalNode
+from .locks import HeldLock
 from .mirror import Mirror
-from .recipes import Consumer, HeldLock, ReservedJob
+from .queues import Consumer, ReservedJob
 from .values import SyncshError
 from .watch import Watch
 

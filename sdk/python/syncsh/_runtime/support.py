@@ -14,7 +14,8 @@ from .containers import (
     _Pages,
 )
 from .live import LiveQuery, _Accessor, _LiveQuery
-from .recipes import Consumer, HeldLock, _Consumer
+from .locks import HeldLock
+from .queues import Consumer, _Consumer
 from .threads import _in_thread
 
 __all__ = [

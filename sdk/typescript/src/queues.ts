@@ -1,27 +1,10 @@
-// Leases: locks and jobs that are renewed in the background, by the rules in docs/CLIENTS.md.
+// Consumers of queues, by the rules in docs/CLIENTS.md.
 import type { Cluster } from "./cluster.js";
-import { after, now, sleep } from "./time.js";
+import { _warnOfRefusal, isGenerator, keep, lockLost, mayHaveHappened, recent } from "./leases.js";
+import { now } from "./time.js";
 import { SyncshError } from "./values.js";
 import { type _Wait, until } from "./waiting.js";
 import { _warnOnce } from "./warnings.js";
-
-export interface HoldOptions {
-  /** Default: a name that is unique to this call. */
-  owner?: string;
-  /** Seconds after which the lock of a dead holder is free. Default: 10. */
-  ttl?: number;
-  /** Seconds to wait in line before rejecting with the code "locked". Default: forever. */
-  wait?: number;
-  /** Ends the wait, and aborts the held lock's signal. */
-  signal?: AbortSignal;
-}
-
-export interface HeldLock {
-  /** The fencing token: pass it to what the lock protects. */
-  token: number;
-  /** Aborts when the lock could not be renewed. */
-  signal: AbortSignal;
-}
 
 export interface ConsumeOptions {
   /** Seconds after which the job of a dead consumer is delivered again. Default: 30. */
@@ -44,187 +27,6 @@ export interface ReservedJob<T = unknown> {
   signal: AbortSignal;
   /** Returns the job to the queue, to be retried after `delay` seconds or the queue's backoff, whichever is longer. */
   fail(delay?: number): Promise<void>;
-}
-
-const _VALID = 0.9; // of a ttl: the log clock may run 5 % fast, and notifying the holder takes time
-
-function lockLost(detail: string): SyncshError {
-  return new SyncshError({ code: "lock_lost", detail, happened: null, status: 409 });
-}
-
-/** Whether a value is a generator function. Calling one doesn't run its body. */
-function isGenerator(f: unknown): boolean {
-  return Object.prototype.toString.call(f).endsWith("GeneratorFunction]");
-}
-
-/** Whether a request that was sent then leaves enough of a lease to start the user's code. */
-function recent(sent: number, ttl: number): boolean {
-  return now() - sent <= ttl * 500;
-}
-
-/** Whether a call that threw this may have taken effect. */
-function mayHaveHappened(e: unknown): boolean {
-  return !(e instanceof SyncshError) || e.happened !== false;
-}
-
-interface _Lease {
-  /**
-   * Aborts `lost` if the lease has ended by the clock, which a blocked event loop would hide. Returns the milliseconds
-   * left.
-   */
-  check(): number;
-  stop(): void;
-}
-
-/**
- * Calls renew four times per ttl, counted from when the last successful request was sent: the cluster counts from
- * later. Aborts `lost` when it returns false, or has not succeeded in time. method names its call in warnings.
- */
-function keep(
-  sent: number,
-  ttl: number,
-  lost: AbortController,
-  name: string,
-  method: string,
-  renew: (timeout: number) => Promise<boolean>,
-): _Lease {
-  const ended = new AbortController();
-  const ms = ttl * 1000;
-  const stop = () => {
-    ended.abort();
-    clearTimeout(timer);
-  };
-  const lose = () => {
-    stop();
-    lost.abort(lockLost(`${name} could not be renewed in time`));
-  };
-  const left = () => sent + _VALID * ms - now();
-  const check = () => {
-    if (!ended.signal.aborted && left() <= 0) lose();
-    return left();
-  };
-  let timer = after(left(), lose);
-  void (async () => {
-    for (let due = sent + ms / 4; ;) {
-      await sleep(due - now(), ended.signal);
-      if (check() <= 0 || ended.signal.aborted) return;
-      const began = now();
-      const kept = await renew(left()).catch((e) => (_warnOfRefusal(method, e, "the lease will expire"), null));
-      if (check() <= 0 || ended.signal.aborted) return;
-      if (kept === false) return lose();
-      due = kept ? began + ms / 4 : now() + ms / 20;
-      if (kept) sent = began;
-      clearTimeout(timer);
-      timer = after(left(), lose);
-    }
-  })();
-  return { check, stop: () => (check(), stop()) };
-}
-
-/** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
-export async function holdLock<T>(
-  cluster: Cluster,
-  object: string,
-  name: string,
-  work: (lock: HeldLock) => T,
-  options: HoldOptions = {},
-): Promise<Awaited<T>> {
-  // Check this before waiting in line.
-  if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options");
-  if (isGenerator(work)) {
-    throw new globalThis.TypeError("hold can't take a generator function, whose body would run without the lock");
-  }
-  const {
-    owner = `${Date.now().toString(36)}:${Math.random().toString(36).slice(2)}`,
-    ttl = 10,
-    wait = Infinity,
-    signal,
-  } = options;
-  // With NaN, it would retry without a pause.
-  if (globalThis.Number.isNaN(wait * 1000)) throw new globalThis.RangeError("hold: wait must be a number of seconds");
-  const patience = Math.max(ttl, 5); // for how long a place in line is kept
-  const promising = (value: unknown) => value === null || value === owner;
-  const line: _Wait = {
-    path: [object, "held", name, "owner"],
-    promising,
-    topic: "acquired", // a lock is handed to the first in line
-    worthwhile: async () => promising(await cluster.query(object, "is_acquired", [name])),
-    interval: (patience * 1000) / 3,
-    by: now() + wait * 1000,
-    connected: false,
-    signal,
-  };
-  let sent = 0;
-  let holder: string | null = null;
-  let token: number | null = null;
-  let claimed = false; // the cluster may have granted the lock or a place in line
-  const release = () =>
-    cluster
-      ._call("write", [object, "release", name, owner, token], 1, ttl * 1000)
-      .catch((e) => _warnOfRefusal(`${object}:release`, e, "the lock stays taken until it expires"));
-
-  /** Returns a token that was confirmed recently, or null. Repeating the call renews the lock. */
-  async function acquire(): Promise<number | null> {
-    for (let slow = 1; !signal?.aborted; slow++) {
-      sent = now();
-      const call = wait === 0 ? ["try_acquire", name, owner, ttl] : ["acquire", name, owner, ttl, patience];
-      const [granted, other] = await cluster._call("write", [object, ...call], 2).catch((e) => {
-        claimed ||= mayHaveHappened(e);
-        throw e;
-      });
-      [holder, claimed] = [other, granted !== null || wait !== 0];
-      if (granted === null || recent(sent, ttl)) return granted;
-      if (slow >= 3 && now() >= line.by) throw lockLost(`acquiring ${name} takes more than half its ttl`);
-    }
-    return null;
-  }
-
-  try {
-    token = await until(cluster, line, acquire);
-  } finally {
-    if (token === null && claimed) await release();
-  }
-  if (token === null) {
-    signal?.throwIfAborted();
-    throw new SyncshError({
-      code: "locked",
-      detail: `${name} is held by ${holder}`,
-      happened: false,
-      status: 409,
-      value: holder,
-    });
-  }
-
-  const lost = new AbortController();
-  const abort = () => lost.abort(signal?.reason);
-  const lease = keep(
-    sent,
-    ttl,
-    lost,
-    name,
-    `${object}:prolong`,
-    async (timeout) =>
-      (await cluster._call("renewal", [object, "prolong", name, owner, ttl], 1, timeout, timeout)) === token,
-  );
-  signal?.addEventListener("abort", abort);
-  let result: Awaited<T>;
-  try {
-    signal?.throwIfAborted();
-    result = await work({
-      token,
-      get signal() {
-        return (lease.check(), lost.signal);
-      },
-    });
-  } catch (e) {
-    throw e instanceof Error && e.name === "AbortError" && lost.signal.aborted ? lost.signal.reason : e;
-  } finally {
-    signal?.removeEventListener("abort", abort);
-    lease.stop();
-    if ((await release()) === false) lost.abort(lockLost(`${name} is no longer held by this owner`));
-  }
-  if (lost.signal.reason instanceof SyncshError) throw lost.signal.reason;
-  return result;
 }
 
 type _Job<T> = { value: T; id: number; tries: number; receipt: number; sent: number };
@@ -411,18 +213,5 @@ export async function consumeQueue<T>(
     }
     // After a loss, work may have stopped early.
     await (failing || lost.signal.aborted ? settle("fail", delay) : settle("ack"));
-  }
-}
-
-/**
- * Reports a helper's call that the cluster rejected, and whose error no caller gets. Leases are designed for outages,
- * so those are not reported.
- */
-function _warnOfRefusal(call: string, error: unknown, consequence: string) {
-  if (
-    error instanceof SyncshError &&
-    ["denied", "not_found", "script", "bad_argument", "budget"].includes(error.code)
-  ) {
-    _warnOnce(`${call} failed, so ${consequence}: ${error.message}`);
   }
 }
