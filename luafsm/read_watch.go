@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
 	lua "github.com/yuin/gopher-lua"
@@ -56,6 +57,8 @@ type Change struct {
 	// path itself is too large, it is empty.
 	Path, Value []byte
 	TooLarge    bool
+	// Timer is set for a path watch if the command is a tick, and the change is that of its timer.
+	Timer *command.TimerSet
 	// Event is set for a topic watch.
 	Event Event
 }
@@ -75,6 +78,8 @@ type watches struct {
 	changes []Change // changes made by the current entry
 	bytes   int      // total size of their values and long paths
 	kept    int      // length of changes when the open transaction began
+
+	timer *command.TimerSet // the one that is firing, or nil
 
 	mu       sync.Mutex
 	released []*Watch // watches fully released since the last entry
@@ -273,6 +278,11 @@ func (w *watches) remove(r *Watch) {
 	}
 }
 
+// fires attributes the following changes to a timer, until fired is called.
+func (w *watches) fires(timer command.TimerSet) { w.timer = &timer }
+
+func (w *watches) fired() { w.timer = nil }
+
 func (w *watches) emitted(e Event) {
 	for _, topic := range []string{e.Topic, TopicAll} {
 		if t := w.topics[topic]; t != nil {
@@ -353,7 +363,7 @@ func fieldOf(v, k lua.LValue) lua.LValue {
 
 // report adds a change. The value is encoded once for all clients that share the watch.
 func (w *watches) report(to *Watch, path []lua.LValue, value lua.LValue) {
-	c := Change{Watch: to, Index: raft.Index(w.m.current.index)}
+	c := Change{Watch: to, Index: raft.Index(w.m.current.index), Timer: w.timer}
 	if !w.admitPath(path) {
 		c.Path, c.TooLarge = pathBytes(nil), true
 		w.changes = append(w.changes, c)

@@ -221,6 +221,10 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if m.prog.x.blocker = ""; o.migrating {
 		m.prog.x.blocker = o.name
 	}
+	if m.watches != nil {
+		m.watches.fires(set)
+		defer m.watches.fired()
+	}
 	var result []byte
 	cmd := command.AppendCall(nil, 0, 0, set.Object, set.Method, set.Args)
 	outer := m.dec

@@ -72,8 +72,8 @@ func checkBlame(r *run, p *past.Past) error {
 		}
 	}
 	for _, c := range slices.Backward(must(p.Blame(context.Background(), path.object, path.keys(), uint64(len(r.steps)-1), len(r.steps)))) {
-		if value, _ := path.valueAfter(r.steps[c.Index]); !c.Many && decode(c.Value) != value {
-			return fmt.Errorf("blame of %v: %v at %d; want %v", path, decode(c.Value), c.Index, value)
+		if value, _ := path.valueAfter(r.steps[c.Index]); len(c.Writes) == 1 && !c.Writes[0].TooLarge && decode(c.Writes[0].Value) != value {
+			return fmt.Errorf("blame of %v: %v at %d; want %v", path, decode(c.Writes[0].Value), c.Index, value)
 		}
 		got = append(got, int(c.Index))
 	}
