@@ -25,7 +25,8 @@ _POLL = 0.005  # seconds between checks, in waits that are too rare to deserve a
 # Seconds on a clock that runs while the host is suspended, as time.monotonic does only on Windows.
 _now: typing.Callable[[], float] = time.monotonic
 if sys.platform == "linux":
-    _now = functools.partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+    # A Python that was built with old headers lacks the name, but the kernel's number is the same everywhere.
+    _now = functools.partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", 7))
 elif sys.platform == "darwin":
     _now = functools.partial(time.clock_gettime, time.CLOCK_MONOTONIC)
 
