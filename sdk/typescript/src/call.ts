@@ -5,8 +5,11 @@ import { type _Problem, type _Value, _UNAVAILABLE, lost } from "./values.js";
 const _UTF8_MAX = 3; // bytes for one UTF-16 code unit
 const _USER_OVERHEAD = '{"as":""},'.length; // bytes that name a user in a line, besides the name
 
-/** A renewal may be repeated, so it needs no session. */
-export type _Kind = "write" | "query" | "renewal";
+/**
+ * A "query" is linearizable, and a "weak" one has the client's read mode. A renewal may be repeated, so it needs no
+ * session.
+ */
+export type _Kind = "write" | "query" | "weak" | "renewal";
 
 export type _Answer = _Problem | { values: _Value[]; index?: number };
 

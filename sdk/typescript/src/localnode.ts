@@ -1,6 +1,6 @@
 // A node that belongs to this process: a member of a cluster, or a throwaway one for tests.
 import { _Child } from "./child.js";
-import { Cluster } from "./cluster.js";
+import { type _ReadOptions, Cluster, _readOptions } from "./cluster.js";
 
 declare global {
   interface SymbolConstructor {
@@ -14,9 +14,10 @@ const _DIRECTORIES = ["data", "backupTo"]; // any text would be created
 // Without these, the node is a throwaway one.
 const _OF_MEMBERS = ["name", "addr", "advertise", "join", "expect", "data", "keyFile"];
 const _OF_THROWAWAYS = { name: "n1", addr: "127.0.0.1:0", expect: 1, logLevel: "error" }; // defaults
+const _OF_CLIENTS = ["timeout", "read", "maxStaleness", "program", "startTimeout", "onExit"]; // these are not flags
 
-/** Options of LocalNode.start(). All but the first four are flags of `syncsh node`, in camel case. */
-export interface NodeOptions {
+/** Options of LocalNode.start(). Those from `name` on are flags of `syncsh node`, in camel case. */
+export interface NodeOptions extends _ReadOptions {
   /** The deadline of a call in milliseconds. */
   timeout?: number;
   /** The path of the syncsh command. */
@@ -43,8 +44,9 @@ export class LocalNode extends Cluster {
   #children: _Child[];
   #closing = false;
 
-  private constructor(target: string, address: string, children: _Child[], { timeout, onExit }: NodeOptions) {
-    super(target, timeout);
+  private constructor(target: string, address: string, children: _Child[], options: NodeOptions) {
+    const { timeout, read, maxStaleness, onExit } = options;
+    super(target, { timeout, read, maxStaleness });
     const report = typeof onExit === "function" ? onExit : console.error;
     this.address = address;
     this.#pid = children[0]!.pid;
@@ -75,6 +77,7 @@ export class LocalNode extends Cluster {
     const scripts = (options === last ? args.slice(0, -1) : args) as string[];
     const { program = "syncsh", startTimeout, keyFile } = options;
     const flags = nodeFlags(options);
+    _readOptions(options); // throws before a node is started in vain
     const children: _Child[] = [];
     if (typeof (startTimeout ?? 0) !== "number") {
       throw new globalThis.TypeError("the option startTimeout must be a number of milliseconds");
@@ -137,9 +140,7 @@ export class LocalNode extends Cluster {
  * Turns options into flags of `syncsh node`, which rejects those that it doesn't know. Returns none if none are given.
  */
 function nodeFlags(options: NodeOptions): string[] {
-  const given = Object.entries(options).filter(
-    ([key, value]) => value !== undefined && !["timeout", "program", "startTimeout", "onExit"].includes(key),
-  );
+  const given = Object.entries(options).filter(([key, value]) => value !== undefined && !_OF_CLIENTS.includes(key));
   for (const [key, value] of given) {
     if (!fitsFlag(key, value)) {
       const kind = value === null ? "null" : Array.isArray(value) ? "an array" : `of type ${typeof value}`;

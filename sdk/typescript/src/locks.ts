@@ -50,7 +50,7 @@ export async function holdLock<T>(
     path: [object, "held", name, "owner"],
     promising,
     topic: "acquired", // a lock is handed to the first in line
-    worthwhile: async () => promising(await cluster.query(object, "is_acquired", [name])),
+    worthwhile: async () => promising(await cluster._call("query", [object, "is_acquired", name])),
     interval: (patience * 1000) / 3,
     by: now() + wait * 1000,
     connected: false,

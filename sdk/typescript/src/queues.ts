@@ -87,7 +87,7 @@ class _Reserver<T> {
   /** Returns a job whose reservation was confirmed recently, or null. */
   async #attempt(): Promise<_Job<T> | null> {
     // An idle consumer writes nothing.
-    if (this.#idle && (await this.#cluster.query(this.#object, "empty", []))) return null;
+    if (this.#idle && (await this.#cluster._call("query", [this.#object, "empty"]))) return null;
     while (!this.#wait.signal?.aborted) {
       let job;
       this.#idle = false;

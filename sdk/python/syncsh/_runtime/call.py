@@ -12,7 +12,9 @@ from .link import _Nodes
 from .process import _now
 from .values import _GATEWAY_TIMEOUT, _UNAVAILABLE, SyncshError, _copy_error, _encode, _shaped
 
-_Kind = typing.Literal["write", "query", "renewal"]  # a renewal may be repeated, so it needs no session
+# A "query" is linearizable, and a "weak" one has the client's read mode. A renewal may be repeated, so it needs no
+# session.
+_Kind = typing.Literal["write", "query", "weak", "renewal"]
 _USER_OVERHEAD = len('{"as":""},')  # bytes that name a user in a line, besides the name
 
 

@@ -22,6 +22,8 @@ _PAUSE_MIN = 0.01  # seconds before the first retry
 _PAUSE_MAX = 0.5
 _PATIENCE_SPENT = 0.8  # an attempt that takes this share of its patience has run out of time
 _NO_SESSION = 0
+_WRITE_REQUEST = _Request("calls?")
+_QUERY_REQUEST = _Request("calls?read=linearizable&")  # the option "read" refuses writes
 _SUCCESS = re.compile(r'{"values":(?P<values>\[.*\]),"index":(?P<index>\d+)}\n')
 
 # What a node or a malformed response can cause. Any other exception interrupts a caller that does its own I/O.
@@ -58,9 +60,7 @@ class _Lane:
         self.link = _Link()
         self._kind = kind
         self._pace = pace
-        # The option "read" refuses writes.
-        self._base_request = _Request("calls?read=linearizable&" if kind == "query" else "calls?")
-        self._last_url = self._base_request.url
+        self._last_url = ""
         self._session = _NO_SESSION
         self._sequence = 1  # the number of the batch's first call in the session
 
@@ -97,9 +97,9 @@ class _Lane:
 
         Returns the response, or None if the call could not be sent this way.
         """
-        if self._session == _NO_SESSION and self._kind != "query":
+        if self._session == _NO_SESSION and self._kind not in ("query", "weak"):
             return None
-        request = self._base_request.acting_for(call.acting)
+        request = self._base_request(call.nodes).acting_for(call.acting)
         if request.url != self._last_url:
             return None
 
@@ -234,14 +234,20 @@ class _Lane:
 
         # A call that is left out becomes null, so that the later ones keep their sequence numbers.
         users = {call.acting for call in batch}
+        base = self._base_request(batch[0].nodes)
         if len(users) > 1:
-            request = _Request(self._base_request.url + "as=lines&")
+            request = _Request(base.url + "as=lines&")
             lines = [call.line_with_user() if call.in_flight else b"null" for call in batch]
         else:
-            request = self._base_request.acting_for(batch[0].acting)
+            request = base.acting_for(batch[0].acting)
             lines = [call.line if call.in_flight else b"null" for call in batch]
         self._last_url = request.url
         self.link.send(request.url, b"\n".join(lines), request.head + self._idempotency_header())
+
+    def _base_request(self, nodes: _Nodes) -> _Request:
+        if self._kind == "weak":
+            return nodes._weak_request
+        return _QUERY_REQUEST if self._kind == "query" else _WRITE_REQUEST
 
     def _idempotency_header(self) -> str:
         if self._session == _NO_SESSION:

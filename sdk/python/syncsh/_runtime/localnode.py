@@ -11,7 +11,7 @@ import typing
 from typing import Any
 
 from .child import _Child, _find_program
-from .cluster import _TIMEOUT, Cluster, _timeout_seconds
+from .cluster import _TIMEOUT, Cluster, _read_options, _ReadMode, _timeout_seconds
 from .threads import _call_back, _running_loop
 
 _START = 60.0  # seconds for a child that waits for no other
@@ -35,7 +35,7 @@ class LocalNode(Cluster):
     starts its own when that ends.
 
     name, addr, join, expect, data, key_file, **options: the flags of `syncsh node`; without join, expect is 1
-    timeout: the deadline of a call, as for a Cluster
+    timeout, read, max_staleness: as for a Cluster
     program: the syncsh command; by default the one that was installed with this package, or else that on PATH
     start_timeout: seconds to wait for a quorum and the deploy; by default there is no limit
     on_exit: called on a thread, with a RuntimeError, if the node ends without close(); by default that is logged
@@ -50,6 +50,8 @@ class LocalNode(Cluster):
         self,
         *scripts: str | os.PathLike[str],
         timeout: float | str | datetime.timedelta | None = _TIMEOUT,
+        read: _ReadMode | None = None,
+        max_staleness: float | datetime.timedelta | None = None,
         program: str | None = None,
         start_timeout: float | datetime.timedelta | None = None,
         on_exit: typing.Callable[[RuntimeError], object] | None = None,
@@ -61,7 +63,9 @@ class LocalNode(Cluster):
         key_file: str | os.PathLike[str] | None = None,
         **options: Any,
     ):
-        timeout = _timeout_seconds(timeout)  # before a node is started in vain
+        # Check these before a node is started in vain.
+        timeout = _timeout_seconds(timeout)
+        _read_options(read, max_staleness)
         if isinstance(start_timeout, datetime.timedelta):
             start_timeout = start_timeout.total_seconds()
         if start_timeout is not None and not isinstance(start_timeout, (int, float)):
@@ -91,7 +95,7 @@ class LocalNode(Cluster):
                 # the node.
                 flags = _node_flags(addr="127.0.0.1:0", key_file=key_file, connect=",".join(self._members))
                 self._start_child([program, "web", "--supervised", *flags], self._read_proxy, _START)
-            super().__init__(self._proxy or ",".join(self._members), timeout)
+            super().__init__(self._proxy or ",".join(self._members), timeout, read=read, max_staleness=max_staleness)
         except BaseException:
             self._stop_children()
             raise

@@ -215,7 +215,7 @@ class _Taker:
 
     def _attempt(self) -> ReservedJob | None:
         """Returns a job whose reservation was confirmed recently, or None."""
-        if self._idle and self._cluster.query(self._object, "empty"):  # an idle consumer writes nothing
+        if self._idle and self._cluster._linearizable_query(self._object, "empty"):  # so that it writes nothing
             return None
         while not self.waiter.cancelled:
             self._idle, claimed, self._claimed = False, self._claimed, True
