@@ -176,6 +176,9 @@ func cancel(L *lua.LState) int {
 	id = lua.LNumber(x.timerID(int64(id)))
 	x.moving(timers, id, lua.LNil) // timer ids form a Lua sequence, so removing one may be charged as making a hole
 	t, section := removeTimer(x.store, x.limits, int64(id))
+	if t != nil {
+		x.cancelled = append(x.cancelled, int64(id))
+	}
 	x.must(x.settle())
 	return luastd.Push(L, lua.LBool(t != nil && section != sectionFailed))
 }
@@ -208,6 +211,9 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 		defer func() { m.current.fired, m.current.timer = 0, nil }()
 	}
 	set := timerSet(t)
+	if m.rehearsal != nil {
+		m.rehearsal.fired = id
+	}
 	timers := m.store.Section(sectionTimers)
 	m.begin()
 	sure(timers.SetString(key, lua.LNil), timers.Set(lua.LNumber(id), lua.LNil))

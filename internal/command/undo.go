@@ -1,0 +1,100 @@
+package command
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// An Undo names what "syncsh undo" takes back. The state machine knows nothing of it: an undo is
+// an Exec command whose source comes from UndoSource.
+type Undo struct {
+	Indexes []uint64 // ascending; an import has the index of its first row
+	Imports []uint64 // those that stand for all rows of an import
+	Fix     uint64   // the deploy that has corrected those in Indexes, or 0
+	Keep    []string // the paths that stay as they are, in Lua notation
+}
+
+// The source of an undo is in the log, so any change to it must still recognize this one. Methods
+// and chunks can't compute an object's name, which is why the source lists the objects.
+const (
+	undoHead = "-- syncsh undo\nlocal objects = {"
+	undoTail = `}
+local mistake, planned, count, steps, timers = ...
+if index() ~= planned + 1 then error("` + UndoTooLate + `", 0) end
+local tables = {objects}
+for i = 1, 3 * count, 3 do
+  local depth, key = steps[i], steps[i + 1]
+  if depth > 0 then
+    tables[depth][key] = steps[i + 2]
+  else
+    tables[1 - depth] = tables[-depth][key]
+  end
+end
+for _, id in ipairs(timers) do cancel(id) end`
+)
+
+// UndoTooLate is the error message of an undo that does not directly follow the index that it was
+// planned for.
+const UndoTooLate = "another command has run since the plan"
+
+// UndoSource returns the chunk that changes the given objects. Its arguments are:
+//
+//   - the Undo, as AppendUndo encodes it
+//   - the index of the state from which the steps were computed
+//   - the number of steps
+//   - the steps, in a flat array of depth, key and value. A positive depth sets a key of the table
+//     that is open at that depth. A negative one opens the key's table at the next depth. The table
+//     at depth 1 is the list of the objects.
+//   - the ids of the timers to cancel
+func UndoSource(objects []string) string { return undoHead + strings.Join(objects, ", ") + undoTail }
+
+// AppendUndo appends the first argument of an undo's chunk.
+func AppendUndo(b []byte, u Undo) []byte {
+	b = codec.AppendArrayLen(b, 4)
+	b = codec.AppendUints(codec.AppendArrayLen(b, len(u.Indexes)), u.Indexes...)
+	b = codec.AppendUints(codec.AppendArrayLen(b, len(u.Imports)), u.Imports...)
+	return appendStrings(codec.AppendUint(b, u.Fix), u.Keep)
+}
+
+// Undo returns what c takes back, and whether it is an undo.
+func (c *Command) Undo() (u Undo, ok bool) {
+	objects, hasHead := strings.CutPrefix(c.Source, undoHead)
+	objects, hasTail := strings.CutSuffix(objects, undoTail)
+	if !hasHead || !hasTail || strings.ContainsFunc(objects, isNotInList) {
+		return u, false
+	}
+	r := codec.NewReader(c.Args)
+	r.Array(5)
+	r.Array(4)
+	u.Indexes = codec.List(&r, (*codec.Reader).Uint)
+	u.Imports = codec.List(&r, (*codec.Reader).Uint)
+	u.Fix = r.Uint()
+	u.Keep = codec.List(&r, (*codec.Reader).String)
+	return u, r.Err() == nil && len(u.Indexes) > 0
+}
+
+// isNotInList reports whether a character can't occur in a list of names, so that it may be code.
+func isNotInList(r rune) bool {
+	isLetter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+	return !isLetter && !strings.ContainsRune("0123456789_, ", r)
+}
+
+// Arguments returns the arguments of "syncsh undo" that give u.
+func (u Undo) Arguments() string {
+	var words []string
+	for _, index := range u.Indexes {
+		words = append(words, fmt.Sprint(index))
+	}
+	if len(u.Imports) > 0 {
+		words = append(words, "--import")
+	}
+	if u.Fix != 0 {
+		words = append(words, "--fix", fmt.Sprint(u.Fix))
+	}
+	for _, path := range u.Keep {
+		words = append(words, "--keep", path)
+	}
+	return strings.Join(words, " ")
+}

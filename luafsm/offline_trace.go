@@ -1,0 +1,290 @@
+package luafsm
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	"github.com/syncsh/syncsh/raft"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A Tracer drives a Machine outside a cluster, one command at a time, and reports what each did.
+// "syncsh undo" has one that follows the log, and another that runs some of its commands again.
+type Tracer struct {
+	m      *Machine
+	effect Effect // of the running command
+}
+
+// An Effect is what one command did, and what it needs to run again in the same way.
+type Effect struct {
+	Index uint64
+	Clock int64
+	Seed  uint64
+
+	// Ran is false if the command was a retry, or was rejected because of its session or its user.
+	Ran bool
+	// Result is encoded. For a timer that failed, it is the timer's error.
+	Result []byte
+	Events uint64         // a hash of the events that a call, chunk or timer emitted
+	Writes [][]lua.LValue // the paths that it changed, each with the object's name first
+
+	// The timers that it set have the ids above TimerBefore, up to TimerAfter.
+	TimerBefore, TimerAfter int64
+	Cancelled               []int64
+	Fired                   int64 // the timer that it fired, or 0
+}
+
+// NewTracer takes over a Machine.
+func NewTracer(m *Machine) *Tracer {
+	t := &Tracer{m: m}
+	m.store.Observe(writeRecorder{&t.effect})
+	m.Observe(func(_ uint64, _ []byte, _ *Outcome, was Outcome) {
+		t.effect.Result = bytes.Clone(was.Result)
+		t.effect.Events = was.Events
+	})
+	return t
+}
+
+// writeRecorder implements state.Observer.
+type writeRecorder struct{ effect *Effect }
+
+func (w writeRecorder) Wants(string) bool { return true }
+
+func (w writeRecorder) Changed(path []lua.LValue, _ lua.LValue) {
+	w.effect.Writes = append(w.effect.Writes, slices.Clone(path))
+}
+
+// Machine returns the machine, for reading.
+func (t *Tracer) Machine() *Machine { return t.m }
+
+// Outline describes the objects and their methods.
+func (t *Tracer) Outline() Outline { return t.m.outline() }
+
+// Objects returns the table of all objects. Only Edit may change it.
+func (t *Tracer) Objects() *state.Table { return t.m.store.Root() }
+
+// Edit changes the objects directly, in a transaction.
+func (t *Tracer) Edit(edit func(*state.Store) error) error {
+	t.m.begin()
+	if err := edit(t.m.store); err != nil {
+		t.m.rollback()
+		return err
+	}
+	t.m.commit()
+	return nil
+}
+
+// Apply applies the next entry, and calls each after every command in it. After an error from
+// each, it applies the rest of the entry and returns that error.
+func (t *Tracer) Apply(e raft.Entry, each func(cmd []byte, effect *Effect) error) (err error) {
+	var commands [][]byte
+	batch, unreadable := command.ReadBatch(e.Data, e.Span)
+	if e.Kind == raft.EntryBatch && unreadable == nil {
+		for _, cmd := range batch.Commands() {
+			commands = append(commands, cmd)
+		}
+	}
+	var panicked any // the machine would take it for its command's
+	t.start()
+	t.m.Apply(e, &Results{Each: func(i int, result []byte) {
+		if i >= len(commands) || err != nil || panicked != nil || t.m.err != nil {
+			return
+		}
+		defer func() { panicked = recover() }()
+		err = each(commands[i], t.finish(result))
+		t.start()
+	}})
+	if panicked != nil {
+		panic(panicked)
+	}
+	if t.m.err != nil {
+		return t.m.err
+	}
+	return err
+}
+
+// start prepares for the next command.
+func (t *Tracer) start() {
+	t.effect = Effect{TimerBefore: t.m.NewestTimer()}
+	t.m.prog.x.cancelled = nil
+	t.m.rehearsal.fired = 0
+}
+
+// finish returns the effect of the command that has just ended.
+func (t *Tracer) finish(result []byte) *Effect {
+	m, effect := t.m, t.effect
+	effect.Index = m.current.index
+	effect.Clock = m.clock
+	effect.Seed = m.current.seed
+	effect.Ran = m.current.ran
+	effect.TimerAfter = m.NewestTimer()
+	effect.Fired = m.rehearsal.fired
+	if effect.Result == nil {
+		effect.Result = bytes.Clone(result)
+	}
+	if command.Succeeded(effect.Result) {
+		effect.Cancelled = m.prog.x.cancelled
+	}
+	return &effect
+}
+
+// align gives the next command the clock and timer ids that another had.
+func (t *Tracer) align(as *Effect) {
+	m := t.m
+	m.clock = as.Clock
+	if m.NewestTimer() != as.TimerBefore {
+		m.begin()
+		sure(m.store.Section(sectionMachine).SetString("timer", lua.LNumber(as.TimerBefore)))
+		m.commit()
+	}
+	t.start()
+}
+
+// Rerun runs a command with the index, clock, random numbers and timer ids that another had on
+// another machine. The machine then no longer matches any log.
+func (t *Tracer) Rerun(as *Effect, cmd []byte) *Effect {
+	t.align(as)
+	var results Results
+	data := command.AppendBatch(nil, command.BatchHead{Clock: as.Clock, Seed: as.Seed}, cmd)
+	t.m.Apply(raft.Entry{Index: raft.Index(as.Index), Span: 1, Kind: raft.EntryBatch, Data: data}, &results)
+	return t.finish(results.At(0))
+}
+
+// Refire is like Rerun for a tick. It fires the timer that fired then, which must exist, due or not.
+func (t *Tracer) Refire(as *Effect) *Effect {
+	t.align(as)
+	m, id := t.m, as.Fired
+	if _, pending := m.timer(id); !pending {
+		m.begin()
+		m.rearm(id)
+		m.commit()
+	}
+	set, _ := m.timer(id)
+	record, _ := m.timerRecord(id)
+	m.current.index, m.current.seed = as.Index, as.Seed
+	m.current.caller, m.current.user, m.current.acting, m.current.login = 0, "", "", nil
+	m.current.in.t, m.current.call = nil, nil
+	m.rehearse(as.Index, command.AppendTick(nil))
+	m.fire(timeKey(set.Due, id), set.Due, id, record)
+	m.happened(command.AppendOK(nil, as.Index, nil))
+	m.repair()
+	return t.finish(nil)
+}
+
+// WithoutQuota runs a function in which calls may exceed the quota.
+func (t *Tracer) WithoutQuota(run func() *Effect) *Effect {
+	admit := t.m.store.Admit
+	defer func() { t.m.store.Admit = admit }()
+	t.m.store.Admit = nil
+	return run()
+}
+
+// Try runs a function that reruns a call, chunk or timer, and rolls that back. It returns the result.
+func (t *Tracer) Try(run func() *Effect) (result []byte) {
+	t.m.store.Begin()
+	defer t.m.store.Rollback()
+	return run().Result
+}
+
+// Predict is like Machine.DryRun, and also returns the digest that the objects would have.
+func (t *Tracer) Predict(cmd []byte) (result []byte, objects Digest) {
+	result = t.m.dryRun(cmd, t.m.clock, nil, func() { objects = t.Objects().Digest() })
+	return result, objects
+}
+
+// Timer returns a timer that is pending, parked or failed. Its ID is 0 if there is none. A failed
+// timer does not run unless an operator retries it.
+func (t *Tracer) Timer(id int64) (set command.TimerSet, failed bool) {
+	if set, pending := t.m.timer(id); pending {
+		return set, false
+	}
+	record, section := t.m.timerRecord(id)
+	if record == nil {
+		return set, false
+	}
+	set = timerSet(record)
+	set.ID, set.Due = uint64(id), numberOf(record, nil, "due")
+	return set, section == sectionFailed
+}
+
+// TimerIDs returns the ids of all timers: pending, parked and failed.
+func (t *Tracer) TimerIDs() (ids []int64) {
+	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
+		eachTimer(t.m.store.Section(section), nil, func(id int64, _ *state.Table) bool {
+			ids = append(ids, id)
+			return true
+		})
+	}
+	return ids
+}
+
+// RemoveTimer removes a timer, if it exists.
+func (t *Tracer) RemoveTimer(id int64) {
+	t.m.begin()
+	removeTimer(t.m.store, t.m.limits, id)
+	t.m.commit()
+}
+
+// FailTimer makes an existing timer fail without running it, as it has on another machine: it is
+// parked, stored as failed or removed.
+func (t *Tracer) FailTimer(id int64, as *Tracer) {
+	set, _ := t.Timer(id)
+	record, _ := t.m.timerRecord(id)
+	copied := t.copyRecord(record)
+	t.RemoveTimer(id)
+	if _, section := as.m.timerRecord(id); section != "" {
+		t.addTimer(id, set.Due, copied, section)
+	}
+}
+
+// CopyTimer makes a timer equal to that of another machine, and removes it if that has none.
+func (t *Tracer) CopyTimer(id int64, from *Tracer) {
+	t.RemoveTimer(id)
+	if record, section := from.m.timerRecord(id); record != nil {
+		set, _ := from.Timer(id)
+		t.addTimer(id, set.Due, t.copyRecord(record), section)
+	}
+}
+
+func (t *Tracer) copyRecord(record *state.Table) *state.Table {
+	value, err := t.m.store.Copy(nil, record, state.Limits{}, nil)
+	sure(err)
+	copied, _ := state.TableOf(value)
+	return copied
+}
+
+// addTimer stores a timer's record in a section.
+func (t *Tracer) addTimer(id, due int64, record *state.Table, section string) {
+	m := t.m
+	object, timers := textOf(record, nil, "object"), m.store.Section(section)
+	m.begin()
+	if o := m.roots.named(object); o != nil {
+		sure(record.SetString("born", lua.LNumber(o.born)))
+	}
+	if section == sectionTimers {
+		key := timeKey(due, id)
+		sure(timers.SetString(key, record), timers.Set(lua.LNumber(id), lua.LString(key)))
+	} else {
+		sure(record.SetString("due", lua.LNumber(due)), timers.Set(lua.LNumber(id), record))
+	}
+	noteOwner(m.store, m.limits, object, id, lua.LTrue)
+	noteAlias(m.store, record, lua.LNumber(id))
+	m.commit()
+}
+
+// timerRecord returns a timer's record and the section that has it, or nil and "".
+func (m *Machine) timerRecord(id int64) (record *state.Table, section string) {
+	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
+		timers := m.store.Section(section)
+		value := timers.Get(nil, lua.LNumber(id))
+		if key, pending := value.(lua.LString); pending {
+			value = timers.Get(nil, key)
+		}
+		if record, ok := state.TableOf(value); ok {
+			return record, section
+		}
+	}
+	return nil, ""
+}
