@@ -108,6 +108,8 @@ func (n *Node) auditTarget(req *wire.Request) string {
 		return "any voter"
 	case wire.OpSnapshot, wire.OpBackup:
 		return n.cfg.Name
+	case wire.OpHold:
+		return "all commands"
 	}
 	need, _ := needOf(req)
 	return need.Object

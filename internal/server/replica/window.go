@@ -46,6 +46,7 @@ type forwarding struct {
 	window window
 	bytes  int // size of the requests awaiting the leader's response
 	delay  linkDelay
+	holder uint64 // the session of the latest hold that was forwarded
 
 	queues map[uint64][]unforwarded // by client; empty queues are removed
 	turns  []uint64                 // the same clients, in round-robin order

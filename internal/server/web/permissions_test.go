@@ -106,6 +106,7 @@ var operations = []struct {
 	{wire.OpMember, nil, "A"},
 	{wire.OpTransfer, nil, "A"},
 	{wire.OpBackup, nil, "A"},
+	{wire.OpHold, wire.AppendHold(nil, wire.Hold{Session: 1, Release: true}), "DA"},
 }
 
 // requests lists sample HTTP requests for every route. The fields "allowed" and "unaware" are sets

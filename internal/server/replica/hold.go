@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A hold lets a client compute a chunk from the latest state, and have it applied to exactly that
+// state, although others keep calling. The leader admits nothing meanwhile, so commands and ticks
+// wait in their usual queues (admission.go). The chunk passes them, and ends the hold.
+//
+// A hold promises nothing. It gives way before a waiting call would fail, and a new leader knows
+// nothing of it. The chunk must therefore check its own index.
+
+const (
+	// holdMaxMs bounds a hold. It is well within the two thirds of a ttl of 10 s that a lease has
+	// left when its renewal is sent.
+	holdMaxMs = 2000
+	// holdMachineVersion is the first machine version whose members all understand wire.OpHold.
+	holdMachineVersion = 8
+)
+
+// hold is the leader's current or latest hold.
+type hold struct {
+	session uint64  // whose chunk passes; 0 once the hold has ended
+	until   int64   // when it ends or has ended, on Replica.Clock
+	via     raft.ID // the member that forwarded the request, if any
+	asked   Ticket  // the request, until the log is applied and it gets its response
+}
+
+func (r *Replica) holding() bool { return r.admission.hold.session != 0 }
+
+// submitHold begins or releases a hold on the leader.
+func (r *Replica) submitHold(t Ticket, payload []byte) {
+	r.leadChanged() // the election may have ended since the last output
+	h := &r.admission.hold
+	ask, err := wire.DecodeHold(payload)
+	switch {
+	case err != nil:
+		r.fail(t, command.CodeBadArgument, "hold: "+err.Error())
+	case ask.Release:
+		if ask.Session == h.session {
+			r.endHold()
+		}
+		r.reply(t, command.AppendOK(nil, uint64(r.emitted), nil))
+	case ask.Session == h.session: // a retry, which doesn't extend the hold
+		r.fail(h.asked, command.CodeOverloaded, "the hold was requested again")
+		h.asked = t
+		r.answerHold()
+	case r.holding() || r.heldCallsRemain():
+		r.fail(t, command.CodeOverloaded, "another hold is delaying calls")
+	default:
+		r.beginHold(t, ask.Session)
+	}
+}
+
+func (r *Replica) beginHold(t Ticket, session uint64) {
+	a := &r.admission
+	a.hold = hold{session: session, until: r.Clock() + holdMaxMs, asked: t}
+	for _, q := range a.queues {
+		for i := range q.calls {
+			r.shortenHoldFor(&q.calls[i])
+		}
+	}
+	r.answerHold()
+}
+
+// heldCallsRemain reports whether a call that the last hold has delayed is still queued. Another
+// hold must not delay it again.
+func (r *Replica) heldCallsRemain() bool {
+	a := &r.admission
+	wasHeld := func(c queuedCall) bool { return !c.deferred() && c.since <= a.hold.until }
+	for _, q := range a.queues {
+		if slices.ContainsFunc(q.calls, wasHeld) {
+			return true
+		}
+	}
+	return false
+}
+
+// shortenHoldFor makes the hold end while a queued call can still meet its deadline, and while the
+// queues have room for more calls. The margin exceeds that of Replica.late.
+func (r *Replica) shortenHoldFor(c *queuedCall) {
+	a := &r.admission
+	if !r.holding() {
+		return
+	}
+	if c.ticket.To != nil {
+		timeout := c.ticket.Deadline - c.since
+		margin := 2 * min(answerMarginMs+2*a.commitMs, timeout/3)
+		a.hold.until = min(a.hold.until, c.ticket.Deadline-margin)
+	}
+	if !a.queued.Takes(0, queuedCallsMax/2, r.budget.Queue()/2) {
+		a.hold.until = r.Clock()
+	}
+	r.expireHold()
+}
+
+// answerHold responds to the request once every earlier command has been applied.
+func (r *Replica) answerHold() {
+	h := &r.admission.hold
+	if h.asked.To == nil || len(r.open) > 0 || r.applied.Index != r.raft.Status().LastIndex {
+		return
+	}
+	values := codec.AppendBytes(codec.AppendArrayLen(nil, 1), r.applied.Digest[:])
+	r.reply(h.asked, command.AppendOK(nil, uint64(r.applied.Index), values))
+	h.asked = Ticket{}
+}
+
+// isChunkOf reports whether cmd is a chunk in the given session.
+func isChunkOf(session uint64, cmd []byte) bool {
+	if session == 0 {
+		return false
+	}
+	head, _, err := command.Split(command.WithoutBy(cmd))
+	return err == nil && head.Kind == command.Exec && head.In && head.Session == session
+}
+
+// expireHold ends the hold if its time is over.
+func (r *Replica) expireHold() {
+	if r.holding() && r.Clock() >= r.admission.hold.until {
+		r.endHold()
+	}
+}
+
+func (r *Replica) endHold() {
+	r.fail(r.admission.hold.asked, command.CodeOverloaded, "the hold had to end before the earlier calls were applied")
+	r.admission.hold = hold{until: r.Clock()}
+}
+
+// holdCameVia notes the member that has forwarded a request, if that began a hold.
+func (r *Replica) holdCameVia(id raft.ID, req *wire.Request) {
+	if req.Op != wire.OpHold {
+		return
+	}
+	if ask, err := wire.DecodeHold(req.Payload); err == nil && ask.Session == r.admission.hold.session {
+		r.admission.hold.via = id
+	}
+}
+
+// passesWindow reports whether a follower must forward a request at once, because it belongs to a hold.
+// The calls that fill its window get no response until the hold has ended.
+func (f *forwarding) passesWindow(req *wire.Request) bool {
+	if req.Op != wire.OpHold {
+		return isChunkOf(f.holder, req.Payload)
+	}
+	if ask, err := wire.DecodeHold(req.Payload); err == nil && !ask.Release {
+		f.holder = ask.Session
+	}
+	return true
+}
