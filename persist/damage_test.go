@@ -217,7 +217,7 @@ func TestFirstRecord(t *testing.T) {
 	hs := raft.HardState{Term: 7, Vote: 3}
 	must(t, d.Append(raft.Save{HardState: &hs}))
 	must(t, d.Sync())
-	must(t, d.rotate(d.log, 8))
+	must(t, d.rotate(d.log, 8, d.log.size))
 	must(t, d.Close())
 	names := files(t, m, segmentSuffix)
 	path := filepath.Join(testPath, names[len(names)-1])

@@ -108,6 +108,7 @@ type Dir struct {
 	snapshots  []raft.SnapshotMeta // verified snapshots, oldest first
 	older      raft.Index          // index of the second newest snapshot, or 0
 	sending    map[string]bool     // snapshots read by ReadRaw since the last one was published
+	abandoned  []string            // temporary snapshot files that could not be removed
 	tmpNext    int
 	spareBytes int64 // size of the preallocated segment, or 0
 	preparing  bool

@@ -15,8 +15,8 @@
 // # Requirements
 //
 // Call Open, then SetIdentity if the directory has no identity, then Load. After that, one
-// goroutine at a time may call Append, Flush, Sync, Compact, Close and the methods that change
-// notes (the caller's own small files). After a failed write or sync, the log returns
+// goroutine at a time may call Append, Flush, Sync, Roll, Compact, Close and the methods that
+// change notes (the caller's own small files). After a failed write or sync, the log returns
 // ErrDead: the process must stop, and the next Load determines what is on disk. A failed
 // fsync is never retried.
 //

@@ -24,6 +24,10 @@ type History struct {
 	Age   time.Duration // how long history is retained; 0 means no limit
 }
 
+// intervalsPerAge limits the time between two snapshots in the history. A file outlives History.Age
+// by up to that interval, so it is part of the time in which a deleted value leaves the disk.
+const intervalsPerAge = 4
+
 // giveUp retires a file by moving it into the history. It deletes the file if the history
 // is disabled or the move fails, so that the history never blocks the node.
 func (d *Dir) giveUp(name string) error {
@@ -79,6 +83,7 @@ func (d *Dir) trimHistory(fresh []string) {
 	if err != nil {
 		return // trimming is retried after the next snapshot
 	}
+	d.expireCorrupt(p)
 	d.thinHistory(p, names, fresh)
 	most := h.Bytes
 	if one := int64(d.newestSnapshot().Bytes); one < most {
@@ -87,6 +92,21 @@ func (d *Dir) trimHistory(fresh []string) {
 	d.shortenHistory(p, names, func(left int64, until time.Time) bool {
 		return h.Bytes > 0 && left > most || h.Age > 0 && !until.IsZero() && time.Since(until) > h.Age
 	})
+}
+
+// expireCorrupt removes the history files that have a corrupt header and are older than
+// History.Age. They belong to no interval, so shortenHistory would keep them forever.
+func (d *Dir) expireCorrupt(p *Past) {
+	age := d.opt.History.Age
+	for _, u := range p.unread {
+		if age == 0 || !errors.Is(u.err, ErrDamage) {
+			continue
+		}
+		path := d.file(filepath.Join(HistoryDir, u.name))
+		if written, err := d.fs.ModTime(path); err == nil && time.Since(written) > age {
+			_ = d.fs.Remove(path) // retried after the next snapshot
+		}
+	}
 }
 
 // thinHistory removes new snapshots from the history if they are cheaper to rebuild than to
@@ -109,7 +129,7 @@ func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 		}
 		at := p.position(s.Index, tail)
 		then, _ := p.dir.fs.ModTime(d.file(name))
-		near := at-last < int64(s.Bytes) && (h.Bytes == 0 || at-last < h.Bytes/4) && (h.Age == 0 || then.Sub(written) < h.Age/2)
+		near := at-last < int64(s.Bytes) && (h.Bytes == 0 || at-last < h.Bytes/4) && (h.Age == 0 || then.Sub(written) < h.Age/intervalsPerAge)
 		if near && slices.Contains(fresh, name) && p.has(s.Index) {
 			return d.fs.Remove(d.file(filepath.Join(HistoryDir, name))) == nil
 		}

@@ -261,7 +261,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
 		{5_000, History{Bytes: 100_000}, 15, 30, 110_000},
 		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // each snapshot is larger than the history's limit
-		{150_000, History{Age: 24 * time.Hour}, 24, 40, 4 * 160_000},
+		{150_000, History{Age: 24 * time.Hour}, 24, 31, 6 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {
 		t.Run(fmt.Sprintf("%+v of %d bytes", c.limits, c.snapshotSize), func(t *testing.T) {

@@ -18,6 +18,7 @@ type log struct {
 	synced   int64     // the active segment is durable up to this offset
 	behind   bool      // an earlier segment was not synced
 	unsynced bool      // the active segment has been written to since it was last synced
+	filled   bool      // a segment has filled up since the last Roll
 
 	at   mark // hard state and end of the log, counting only written records
 	last mark // hard state and end of the log, counting buffered records too
@@ -208,13 +209,14 @@ func (d *Dir) flush(l *log) error {
 			if err := d.write(l, l.pending[from:i], at); err != nil {
 				return err
 			}
-			if err := d.rotate(l, bytes); err != nil {
+			if err := d.rotate(l, bytes, l.size*segmentGrowth); err != nil {
 				if errors.Is(err, ErrNoSpace) {
 					l.hold(i)
 				}
 				return err
 			}
 			from, at = i, l.offset
+			l.filled = true
 		}
 		l.sealRecord(p, at)
 		at += bytes
@@ -290,8 +292,36 @@ func (d *Dir) write(l *log, records []pending, end int64) error {
 	return nil
 }
 
-// rotate starts a new segment with room for a record of the given size.
-func (d *Dir) rotate(l *log, bytes int64) error {
+// Roll ends the active segment early, so that Compact can retire it although little is written.
+// It does nothing while the disk is full, or if a segment has filled up since the last call. So
+// if Roll is called periodically, no segment stays active for more than two periods, and a busy
+// log keeps its large segments.
+func (d *Dir) Roll() error {
+	l, err := d.ready()
+	if err != nil {
+		return err
+	}
+	filled := l.filled
+	l.filled = false
+	if filled || len(l.pending) > 0 || d.Space() != nil {
+		return nil
+	}
+	// The new segment is small, because writes wait while it is filled with zeros.
+	switch err := d.rotate(l, 0, firstSegmentBytes); {
+	case errors.Is(err, ErrNoSpace):
+		d.setFull(nil) // the log continues in the active segment, and Reserve judges its room
+		return nil
+	case err != nil:
+		return l.die(err)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.tail.offset = l.offset
+	return nil
+}
+
+// rotate starts a new segment of about the given size, with room for a record of the given bytes.
+func (d *Dir) rotate(l *log, bytes, size int64) error {
 	old := l.file
 	if l.unsynced && (d.opt.Sync || l.voidBefore != 0) {
 		if err := old.Sync(); err != nil {
@@ -306,7 +336,7 @@ func (d *Dir) rotate(l *log, bytes int64) error {
 	if !l.behind {
 		next.flags = flagSynced
 	}
-	next.size = min(d.opt.SegmentBytes, max(firstSegmentBytes, l.size*segmentGrowth))
+	next.size = min(d.opt.SegmentBytes, max(firstSegmentBytes, size))
 	next.size = max(next.size, roundUp(segmentOverhead+bytes+sealBytes))
 	oldPlace, oldSynced, sync := l.place(end), l.synced, d.opt.Sync
 	if err := d.begin(l, next, l.at); err != nil {

@@ -31,6 +31,7 @@ type Past struct {
 
 // unreadHead is a file whose header could not be read. segment is 0 for a snapshot.
 type unreadHead struct {
+	name    string
 	segment uint64
 	err     error
 }
@@ -136,7 +137,7 @@ func (p *Past) read(names []string) {
 			var err error
 			if h, ok, err = p.dir.headOf(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				number, _ := parseNumber(name, segmentSuffix)
-				p.unread = append(p.unread, unreadHead{number, err})
+				p.unread = append(p.unread, unreadHead{name, number, err})
 			}
 			if !ok || err != nil {
 				continue

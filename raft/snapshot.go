@@ -35,6 +35,18 @@ func (r *Raft) Compact(meta SnapshotMeta) {
 	r.dirty = true // a follower may be waiting for this snapshot
 }
 
+// Release is for a caller that must not keep old entries. From now on, those up to i are not kept
+// for absent or new members, which get the snapshot instead. Output.Compacted then reports the
+// index of the snapshot, because the entries that followers still need are sent from memory.
+func (r *Raft) Release(i Index) {
+	r.released = i
+	if r.snapshot.Index == 0 || r.refetch != 0 {
+		return
+	}
+	r.compactTo(r.keepFrom(r.snapshot.Index))
+	r.compacted = r.snapshot.Index
+}
+
 // keepFrom returns the position up to which the log can be discarded.
 func (r *Raft) keepFrom(snapshot Index) Index {
 	if len(r.Configuration().Members) == 1 { // no follower can lag
@@ -48,7 +60,7 @@ func (r *Raft) keepFrom(snapshot Index) Index {
 		k--
 		e := &r.log.entries[k]
 		bytes += size(e)
-		small := n < r.cfg.CompactKeepEntries && bytes <= r.cfg.CompactKeepBytes
+		small := n < r.cfg.CompactKeepEntries && bytes <= r.cfg.CompactKeepBytes && e.Index > r.released
 		held := e.Index > needed && bytes <= r.cfg.CompactHoldBytes
 		if !small && !held {
 			break
