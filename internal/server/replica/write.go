@@ -26,14 +26,15 @@ type Write struct {
 	store     *Store
 	compactTo raft.Index // if not 0, the log is first discarded up to here
 	sync      bool       // the periodic sync of an Async store is due
+	roll      bool       // the saves go to a new segment
 }
 
-func (w *Write) empty() bool { return len(w.Saves) == 0 && w.compactTo == 0 && !w.sync }
+func (w *Write) empty() bool { return len(w.Saves) == 0 && w.compactTo == 0 && !w.sync && !w.roll }
 
 // Blocks reports whether Do is expected to wait for the disk. Otherwise it costs less than passing
 // it to another goroutine.
 func (w *Write) Blocks() bool {
-	return w.store.durability != Memory && (w.store.syncsEverySave() || w.sync || w.compactTo != 0)
+	return w.store.durability != Memory && (w.store.syncsEverySave() || w.sync || w.compactTo != 0 || w.roll)
 }
 
 // Do executes the Write. It may run on any goroutine.
@@ -42,6 +43,11 @@ func (w *Write) Do() { w.Err = w.do() }
 func (w *Write) do() error {
 	if w.compactTo != 0 {
 		if err := w.store.compact(w.compactTo); err != nil {
+			return err
+		}
+	}
+	if w.roll {
+		if err := w.store.roll(); err != nil {
 			return err
 		}
 	}
@@ -68,6 +74,9 @@ func (d *Driver) Writing() bool { return d.writing }
 // BeginWrite returns the next Write. It returns nil if there is nothing to write, or if the previous
 // one has not ended.
 func (d *Driver) BeginWrite() *Write {
+	if d.takeRoll() {
+		d.gathered.roll = true
+	}
 	if d.writing || d.gathered.empty() {
 		return nil
 	}
