@@ -8,6 +8,7 @@
 local Barrier = object("barrier", {version = 2})
 
 local expire = require("lib.expiry")
+local waiting = require("lib.waiting")
 local check_type = require("lib.ids")("barrier")
 
 local names_most, parties_most, ended_most, ended_seconds = 1000, 1000, 1000000, 3600
@@ -178,22 +179,24 @@ end
 ---@return boolean open
 ---@return integer generation
 function Barrier:wait(name, party, parties, timeout)
-  local generation, outcome, seconds = self:arrive(name, party, parties, timeout or 60)
-  if outcome == "open" then
-    return true, generation
-  end
-  local deadline = now() + seconds + 10
-  local news = watch({object = self, path = {"ended", generation}, signals = {"open", "broken"}})
-  local well, problem = pcall(function()
+  local generation, outcome
+  local function arrive(follow)
+    local seconds
+    generation, outcome, seconds = self:arrive(name, party, parties, timeout or 60)
+    if outcome == "open" then
+      return
+    end
+    local deadline = now() + seconds + 10
+    local news = follow()
     repeat
       news:wait(math.max(0, deadline - now()))
       outcome = self:outcome(generation)
     until outcome or now() >= deadline       -- it has ended, and was forgotten since
-  end)
-  news:stop()
-  if not well then
-    error(problem, 0)
   end
+  local function start_watch()
+    return watch({object = self, path = {"ended", generation}, signals = {"open", "broken"}})
+  end
+  waiting(arrive, start_watch, function() self:leave(name, party) end)
   if not outcome then
     error("barrier:wait: the outcome of " .. name .. " is unknown", 0)
   end

@@ -1,5 +1,6 @@
 -- The local method hold of lock, rwlock and semaphore.
 local guards = require("lib.guard")
+local waiting = require("lib.waiting")
 
 -- how.acquire(ttl, patience) tries once, and joins the line if there is a patience.
 -- how.watch() watches what changes when the line moves, and how.turn() reports without a
@@ -17,31 +18,27 @@ return function(lock, name, owner, ttl, on_lost, wait, how)
   guards.check_callback("hold: on_lost", on_lost)
   ttl = ttl or 10
   local patience, deadline = math.max(ttl, 5), now() + (wait or 0)
-  local changes ---@type table?
-  local function acquire()
+  local function acquire(follow)
     while true do
       local sent, token, holder = guards.obtain(ttl, function() return how.acquire(ttl, wait and patience) end)
-      if token and sent or now() >= deadline then
-        return sent, token, holder
+      if token and sent then
+        return sent, token
+      elseif now() >= deadline then
+        if (wait or token) and lock:release(name, owner, token) then
+          holder = nil                       -- it was granted too late to use
+        end
+        return nil, nil, holder
       end
       local renew = math.min(deadline, now() + patience / 2) -- the place in line
-      changes = changes or how.watch()
+      local changes = follow()
       repeat
         changes:wait(math.max(0, renew - now()))
       until now() >= renew or how.turn()
     end
   end
-  local ok, sent, token, holder = pcall(acquire)
-  if changes then
-    changes:stop()
-  end
-  if not ok then
-    error(sent, 0)                           -- the lock or the place in line expires
-  end
-  if not (token and sent) then
-    if (wait or token) and lock:release(name, owner, token) then
-      return nil, nil                        -- it was granted too late to use
-    end
+  -- After an error, the lock or the place in line expires.
+  local sent, token, holder = waiting(acquire, how.watch, function() lock:release(name, owner) end)
+  if not token then
     return nil, holder
   end
   local handle = {name = name, owner = owner, token = token}

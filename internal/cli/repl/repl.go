@@ -59,9 +59,9 @@ func Run(ctx context.Context, conf Config) error {
 		return runTerminal(ctx, conf)
 	}
 	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
-	defer s.Close()
 	c := NewConsole(s, conf.Node, "stdin", conf.Extra)
 	return Interruptible(ctx, func(ctx context.Context) error {
+		defer s.Close() // it waits for cleanups, which a pair of signals must not cut short
 		if err := dotAs(ctx, c, conf.As); err != nil {
 			return err
 		}

@@ -98,6 +98,7 @@ var builtins = []builtin{
 	{inClient, "watch(target)", "Returns a handle for waiting on changes: w:wait(seconds), w.value, w:stop()."},
 	{inClient, "await(call)", "Waits for an asynchronous call, such as counter.async:inc(1), and returns its results or raises its error."},
 	{inClient, "acting_as(name, f, ...)", "Calls f and returns its results. The calls, timers and watches that f starts act for a user of the application, whom caller() then returns."},
+	{inClient, "on_interrupt(f)", "Calls f if the running input, script or callback is interrupted, as by Ctrl-C. f has 5 seconds. Returns a handle; h:stop() cancels it."},
 	{inMethods, "object(name [, {version = n}])", `Defines an object: local Stock = object "stock"; then function Stock:init(), function Stock.replicated:add(item, n), function Stock.query:left(item). In the REPL, '.edit new' opens an example.`},
 	{inClient, "object(name, prototype)", `Creates an object with the methods of an existing one: object("hits", "counter").`},
 	{inClient, "help([what])", "Shows the documentation for an object, method or function: help(counter.inc), or ?counter.inc for short."},

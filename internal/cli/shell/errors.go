@@ -172,6 +172,11 @@ func (s *Session) failure(ctx context.Context, err error) error {
 		}
 		return ErrInterrupted
 	}
+	return s.luaError(err)
+}
+
+// luaError converts what Lua code has raised into the error to report.
+func (s *Session) luaError(err error) error {
 	var api *lua.ApiError
 	if !errors.As(err, &api) {
 		return err

@@ -36,6 +36,8 @@ type scheduler struct {
 
 	step func() bool // advances the simulation by one event; nil in real time
 	left *int        // remaining instruction budget; nil if unlimited
+
+	cleanUp func(*task) // the last step of each task
 }
 
 // A task runs client code on its own goroutine and Lua thread.
@@ -63,6 +65,10 @@ type task struct {
 	watchdog *time.Timer   // lets other tasks run if mayBlock takes too long
 	// unconfirmed is set if the task was interrupted while a replicated call was in flight.
 	unconfirmed bool
+	unanswered  chan struct{} // closed when that call has ended
+
+	cleanups []*cleanup // from on_interrupt, the oldest first
+	cleaning bool       // the task was interrupted, and is running them
 
 	unread   []*field // unread fields in the expressions being evaluated
 	printed  printedInput
@@ -135,21 +141,28 @@ func (s *scheduler) start(p *Process, ctx context.Context, job func(*task)) bool
 		t = &task{sched: s, thread: thread, turn: make(chan struct{})}
 		go t.loop()
 	}
-	if s.left != nil {
-		ctx = metered{ctx, s.left}
-	}
-	t.job, t.proc, t.ctx, t.ended, t.looked = job, p, ctx, false, 0
+	t.job, t.proc, t.ended, t.looked = job, p, false, 0
 	t.unread, t.printed, t.unconfirmed = nil, printedInput{}, false
+	t.unanswered = nil
 	p.tasks = append(p.tasks, t)
-	t.thread.SetContext(ctx)
+	t.setContext(ctx)
 	s.resumeTask(t)
 	return true
+}
+
+func (t *task) setContext(ctx context.Context) {
+	if left := t.sched.left; left != nil {
+		ctx = metered{ctx, left}
+	}
+	t.ctx = ctx
+	t.thread.SetContext(ctx)
 }
 
 func (t *task) loop() {
 	for range t.turn {
 		t.sched.lua.G.CurrentThread = t.thread
 		t.job(t)
+		t.sched.cleanUp(t)
 		t.job, t.ended = nil, true
 		t.sched.parked <- struct{}{}
 	}

@@ -17,6 +17,8 @@ type work struct {
 	timers  map[*timer]bool
 	watches map[*subscription]bool
 	waiters []idleWaiter
+
+	afterCleanup []func() // wake the tasks in awaitCleanups
 }
 
 // An idleWaiter is a call of Drain.
